@@ -319,6 +319,26 @@ void CatalogWatch::keep_rows(const std::string& oid) {
   encode();
 }
 
+/// `all_seen`: the table is new, or the event trigger has listed those that have left.
+std::vector<std::string> CatalogWatch::members_in_span(const CatalogTable& table,
+                                                       bool all_seen) const {
+  std::vector<std::string> oids;
+  const auto add = [&oids](const std::vector<CatalogMember>& members) {
+    for (const CatalogMember& member : members) oids.push_back(std::to_string(member.oid));
+  };
+  add(table.members);
+  if (!table.gaps.empty()) add(table.past_members);
+  if (!good_) {
+    if (!all_seen && !table.leaves.empty()) oids.emplace_back("0");
+    return oids;
+  }
+  for (const auto* tables : {&good_->tables, &good_->matches}) {
+    const auto before = std::ranges::find(*tables, table.oid, &CatalogTable::oid);
+    if (before != tables->end()) add(before->members);
+  }
+  return oids;
+}
+
 TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTable& table,
                                   const CatalogFacts& seen, const Floor& floor) const {
   const Traces none;
@@ -334,6 +354,9 @@ TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTa
       good_ && std::ranges::count(good_->matches, table.name, &CatalogTable::name);
   doubt.may_hold_copies =
       is_new && !began_empty_ && ((doubt.is_listed && !rule_changed()) || had_name);
+  doubt.may_be_successor = doubt.is_listed || had_name || !good_;
+  doubt.is_recorded = !table.gaps.empty();
+  if (finding.members.empty()) doubt.members = members_in_span(table, is_new || is_recorded(seen));
   const bool is_young = doubt.created_xid != 0 && !xid_precedes(doubt.created_xid, ours_since_xid_);
   doubt.is_ours_alone =
       finding.members.empty() && ((is_new && finding.older_rows && (good_ || is_current_)) ||

@@ -98,6 +98,7 @@ class CatalogWatch {
   Findings infer(const CatalogFacts& seen) const;
   Findings find_recorded(const CatalogFacts& seen, Floor& floor) const;
   Findings look(const CatalogFacts& seen, Floor& floor) const;
+  std::vector<std::string> members_in_span(const CatalogTable& table, bool all_seen) const;
   TableDoubt doubt_of(const CatalogFinding& finding, const CatalogTable& table,
                       const CatalogFacts& seen, const Floor& floor) const;
   std::vector<TableDoubt> doubts_of(const Findings& findings, const CatalogFacts& seen,

@@ -88,13 +88,11 @@ std::optional<DeliveredRows> RecentRows::of(const std::string& oid) const {
   }
   for (const Entry& entry : ring_) {
     if (entry.table == own) {
-      std::uint32_t& xid = rows.xids[entry.digest];
-      xid = std::max(xid, entry.xid, xid_precedes);
+      rows.own.emplace(entry.digest, entry.xid);
     } else if (nameless.contains(entry.table)) {
-      rows.strays.emplace_back(entry.digest, entry.xid);
+      rows.strays.emplace(entry.digest, entry.xid);
     }
   }
-  std::ranges::sort(rows.strays);
   return rows;
 }
 

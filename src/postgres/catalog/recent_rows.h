@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -27,10 +28,11 @@ std::uint64_t row_digest(std::string_view id);
 
 /// What the stream has delivered under one table's name.
 struct DeliveredRows {
-  /// The newest transaction that wrote each id, by row_digest().
-  std::unordered_map<std::uint64_t, std::uint32_t> xids;
-  /// The digests and transactions of rows that came under a name which no table has any more.
-  std::vector<std::pair<std::uint64_t, std::uint32_t>> strays;
+  /// Each is a row_digest() and the transaction that wrote the row.
+  using Rows = std::set<std::pair<std::uint64_t, std::uint32_t>>;
+
+  Rows own;
+  Rows strays;  ///< They came under a name which no table has any more.
   std::int64_t forgotten = 0;
   std::uint32_t newest_forgotten = 0;
 };

@@ -29,8 +29,13 @@ struct TableDoubt {
   bool is_rewritten = false;
   /// A row filter is allowed, so a row that the stream lacks may be no event.
   bool is_filtered = false;
-  /// The table may have taken over the name, and the rows, of another.
+  bool is_recorded = false;  ///< The event trigger has told where the span begins.
+  /// The table may have taken over the name of another.
+  bool may_be_successor = false;
+  /// It may also have taken over rows which this process never saw.
   bool may_hold_copies = false;
+  /// The OIDs of the partitions and children that it had in the span; "0" for any that are unknown.
+  std::vector<std::string> members = {};
   /// No other process can have read rows of this table from the slot.
   bool is_ours_alone = false;
   /// No other process can have read the rows of this or a later transaction.

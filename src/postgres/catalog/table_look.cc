@@ -19,6 +19,7 @@ SELECT n.nspname, c.relname, m.*, ({wal_end}) AS lsn, {rows} AS rows,
   NOT pg_is_in_recovery() AND current_setting('track_counts')::boolean AS counts,
   has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
     AND NOT row_security_active(c.oid) AS may_read,
+  NOT '{{{had}}}'::oid[] <@ {tree} AS has_lost_member,
   (SELECT sum(pg_relation_size(x)) FROM unnest({tree}) x) AS bytes,
   (SELECT json_agg(json_build_array(attname, atttypid) ORDER BY attnum) FROM pg_attribute
    WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
@@ -47,8 +48,10 @@ using Evidence = CatalogFinding::Evidence;
 
 /// The rows of a look, by what explains them.
 struct RowTally {
-  std::int64_t delivered =
-      0;                    ///< Of this table by the stream, whether they are still there or not.
+  std::int64_t delivered = 0;  ///< Whether they are still there or not.
+  /// Their serial ids were delivered with another xid: from a savepoint, before an UPDATE or a
+  /// rewrite, or for other rows before the sequence was reset. Only the counter tells which.
+  std::int64_t alike = 0;
   std::int64_t copies = 0;  ///< Were delivered from the table that had this name before.
   std::int64_t missing = 0;
   std::int64_t suspect = 0;  ///< Missing, unless the counters come to show an UPDATE.
@@ -62,8 +65,10 @@ struct RowTally {
   std::int64_t unexplained() const { return missing + suspect + unclear; }
 };
 
+// A table that is created in a savepoint has a later xid than the transaction of its first rows.
 bool is_from_predecessor(const TableDoubt& doubt, std::uint32_t xid) {
-  return doubt.created_xid != 0 && xid_precedes(xid, doubt.created_xid);
+  return doubt.created_xid != 0 && xid_precedes(xid, doubt.created_xid) &&
+         (doubt.may_be_successor || xid_precedes(xid, doubt.span.from_xid));
 }
 
 bool has_forgotten(const TableDoubt& doubt, const DeliveredRows& delivered) {
@@ -84,7 +89,7 @@ RowTally count_delivered(const TableDoubt& doubt, const TableLook& look,
   }
   std::int64_t kept = 0;
   std::int64_t gone = 0;
-  for (const auto& [digest, xid] : delivered.xids) {
+  for (const auto& [digest, xid] : delivered.own) {
     if (is_from_predecessor(doubt, xid)) continue;
     ++tally.delivered;
     if (xid_precedes(xid, doubt.span.from_xid)) {
@@ -105,19 +110,21 @@ void weigh_lacking(const TableDoubt& doubt, const TableLook& look, const Deliver
   const CatalogFinding& finding = doubt.finding;
   // A table that has none of its predecessor's recent rows is taken to have none of the older.
   const bool had_predecessor_rows = std::ranges::any_of(
-      delivered.xids, [&](const auto& row) { return is_from_predecessor(doubt, row.second); });
+      delivered.own, [&](const auto& row) { return is_from_predecessor(doubt, row.second); });
   const bool may_be_copy = tally.copies > 0 || (doubt.may_hold_copies && !had_predecessor_rows);
   const bool blind = doubt.is_filtered || has_forgotten(doubt, delivered);
   const bool renewed = look.is_rewritten || !look.counters || look.counters->updated > 0;
   const bool sent_all =
       doubt.is_ours_alone && delivered.forgotten == 0 && (tally.is_new || !finding.older_rows);
   const bool proven = finding.evidence == Evidence::window;
+  const bool is_listed = doubt.is_listed && finding.members.empty();
+  // Of a table that is written all the time, the process before has surely sent rows from the span.
+  const bool was_hidden_earlier = is_listed && (doubt.is_recorded || tally.delivered == 0);
   for (const TableLook::Row& row : lacking) {
     const bool is_ours = !xid_precedes(row.xmin, doubt.ours_since_xid);
     if (blind || may_be_copy || row.digest == 0) {
       ++tally.unclear;
-    } else if (sent_all || (proven && ((doubt.is_listed && finding.members.empty()) ||
-                                       (is_ours && !renewed)))) {
+    } else if (sent_all || (proven && (is_ours ? is_listed || !renewed : was_hidden_earlier))) {
       ++tally.missing;
     } else if (is_ours && !renewed) {
       ++tally.suspect;
@@ -133,13 +140,19 @@ RowTally count_rows(const TableDoubt& doubt, const TableLook& look,
   RowTally tally = count_delivered(doubt, look, delivered);
   if (!look.rows) return tally;
   std::vector<TableLook::Row> lacking;
+  DeliveredRows::Rows unclaimed = delivered.own;
   for (const TableLook::Row& row : *look.rows) {
-    const auto own = row.digest == 0 ? delivered.xids.end() : delivered.xids.find(row.digest);
-    if (own != delivered.xids.end() && is_from_predecessor(doubt, own->second)) {
+    const auto first = delivered.own.lower_bound({row.digest, 0});
+    const auto end = delivered.own.upper_bound({row.digest, UINT32_MAX});
+    const bool is_known = row.digest != 0 && first != end;
+    const auto is_own = [&](const auto& each) { return !is_from_predecessor(doubt, each.second); };
+    if (is_known && std::none_of(first, end, is_own)) {
       ++(row.is_serial ? tally.unclear : tally.copies);
-    } else if (own != delivered.xids.end()) {
+    } else if (is_known && (unclaimed.erase({row.digest, row.xmin}) > 0 || !row.is_serial)) {
       tally.first_rows += row.is_first ? 1 : 0;
-    } else if (std::ranges::binary_search(delivered.strays, std::pair(row.digest, row.xmin))) {
+    } else if (is_known) {
+      ++tally.alike;
+    } else if (delivered.strays.contains({row.digest, row.xmin})) {
       ++tally.delivered;
     } else {
       lacking.push_back(row);
@@ -152,6 +165,7 @@ RowTally count_rows(const TableDoubt& doubt, const TableLook& look,
 std::string why_unknown(const TableDoubt& doubt, const TableLook& look, const RowTally& tally) {
   if (!look.may_read) return "the relay's role may not read the table";
   if (!look.rows || look.rows->size() >= TableLook::kRowsMax) return "it is too large to compare";
+  if (tally.unexplained() == 0 && tally.alike > 0) return "its ids may have been given out twice";
   if (tally.unexplained() == 0) return "rows may have been deleted before they could be compared";
   return fmt::format("this process has not sent {} of its rows, but they may be {}",
                      tally.unexplained(),
@@ -181,7 +195,8 @@ std::string table_look_sql(const TableDoubt& doubt, const TableLook* facts,
   }
   return fmt::format(kTableFacts, arg("wal_end", kLastRecordEndSql), arg("rows", rows),
                      arg("tree", tree), arg("members", members), arg("in_span", in_span),
-                     arg("until", doubt.span.until_xid), arg("oid", doubt.oid));
+                     arg("had", join(doubt.members, ",")), arg("until", doubt.span.until_xid),
+                     arg("oid", doubt.oid));
 }
 
 std::optional<TableLook> take_table_look(const QueryResult& rows) {
@@ -194,6 +209,7 @@ std::optional<TableLook> take_table_look(const QueryResult& rows) {
   look.lsn = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn());
   look.oldest_xid = static_cast<std::uint32_t>(count("oldest_xid"));
   look.has_open_writer = flag("has_open_writer");
+  look.has_lost_member = flag("has_lost_member");
   look.may_read = flag("may_read");
   look.bytes = count("bytes");
   look.files_with_pages = count("files_with_pages");
@@ -221,22 +237,26 @@ LookResult judge_table(const TableDoubt& doubt, const TableLook& look,
   if (const std::int64_t missing = tally.missing + (earlier ? tally.suspect : 0); missing > 0) {
     return {TableVerdict::missing, fmt::format("the stream lacks {} of its rows", missing)};
   }
+  if (look.has_lost_member && tally.suspect == 0) {
+    return {TableVerdict::unknown, "a partition or child may have left it with such rows"};
+  }
   const bool all_explained =
       look.rows && look.rows->size() < TableLook::kRowsMax && tally.unexplained() == 0;
-  const bool none_deleted = look.counters && look.counters->deleted == 0;
+  const bool surplus_is_rollbacks =
+      look.counters && look.counters->deleted == 0 && tally.alike == 0;
   // The counters of an attached table cannot be compared with what came from the whole outbox.
   const std::int64_t known = finding.members.empty() ? tally.delivered + tally.copies : 0;
   const bool surplus = look.counters && look.counters->inserted > known;
   // The first row ever written to each file was delivered, so none was written before it joined.
-  if (all_explained && finding.older_rows && (tally.is_new || !finding.members.empty()) &&
-      look.is_untouched && tally.first_rows >= look.files_with_pages &&
-      (!surplus || none_deleted)) {
+  if (all_explained && tally.alike == 0 && finding.older_rows &&
+      (tally.is_new || !finding.members.empty()) && look.is_untouched &&
+      tally.first_rows >= look.files_with_pages && (!surplus || surplus_is_rollbacks)) {
     return {TableVerdict::whole};
   }
   const bool presumed_whole = finding.evidence == Evidence::faint && tally.unexplained() == 0;
   if (presumed_whole && !(doubt.is_ours_alone && look.counters)) return {TableVerdict::whole};
   const bool counts_may_agree = look.counters && !surplus;
-  const bool holds_all = all_explained && (counts_may_agree || none_deleted);
+  const bool holds_all = all_explained && (counts_may_agree || surplus_is_rollbacks);
   if (!earlier && (counts_may_agree || holds_all || tally.suspect > 0)) {
     return {std::nullopt, {}, tally.delivered};
   }

@@ -38,6 +38,8 @@ struct TableLook {
   std::uint32_t oldest_xid = 0;
   /// A transaction from the span is still writing to the table.
   bool has_open_writer = false;
+  /// A partition or child has left since the span began, and taken its rows along.
+  bool has_lost_member = false;
   bool may_read = false;
   std::int64_t bytes = 0;
   std::int64_t files_with_pages = 0;
@@ -47,7 +49,7 @@ struct TableLook {
   std::optional<Counters> counters;  ///< None on a standby, or without track_counts.
   std::optional<std::vector<Row>> rows;
 
-  bool never_had_a_row() const { return is_untouched && files_with_pages == 0; }
+  bool never_had_a_row() const { return is_untouched && files_with_pages == 0 && !has_lost_member; }
 };
 
 /// Asks for the table's facts. With the result of that as `facts`, it reads the rows too.

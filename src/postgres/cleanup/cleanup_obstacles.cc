@@ -13,7 +13,7 @@ std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
                        "if the consumers lack them, send them with \"outrider republish --table {} "
                        "--where CONDITION\"",
                        shell_word(quote_table_name(table.name)));
-  return send + "; then delete them yourself (docs/operations/running.md, \"Removing old rows\")";
+  return send + "; then delete them yourself (docs/operations/cleanup.md)";
 }
 
 std::string kept_times_text(const KeptTimes& times) {

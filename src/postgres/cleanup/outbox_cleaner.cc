@@ -515,7 +515,7 @@ Result<> OutboxCleaner::note_latest(Now now) {
                      late_table_ ? "when it was in doubt or could not be read" : when),
          std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
                                  : "once the consumers have them all") +
-             ", delete them yourself (docs/operations/running.md, \"Removing old rows\")");
+             ", delete them yourself (docs/operations/cleanup.md)");
   }
   return survey_left_out(now);
 }

@@ -205,6 +205,29 @@ def test_rows_written_while_unlogged_are_reported_and_kept(outbox, plugin, trigg
     assert_reported_and_kept(r, row)
 
 
+def test_hidden_rows_that_leave_with_their_partition_are_reported(outbox):
+    r = outbox(PARTITIONED, trigger=True, over=NO_CLEANUP).start()
+    r.write("first")
+    r.wait_confirmed(60)
+    r.sql("BEGIN; ALTER TABLE child SET UNLOGGED")
+    row = r.write("hidden")
+    r.sql("ALTER TABLE outbox DETACH PARTITION child; COMMIT")
+    wait_until(lambda: any(gap.covers(row) for gap in r.gaps()), 30, "a report")
+
+
+def test_a_hidden_row_with_a_reused_id_is_reported_and_kept(outbox):
+    r = outbox(PLAIN.replace("uuid NOT NULL DEFAULT gen_random_uuid()", "bigserial")).start()
+    r.write("first")
+    r.wait_confirmed(60)
+    r.sql("BEGIN; TRUNCATE outbox RESTART IDENTITY; COMMIT; BEGIN")
+    r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
+    row = r.write("hidden")
+    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT; SELECT pg_stat_force_next_flush()")
+    wait_until(lambda: any(gap.covers(row) for gap in r.gaps()), 30, "a report")
+    r.wait_cleaned()
+    assert "hidden" in r.left()
+
+
 ATTACH = {
     "partition": (PARTITIONED, "ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (1)"),
     "child": (INHERITED, "ALTER TABLE loaded INHERIT outbox"),

@@ -118,18 +118,46 @@ TEST_F(TableLookTest, ASerialIdOfAnEarlierTableOfThatNameAcquitsNoRow) {
   EXPECT_EQ(verdict(), TableVerdict::unknown);
 }
 
+TEST_F(TableLookTest, ASerialIdThatIsGivenOutAgainAcquitsNoRow) {
+  deliver("1", 105);
+  hold("1", 110);
+  count(1, 0, 0);
+  EXPECT_EQ(verdict(), TableVerdict::whole) << "written in a savepoint";
+  count(2, 0, 0);
+  EXPECT_EQ(verdict(), TableVerdict::unknown);
+}
+
+TEST_F(TableLookTest, ATableThatLostAPartitionIsNotWhole) {
+  look_.is_untouched = true;
+  look_.files_with_pages = 0;
+  look_.has_lost_member = true;
+  EXPECT_FALSE(look_.never_had_a_row());
+  EXPECT_EQ(verdict(), TableVerdict::unknown);
+}
+
+TEST_F(TableLookTest, ABusyListedTableIsNoAlarmForWhatTheProcessBeforeMayHaveSent) {
+  doubt_.is_listed = true;
+  doubt_.ours_since_xid = 115;
+  hold("earlier", 105);
+  count(2, 0, 0);
+  EXPECT_EQ(verdict(), TableVerdict::missing);
+  hold("later", 116);
+  deliver("later", 116);
+  EXPECT_EQ(verdict(), TableVerdict::unknown);
+}
+
 TEST_F(TableLookTest, AForgottenRowIsNotMissing) {
   hold("a", 110);
   deliver("a", 110);
   for (std::size_t i = 0; i < RecentRows::kRowsMax; ++i) deliver(std::to_string(i), 111);
-  EXPECT_EQ(delivered().xids.size(), RecentRows::kRowsMax);
+  EXPECT_EQ(delivered().own.size(), RecentRows::kRowsMax);
   EXPECT_EQ(verdict(), TableVerdict::unknown);
 }
 
 TEST_F(TableLookTest, DeliveredRowsFollowARenamedTable) {
   deliver("a", 110);
   follow({"moved", "outbox"});
-  EXPECT_EQ(delivered().xids.size(), 1U);
+  EXPECT_EQ(delivered().own.size(), 1U);
   recent_.follow({});
   EXPECT_FALSE(recent_.of("7"));
 }
