@@ -648,7 +648,10 @@ Result<> OutboxCleaner::next_table(Now now) {
   if (facts_.tables.empty() && facts_.missing) {
     return fail(*facts_.missing);
   }
-  counts_.round_ended = now.mono;
+  const auto is_awaited = [this](const CleanupTable& table) {
+    return !table.is_match && slot_ && (slot_->doubts(table.oid) || coverage_changed());
+  };
+  if (std::ranges::none_of(facts_.tables, is_awaited)) counts_.round_ended = now.mono;
   trouble_.clear();
   standstill_.reset();
   forget_problems(true);

@@ -88,7 +88,9 @@ def test_broker_down(init_rig):
     wait_until(lambda: (status(r)["fault"] or {}).get("seconds", 0) >= 4, PATIENCE_S, "4 s", 0.2)
     cause = rf"^Kafka is unreachable \({r.kafka.bootstrap_servers}: connection \w+\)$"
     expect_first_line(r, cause=cause, events=SAFE, remedy="start Kafka")
-    wait_until(lambda: "Connection refused" in status(r)["detail"], PATIENCE_S, "the library's text")
+    wait_until(
+        lambda: "Connection refused" in status(r)["detail"], PATIENCE_S, "the library's text"
+    )
     assert all(len(line) < 220 for line in run(r.relay, "status").stdout.splitlines()[1:])
     r.kafka.start()
     expect_recovery(r)

@@ -84,7 +84,7 @@ class StallDiagnosis {
   MonoTime explained_at_{};  ///< The last time at which the stall had a known cause.
   Note refusal_;             ///< The broker's last error for the stalled batch.
   rd_kafka_resp_err_t refusal_code_ = RD_KAFKA_RESP_ERR_NO_ERROR;
-  int timeouts_ = 0;         ///< How often the stalled batch's request has timed out.
+  int timeouts_ = 0;  ///< How often the stalled batch's request has timed out.
   /// True if another batch was acknowledged after the stalled batch first timed out.
   bool progressed_ = false;
   Note throttling_;
