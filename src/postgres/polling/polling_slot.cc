@@ -49,7 +49,7 @@ std::optional<Error> polling_slot_trouble(PollingSlot slot, const SourceConfig& 
         {}};
   }
   if (slot == PollingSlot::unclear) {
-    return Error{
+    Error unclear{
         ErrorKind::transient,
         fmt::format("slot \"{}\" exists, which ends polling, but it may be read for other tables: "
                     "publication \"{}\" lacks an outbox table of this pipeline",
@@ -57,6 +57,8 @@ std::optional<Error> polling_slot_trouble(PollingSlot slot, const SourceConfig& 
         "if the slot is another pipeline's, give this one a source.slot of its own, and its events "
         "are published; after a change-over to the WAL, stop this relay",
         {}};
+    unclear.summary = fmt::format("slot \"{}\" exists, which ends polling", source.slot);
+    return unclear;
   }
   return std::nullopt;
 }

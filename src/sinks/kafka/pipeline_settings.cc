@@ -88,12 +88,18 @@ void check_kafka_settings(const PipelineConfig& config, PipelineCheck& check) {
   settings.topics = config.kafka.topics;
   settings.in_flight_records_max = config.limits.records_cap();
   settings.in_flight_bytes_max = config.limits.bytes_cap();
-  std::erase_if(settings.properties, [&check](const auto& property) {
-    Result<> checked = check_user_property(property.first, property.second);
-    if (!checked) check.problems.push_back(checked.error());
+  const Result<> whole = check_producer_settings(settings);
+  if (whole) return;
+  check.problems.push_back(whole.error());
+  const auto is_new = [&whole](const Result<>& checked) {
+    return !checked && checked.error().message != whole.error().message;
+  };
+  std::erase_if(settings.properties, [&](const auto& property) {
+    const Result<> checked = check_user_property(property.first, property.second);
+    if (is_new(checked)) check.problems.push_back(checked.error());
     return !checked;
   });
-  if (Result<> checked = check_producer_settings(settings); !checked) {
+  if (Result<> checked = check_producer_settings(settings); is_new(checked)) {
     check.problems.push_back(std::move(checked).error());
   }
 }

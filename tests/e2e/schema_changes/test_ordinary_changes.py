@@ -261,6 +261,7 @@ def test_revoked_monitoring_functions_are_done_without(outbox):
     r.relay.write_config()
     assert_all_arrive(r.start())
     r.sql("REVOKE SELECT ON pg_stat_replication FROM PUBLIC")
+    r.sql("REVOKE EXECUTE ON FUNCTION pg_stat_get_wal_senders FROM PUBLIC")
     r.relay.wait_for_log("without asking for the walsender's state")
     assert_all_arrive(r, "last")
     assert r.relay.metric("outbox_source_losses_total") == 0

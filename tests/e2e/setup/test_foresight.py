@@ -154,6 +154,7 @@ def test_init_names_the_plugin_that_it_chose_and_what_that_costs(cluster, kafka,
         ((plugin,),) = r.sql(
             "SELECT plugin FROM pg_replication_slots WHERE database = %s", (r.dbname,)
         )
+        applied = " ".join(applied.split())
         assert f"chose {plugin}" in applied and "-- Plugin: " in script
         assert ("bulk job" in applied) == (plugin == "wal2json") == (layout == COLUMNS)
 
