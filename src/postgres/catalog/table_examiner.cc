@@ -152,7 +152,7 @@ std::vector<SettledDoubt> TableExaminer::take_settled() {
 std::vector<SettledDoubt> TableExaminer::give_up(const std::string& why) {
   interrupt();
   for (Case& each : cases_) {
-    if (!each.result) end_unseen(each, why);
+    if (!each.result) each.result = LookResult{TableVerdict::unknown, why};
   }
   return take_settled();
 }

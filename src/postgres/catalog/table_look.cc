@@ -254,7 +254,9 @@ LookResult judge_table(const TableDoubt& doubt, const TableLook& look,
     return {TableVerdict::whole};
   }
   const bool presumed_whole = finding.evidence == Evidence::faint && tally.unexplained() == 0;
-  if (presumed_whole && !(doubt.is_ours_alone && look.counters)) return {TableVerdict::whole};
+  if (presumed_whole && look.rows && !(doubt.is_ours_alone && look.counters)) {
+    return {TableVerdict::whole};
+  }
   const bool counts_may_agree = look.counters && !surplus;
   const bool holds_all = all_explained && (counts_may_agree || surplus_is_rollbacks);
   if (!earlier && (counts_may_agree || holds_all || tally.suspect > 0)) {
@@ -263,7 +265,7 @@ LookResult judge_table(const TableDoubt& doubt, const TableLook& look,
   // Counters lag, so they agree by chance unless the table has been quiet since the earlier look.
   const bool counts_agree = counts_may_agree && earlier && earlier->delivered == tally.delivered &&
                             look.counters->inserted == known;
-  if (counts_agree || (holds_all && tally.keeps_rows) || (presumed_whole && !surplus)) {
+  if (counts_agree || (holds_all && tally.keeps_rows) || (presumed_whole && counts_may_agree)) {
     return {TableVerdict::whole};
   }
   return {TableVerdict::unknown, why_unknown(doubt, look, tally)};

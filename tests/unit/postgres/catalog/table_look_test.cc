@@ -146,6 +146,15 @@ TEST_F(TableLookTest, ABusyListedTableIsNoAlarmForWhatTheProcessBeforeMayHaveSen
   EXPECT_EQ(verdict(), TableVerdict::unknown);
 }
 
+TEST_F(TableLookTest, AnOrdinarySignUpThatCannotBeReadNeedsItsCounter) {
+  doubt_.finding.evidence = Evidence::faint;
+  look_.rows.reset();
+  count(1, 0, 0);
+  EXPECT_EQ(verdict(), TableVerdict::unknown);
+  deliver("a", 110);
+  EXPECT_EQ(verdict(), TableVerdict::whole);
+}
+
 TEST_F(TableLookTest, AForgottenRowIsNotMissing) {
   hold("a", 110);
   deliver("a", 110);
