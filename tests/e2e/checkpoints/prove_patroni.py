@@ -48,6 +48,8 @@ def prove(short):
         cluster = stack.enter_context(PatroniCluster())
         cluster.primary().query(f"CREATE DATABASE {_DATABASE}")
         cluster.wait_for_replay()
+        # Unless it is paused, Patroni may drop a new slot before it has been told of it.
+        cluster.shell("patronictl pause --wait")
         lanes = [
             _Lane(stack, cluster, kafka, "at_least_once", "wal2json"),
             _Lane(stack, cluster, kafka, "exactly_once", "pgoutput"),
@@ -209,6 +211,7 @@ class _Run:
         for lane in self._lanes:
             say(lane.keep_slot)
         self._cluster.shell(" && ".join(lane.keep_slot for lane in self._lanes))
+        self._cluster.shell("patronictl resume --wait")
         for lane in self._lanes:
             lane.relay.start()
         self._writer.start()
