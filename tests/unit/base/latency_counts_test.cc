@@ -26,20 +26,30 @@ TEST(LatencyCounts, AClockThatIsAheadCountsAsZero) {
   EXPECT_DOUBLE_EQ(latency.sum(), 0);
 }
 
+// Each sample is compared with its own call, since a busy machine may stop any of them.
 TEST(StageTimer, EstimatesTheWholeFromASample) {
+  constexpr int kCalls = 3'200;
+  constexpr double kRounding = 1e-9;
   StageTimer timer;
-  const auto begin = std::chrono::steady_clock::now();
-  for (int i = 0; i < 3'200; ++i) {
+  int samples = 0;
+  for (int i = 0; i < kCalls; ++i) {
+    const double before = timer.seconds();
+    const auto begin = std::chrono::steady_clock::now();
     timer.run([&] {
       const auto until = std::chrono::steady_clock::now() + std::chrono::microseconds(20);
       while (std::chrono::steady_clock::now() < until) {
       }
       return i;
     });
+    const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
+    if (timer.seconds() > before) {
+      ++samples;
+      const double sample = (timer.seconds() - before) / StageTimer::kMeanGap;
+      EXPECT_GE(sample + kRounding, 20e-6);
+      EXPECT_LE(sample - kRounding, took.count());
+    }
   }
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
-  EXPECT_GT(timer.seconds(), 0.5 * 3'200 * 20e-6);
-  EXPECT_LT(timer.seconds(), 3 * took.count()) << "a busy machine may stop one sampled call";
+  EXPECT_NEAR(samples * static_cast<double>(StageTimer::kMeanGap), kCalls, 0.15 * kCalls);
 }
 
 TEST(StageTimer, GivesBackWhatTheCallGave) {
