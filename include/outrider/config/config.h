@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -133,6 +134,14 @@ struct RouterColumn {
   bool operator==(const RouterColumn&) const = default;
 };
 
+/// Event types, in which `*` stands for any text (route/event_filter.h).
+struct FilterConfig {
+  bool empty() const { return include.empty() && exclude.empty(); }
+
+  std::vector<std::string> include;  ///< Empty: all.
+  std::vector<std::string> exclude;
+};
+
 struct OutboxConfig {
   std::vector<std::string> tables = {"public.outbox"};  ///< Names and patterns (TableRule).
   std::vector<std::string> exclude_tables;              ///< What the patterns leave out.
@@ -147,6 +156,8 @@ struct OutboxConfig {
   bool source_headers = false;
   CloudEventsConfig cloudevents;
   MessageConfig messages;
+  /// The section `filter`. It is here because it decides, with the tables, what an event is.
+  FilterConfig filter;
   /// No option: what debezium.properties say, brought here by with_native_columns().
   std::vector<RouterColumn> router_columns;
 };
@@ -254,12 +265,19 @@ struct LimitConfig {
 /// rows: one by one. The others end whole partitions of a table that is partitioned by time.
 enum class CleanupMethod : std::uint8_t { rows, drop_partitions, detach_partitions };
 
+struct PipelineConfig;
+
 struct CleanupConfig {
   std::int64_t retention_ms = 0;  ///< 0: nothing is removed.
   CleanupMethod method = CleanupMethod::rows;
   std::string time_column = "created_at";
   std::int64_t rows_per_second = 10'000;
   std::int64_t days_ahead = 7;  ///< Partitions made before their day comes.
+  std::vector<std::string> other_slots;  ///< Must have passed a row, too.
+  std::vector<std::string> other_types;  ///< May go although no known filter selects them.
+  /// No options: whether other_slots is written, and all pipelines of the file (null: unknown).
+  bool names_other_slots = false;
+  std::shared_ptr<const std::vector<PipelineConfig>> file_pipelines;
 };
 
 struct PipelineConfig {
