@@ -202,15 +202,6 @@ Result<> check_types(std::span<const Column> of_table, const OutboxConfig& outbo
   return {};
 }
 
-std::optional<std::size_t> find_router_column(std::span<const Column> columns,
-                                              const RouterColumn& wanted) {
-  std::optional<std::size_t> found = find_column(columns, wanted.column);
-  for (std::size_t i = 0; !found && wanted.field_of != nullptr && i < columns.size(); ++i) {
-    if (wanted.field_of(columns[i].name) == wanted.column) found = i;
-  }
-  return found;
-}
-
 /// Columns of which Debezium's router makes nothing at all, in the words of its error.
 const char* unfit_for(RouterColumn::Kind kind, const Column& column) {
   using Kind = RouterColumn::Kind;
@@ -313,6 +304,15 @@ Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const O
   }
   OUTRIDER_TRY(check_types(columns, outbox, layout));
   return layout;
+}
+
+std::optional<std::size_t> find_router_column(std::span<const Column> columns,
+                                              const RouterColumn& wanted) {
+  std::optional<std::size_t> found = find_column(columns, wanted.column);
+  for (std::size_t i = 0; !found && wanted.field_of != nullptr && i < columns.size(); ++i) {
+    if (wanted.field_of(columns[i].name) == wanted.column) found = i;
+  }
+  return found;
 }
 
 Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,

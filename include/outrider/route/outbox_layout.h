@@ -65,6 +65,8 @@ struct OutboxLayout {
 Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const OutboxConfig& outbox,
                                         const RouteConfig& route);
 
+std::optional<std::size_t> find_router_column(std::span<const Column> columns,
+                                              const RouterColumn& wanted);
 /// The columns that Debezium's router reads (OutboxConfig::router_columns). Errors: as above, and
 /// for a type with which that router fails on every row. What may be missing is left out.
 Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,

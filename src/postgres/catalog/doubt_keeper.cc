@@ -15,10 +15,7 @@ std::optional<std::size_t> find_id_column(std::span<const Column> columns,
     return layout ? std::optional(layout->id) : std::nullopt;
   }
   const std::vector<RouterColumn>& read = settings.outbox.router_columns;  // The id is the first.
-  const auto id =
-      read.empty() ? columns.end() : std::ranges::find(columns, read.front().column, &Column::name);
-  if (id == columns.end()) return std::nullopt;
-  return static_cast<std::size_t>(id - columns.begin());
+  return read.empty() ? std::nullopt : find_router_column(columns, read.front());
 }
 
 }  // namespace

@@ -24,11 +24,10 @@ ConnectionOptions with_short_lock_timeout(ConnectionOptions options) {
 
 }  // namespace
 
-TableExaminer::TableExaminer(EventLoop& loop, ConnectionOptions options, const RecentRows& recent,
-                             const Connector& connector)
+TableExaminer::TableExaminer(EventLoop& loop, ConnectionOptions options, const RecentRows& recent)
     : recent_(recent),
       options_(with_short_lock_timeout(std::move(options))),
-      runner_(connector(loop, options_)) {}
+      runner_(libpq_connector(loop, options_)) {}
 
 void TableExaminer::add(std::vector<TableDoubt> doubts) {
   for (TableDoubt& doubt : doubts) {

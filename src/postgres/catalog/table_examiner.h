@@ -22,8 +22,7 @@ class TableExaminer {
   static constexpr std::chrono::seconds kCountersSettle{11};
   static constexpr int kTriesMax = 64;
 
-  TableExaminer(EventLoop& loop, ConnectionOptions options, const RecentRows& recent,
-                const Connector& connector = libpq_connector);
+  TableExaminer(EventLoop& loop, ConnectionOptions options, const RecentRows& recent);
 
   void add(std::vector<TableDoubt> doubts);
   /// `passed`: the stream has delivered everything that was committed before it.
