@@ -88,20 +88,16 @@ void check_kafka_settings(const PipelineConfig& config, PipelineCheck& check) {
   settings.topics = config.kafka.topics;
   settings.in_flight_records_max = config.limits.records_cap();
   settings.in_flight_bytes_max = config.limits.bytes_cap();
-  const Result<> whole = check_producer_settings(settings);
-  if (whole) return;
-  check.problems.push_back(whole.error());
-  const auto is_new = [&whole](const Result<>& checked) {
-    return !checked && checked.error().message != whole.error().message;
+  if (check_producer_settings(settings)) return;
+  const auto passes = [&check](const Result<>& checked) {
+    if (!checked) check.problems.push_back(checked.error());
+    return checked.has_value();
   };
-  std::erase_if(settings.properties, [&](const auto& property) {
-    const Result<> checked = check_user_property(property.first, property.second);
-    if (is_new(checked)) check.problems.push_back(checked.error());
-    return !checked;
+  const bool login_fits = passes(check_oauth(settings));
+  std::erase_if(settings.properties, [&passes](const auto& property) {
+    return !passes(check_user_property(property.first, property.second));
   });
-  if (Result<> checked = check_producer_settings(settings); is_new(checked)) {
-    check.problems.push_back(std::move(checked).error());
-  }
+  if (login_fits) passes(check_producer_settings(settings));
 }
 
 }  // namespace outrider

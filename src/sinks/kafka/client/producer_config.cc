@@ -180,33 +180,6 @@ Result<> check_property(const std::string& name, const std::string& value) {
   return {};
 }
 
-// Where the token of a login by OAUTHBEARER is to come from; librdkafka's own way to fetch one
-// (OIDC) is there only if it was built with it (Debian 12's was not).
-Result<> check_oauth(const rd_kafka_conf_t* conf, const ProducerSettings& settings) {
-  const bool oidc = uses_oidc(settings);
-  if (oidc && get_property(conf, "builtin.features").find("oidc") == std::string::npos) {
-    return fail(
-        ErrorKind::configuration,
-        std::string("kafka property \"sasl.oauthbearer.method\" cannot be \"oidc\": "
-                    "librdkafka ") +
-            rd_kafka_version_str() + " of this machine was built without it",
-        "use a release of outrider, whose librdkafka has OIDC, or let somebody else fetch the "
-        "token and name its file in kafka.oauth.token_file");
-  }
-  if (uses_oauth(settings) && !oidc && !settings.oauth.read) {
-    return fail(ErrorKind::configuration,
-                "kafka property \"sasl.mechanism\" is OAUTHBEARER, and there is no token",
-                "set sasl.oauthbearer.method: oidc, kafka.aws_iam or kafka.oauth.token_file");
-  }
-  if (settings.oauth.read && (oidc || !uses_oauth(settings))) {
-    return fail(
-        ErrorKind::configuration, settings.oauth.option + " is set, and the login does not use it",
-        oidc ? "remove " + settings.oauth.option + " or the property sasl.oauthbearer.method"
-             : "set sasl.mechanism: OAUTHBEARER in kafka.properties");
-  }
-  return {};
-}
-
 Result<> set_all(rd_kafka_conf_t* conf,
                  std::initializer_list<std::pair<const char*, std::int64_t>> settings) {
   for (const auto& [name, value] : settings) {
@@ -368,7 +341,7 @@ Result<ConfHandle> make_producer_conf(const ProducerSettings& settings,
   OUTRIDER_TRY(set_all(conf.get(), {{"socket.timeout.ms", socket_ms}}));
   rd_kafka_conf_set_closesocket_cb(conf.get(), close_discarding);
   OUTRIDER_TRY(set_queue_limits(conf.get(), settings));
-  OUTRIDER_TRY(check_oauth(conf.get(), settings));
+  OUTRIDER_TRY(check_oauth(settings));
   for (const auto& [name, value] : settings.properties) {
     OUTRIDER_TRY(check_property(name, value));
     OUTRIDER_TRY(set_property(conf.get(), name, value));
@@ -403,7 +376,7 @@ Result<ConfHandle> make_writer_conf(const ProducerSettings& settings) {
 Result<ConfHandle> make_reader_conf(const ProducerSettings& settings) {
   OUTRIDER_TRY(check_servers(settings));
   ConfHandle conf(rd_kafka_conf_new());
-  OUTRIDER_TRY(check_oauth(conf.get(), settings));
+  OUTRIDER_TRY(check_oauth(settings));
   OUTRIDER_TRY(set_property(conf.get(), "client.id", "outrider"));
   for (const auto& [name, value] : settings.properties) {
     OUTRIDER_TRY(set_property(conf.get(), name, value));
@@ -414,6 +387,34 @@ Result<ConfHandle> make_reader_conf(const ProducerSettings& settings) {
   }
   OUTRIDER_TRY(set_property(conf.get(), "bootstrap.servers", settings.bootstrap_servers));
   return conf;
+}
+
+// Where the token of a login by OAUTHBEARER is to come from; librdkafka's own way to fetch one
+// (OIDC) is there only if it was built with it (Debian 12's was not).
+Result<> check_oauth(const ProducerSettings& settings) {
+  const bool oidc = uses_oidc(settings);
+  const ConfHandle conf(rd_kafka_conf_new());
+  if (oidc && get_property(conf.get(), "builtin.features").find("oidc") == std::string::npos) {
+    return fail(
+        ErrorKind::configuration,
+        std::string("kafka property \"sasl.oauthbearer.method\" cannot be \"oidc\": "
+                    "librdkafka ") +
+            rd_kafka_version_str() + " of this machine was built without it",
+        "use a release of outrider, whose librdkafka has OIDC, or let somebody else fetch the "
+        "token and name its file in kafka.oauth.token_file");
+  }
+  if (uses_oauth(settings) && !oidc && !settings.oauth.read) {
+    return fail(ErrorKind::configuration,
+                "kafka property \"sasl.mechanism\" is OAUTHBEARER, and there is no token",
+                "set sasl.oauthbearer.method: oidc, kafka.aws_iam or kafka.oauth.token_file");
+  }
+  if (settings.oauth.read && (oidc || !uses_oauth(settings))) {
+    return fail(
+        ErrorKind::configuration, settings.oauth.option + " is set, and the login does not use it",
+        oidc ? "remove " + settings.oauth.option + " or the property sasl.oauthbearer.method"
+             : "set sasl.mechanism: OAUTHBEARER in kafka.properties");
+  }
+  return {};
 }
 
 Result<> check_user_property(const std::string& name, const std::string& value) {

@@ -42,6 +42,8 @@ std::optional<std::chrono::microseconds> linger_of(const ProducerSettings& setti
 /// batches alone, and a value that the user has set stays.
 std::chrono::milliseconds request_timeout(const ProducerSettings& settings, int timeouts = 0);
 
+/// Checks that the login and the source of its OAuth token fit together.
+Result<> check_oauth(const ProducerSettings& settings);
 /// Checks one entry of kafka.properties by itself.
 Result<> check_user_property(const std::string& name, const std::string& value);
 
