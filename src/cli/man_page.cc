@@ -43,14 +43,17 @@ std::string options_text(const CommandTree& command) {
   return text;
 }
 
-void add_command(const CommandTree& command, const std::string& path, std::string& text) {
+void add_command(const CommandTree& command, const std::string& path, const std::string& exit_codes,
+                 std::string& text) {
   text += ".SS \"outrider " + escaped(path) + "\"\n" + escaped(command.help) + ".\n" +
           options_text(command);
   if (!command.footer.empty() && command.commands.empty() &&
-      command.footer.find("Exit codes:") == std::string::npos) {
+      !command.footer.starts_with(exit_codes)) {
     text += ".P\n" + escaped(command.footer) + (command.footer.back() == '\n' ? "" : "\n");
   }
-  for (const CommandTree& each : command.commands) add_command(each, path + " " + each.name, text);
+  for (const CommandTree& each : command.commands) {
+    add_command(each, path + " " + each.name, exit_codes, text);
+  }
 }
 
 }  // namespace
@@ -65,7 +68,7 @@ std::string man_page(const CommandTree& tree, const std::string& version) {
       ".\nEvery option of the configuration file: \\fBoutrider options\\fR.\n"
       ".SH OPTIONS\n" +
       options_text(tree) + ".SH COMMANDS\n";
-  for (const CommandTree& command : tree.commands) add_command(command, command.name, text);
+  for (const CommandTree& each : tree.commands) add_command(each, each.name, tree.footer, text);
   return text + ".SH EXIT STATUS\n.nf\n" + escaped(tree.footer) +
          ".fi\n.SH SEE ALSO\n\\fBpsql\\fR(1)\n";
 }
