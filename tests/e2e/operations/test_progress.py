@@ -27,6 +27,8 @@ TIMEOUT_S = 1
 #: What a stall may take beyond the timeout to be reported.
 MARGIN_S = 10
 LINE_MAX = 200
+#: Between two samples of /readyz. No result depends on it: deadlines and answers decide.
+SAMPLE_INTERVAL_S = 0.05
 TABLES = f"{plain()}; CREATE TABLE bulk (number integer)"
 POLLING = {"source": {"mode": "polling", "polling": {"interval_ms": 100}}}
 SNAPSHOT = {"source": {"snapshot": "initial", "create_slot": True}}
@@ -88,14 +90,14 @@ def assert_stopped(rig, cause, timeout_s=TIMEOUT_S, lasting_s=0.5):
         if code == 503 and re.search(cause, body):
             break
         assert time.monotonic() < deadline, f"{code} {body}\n{rig.relay.log_text()[-3000:]}"
-        time.sleep(0.05)
+        time.sleep(SAMPLE_INTERVAL_S)
     print(body)
     end = time.monotonic() + lasting_s
     while time.monotonic() < end:
         code, body = rig.relay.get("/readyz", timeout_s=20)
         (line,) = body.splitlines()
         assert code == 503 and len(line) <= LINE_MAX, body
-        time.sleep(0.05)
+        time.sleep(SAMPLE_INTERVAL_S)
 
 
 def assert_recovers(rig, count=2):
@@ -115,7 +117,7 @@ def ready_throughout(relay, at_least_s=4 * TIMEOUT_S):
         answers = set()
         while not done.is_set() or time.monotonic() < end:
             answers.add(relay.get("/readyz", timeout_s=20))
-            time.sleep(0.05)
+            time.sleep(SAMPLE_INTERVAL_S)
         return answers
 
     with ThreadPoolExecutor() as pool:

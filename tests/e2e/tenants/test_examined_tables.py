@@ -1,27 +1,16 @@
 """A table in doubt is examined: an alarm means a missing row, and holds back only that table."""
 
-import contextlib
-
 import pytest
 
 from support.cleanup import wait_until
-from support.rigs.footprint import COLUMNS, counting_cluster
+from support.rigs.footprint import COLUMNS
 from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
 from support.rigs.migrating_tenants import HARMFUL, MigratingTenants
 
 
-@pytest.fixture(scope="module")
-def cluster():
-    with counting_cluster() as made:
-        yield made
-
-
 @pytest.fixture
-def tenants(cluster, kafka):
-    with contextlib.ExitStack() as stack:
-        yield lambda **options: stack.enter_context(
-            contextlib.closing(MigratingTenants(cluster, kafka, **options))
-        ).start_cleaning()
+def tenants(make):
+    return lambda **options: make(MigratingTenants, **options).start_cleaning()
 
 
 def test_rows_from_before_alter_publication_are_an_alarm_and_hold_back_no_other_table(tenants):

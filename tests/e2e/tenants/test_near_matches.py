@@ -7,17 +7,11 @@ import re
 import pytest
 
 from support.cleanup import wait_until
-from support.rigs.footprint import COLUMNS, Installed, counting_cluster, many_tenants
+from support.rigs.footprint import COLUMNS, Installed, many_tenants
 from support.rigs.neighbours import outrider
 from support.rigs.tenants import Tenants
 
 FAST = {"watch_interval_ms": 100}
-
-
-@pytest.fixture(scope="module")
-def cluster():
-    with counting_cluster() as made:
-        yield made
 
 
 def problems(r):

@@ -1,6 +1,7 @@
 """Sign-ups that overlap, the publication of all tables, and restores under the event trigger."""
 
 import contextlib
+import functools
 import json
 import random
 import re
@@ -10,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.cleanup import wait_until
-from support.rigs.footprint import COLUMNS, Installed, counting_cluster
+from support.rigs.footprint import COLUMNS, Installed
 from support.rigs.neighbours import outrider
 from support.rigs.relay import EXIT_CONFIGURATION
 from support.rigs.tenant_database import published
@@ -30,21 +31,9 @@ class Unwatched(Tenants):
         return self.told
 
 
-@pytest.fixture(scope="module")
-def cluster():
-    with counting_cluster() as made:
-        yield made
-
-
 @pytest.fixture
-def make(cluster, kafka):
-    with contextlib.ExitStack() as stack:
-
-        def made(kind, *words, over=FAST, **options):
-            r = kind(cluster, kafka, *words, over=over, **options)
-            return stack.enter_context(contextlib.closing(r))
-
-        yield made
+def make(make):
+    return functools.partial(make, over=FAST)
 
 
 def session(r):

@@ -7,7 +7,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.proofs import PLUGINS
-from support.rigs.footprint import COLUMNS, Installed, counting_cluster, many_tables
+from support.rigs.footprint import COLUMNS, Installed, many_tables
 from support.rigs.neighbours import outrider
 from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_FATAL
@@ -18,18 +18,9 @@ PLUGIN = pytest.mark.parametrize("plugin", PLUGINS)
 TRIGGER = pytest.mark.parametrize("trigger", [True, False], ids=["trigger", "bare"])
 
 
-@pytest.fixture(scope="module")
-def cluster():
-    with counting_cluster() as made:
-        yield made
-
-
 @pytest.fixture
-def tenants(cluster, kafka):
-    with contextlib.ExitStack() as stack:
-        yield lambda **options: stack.enter_context(
-            contextlib.closing(Tenants(cluster, kafka, over=FAST, **options))
-        )
+def tenants(make):
+    return lambda **options: make(Tenants, over=FAST, **options)
 
 
 def stop_with_checkpoint(r):

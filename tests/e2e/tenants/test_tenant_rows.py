@@ -7,7 +7,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.rigs.control import command, obeyed, socket_in
-from support.rigs.footprint import COLUMNS, counting_cluster
+from support.rigs.footprint import COLUMNS
 from support.rigs.log_messages import SNAPSHOT_END
 from support.rigs.neighbours import outrider
 from support.rigs.positions import committed, stored_position
@@ -22,24 +22,14 @@ SNAPSHOT = {"source": {"snapshot": "initial"}}
 TRIGGER = pytest.mark.parametrize("trigger", [True, False], ids=["trigger", "bare"])
 
 
-@pytest.fixture(scope="module")
-def cluster():
-    with counting_cluster() as made:
-        yield made
-
-
 @pytest.fixture
-def tenants(cluster, kafka):
-    with contextlib.ExitStack() as stack:
+def tenants(make):
+    def made(over, *layout, **options):
+        r = make(Tenants, "; ".join(layout) or "SELECT", over=merged(FAST, over), **options)
+        socket_in(r.relay)
+        return r
 
-        def make(over, *layout, **options):
-            sql = "; ".join(layout) or "SELECT"
-            r = Tenants(cluster, kafka, sql, over=merged(FAST, over), **options)
-            stack.enter_context(contextlib.closing(r))
-            socket_in(r.relay)
-            return r
-
-        yield make
+    return made
 
 
 def table(name, columns=COLUMNS):
