@@ -35,13 +35,18 @@ def sources(revision):
         yield Path(folder)
 
 
-def expect_failures(tree, tests):
-    """Each fault must make one of its tests fail. The reasons are printed, to be read."""
-    shutil.copytree(Path(ROOT, "tests"), tree / "tests", dirs_exist_ok=True)
+def share_downloads(tree):
+    """Lets the tests of another copy of the sources use what ours have fetched."""
     (tree / "build").mkdir(exist_ok=True)
     for fetched in _FETCHED:
         Path(ROOT, "build", fetched).mkdir(parents=True, exist_ok=True)
         (tree / "build" / fetched).symlink_to(Path(ROOT, "build", fetched))
+
+
+def expect_failures(tree, tests):
+    """Each fault must make one of its tests fail. The reasons are printed, to be read."""
+    shutil.copytree(Path(ROOT, "tests"), tree / "tests", dirs_exist_ok=True)
+    share_downloads(tree)
     results = run_pytest(_nodes(tests), say, str(tree / "tests"))
     unnoticed = []
     for fault, names in tests.items():

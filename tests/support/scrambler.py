@@ -1,7 +1,8 @@
 """Replaces the prose in the string literals of C++ sources by random letters.
 
-Each word is replaced anew wherever it stands, so code that searches for a sentence of another file
-no longer finds it. SQL, format fields, option names and capitals stay.
+Each occurrence of a word gets a token of its own, so code that searches for a sentence of another
+place no longer finds it. A token is as long as its word, so lines are cut and wrapped as before.
+SQL, format fields, option names, capitals and words of one or two letters stay.
 """
 
 import re
@@ -41,22 +42,27 @@ FOREIGN = {
 }
 #: Names and marks in the database and in sql/, which only look like prose.
 NOT_PROSE = (
-    "created by outrider|outrider polling |-- end of objects|timestamp without time zone"
-    "| BETWEEN o.|, FAILOVER true)| (FAILOVER true)"
+    "created by outrider|outrider polling |-- begin of objects\\n|-- end of objects"
+    "|timestamp without time zone| BETWEEN o.|, FAILOVER true)| (FAILOVER true)"
 )
 
 _LITERAL = r'"(?:[^"\\\n]|\\.)*"'
 _TOKEN = re.compile(
     rf"""//[^\n]*|/\*.*?\*/|\#include[^\n]*|R"(\w*)\(.*?\)\1"|(?<!\w)'(?:[^'\\]|\\.)+'"""
+    rf"|\.words =\s*{_LITERAL}|\{{{_LITERAL}, \d[\w' <]*\}}"  # Lists of values and of units.
     rf"|(?P<literals>{_LITERAL}(?:\s*{_LITERAL})*)",
     re.DOTALL,
 )
-_WORD = re.compile(r"""(?<=[ "(])[a-z]+(?=[ ")]|[,;:.][ "])""")
+_WORD = re.compile(r"""(?<=[ "(])[A-Za-z][a-z]{2,}(?=[,;:.]?(?:[ "]|\\n)|\))""")
 _PROSE = re.compile(r"""(?<=[ "(])[A-Za-z]+ [a-z]+(?=[ ")]|[,;:.][ "])""")
 _SQL = re.compile(
     r"\b(SELECT|FROM|WHERE|AS|AND|OR|ON|SET|IS|NOT|NULL|JOIN|CREATE|GRANT|THEN|BY|INTO|TO)\b"
     r"|pg_catalog"
 )
+# Our SQL has its keywords in capitals, so three words in a row are a message beside or inside it.
+_SENTENCE = re.compile(r"""[ "](?:[a-z]+ ){2,}[a-z]+[,;:.]?[ "]""")
+# The capital in second place tells a token from other words. In JSON it may follow an escape.
+_SCRAMBLED = re.compile(r"(?:(?<![A-Za-z0-9\\])|(?<=\\n))[a-z][A-Z][a-z]+(?![A-Za-z0-9])")
 
 
 def literals(phrases):
@@ -64,23 +70,43 @@ def literals(phrases):
     return [f'"{phrase}"' for phrase in phrases.split("|")]
 
 
-def prose_in(text, path):
-    """The matches of the runs of adjacent literals that are to be scrambled."""
-    kept = {*literals(FOREIGN.get(path, "")), *literals(NOT_PROSE)}
-    for token in _TOKEN.finditer(text):
-        run = token["literals"]
-        if run and run not in kept and _PROSE.search(run) and not _SQL.search(run):
-            yield token
+class Scrambler:
+    """`words` is {token: the word that it stands for}."""
+
+    def __init__(self, chance):
+        self._chance = chance
+        self.words = {}
+
+    def scrambled(self, text, path):
+        """`path` is relative to the checkout."""
+        kept = {*literals(FOREIGN.get(path, "")), *literals(NOT_PROSE)}
+
+        def replace(match):
+            run = match["literals"]
+            if not run or run in kept or not _PROSE.search(run):
+                return match[0]
+            if _SQL.search(run):
+                return _SENTENCE.sub(lambda part: _WORD.sub(self._token, part[0]), run)
+            return _WORD.sub(self._token, run)
+
+        return _TOKEN.sub(replace, text)
+
+    def _token(self, word):
+        while True:
+            first, second, *rest = self._chance.choices(string.ascii_lowercase, k=len(word[0]))
+            token = "".join([first, second.upper(), *rest])
+            if token not in self.words:
+                self.words[token] = word[0]
+                return token
 
 
-def scrambled(text, path, chance):
-    """Returns the new text and the count of changes. `path` is relative to the checkout."""
+def unscrambled(text, words):
+    """The text with the words back in place of their tokens; the program may have added an s."""
 
-    def letters(word):
-        return "".join(chance.choices(string.ascii_lowercase, k=len(word[0])))
+    def word(match):
+        token = match[0]
+        if token not in words and token.endswith("s") and token[:-1] in words:
+            return words[token[:-1]] + "s"
+        return words.get(token, token)
 
-    parts, end = [], 0
-    for token in prose_in(text, path):
-        parts += [text[end : token.start()], _WORD.sub(letters, token[0])]
-        end = token.end()
-    return "".join([*parts, text[end:]]), len(parts) // 2
+    return _SCRAMBLED.sub(word, text)

@@ -7,7 +7,7 @@ The test runs have the same tests on today's code, so the short form only finds 
 from support import released_tests
 from support.downloads import released
 
-TESTS = {
+_DELIVERY = {
     "a checkpoint hides the gap of a failover": [
         "test_gaps.py::test_a_slot_remade_after_a_failover_stops_every_start",
     ],
@@ -64,6 +64,9 @@ TESTS = {
     "a schema that is too large holds every row": [
         "test_schema_registry.py::test_a_schema_that_is_too_large_holds_up_no_other_row",
     ],
+}
+#: What the release said about itself was inferred from side signs, or from wording.
+INFERENCES = {
     "ready while a dead standby holds the events back": [
         "test_progress.py::test_a_dead_standby_in_synchronized_standby_slots",
         "test_foresight.py::test_doctor_names_the_standby_slots_that_hold_events_back",
@@ -111,6 +114,7 @@ TESTS = {
         "test_sign_ups.py::test_a_parallel_restore_of_tenants_works_under_the_trigger",
     ],
 }
+TESTS = _DELIVERY | INFERENCES
 
 
 def prove(short):

@@ -1,257 +1,129 @@
-"""With the prose of every message scrambled, exit codes, readiness and verdicts stay the same.
+"""With the prose of every message scrambled, the tests of faults pass as they are.
 
-The long form builds such a relay, which takes about three minutes of CPU time. It then stages each
-fault for the normal relay and for that one. TEST_SEED chooses other letters. The short form only
-checks that the scrambler still fits the sources.
+The long form builds such a relay from the last commit, and runs that commit's tests against it.
+They read its output with the words put back, so a test that fails here and nowhere else has found
+code that decides by our own wording. TEST_SEED chooses other letters. The short form only checks
+that the scrambler still fits the sources, and that the tests exist.
 """
 
-import contextlib
 import json
 import os
 import random
-import shutil
 import subprocess
+import tempfile
 from pathlib import Path
+from unittest import mock
 
-from support import cleanup, scrambler
-from support.cleanup import wait_until
+from e2e.compatibility.prove_latest_release_faults import INFERENCES
+from support import named_tests, released_tests, scrambler, unscrambling
 from support.downloads import released
 from support.paths import CHECKOUT
 from support.proofs import say
-from support.rigs.published import InitRig, plain
-from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_POISON, binary
-from support.servers.kafka_broker import KafkaBroker
-from support.servers.postgres_cluster import PostgresCluster
 
-PATIENCE_S = 60
-_SETTINGS = {
-    "limits": {"stall_timeout_ms": 2_000},
-    "kafka": {"topics": {"create": False}},
-    "dead_letters": {"on_poison": "stop"},
+#: By file; an empty list stands for all of its tests.
+_TESTS = {
+    "test_progress.py": [],
+    "test_error_causes.py": [],
+    "test_examined_tables.py": [],
+    "test_passing_states.py": [],
+    "test_fault_messages.py": [
+        "broker_down",
+        "database_down",
+        "missing_topic_which_only_the_relay_knows_of",
+        "denied_topic",
+        "poison_row",
+        "poison_row_that_ends_the_relay",
+        "lost_slot_after_the_relay_has_exited",
+        "lost_slot_while_the_process_lives_on",
+        "lost_slot_that_the_server_has_invalidated",
+    ],
+    "test_relay_life.py": [
+        "exit_codes_tell_kinds_apart",
+        "typo_or_broken_guarantee_in_the_configuration_is_refused",
+        "rotated_password_is_read_again_at_reconnect",
+        "second_signal_ends_at_once_with_its_own_code",
+        "stop_with_the_broker_gone_ends_within_its_limit",
+    ],
+    "test_faults_postgres.py": [
+        "database_down_at_start_and_for_a_while_in_mid_run",
+        "slot_dropped_while_streaming_is_not_a_passing_fault",
+        "slot_recreated_ahead_of_the_relay_is_a_gap_not_progress",
+        "tls_misconfiguration_is_neither_swallowed_nor_downgraded",
+    ],
+    "test_gaps.py": ["the_clean_up_keeps_the_rows_of_an_accepted_gap"],
+    "test_catalogue.py": [
+        "dropped_membership_stops_and_the_next_start_is_refused_until_it_is_back",
+        "membership_made_anew_while_stopped_is_reported_at_the_start",
+        "no_false_alarm_over_restarts_or_ordinary_changes",
+        "catalogue_drift_under_pgoutput_is_loud",
+        "outbox_table_renamed_or_unlogged_under_wal2json_is_loud",
+    ],
+    "test_stalls.py": [],
+    "test_forbidden_topic.py": [],
+    "test_refused_rows.py": ["five_kinds_of_poison_among_good_rows_are_kept_with_their_reasons"],
+    "test_rabbitmq.py": [],
+    "test_rabbitmq_logins.py": [],
+    "test_sqs.py": [],
 }
 
 
 def prove(short):
-    texts, count = _scrambled_sources(random.Random(int(os.environ.get("TEST_SEED", "1"))))
-    say(f"{count:,} texts are scrambled")
     if short:
+        _scrambled_sources(CHECKOUT)
+        say(f"{len(named_tests.collected(_nodes()))} cases")
         return
-    programs = {"normal": binary(), "scrambled": _build(texts)}
-    with KafkaBroker() as kafka, PostgresCluster() as cluster:
-        kafka.create_topics(
-            "outrider.positions", partitions=1, config={"cleanup.policy": "compact"}
-        )
-        wrong = [
-            stage.__name__
-            for stage, expected in _FAULTS
-            if not _agree(stage, expected, programs, cluster, kafka)
-        ]
-    assert not wrong, f"verdicts differ: {wrong}"
-    say(f"{len(_FAULTS)} faults have the same verdicts under both wordings")
+    head = ["git", "-C", CHECKOUT, "rev-parse", "--short", "HEAD"]
+    commit = subprocess.check_output(head, text=True).strip()
+    with tempfile.TemporaryDirectory(prefix="outrider-scrambled-") as folder:
+        results = _run_tests(commit, _build(commit, Path(folder)), Path(folder, "tree"))
+    named_tests.check(results)
+    translated = sum(unscrambling.TRANSLATED in result.output for result in results)
+    assert translated, "no test has seen a scrambled word"
+    say(f"{len(results)} cases of {commit} pass; {translated} of them have read scrambled words")
 
 
-def _scrambled_sources(chance):
-    """Returns {path: text} of the C++ sources, and how many texts in them have changed."""
-    texts, count = {}, 0
-    for file in sorted([*CHECKOUT.glob("src/**/*.*"), *CHECKOUT.glob("include/**/*.h")]):
-        if file.suffix not in (".cc", ".h"):
-            continue
-        path, text = str(file.relative_to(CHECKOUT)), file.read_text(encoding="utf-8")
-        texts[path], changed = scrambler.scrambled(text, path, chance)
-        count += changed
+def _nodes():
+    names = [name for tests in INFERENCES.values() for name in tests]
+    names = [name for name in names if _TESTS.get(name.partition("::")[0]) != []]
+    for file, tests in _TESTS.items():
+        names += [f"{file}::test_{test}" for test in tests] or [file]
+    return [named_tests.node_of(name) for name in names]
+
+
+def _scrambled_sources(tree):
+    """Returns {file: text} of the C++ sources, and {token: word}."""
+    mixer = scrambler.Scrambler(random.Random(int(os.environ.get("TEST_SEED", "1"))))
+    texts = {
+        file: mixer.scrambled(file.read_text(encoding="utf-8"), str(file.relative_to(tree)))
+        for file in sorted([*tree.glob("src/**/*.*"), *tree.glob("include/**/*.h")])
+        if file.suffix in (".cc", ".h")
+    }
     for path, phrases in scrambler.FOREIGN.items():
-        gone = [one for one in scrambler.literals(phrases) if one not in texts[path]]
+        gone = [one for one in scrambler.literals(phrases) if one not in texts[tree / path]]
         assert not gone, f"{path} no longer looks for {gone}"
-    assert '" may be missing in "' not in texts["src/relay/slot_judge.cc"]
-    return texts, count
+    judge = tree / "src/relay/slot_judge.cc"
+    assert " may be missing in " not in texts[judge]
+    assert " may be missing in " in scrambler.unscrambled(texts[judge], mixer.words)
+    say(f"{len(mixer.words):,} words are scrambled")
+    return texts, mixer.words
 
 
-def _build(texts):
-    folder = Path(cleanup.temporary_directory("outrider-scrambled-"))
-    source = folder / "source"
-    listing = ["git", "-C", CHECKOUT, "ls-files", "--cached", "--others", "--exclude-standard"]
-    for path in subprocess.check_output(listing, text=True).splitlines():
-        if (CHECKOUT / path).is_file():
-            (source / path).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(CHECKOUT / path, source / path)
-    for path, text in texts.items():
-        (source / path).write_text(text, encoding="utf-8")
-    released.build_unoptimised(source, folder / "outrider")
-    return str(folder / "outrider")
+def _build(commit, folder):
+    source, program = folder / "source", folder / "outrider"
+    source.mkdir()
+    released.extract(commit, source)
+    texts, words = _scrambled_sources(source)
+    for file, text in texts.items():
+        file.write_text(text, encoding="utf-8")
+    released.build_unoptimised(source, program)
+    unscrambling.dictionary_of(program).write_text(json.dumps(words), encoding="ascii")
+    return program
 
 
-def _agree(stage, expected, programs, cluster, kafka):
-    verdicts, causes = {}, {}
-    for wording, program in programs.items():
-        with contextlib.closing(_Stage(cluster, kafka, program)) as r:
-            stage(r)
-            verdicts[wording], causes[wording] = r.verdict(expected)
-            assert ("outrider starts" in r.relay.log_text()) == (wording == "normal")
-    agree = verdicts["normal"] == verdicts["scrambled"]
-    say(f"{stage.__name__.strip('_')}: {verdicts['normal'] if agree else verdicts}")
-    say(f"    {causes['scrambled'][:90]}")
-    return agree and expected.items() <= verdicts["normal"].items()
-
-
-class _Stage(InitRig):
-    """`program` is the relay. The commands around it are the normal ones."""
-
-    def __init__(self, cluster, kafka, program):
-        cluster.start()
-        super().__init__(cluster, kafka, plain(), over=_SETTINGS)
-        self._tell = False
-        self.program = program
-        self.undo = contextlib.ExitStack()
-        self.init()
-
-    def close(self):
-        self.relay.kill()
-        self.undo.close()
-        super().close()
-
-    def launch(self):
-        self.start(wait_ready=False, program=self.program)
-
-    def relay_a_row(self):
-        self.start(timeout_s=PATIENCE_S, program=self.program).write("1")
-        self.wait_confirmed(PATIENCE_S)
-        return self
-
-    def verdict(self, expected):
-        """Waits for the expected verdict, and returns the last one seen with its message."""
-        seen = {}, ""
-
-        def reached():
-            nonlocal seen
-            seen = self._look() or seen
-            return expected.items() <= seen[0].items()
-
-        with contextlib.suppress(TimeoutError):
-            wait_until(reached, PATIENCE_S, "the verdict", 0.2)
-        return seen
-
-    def _look(self):
-        exit_code = self.relay.exit_code()
-        if exit_code is None:
-            readiness, (code, body) = self.relay.get("/readyz")[0], self.relay.get("/status")
-            if code != 200:
-                return None
-        else:
-            note = Path(self.relay.config["control"]["socket"] + ".exit")
-            readiness, body = None, note.read_text(encoding="utf-8")
-        (status,) = json.loads(body)["pipelines"]
-        fault = status["fault"] or {}
-        verdict = {"exit": exit_code, "readyz": readiness}
-        verdict |= {name: fault.get(name) for name in ("state", "code", "side", "events")}
-        verdict["gap"] = any(e["events_may_be_missing"] for e in status.get("recent_errors", ()))
-        return verdict, status["message"]
-
-
-# The faults ---------------------------------------------------------------------------------------
-
-
-def _database_down_with_an_odd_name(r):
-    folder = os.path.join(r.relay.directory, "certificates may be missing")
-    r.configure({"source": {"dsn": f"host='{folder}' dbname=shop"}}).launch()
-
-
-def _database_goes_down(r):
-    r.relay_a_row().cluster.stop("immediate")
-
-
-def _wrong_password(r):
-    rules = Path(r.cluster.data_dir, "pg_hba.conf")
-    before = rules.read_text(encoding="utf-8")
-    r.undo.callback(r.cluster.reload)
-    r.undo.callback(rules.write_text, before, encoding="utf-8")
-    rules.write_text(f"host all {r.slot} all scram-sha-256\n{before}", encoding="utf-8")
-    r.cluster.restart()
-    r.configure({"source": {"dsn": r.cluster.dsn(r.dbname, r.slot) + " password=wrong"}}).launch()
-
-
-def _missing_column(r):
-    r.configure({"outbox": {"columns": {"payload": "body"}}}).launch()
-
-
-def _broker_down(r):
-    r.relay_a_row().kafka.kill()
-    r.undo.callback(r.kafka.start)
-
-
-def _broker_frozen(r):
-    r.relay_a_row().kafka.freeze()
-    r.undo.callback(r.kafka.thaw)
-    r.write("2")
-
-
-def _missing_topic(r):
-    r.configure({"route": {"topic": ""}})
-    r.start(timeout_s=PATIENCE_S, program=r.program).write("1")
-
-
-def _poison_row(r):
-    r.relay_a_row().write("x" * 1_500_000)
-
-
-def _lost_slot(r):
-    r.relay_a_row().stop()
-    r.drop_slot()
-    r.launch()
-
-
-def _advance_slot(r):
-    r.relay_a_row().stop()
-    r.write("2")
-    r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))
-
-
-def _gap(r):
-    _advance_slot(r)
-    r.launch()
-
-
-def _accepted_gap(r):
-    _advance_slot(r)
-    r.configure({"delivery": {"on_slot_lost": "recreate"}}).launch()
-
-
-def _table_left_the_publication(r):
-    r.relay_a_row().stop()
-    r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
-    r.write("2")
-    r.launch()
-
-
-def _slot_held_by_another_program(r):
-    r.relay_a_row().stop()
-    options = ["-o", "proto_version=1", "-o", f"publication_names={r.slot}", "-f", os.devnull]
-    tool = os.path.join(r.cluster.bin_dir, "pg_recvlogical")
-    holder = subprocess.Popen(
-        [tool, "-d", r.cluster.dsn(r.dbname), "-S", r.slot, "--start", *options]
-    )
-    r.undo.callback(holder.wait)
-    r.undo.callback(holder.kill)
-    wait_until(lambda: r.slot_state()["active"], PATIENCE_S, "the slot to be held")
-    r.launch()
-
-
-def _waits(side, events, **more):
-    return {"exit": None, "readyz": 503, "side": side, "events": events, **more}
-
-
-_GAP = {"exit": EXIT_FATAL, "side": "database", "events": "may_be_missing"}
-_FAULTS = [
-    (_database_down_with_an_odd_name, _waits("database", "unknown")),
-    (_database_goes_down, _waits("database", "unknown", code="")),
-    (_wrong_password, {"exit": EXIT_CONFIGURATION, "code": "28P01", "side": "database"}),
-    (_missing_column, {"exit": EXIT_CONFIGURATION, "side": "database", "events": "unknown"}),
-    (_broker_down, _waits("kafka", "safe", code="_ALL_BROKERS_DOWN")),
-    (_broker_frozen, _waits("kafka", "safe", code="REQUEST_TIMED_OUT")),
-    (_missing_topic, _waits("kafka", "safe", code="UNKNOWN_TOPIC_OR_PART")),
-    (_poison_row, {"exit": EXIT_POISON, "events": "unknown"}),
-    (_lost_slot, {**_GAP, "code": "SLOT_MISSING"}),
-    (_gap, {**_GAP, "code": "SLOT_ADVANCED"}),
-    (_accepted_gap, {"readyz": 200, "state": None, "gap": True}),
-    (_table_left_the_publication, {**_GAP, "exit": EXIT_CONFIGURATION}),
-    (_slot_held_by_another_program, {"readyz": 503, "code": "SLOT_HELD", "side": "database"}),
-]
+def _run_tests(commit, program, tree):
+    tree.mkdir()
+    released.extract(commit, tree)
+    released_tests.share_downloads(tree)
+    with mock.patch.dict(os.environ, OUTRIDER_BIN=str(program)):
+        arguments = ["-p", unscrambling.__name__, *_nodes()]
+        return named_tests.run_pytest(arguments, say, str(tree / "tests"))

@@ -38,14 +38,15 @@ def binary(revision=LATEST, optimised=False):
 
 
 def extract(revision, folder):
-    """Put the sources of a release into an empty folder."""
+    """Put the sources of a commit into an empty folder."""
     archive = subprocess.run(
         ["git", "-C", CHECKOUT, "archive", revision], capture_output=True, check=False
     )
     if archive.returncode != 0:
         raise RuntimeError(f"this clone lacks commit {revision}: run git fetch --unshallow")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    (folder / "VERSION").write_text(f"{VERSIONS[revision]}\n")
+    if revision in VERSIONS:
+        (folder / "VERSION").write_text(f"{VERSIONS[revision]}\n")
 
 
 def _quickly(revision):
