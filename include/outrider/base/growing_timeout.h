@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 
 #include "outrider/base/clock.h"
 
@@ -14,6 +15,8 @@ namespace outrider {
 
 class GrowingTimeout {
  public:
+  /// A smaller request does not time out for its size.
+  static constexpr std::size_t kLargeBytes = std::size_t{64} * 1024;
   static constexpr int kFactorMax = 16;
   static constexpr std::chrono::minutes kRemembered{10};
 

@@ -12,18 +12,13 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/net/http_call.h"
 #include "outrider/ports/sink.h"
 #include "sinks/sqs/sqs_target.h"
 
 namespace outrider {
 
-struct SqsReply {
-  long status = 0;         ///< The HTTP status, or 0 without a response.
-  std::string body;        ///< The response body, or the error text if there was no response.
-  bool untrusted = false;  ///< True if the server's certificate failed verification.
-  bool timed_out = false;
-  std::string_view network_failure = {};  ///< As curl_network_failure() gives it.
-};
+using SqsReply = HttpReply;
 
 struct SqsFault {
   enum class Kind : std::uint8_t {

@@ -1,10 +1,8 @@
-// SqsCall is one signed request to SQS, wrapping a libcurl easy handle.
+// Builds the signed requests to SQS.
 //
-// It follows no redirect. Only HTTPS goes through a proxy (https_proxy, no_proxy). It runs on its
-// owner's thread. A response larger than kSqsReplyBytesMax fails the request.
+// A response larger than kSqsReplyBytesMax fails its request. Thread: any.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -15,8 +13,6 @@
 #include "outrider/base/result.h"
 #include "sinks/sqs/sqs_answer.h"
 #include "sinks/sqs/sqs_target.h"
-
-struct curl_slist;
 
 namespace outrider {
 
@@ -32,31 +28,8 @@ Result<std::optional<AwsCredentials>> poll_sqs_credentials(const SqsTarget& targ
 /// Builds a SendMessageBatch body. An empty batch probes the login and queue, and stores nothing.
 std::string sqs_batch_body(std::string_view queue_url, std::string_view entries = {});
 
-class SqsCall {
- public:
-  SqsCall(const SqsTarget& target, const CaCertificates& authorities,
-          const AwsCredentials& credentials, std::string_view action, std::string body);
-  ~SqsCall();
-  SqsCall(const SqsCall&) = delete;
-  SqsCall& operator=(const SqsCall&) = delete;
-
-  void* handle() const { return handle_; }
-  /// Sets this request's timeout, overriding sqs.timeout_ms.
-  void set_timeout(std::chrono::milliseconds timeout);
-
-  /// Returns the reply after libcurl has ended the transfer with CURLcode `code`.
-  SqsReply finish(int code);
-
-  /// Runs the request, blocking until it ends.
-  SqsReply perform();
-
- private:
-  void add_header(const std::string& line);
-
-  void* handle_;
-  curl_slist* headers_ = nullptr;
-  std::string body_;
-  std::string answer_;
-};
+std::unique_ptr<HttpCall> make_sqs_call(const SqsTarget& target, const CaCertificates& authorities,
+                                        const AwsCredentials& credentials, std::string_view action,
+                                        std::string body);
 
 }  // namespace outrider

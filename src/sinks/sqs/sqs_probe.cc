@@ -30,7 +30,7 @@ struct SqsProbe {
   AwsCredentials credentials;
 
   SqsReply call(std::string_view action, std::string body) const {
-    return SqsCall(target, authorities, credentials, action, std::move(body)).perform();
+    return make_sqs_call(target, authorities, credentials, action, std::move(body))->perform();
   }
 
   /// Probes one queue. A missing or forbidden queue is reported in the returned facts; any other

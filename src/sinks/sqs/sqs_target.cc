@@ -1,12 +1,11 @@
 #include "sinks/sqs/sqs_target.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <utility>
 
 #include "outrider/aws/tokens.h"
-#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "outrider/net/http_url.h"
 
 namespace outrider {
 namespace {
@@ -14,26 +13,9 @@ namespace {
 constexpr std::string_view kTopicMark = "${topic}";
 constexpr std::string_view kFifoEnding = ".fifo";
 
-struct UrlParts {
-  std::string_view origin;
-  std::string_view host;
-  std::string_view path;
-};
-
-std::optional<UrlParts> split_url(std::string_view url) {
-  if (!url.starts_with("https://") && !url.starts_with("http://")) return std::nullopt;
-  const std::size_t begin = url.find("//") + 2;
-  const std::string_view origin = url.substr(0, url.find('/', begin));
-  std::string_view host = origin.substr(begin);
-  if (const std::size_t colon = host.rfind(':'); colon != host.npos && !host.ends_with(']')) {
-    if (parse_number<std::uint16_t>(host.substr(colon + 1)).value_or(0) == 0) return std::nullopt;
-    host = host.substr(0, colon);
-  }
-  const bool valid = host.starts_with('[') && host.ends_with(']')
-                         ? is_alnum_or(host.substr(1, host.size() - 2), ":.")
-                         : is_alnum_or(host, ".-_");
-  if (host.empty() || !valid) return std::nullopt;
-  return UrlParts{origin, host, url.substr(origin.size())};
+std::optional<HttpUrl> split_url(std::string_view url) {
+  const std::optional<HttpUrl> parts = split_http_url(url);
+  return parts && parts->user_info.empty() && !parts->path.starts_with('?') ? parts : std::nullopt;
 }
 
 bool is_queue_path(std::string_view path) {
@@ -60,13 +42,13 @@ Result<> check_group(const SqsTarget& target) {
 }  // namespace
 
 Result<SqsTarget> SqsTarget::of(const SqsConfig& config) {
-  const std::optional<UrlParts> queue = split_url(config.queue_url);
+  const std::optional<HttpUrl> queue = split_url(config.queue_url);
   if (!queue || !is_queue_path(queue->path)) {
     return fail(ErrorKind::configuration, "sqs.queue_url is not a queue URL",
                 "write https://sqs.REGION.amazonaws.com/ACCOUNT/NAME, with a name of at most 80 "
                 "letters, digits, - and _, which may hold ${topic} and end in .fifo");
   }
-  const std::optional<UrlParts> server =
+  const std::optional<HttpUrl> server =
       config.endpoint.empty() ? queue : split_url(config.endpoint);
   if (!server || (!config.endpoint.empty() && server->path.size() > 1)) {
     return fail(ErrorKind::configuration, "sqs.endpoint is not a server address",
@@ -74,7 +56,7 @@ Result<SqsTarget> SqsTarget::of(const SqsConfig& config) {
   }
   SqsTarget target;
   target.config = config;
-  target.endpoint = server->origin;
+  target.endpoint = server->origin();
   target.per_topic = queue->path.find(kTopicMark) != std::string_view::npos;
   target.fifo = queue->path.ends_with(kFifoEnding);
   OUTRIDER_TRY(check_group(target));

@@ -5,28 +5,25 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <random>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "outrider/base/growing_timeout.h"
+#include "outrider/net/http_client.h"
+#include "sinks/keyed/paced_transport.h"
 #include "sinks/sqs/sqs_answer.h"
-#include "sinks/sqs/sqs_connections.h"
+#include "sinks/sqs/sqs_call.h"
 #include "sinks/sqs/sqs_entry.h"
-#include "sinks/sqs/sqs_pace.h"
 
 namespace outrider {
 namespace {
 
 /// How long a queue's error is cached before the queue is probed again.
 constexpr std::chrono::seconds kQueueFaultLifetime{1};
-constexpr std::size_t kLargeRequestBytes = std::size_t{64} * 1024;
 constexpr std::chrono::seconds kCredentialsRecheck{1};
 /// After so many new topics, the queues that were never usable are forgotten.
 constexpr std::size_t kQueuesBetweenSweeps = 256;
-/// This many consecutive failed requests count as an SQS outage.
-constexpr std::uint32_t kSetbacksOfAnOutage = 3;
 
 struct SqsQueue {
   std::string url;
@@ -49,18 +46,18 @@ struct SqsBatch {
   std::uint64_t round = 0;
   MonoTime sent_at{};
 
-  bool may_time_out_for_size() const { return held >= kLargeRequestBytes; }
+  bool may_time_out_for_size() const { return held >= GrowingTimeout::kLargeBytes; }
 };
 
-class SqsTransport final : public Transport {
+class SqsTransport final : public PacedTransport {
  public:
   SqsTransport(EventLoop& loop, SqsTarget target, CaCertificates authorities)
-      : target_(std::move(target)),
+      : PacedTransport(1, static_cast<std::size_t>(target.config.requests_max),
+                       transient("SQS at \"" + target.endpoint + "\" has not answered yet")),
+        target_(std::move(target)),
         authorities_(std::move(authorities)),
         connections_(loop, static_cast<std::size_t>(target_.config.requests_max)),
-        pace_(static_cast<std::size_t>(target_.config.requests_max), std::random_device()()),
-        login_{target_.login_queue_url()},
-        trouble_(transient("SQS at \"" + target_.endpoint + "\" has not answered yet")) {}
+        login_{target_.login_queue_url()} {}
 
   ProduceResult admit(const Record& record, Now now) override {
     SqsQueue* const queue = queue_of(record.topic);
@@ -97,7 +94,7 @@ class SqsTransport final : public Transport {
 
   Result<> drive(Now now) override {
     pace_.advance(now.mono);
-    for (const auto& [number, reply] : connections_.drive()) {
+    for (const auto& [number, call, reply] : connections_.drive()) {
       const auto ended = running_.extract(number);
       settle(ended.mapped(), reply, now);
     }
@@ -116,13 +113,6 @@ class SqsTransport final : public Transport {
     return next;
   }
 
-  bool next_outcome(SendOutcome& outcome) override {
-    if (outcomes_.empty()) return false;
-    outcome = std::move(outcomes_.front());
-    outcomes_.pop_front();
-    return true;
-  }
-
   void restart(Now /*now*/) override {
     connections_.drop_all();
     running_.clear();
@@ -133,8 +123,6 @@ class SqsTransport final : public Transport {
     for (auto& [topic, queue] : queues_) queue.asked = false;
   }
 
-  Trouble trouble() const override { return trouble_; }
-  Trouble stall_reason() const override { return setback_; }
   bool deduplicates() const override { return target_.fifo; }
   Lanes lanes() const override {
     return target_.config.message_group_id.empty() ? Lanes::by_key : Lanes::single;
@@ -178,8 +166,8 @@ class SqsTransport final : public Transport {
       batch.round = pace_.round();
       std::string body = sqs_batch_body(batch.queue->url, batch.entries);
       std::string().swap(batch.entries);
-      auto call = std::make_unique<SqsCall>(target_, authorities_, *credentials_,
-                                            "SendMessageBatch", std::move(body));
+      auto call =
+          make_sqs_call(target_, authorities_, *credentials_, "SendMessageBatch", std::move(body));
       batch.sent_at = now.mono;
       if (batch.may_time_out_for_size()) {
         call->set_timeout(
@@ -207,11 +195,6 @@ class SqsTransport final : public Transport {
     return credentials_.has_value();
   }
 
-  void note_outage(const Error& error) {
-    trouble_ = error;
-    if (error.kind == ErrorKind::configuration) failure_ = error;
-  }
-
   void settle(const SqsBatch& batch, const SqsReply& reply, Now now) {
     held_ -= batch.held;
     if (reply.timed_out && batch.may_time_out_for_size()) timeout_.expired(batch.sent_at, now.mono);
@@ -226,8 +209,7 @@ class SqsTransport final : public Transport {
     if (fault && fault->concerns_all()) {
       set_back(batch, *fault, now);
     } else {
-      trouble_.reset();
-      setback_.reset();
+      note_reply();
       if (is_question) {
         apply_probe(*batch.queue, fault, now);
       } else {
@@ -242,16 +224,14 @@ class SqsTransport final : public Transport {
 
   void set_back(const SqsBatch& batch, const SqsFault& fault, Now now) {
     pace_.set_back(batch.round, now.mono, fault.refuses_login());
-    const Rejection error = explain_sqs_fault(fault, target_, batch.queue->url);
-    setback_ = error;
+    note_setback(explain_sqs_fault(fault, target_, batch.queue->url),
+                 fault.kind == Kind::throttled);
     if (fault.refuses_login()) {
       renew_aws_credentials(target_.config.aws_profile);
       // Start fetching credentials now, so that they are ready when the backoff ends.
       static_cast<void>(poll_sqs_credentials(target_));
       credentials_at_ = now.mono;
     }
-    const bool outage = fault.kind != Kind::throttled && pace_.setbacks() >= kSetbacksOfAnOutage;
-    if (outage || trouble_ || error.kind == ErrorKind::configuration) note_outage(error);
   }
 
   void apply_probe(SqsQueue& queue, const std::optional<SqsFault>& fault, Now now) const {
@@ -283,14 +263,15 @@ class SqsTransport final : public Transport {
       outcome.error.kind = ErrorKind::transient;
     } else if (outcome.error.kind == ErrorKind::configuration) {
       blame(*batch.queue, outcome.error, now);
+    } else if (of_request && batch.tickets.size() > 1) {
+      outcome.kind = SendOutcome::Kind::suspected;
     }
     return outcome;
   }
 
   SqsTarget target_;
   CaCertificates authorities_;
-  SqsConnections connections_;
-  SqsPace pace_;
+  HttpClient connections_;
   GrowingTimeout timeout_;
 
   /// The queue used to test the login. If all topics share one queue, messages go there too.
@@ -303,13 +284,9 @@ class SqsTransport final : public Transport {
   std::map<std::uint64_t, SqsBatch> running_;
   std::uint64_t requests_ = 0;
   std::size_t held_ = 0;
-  std::deque<SendOutcome> outcomes_;
 
   std::optional<AwsCredentials> credentials_;
   MonoTime credentials_at_{};  ///< When to poll the credentials again.
-  Trouble trouble_;            ///< The current outage; no message is accepted while it is set.
-  Trouble setback_;
-  std::optional<Error> failure_;
 };
 
 }  // namespace

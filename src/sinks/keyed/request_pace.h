@@ -1,4 +1,4 @@
-// SqsPace limits the requests in flight after throttling and failures.
+// RequestPace limits the requests in flight after throttling and failures.
 //
 // A failure halves the number of concurrent requests allowed and starts a backoff; each success
 // raises the number by one. Failures of concurrent requests count as one. The class does no I/O.
@@ -15,10 +15,11 @@
 
 namespace outrider {
 
-class SqsPace {
+class RequestPace {
  public:
-  SqsPace(std::size_t requests_max, std::uint64_t seed)
-      : max_(requests_max),
+  RequestPace(std::size_t requests_max, std::uint64_t seed, std::size_t requests_min = 1)
+      : min_(std::min(requests_min, requests_max)),
+        max_(requests_max),
         window_(requests_max),
         backoff_(std::chrono::milliseconds(25), std::chrono::seconds(2), seed) {}
 
@@ -42,9 +43,11 @@ class SqsPace {
   void set_back(std::uint64_t round, MonoTime now, bool refused_login = false) {
     if (round != round_) return;
     ++round_;
-    window_ = std::max<std::size_t>(window_ / 2, 1);
-    pause_end_ = now + backoff_.next() * (refused_login ? kRefusedLoginFactor : 1);
+    window_ = std::max(window_ / 2, min_);
+    pause_until(now + backoff_.next() * (refused_login ? kRefusedLoginFactor : 1));
   }
+
+  void pause_until(MonoTime end) { pause_end_ = std::max(end, pause_end_.value_or(end)); }
 
   void succeed(std::uint64_t round) {
     backoff_.reset();
@@ -52,6 +55,7 @@ class SqsPace {
   }
 
  private:
+  std::size_t min_;
   std::size_t max_;
   std::size_t window_;
   Backoff backoff_;

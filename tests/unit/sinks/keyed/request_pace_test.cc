@@ -1,12 +1,12 @@
-#include "sinks/sqs/sqs_pace.h"
+#include "sinks/keyed/request_pace.h"
 
 #include <gtest/gtest.h>
 
 namespace outrider {
 namespace {
 
-TEST(SqsPace, RequestsThatFailTogetherHalveTheWindowOnce) {
-  SqsPace pace(8, 1);
+TEST(RequestPace, RequestsThatFailTogetherHalveTheWindowOnce) {
+  RequestPace pace(8, 1);
   const std::uint64_t round = pace.round();
   for (int i = 0; i < 8; ++i) pace.set_back(round, MonoTime{});
   pace.advance(MonoTime{});
@@ -16,8 +16,8 @@ TEST(SqsPace, RequestsThatFailTogetherHalveTheWindowOnce) {
   EXPECT_EQ(pace.setbacks(), 1U);
 }
 
-TEST(SqsPace, AnOutageLeavesOneRequestAndSuccessBringsAllBack) {
-  SqsPace pace(8, 1);
+TEST(RequestPace, AnOutageLeavesOneRequestAndSuccessBringsAllBack) {
+  RequestPace pace(8, 1);
   for (int i = 0; i < 20; ++i) pace.set_back(pace.round(), MonoTime{});
   EXPECT_GE(pace.pause_end(), MonoTime{} + std::chrono::seconds(1));
   pace.advance(MonoTime{} + std::chrono::seconds(2));
@@ -27,8 +27,8 @@ TEST(SqsPace, AnOutageLeavesOneRequestAndSuccessBringsAllBack) {
   EXPECT_EQ(pace.setbacks(), 0U);
 }
 
-TEST(SqsPace, ALoginThatStaysRefusedIsTriedRarely) {
-  SqsPace pace(8, 1);
+TEST(RequestPace, ALoginThatStaysRefusedIsTriedRarely) {
+  RequestPace pace(8, 1);
   pace.set_back(pace.round(), MonoTime{}, true);
   EXPECT_LT(pace.pause_end(), MonoTime{} + std::chrono::seconds(1));
   for (int i = 0; i < 20; ++i) pace.set_back(pace.round(), MonoTime{}, true);
