@@ -105,7 +105,9 @@ Result<std::string> starter_value(const Option& option, const Field& field, std:
   } else {
     auto* const* secret = std::get_if<SecretText*>(&field);
     const std::string raw = secret == nullptr ? std::string() : (*secret)->raw;
-    if (!raw.empty() && !only_references(raw) &&
+    const bool plain_url =
+        option.sink() && option.key().ends_with("url") && raw.find_first_of("@?") == raw.npos;
+    if (!raw.empty() && !only_references(raw) && !plain_url &&
         (option.rule.hidden || (option.rule.conninfo && mask_conninfo(raw) != raw))) {
       return secret_in_starter(option.path);
     }
@@ -113,7 +115,8 @@ Result<std::string> starter_value(const Option& option, const Field& field, std:
   }
   std::string text = entries.empty() ? " {}" : "";
   for (const auto& [key, value] : entries) {
-    if (is_secret_property(key) && !only_references(value)) return secret_in_starter(key);
+    const bool secret = is_secret_property(key) || (option.rule.hidden && option.sink());
+    if (secret && !only_references(value)) return secret_in_starter(key);
     text += "\n" + std::string(indent + 2, ' ') + yaml_quoted(key) + ": " + yaml_quoted(value);
   }
   return text;

@@ -56,7 +56,8 @@ bool split(std::string_view text, Glyphs& glyphs) {
           continue;
         }
       }
-      well_formed = false;
+      // A sink fills this one in, as in a URL.
+      well_formed = well_formed && text.substr(i).starts_with("${topic}");
     }
     literal(i);
     ++i;

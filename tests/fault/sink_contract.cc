@@ -8,7 +8,9 @@
 #include <random>
 #include <sstream>
 
+#include "outrider/base/base64.h"
 #include "outrider/base/json.h"
+#include "outrider/config/secrets.h"
 #include "outrider/loop/event_loop.h"
 #include "postgres/checkpoints/checkpoint_table.h"
 #include "sim/sim_world.h"
@@ -16,6 +18,7 @@
 #include "sinks/keyed/keyed_sink.h"
 #include "sinks/sqs/sqs_transport.h"
 #include "sinks/stdout/ndjson_sink.h"
+#include "sinks/webhook/webhook_transport.h"
 #include "support/cpp/fake_checkpoints.h"
 #include "support/cpp/fake_sqs.h"
 #include "support/cpp/fake_transport.h"
@@ -282,6 +285,64 @@ class SqsHarness final : public SinkHarness {
   std::optional<KeyedSink> sink_;
 };
 
+/// The harness is the endpoint too.
+class WebhookHarness final : public SinkHarness, private FakeHttp {
+ public:
+  explicit WebhookHarness(int batch_events_max) {
+    config_.url.raw = endpoint() + "/${topic}";
+    config_.timeout_ms = 120'000;
+    config_.batch_events_max = batch_events_max;
+    replace_process();
+  }
+
+  EventSink& sink() override { return *sink_; }
+  CheckpointStore& store() override { return sink_->checkpoints(); }
+  Now now() const override { return SystemClock().now(); }
+  void wait() override { pass_a_moment(*loop_, *this, *sink_); }
+  std::vector<SeenRecord> read() override { return seen_; }
+
+  void set_fault(SinkFault fault) override {
+    fault_ = fault;
+    table_.write_error = fault == SinkFault::stalled ? "53100" : "";
+  }
+
+  // No record is refused for its topic or finds the sink busy, since the sink cannot ask first.
+  bool asks_the_broker_first() const override { return false; }
+
+  void replace_process() override {
+    sink_.emplace(
+        make_webhook_transport(*loop_, config_, resolve_secret).value(),
+        make_checkpoint_table(
+            *loop_, PipelineConfig{}, {}, [](const SourceNote&) {}, database_.connector()));
+  }
+
+ private:
+  std::optional<Answer> answer(const std::string& head, const std::string& body) override {
+    if (fault_ == SinkFault::stalled) return std::nullopt;
+    std::vector<SeenRecord> events;
+    if (config_.batch_events_max == 1) {
+      events.push_back({header_in(head, "outrider-key"), body});
+    } else {
+      for (const JsonDom& each : JsonDom::parse(body).value().elements()) {
+        const auto value = decode_base64(each["payload_base64"].text(), Base64::standard);
+        events.push_back({each["key"].text(), value.value()});
+      }
+    }
+    const auto is_large = [](const SeenRecord& each) { return each.value.size() >= 100; };
+    if (fault_ == SinkFault::too_large && std::ranges::any_of(events, is_large)) return Answer{413};
+    seen_.insert(seen_.end(), events.begin(), events.end());
+    return Answer{};
+  }
+
+  WebhookConfig config_;
+  SinkFault fault_ = SinkFault::none;
+  std::vector<SeenRecord> seen_;
+  FakePostgres database_;
+  FakeCheckpointTable table_{database_};
+  std::unique_ptr<EventLoop> loop_ = EventLoop::create().value();
+  std::optional<KeyedSink> sink_;
+};
+
 template <typename Harness, auto... arguments>
 std::unique_ptr<SinkHarness> make() {
   return std::make_unique<Harness>(arguments...);
@@ -311,6 +372,14 @@ INSTANTIATE_TEST_SUITE_P(Sinks, DurableSinkContract,
                          Values(kKafka, kKafkaExact, kKeyed, kSqs, kSim, kSimExact),
                          PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Sinks, TransactionalSinkContract, Values(kKafkaExact, kSimExact),
+                         PrintToStringParamName());
+
+constexpr SinkUnderTest kWebhook{"Webhook", make<WebhookHarness, 1>};
+constexpr SinkUnderTest kBatches{"WebhookBatches", make<WebhookHarness, 4>};
+INSTANTIATE_TEST_SUITE_P(Http, SinkContract, Values(kWebhook, kBatches), PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Http, RejectingSinkContract, Values(kWebhook, kBatches),
+                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Http, DurableSinkContract, Values(kWebhook, kBatches),
                          PrintToStringParamName());
 
 #ifdef OUTRIDER_TESTS_RABBITMQ

@@ -6,7 +6,7 @@ entry here. The mark `full` leaves a test to `./dev test full`, wherever it stan
 
 from fnmatch import fnmatch
 
-#: What the README names, each with files or `file::test`. They download only brokers and boto3.
+#: What the README names, each with files or `file::test`. They download only brokers and clients.
 FEATURES = {
     "committed rows arrive, in order for each key": (
         "test_smoke.py",
@@ -20,6 +20,7 @@ FEATURES = {
     ),
     "RabbitMQ": ("test_rabbitmq.py",),
     "SQS": ("test_sqs.py",),
+    "webhooks": ("test_webhook.py", "test_webhook_receiver.py"),
     "dead letters": ("test_refused_rows.py",),
     "backpressure": (
         "test_faults_kafka.py::test_small_local_queue_means_waiting_not_dropping",

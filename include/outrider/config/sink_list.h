@@ -10,13 +10,15 @@
 #include "sinks/kafka/config/settings.h"
 #include "sinks/rabbitmq/config/settings.h"
 #include "sinks/sqs/config/settings.h"
+#include "sinks/webhook/config/settings.h"
 
 namespace outrider {
 
 #define OUTRIDER_SINKS(SINK)     \
   SINK(kafka, KafkaConfig)       \
   SINK(rabbitmq, RabbitMqConfig) \
-  SINK(sqs, SqsConfig)
+  SINK(sqs, SqsConfig)           \
+  SINK(webhook, WebhookConfig)
 
 #define OUTRIDER_SINK(name, Settings) name,
 enum class SinkKind : std::uint8_t { OUTRIDER_SINKS(OUTRIDER_SINK) };

@@ -58,6 +58,8 @@ class SinkHarness {
 
   /// For RejectingSinkContract; SinkFault::stalled for DurableSinkContract.
   virtual void set_fault(SinkFault /*fault*/) { FAIL() << "this harness has no faults"; }
+  /// False if the sink knows neither SinkFault::busy nor SinkFault::forbidden_topic.
+  virtual bool asks_the_broker_first() const { return true; }
   /// For DurableSinkContract and TransactionalSinkContract: a new sink on the same broker.
   virtual void replace_process() { FAIL() << "this harness has one process"; }
 };
@@ -191,6 +193,8 @@ class SinkContract : public ::testing::TestWithParam<SinkUnderTest> {
   Sequences delivered_;
   Sequences accepted_;
   std::vector<Refused> refused_;
+  std::vector<TurnedDown> turned_down_;
+  bool halts_ = true;  ///< The answer to TurnedDown; otherwise the test gives one.
   bool lost_ = false;  ///< SinkLost has come, and no Refused after it.
 
  private:
@@ -216,6 +220,12 @@ class SinkContract : public ::testing::TestWithParam<SinkUnderTest> {
     expect_open(report.sequence);
     refused_.push_back(report);
     lost_ = false;
+  }
+  void take(const TurnedDown& report) {
+    expect_open(report.sequence);
+    ASSERT_NE(sink().refusals(), nullptr);
+    turned_down_.push_back(report);
+    if (halts_) sink().refusals()->halt(report.sequence);
   }
   void take(const SinkLost& /*report*/) { lost_ = true; }
 
@@ -276,6 +286,7 @@ TEST_P(SinkContract, NoEarlierReportFollowsARestart) {
 }
 
 TEST_P(RejectingSinkContract, BusyTakesNothing) {
+  if (!world_->asks_the_broker_first()) GTEST_SKIP() << "this sink takes every record";
   world_->set_fault(SinkFault::busy);
   ASSERT_TRUE(offer(0) == ProduceStatus::busy);
   world_->set_fault(SinkFault::none);
@@ -285,6 +296,7 @@ TEST_P(RejectingSinkContract, BusyTakesNothing) {
 }
 
 TEST_P(RejectingSinkContract, AnErrorTakesNothingAndCarriesItsReason) {
+  if (!world_->asks_the_broker_first()) GTEST_SKIP() << "this sink takes every record";
   world_->set_fault(SinkFault::forbidden_topic);
   ProduceResult result;
   std::uint64_t next = 0;
@@ -327,6 +339,27 @@ TEST_P(RejectingSinkContract, ARejectionIsFollowedByTheLossAndNothingBehindItGet
   ASSERT_TRUE(run_until_delivered());
   stored.insert(stored.end(), taken_.begin(), taken_.end());
   expect_to_read(stored);
+}
+
+TEST_P(RejectingSinkContract, ARecordThatIsTurnedDownHoldsBackOnlyItsKeyUntilItIsDropped) {
+  if (sink().refusals() == nullptr) return;  // The previous test is this sink's whole contract.
+  halts_ = false;
+  world_->set_fault(SinkFault::too_large);
+  ASSERT_TRUE(send(kRejectedSequence, kRejectedSequence + 1));
+  ASSERT_TRUE(run_until([&] { return !turned_down_.empty(); }));
+  EXPECT_EQ(turned_down_[0].error.reason, RejectReason::too_large);
+  EXPECT_EQ(turned_down_[0].message->record.value, record_of(kRejectedSequence).value);
+
+  world_->set_fault(SinkFault::none);
+  ASSERT_TRUE(send(kRejectedSequence + 1, kRejectedSequence + 1 + kKeys));
+  ASSERT_TRUE(run_until([&] { return delivered_.size() == kKeys - 1; }));
+  idle();
+  EXPECT_FALSE(has(delivered_, kRejectedSequence + kKeys));
+  sink().refusals()->drop(kRejectedSequence, world_->now());
+  std::erase(taken_, kRejectedSequence);
+  ASSERT_TRUE(run_until_delivered());
+  expect_to_read(taken_);
+  EXPECT_FALSE(lost_);
 }
 
 TEST_P(DurableSinkContract, NothingIsDeliveredWhileTheBrokerStoresNothing) {

@@ -14,6 +14,7 @@ _DOWNLOADS = {
     "postgres": "servers.postgres_majors:fetch",
     "promtool": "downloads.promtool:fetch",
     "rabbitmq": "downloads.rabbitmq_package:fetch",
+    "webhooks": "downloads.standard_webhooks:fetch",
 }
 
 for name in sys.argv[1:]:

@@ -16,16 +16,16 @@ from support.servers.postgres_cluster import unprivileged_user
 PASSWORD = "the password you chose"
 
 
-def quickstart_blocks():
+def quickstart_blocks(heading="Quickstart"):
     readme = pathlib.Path(ROOT, "README.md").read_text(encoding="utf-8")
-    section = readme.partition("## Quickstart\n")[2].partition("\n## ")[0]
+    section = readme.partition(f"## {heading}\n")[2].partition("\n## ")[0]
     return re.findall(r"^```sh\n(.*?)^```", section, flags=re.M | re.S)
 
 
 class Terminal:
     """Runs the README's commands as a user without privileges, with our servers' addresses."""
 
-    def __init__(self, cluster, kafka):
+    def __init__(self, cluster, kafka, tools=()):
         # The broker is shared, so the event type and with it the topic are our own.
         self.event_type = f"Quickstart{os.getpid()}x{cluster.port}"
         self.topic = f"outbox.event.{self.event_type}"
@@ -35,6 +35,8 @@ class Terminal:
         programs = cleanup.temporary_directory("outrider-programs-", owner)
         shutil.copy(binary(), f"{programs}/outrider")
         os.symlink(cluster._tool("psql"), f"{programs}/psql")
+        for tool in tools:
+            os.symlink(shutil.which(tool, path=os.defpath), f"{programs}/{tool}")
         self._identity = {"user": owner[0], "group": owner[1], "extra_groups": []} if user else {}
         self._environment = {
             **environment(),
@@ -43,11 +45,13 @@ class Terminal:
             "PGPASSWORD": cluster.password,
             # Another test may have the default port, or a checkpoint for these names.
             "OUTRIDER_HTTP__LISTEN": f"127.0.0.1:{cleanup.free_port()}",
-            "OUTRIDER_PIPELINES__0__DELIVERY__POSITION_TOPIC": f"positions.{self.event_type}",
         }
+        if kafka:
+            name = "OUTRIDER_PIPELINES__0__DELIVERY__POSITION_TOPIC"
+            self._environment[name] = f"positions.{self.event_type}"
         self._addresses = {
             "host=db.internal": f"host={cluster.host} port={cluster.port}",
-            "kafka.internal:9092": kafka.bootstrap_servers,
+            "kafka.internal:9092": kafka.bootstrap_servers if kafka else "",
             "OrderPlaced": self.event_type,
         }
 

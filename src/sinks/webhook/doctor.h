@@ -1,0 +1,15 @@
+// The checks of `outrider doctor` for a webhook.
+//
+// They connect to the endpoint and fetch a token, but post no event. They block.
+#pragma once
+
+#include <vector>
+
+#include "outrider/sinks/driver/sink_doctor.h"
+
+namespace outrider {
+
+std::vector<Check> list_webhook_checks();
+std::vector<Check> run_webhook_checks(WebhookConfig config);
+
+}  // namespace outrider
