@@ -100,26 +100,29 @@ Debezium Server's files follow its own rules:
 - A `partition` placement and `table.field.event.timestamp` are left out with a warning, since the
   Server's sinks drop both.
 
-## RabbitMQ and SQS
+## Other sinks
 
-A file of Debezium Server with `debezium.sink.type` `rabbitmq` or `sqs` sends to that broker:
+A file of Debezium Server with `debezium.sink.type` `rabbitmq`, `sqs` or `http` sends there:
 
 ```text
 outrider run --debezium application.properties
 ```
 
-With `--bootstrap-servers` it sends to Kafka instead. The relay creates its
-[checkpoint table](../concepts/checkpoints.md); if the role may not, run `sql/checkpoints.sql`
-first. Exchange, routing key, queue, message group and body stay as they were. What differs:
+With `--bootstrap-servers` it sends to Kafka instead, as does an `http` file that names Kafka's
+brokers. The relay creates its [checkpoint table](../concepts/checkpoints.md); if the role may not,
+run `sql/checkpoints.sql` first. Destination, headers and body stay as they were. What differs:
 
 | | Debezium Server | Outrider |
 |---|---|---|
-| [RabbitMQ](../sinks/rabbitmq.md): order | of all events | of each key |
-| A message that no queue takes | is dropped | waits until a queue or an alternate exchange does |
+| Order, with RabbitMQ and HTTP | of all events | of each key |
+| [RabbitMQ](../sinks/rabbitmq.md): a message that no queue takes | is dropped | waits until a queue or an alternate exchange does |
 | `message_id` | none | the event's id |
 | [SQS](../sinks/sqs.md): equal bodies | a FIFO queue drops repeats | all arrive: rows have ids |
 | Headers on SQS | dropped | message attributes |
 | A body that SQS cannot carry | stops the Server | is encoded, or is a dead letter |
+| [HTTP](../sinks/webhook.md): an outage | stops the Server | is waited out |
+| `webhook-id` | new after a restart | stays |
+| OAuth2's id and secret | sent as they are | form-encoded first, by RFC 6749 |
 
 The sink `rabbitmqstream` is not supported.
 

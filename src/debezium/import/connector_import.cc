@@ -99,7 +99,7 @@ class Importer {
     }
     draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",
                        "schema_registry", "kafka.bootstrap_servers", "rabbitmq.hosts",
-                       "sqs.queue_url", "delivery", "dead_letters", "limits"});
+                       "sqs.queue_url", "webhook.url", "delivery", "dead_letters", "limits"});
     take_standards();
     OUTRIDER_TRY(database());
     for (const ConnectorSetting& setting : settings_) {
@@ -276,7 +276,8 @@ class Importer {
   }
 
   KeyVerdict apply_secret(const KeyRule& rule, const std::string& key, const std::string& value) {
-    Result<NativeYaml::Secret> secret = import_secret("kafka." + key, value);
+    const std::string name = rule.form == KeyForm::client ? "kafka." + key : std::string(rule.to);
+    Result<NativeYaml::Secret> secret = import_secret(name, value);
     if (!secret) {
       return {KeyBin::rejected, secret.error().message + "; " + secret.error().hint};
     }
@@ -316,16 +317,14 @@ class Importer {
   }
 
   Result<> sink() {
-    if (draft_.sink == "kafka") return brokers();
-    if (draft_.sink == "rabbitmq") {
-      finish_rabbitmq(draft_);
-      return {};
-    }
-    if (request_.needs_kafka && draft_.value_of(std::string(kSqsPrefix) + "queue.url").empty()) {
-      return fail(ErrorKind::configuration, "the file has no \"debezium.sink.sqs.queue.url\"",
+    const ServerSink* sink = find_server_sink(draft_.sink);
+    if (sink == nullptr) return brokers();
+    const std::string key = std::string(sink->prefix).append(sink->required_key);
+    if (request_.needs_kafka && !sink->required_key.empty() && draft_.value_of(key).empty()) {
+      return fail(ErrorKind::configuration, "the file has no \"" + key + "\"",
                   "add it to the file, as Debezium Server needs it too");
     }
-    finish_sqs(draft_);
+    sink->finish(draft_);
     return {};
   }
 

@@ -23,9 +23,10 @@ std::span<const KeySection> key_sections() {
        "The router is found by its class; `outbox` stands for whatever the file calls it.",
        "transforms.outbox.", router_keys()},
       {"Debezium Server's RabbitMQ sink",
-       "With `debezium.sink.type=rabbitmq`; see [RabbitMQ and SQS](#rabbitmq-and-sqs).",
-       kRabbitMqPrefix, rabbitmq_keys()},
+       "With `debezium.sink.type=rabbitmq`; see [Other sinks](#other-sinks).", kRabbitMqPrefix,
+       rabbitmq_keys()},
       {"Debezium Server's SQS sink", "With `debezium.sink.type=sqs`.", kSqsPrefix, sqs_keys()},
+      {"Debezium Server's HTTP sink", "With `debezium.sink.type=http`.", kHttpPrefix, http_keys()},
       {"Running", "", "", operation_keys()},
       {"Producer",
        "Into kafka.properties, by librdkafka's names. Keys that the file lacks get "

@@ -31,7 +31,7 @@ struct ImportDraft {
   KeyValues values;      ///< Every key of the file.
   KeyValues properties;  ///< For debezium.properties.
   std::vector<std::string> notices;
-  std::string sink = "kafka";  ///< Or "rabbitmq", or "sqs".
+  std::string sink = "kafka";  ///< Or a ServerSink's type.
   std::string router;  ///< Alias of the Outbox Event Router in `transforms`.
   std::set<std::string> idle_transforms;  ///< Those that see no event.
   decltype(ImportRequest::range_of) range_of;

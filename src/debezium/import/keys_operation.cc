@@ -3,6 +3,7 @@
 
 #include "debezium/import/connector_keys.h"
 #include "debezium/import/import_login.h"
+#include "debezium/import/import_sink.h"
 #include "debezium/property_word.h"
 #include "outrider/base/parse_number.h"
 
@@ -79,10 +80,12 @@ KeyVerdict take_queue_bytes(ImportDraft& draft, const std::string& value) {
 
 KeyVerdict take_sink_type(ImportDraft& draft, const std::string& value) {
   if (is_word(value, draft.sink)) return {kHonoured, "events go to " + draft.sink};
-  const bool is_ours = is_word(value, "rabbitmq") || is_word(value, "sqs");
+  const bool is_ours = find_server_sink(to_lower(trimmed(value))) != nullptr;
   return {kIgnored,
           "the sink \"" + value + "\" is not written to: events go to Kafka, and its readers get " +
-              "nothing any more" + (is_ours ? "; leave out --bootstrap-servers to keep it" : ""),
+              "nothing any more" +
+              (is_ours ? "; leave out --bootstrap-servers and the file's Kafka brokers to keep it"
+                       : ""),
           true};
 }
 
@@ -207,8 +210,8 @@ constexpr KeyRule kOperationKeys[] = {
     custom_key("driver.ssl*", kIgnored, "is not a TLS setting that libpq has", warn_of_key),
     ignored_key("driver.*", "is for Java's driver, unless database.* has a row of that name"),
     custom_key("debezium.sink.type", kHonoured,
-               "kafka, rabbitmq or sqs; with another sink, or with --bootstrap-servers, events go "
-               "to Kafka, with a warning",
+               "kafka, rabbitmq, sqs or http; with another sink, or with --bootstrap-servers, "
+               "events go to Kafka, with a warning",
                take_sink_type),
     ignored_key("debezium.*", "is for Debezium Server itself"),
     ignored_key("quarkus.*", "is for Debezium Server itself"),

@@ -106,18 +106,6 @@ KeyVerdict take_amqp_uri(ImportDraft& draft, const std::string& value) {
   return {};
 }
 
-KeyVerdict take_rabbit_secret(ImportDraft& draft, const std::string& value, const char* option,
-                              const char* key) {
-  const Result<NativeYaml::Secret> secret = import_secret(option, value);
-  if (!secret) return {kRejected, secret.error().message + "; " + secret.error().hint};
-  draft.yaml.set_secret(option, *secret, key);
-  return {};
-}
-
-KeyVerdict take_amqp_password(ImportDraft& draft, const std::string& value) {
-  return take_rabbit_secret(draft, value, "rabbitmq.password", "connection.password");
-}
-
 constexpr const char* kTlsIsOff = "TLS is off";
 
 KeyVerdict take_pem_store(ImportDraft& draft, const std::string& value, const std::string& key,
@@ -145,8 +133,10 @@ KeyVerdict take_key_store(ImportDraft& draft, const std::string& value) {
 KeyVerdict take_key_store_password(ImportDraft& draft, const std::string& value) {
   if (!uses_tls(draft)) return {kIgnored, kTlsIsOff};
   if (!rabbit_value(draft, "connection.ssl.key.store")) return {kIgnored, "there is no key store"};
-  return take_rabbit_secret(draft, value, "rabbitmq.key_password",
-                            "connection.ssl.key.store.password");
+  const Result<NativeYaml::Secret> secret = import_secret("rabbitmq.key_password", value);
+  if (!secret) return {kRejected, secret.error().message + "; " + secret.error().hint};
+  draft.yaml.set_secret("rabbitmq.key_password", *secret, "connection.ssl.key.store.password");
+  return {};
 }
 
 constexpr std::string_view kReconnects = "a lost connection is always made again";
@@ -177,9 +167,9 @@ constexpr KeyRule kRabbitMqKeys[] = {
     {.key = "connection.username", .bin = kHonoured, .note = "rabbitmq.username"},
     {.key = "connection.password",
      .bin = kHonoured,
-     .note = "rabbitmq.password",
      .form = KeyForm::secret,
-     .take = take_amqp_password},
+     .to = "rabbitmq.password",
+     .hidden = true},
     custom_key("connection.connection.heartbeat", kMapped, "rabbitmq.heartbeat_ms",
                take_amqp_heartbeat),
     custom_key("connection.connection.timeout", kMapped, "rabbitmq.connect_timeout_ms",

@@ -97,10 +97,12 @@ void apply_variables(ConnectorSettings& settings, const NamedTexts& environment)
   for (const auto& [name, value] : environment) {
     const std::string key = find_property(spellings, name).value_or(dotted_name(name));
     const auto fits = [&key](const ServerPrefix& each) { return key.starts_with(each.server); };
-    if (key == "debezium.sink.type" || key.starts_with(kRabbitMqPrefix) ||
-        key.starts_with(kSqsPrefix) || std::ranges::any_of(kServerPrefixes, fits)) {
+    if (key == "debezium.sink.type" || find_server_sink(sink_of_key(key)) != nullptr ||
+        std::ranges::any_of(kServerPrefixes, fits)) {
       settings.push_back({key, "${" + name + "}", name, 2});
     }
+    // Knative tells a source in this variable where to post.
+    if (name == "K_SINK") settings.push_back({"debezium.sink.http.url", "${K_SINK}", name, 3});
   }
 }
 

@@ -1,7 +1,8 @@
-"""The same file in the real Debezium Server and in Outrider: RabbitMQ and SQS get the same.
+"""The same file in the real Debezium Server and in Outrider: the other sinks get the same.
 
 Compared are exchange, routing key, delivery mode, headers and body, and for SQS group and body.
 Only the run id that Debezium draws at each start is left out. The first run downloads 780 MB.
+For HTTP, the Server must make the recorded requests, which test_server_sinks.py compares with ours.
 """
 
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from support.cleanup import wait_until
-from support.debezium import debezium_server
+from support.debezium import debezium_server, http_cases
 from support.proofs import say, stop_cleanly
 from support.rigs.relay import Relay
 from support.servers.elasticmq import CREDENTIALS, ElasticMq
@@ -36,6 +37,8 @@ RICH = {
 
 @pytest.mark.full
 def prove(short):
+    assert http_cases.record() == http_cases.recorded()
+    say(f"HTTP: the requests of {len(http_cases.CASES)} files are as recorded")
     with PostgresCluster() as postgres, RabbitNode() as rabbit, ElasticMq() as sqs:
         postgres.query(TABLE)
         postgres.query("SELECT pg_create_logical_replication_slot('start', 'pgoutput')")

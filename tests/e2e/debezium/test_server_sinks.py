@@ -1,4 +1,4 @@
-"""Debezium Server's files for RabbitMQ and SQS run as they are, on a database without our tables.
+"""Debezium Server's files for its other sinks run as they are, on a database without our tables.
 
 prove_debezium_server.py compares such messages with the real Server's.
 """
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from support.debezium import debezium_server
+from support.debezium import debezium_server, http_cases
 from support.rigs.relay import EXIT_OK
 from support.servers.elasticmq import CREDENTIALS
 
@@ -66,3 +66,32 @@ def test_a_file_for_sqs(elasticmq, run_file):
     assert [message.body for message in messages] == ['{"a": 1}', '{"a": 1}', '{"a": 2}']
     assert {message.group for message in messages} == {"cdc-group"}
     queue.delete()
+
+
+@pytest.mark.parametrize("name", [name for name in http_cases.CASES if name != "batches"])
+def test_a_file_for_http_makes_the_recorded_requests(postgres, database, name):
+    """The relay adds webhook-id and webhook-timestamp to unsigned requests too."""
+    http_cases.write_rows(postgres, database)
+    ours = http_cases.requests_of(name, http_cases.outrider, postgres, database)
+    theirs = http_cases.recorded()[name]
+    for request in theirs:
+        if request["line"] != "POST /token":
+            request["headers"] |= {"webhook-id": "*", "webhook-timestamp": "*"}
+    assert ours == theirs
+
+
+def test_a_batch_for_http_is_an_array_with_the_headers_of_its_first_event(postgres, database):
+    """Where a batch ends depends on timing, so both are compared with the single requests."""
+    http_cases.write_rows(postgres, database)
+    ours = http_cases.requests_of("batches", http_cases.outrider, postgres, database)
+    recorded = http_cases.recorded()
+    for batches in (recorded["batches"], ours):
+        singles = recorded["signed"]
+        for batch in batches:
+            count = len(json.loads(batch["body"]))
+            body = f"[{','.join(single['body'] for single in singles[:count])}]"
+            headers = {**singles[0]["headers"], "content-length": str(len(body.encode()))}
+            assert count <= 2
+            assert batch == {**singles[0], "headers": headers, "body": body}
+            singles = singles[count:]
+        assert singles == []

@@ -142,6 +142,61 @@ TEST(ImportSink, OnlyAFifoQueueHasTheOneGroup) {
   EXPECT_THAT(without.error().message, HasSubstr("debezium.sink.sqs.queue.url"));
 }
 
+ConnectorImport http(const std::string& lines, const ImportRequest& how = {}) {
+  return try_server("http", "~url=http://127.0.0.1:1/events\n" + lines, how).value();
+}
+
+TEST(ImportSink, HttpHasTheServersDefaults) {
+  EXPECT_THAT(http("~batch.max-size=5").yaml,
+              AllOf(HasSubstr(R"(format: "debezium")"), HasSubstr("timeout_ms: 60000"),
+                    HasSubstr(R"(header_prefix: "X-DEBEZIUM-")"), HasSubstr("base64_headers: true"),
+                    Not(HasSubstr("batch_events_max")), Not(HasSubstr("kafka:"))));
+  const Result<ConnectorImport> without = try_server("http", "~retries=3");
+  ASSERT_FALSE(without);
+  EXPECT_THAT(without.error().message, HasSubstr("debezium.sink.http.url"));
+}
+
+TEST(ImportSink, KnativesVariableWinsOverTheUrl) {
+  ImportRequest how;
+  how.environment = {{"K_SINK", "http://127.0.0.1:2/"},
+                     {"DEBEZIUM_SINK_HTTP_URL", "http://127.0.0.1:3/"}};
+  EXPECT_THAT(http("", how).yaml, HasSubstr(R"(url: "http://127.0.0.1:2/")"));
+}
+
+TEST(ImportSink, AnHttpFileWithBrokersStillSendsToKafka) {
+  const ConnectorImport import =
+      http("debezium.sink.kafka.producer.bootstrap.servers=k:9092\n~authentication.type=jwt\n");
+  EXPECT_EQ(refusal_of(import), "");
+  EXPECT_THAT(import.yaml, AllOf(HasSubstr("k:9092"), Not(HasSubstr("webhook:"))));
+  EXPECT_TRUE(warns_of(import, "debezium.sink.type"));
+}
+
+TEST(ImportSink, RequestsThatWouldDifferAreRefusedByName) {
+  for (const std::string line :
+       {"authentication.type=jwt", "authentication.type=basic", "url=http://127.0.0.1:1/$${topic}",
+        "authentication.type=standard-webhooks", "timeout.ms=soon",
+        "headers.prefix=", "authentication.type=oauth2\n~authentication.oauth2.client-id=relay",
+        "batch.enabled=true\n~batch.max-size=1"}) {
+    EXPECT_THAT(refusal_of(http("~" + line)),
+                HasSubstr("debezium.sink.http." + line.substr(0, line.find('=')) + ": "));
+  }
+}
+
+TEST(ImportSink, OnlyTheChosenLoginIsUsedAndItsSecretIsNotShown) {
+  const std::string logins =
+      "~authentication.webhook.secret=hunter1\n~authentication.oauth2.client-secret=hunter2\n"
+      "~authentication.oauth2.client-id=relay\n~authentication.jwt.password=hunter3\n"
+      "~authentication.oauth2.token-url=http://127.0.0.1:1/token\n";
+  EXPECT_THAT(http(logins).yaml, Not(HasSubstr("hunter")));
+  const ConnectorImport signs = http(logins + "~authentication.type=Standard-Webhooks");
+  EXPECT_THAT(signs.yaml, AllOf(HasSubstr("hunter1"), Not(HasSubstr("oauth"))));
+  EXPECT_THAT(signs.shown_yaml,
+              AllOf(HasSubstr("${env:WEBHOOK_SECRET}"), Not(HasSubstr("hunter"))));
+  const ConnectorImport logs_in = http(logins + "~authentication.type=oauth2");
+  EXPECT_THAT(logs_in.yaml, AllOf(HasSubstr("hunter2"), Not(HasSubstr("hunter1"))));
+  EXPECT_THAT(logs_in.shown_yaml, Not(HasSubstr("hunter")));
+}
+
 TEST(AmqpUri, HasOnlyThePartsThatAreWritten) {
   EXPECT_THAT(read_amqp_uri("AMQP://mq/"), Optional(UnorderedElementsAre(Pair("host", "mq"))));
   EXPECT_THAT(read_amqp_uri("amqp://a+b@[::1]:1/%2f?connection_timeout=9&channel_max=2"),
