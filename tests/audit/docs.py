@@ -9,7 +9,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 PATH = os.path.join("docs/evidence/audit.md")
 _SHOWN = ("faults", "cluster faults", "kills", "rows committed", "lost", "inversions",
           "inversions of first appearances", "duplicates",
-          "duplicates per SIGKILL under steady load")
+          "duplicates per SIGKILL under steady load", "refused events",
+          "dead letters of sound events", "requests that standardwebhooks rejects",
+          "pauses by Retry-After", "requests within a Retry-After")
 
 
 def summary(rows):

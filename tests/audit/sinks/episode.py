@@ -1,7 +1,9 @@
-"""The set-up with RabbitMQ or SQS: a database, a queue and a relay under load.
+"""The set-up with a sink other than Kafka: a database, a destination and a relay under load.
 
 A fault strikes when the broker's proxy holds unanswered messages, and counts only if its effect was
 seen. It is a method, here or of the broker, that takes the step and returns the effect's size.
+A broker gives its messages() to the common judge, or has a judge(oracle) that adds `figures` and
+`failures` of its own.
 """
 
 import dataclasses
@@ -104,6 +106,9 @@ class SinkEpisode(Episode):
             self._kills_within += self.relay_kill(step)
         time.sleep(step.hold_s / 2)
 
+    def log_text(self):
+        return self._log.read_text(errors="replace")
+
     # Faults of relay and database -------------------------------------------------------------
 
     def relay_kill(self, _step):
@@ -174,7 +179,10 @@ class SinkEpisode(Episode):
 
     def _judge(self, oracle):
         sent = self._broker.sent() - self._sent_before
-        counts = verdict.judge(oracle, self._broker.messages())
+        if hasattr(self._broker, "judge"):
+            counts = self._broker.judge(oracle)
+        else:
+            counts = verdict.judge(oracle, self._broker.messages())
         return {**counts, "sent": sent, "kills_within": self._kills_within}
 
     def _remove(self):

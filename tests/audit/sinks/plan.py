@@ -49,6 +49,21 @@ KINDS = {
         "answers_lost": Kind(5, "batches are stored, their answers lost", "answers lost"),
         "server_freeze": Kind(1, "SIGSTOP of the server past the timeout", "requests held"),
     },
+    "webhook": {
+        **_COMMON,
+        "redirects": Kind(1, "status 301, 302, 307 and 308", "requests failed"),
+        "gone": Kind(1, "status 410", "requests failed"),
+        "forbidden": Kind(2, "status 401, 403, 404 and 405", "requests failed"),
+        "outage": Kind(2, "status 408, 429, 502, 503 and 504", "requests failed"),
+        "retry_after": Kind(4, "status 429 or 503 with Retry-After", "pauses"),
+        "refusals": Kind(3, "status 400, 413, 415 and 422 for one event each", "dead letters"),
+        "server_errors": Kind(2, "status 500 for all", "requests failed"),
+        "one_crashes": Kind(1, "status 500 for one event", "dead letters"),
+        "some_fail": Kind(3, "three requests in ten fail", "requests failed"),
+        "hangs": Kind(1, "no answer past the timeout", "requests held"),
+        "broken_answers": Kind(3, "answers that are cut off or endless", "answers"),
+        "down": Kind(2, "the endpoint stops listening", "connections dropped"),
+    },
 }
 
 
@@ -79,6 +94,9 @@ def make(sink, seed, faults, only=(), modes=MODES):
         names = []
         while len(names) < size:
             names += dice.sample(deck, len(deck))
+        if len(set(deck)) <= size < len(deck):
+            # A short episode takes each kind once before any is repeated.
+            names = list(dict.fromkeys(names)) + names
         steps = [_step(name, dice) for name in names[:size]]
         plans.append(EpisodePlan(len(plans), mode, AT_LEAST_ONCE, steps))
     return plans

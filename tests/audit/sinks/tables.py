@@ -29,6 +29,9 @@ def by_mode(results):
     rows = [["", *groups]]
     for title, figure in _ROWS.items():
         rows.append([title, *(f"{sum(map(figure, group)):,}" for group in groups.values())])
+    for title in judged[0].get("figures", ()) if judged else ():
+        sums = (sum(result["figures"][title] for result in group) for group in groups.values())
+        rows.append([title, *(f"{each:,}" for each in sums)])
     peaks = (max((result["peak_kb"] for result in group), default=0) for group in groups.values())
     return [*rows, ["memory peak of the relay", *(f"{peak / 1024:.0f} MB" for peak in peaks)]]
 
@@ -57,6 +60,7 @@ def failures(results):
     found = []
     for result in results:
         texts = verdict.failures(result, result["deduplicates"]) if "committed" in result else []
+        texts += result.get("failures", [])
         if "stuck" in result:
             texts.append(result["stuck"])
         if result["bad_exits"]:

@@ -1,13 +1,15 @@
-"""The audit of RabbitMQ and SQS notices what it is there to notice. No server is started."""
+"""The audit of the other sinks notices what it is there to notice. No server is started."""
 
 import collections
 import hashlib
 import struct
+import time
+import types
 
 import pytest
 
 from audit import __main__ as command
-from audit.sinks import plan, tables, verdict
+from audit.sinks import plan, tables, verdict, webhook
 from audit.sinks.amqp_tap import Conversation, Wire
 from support.audit import Expected
 
@@ -64,6 +66,30 @@ def test_a_seed_fixes_the_plan_and_each_episode_has_every_kind(sink):
     assert tuple(one.plugin for one in plans) == plan.MODES
     for one in plans:
         assert {step.kind for step in one.steps} == set(plan.KINDS[sink])
+
+
+@pytest.mark.parametrize("sink", plan.KINDS)
+def test_the_shortest_episode_has_every_kind_once(sink):
+    (one,) = plan.make(sink, 1, len(plan.KINDS[sink]), modes=("pgoutput",))
+    assert sorted(step.kind for step in one.steps) == sorted(plan.KINDS[sink])
+
+
+def test_a_failure_of_the_brokers_own_judge_counts():
+    assert failures([A1, A2, A3, B1], failures=["early"]) == ["early"]
+
+
+def test_a_pause_begins_when_all_requests_are_open_and_counts_each_one_within_it():
+    def arriving(at):
+        return types.SimpleNamespace(arrived=at)
+
+    pause = webhook.Pause(429, as_date=False)
+    long_ago, now = time.monotonic() - 60, time.monotonic() + 60
+    held = [long_ago] * 40 + [now] * (webhook.REQUESTS_MAX - 1)
+    assert {pause.answer(arriving(at)).status for at in held} == {200}
+    assert pause.answer(arriving(now)).retry_after == 2
+    assert pause.answer(arriving(pause.until - 0.001)).status == 429
+    assert pause.answer(arriving(pause.until)) is None
+    assert len(pause.early) == 1
 
 
 def test_a_kind_of_the_other_sink_is_refused(capsys):

@@ -1,0 +1,85 @@
+"""An endpoint that refuses a few events costs only those, and one that refuses all is not fed."""
+
+import contextlib
+
+import pytest
+
+from support.cleanup import wait_until
+from support.rigs.shipped_sql import run_file
+from support.rigs.sink_rig import SinkRig
+from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
+
+PATIENCE_S = 90
+ROWS, KEYS = 2_000, 101
+DEFAULT_BURST = 100
+
+
+@pytest.fixture
+def start(postgres):
+    """Starts a relay to an endpoint that answers by `script`; returns the rig and the endpoint."""
+    with contextlib.ExitStack() as stack:
+
+        def started(script, over=None):
+            endpoint = stack.enter_context(WebhookReceiver())
+            rig = SinkRig(postgres, WebhookDestination(endpoint), over=over, tell=True)
+            stack.callback(rig.close)
+            run_file(postgres, rig.dbname, "dead_letters.sql")
+            endpoint.script = script
+            return rig.start(timeout_s=PATIENCE_S), endpoint
+
+        yield started
+
+
+def dead_letters(rig):
+    rows = rig.sql("SELECT convert_from(payload, 'UTF8')::int FROM outrider.dead_letters")
+    return sorted(number for (number,) in rows)
+
+
+def accepted(endpoint):
+    return [int(event.value) for event in endpoint.accepted()]
+
+
+def test_refusals_and_a_failing_key_never_restart_the_stream(start):
+    def status(number):
+        return 500 if number % KEYS == 7 else 422 if number % 100 == 0 else 200
+
+    over = {"dead_letters": {"burst": ROWS}, "webhook": {"patience_ms": 200}}
+    rig, endpoint = start(lambda request: status(int(request.body)), over)
+    log_start = len(rig.cluster.log_text())
+    walsender = rig.slot_state()["active_pid"]
+    rig.singles(ROWS, keys=KEYS)
+    written = ROWS
+
+    def all_have_a_verdict():
+        """A 500 is blamed on its event only while others succeed, so the load goes on."""
+        nonlocal written
+        written += 1
+        if status(written) == 200:
+            rig.singles(1, start=written, keys=KEYS)
+        return dead_letters(rig) == [n for n in range(1, ROWS + 1) if status(n) != 200]
+
+    wait_until(all_have_a_verdict, PATIENCE_S, "the dead letters")
+    rig.wait_confirmed()
+    sound = [number for number in range(1, written + 1) if status(number) == 200]
+    assert sorted(accepted(endpoint), key=lambda n: n % KEYS) == sorted(
+        sound, key=lambda n: n % KEYS
+    )
+    assert rig.slot_state()["active_pid"] == walsender
+    assert f'logical decoding for slot "{rig.slot}"' not in rig.cluster.log_text()[log_start:]
+
+
+def test_the_default_rate_limit_holds_back_an_endpoint_that_refuses_everything(start):
+    rig, endpoint = start(lambda _request: 422)
+    rig.singles(ROWS, keys=KEYS)
+    wait_until(lambda: len(dead_letters(rig)) >= DEFAULT_BURST, PATIENCE_S, "the burst")
+    wait_until(lambda: not rig.relay.ready(), PATIENCE_S, "the relay to hold back")
+    # The next dead letter comes at the limit's pace, so a flood would have shown by then.
+    so_far = len(dead_letters(rig))
+    wait_until(lambda: len(dead_letters(rig)) > so_far, PATIENCE_S, "one more dead letter", 0.2)
+    assert len(dead_letters(rig)) <= DEFAULT_BURST + 20
+    assert len(endpoint.requests) < ROWS / 4
+
+    endpoint.script = lambda _request: 200
+    assert rig.relay.stop() == 0
+    rig.start(timeout_s=PATIENCE_S).wait_confirmed()
+    assert sorted({*accepted(endpoint), *dead_letters(rig)}) == list(range(1, ROWS + 1))
