@@ -19,12 +19,15 @@ foreach(program paced_reader probe producer_limit delay_line)
 endforeach()
 add_custom_target(bench_programs DEPENDS paced_reader probe producer_limit delay_line)
 
-# The bare clients of ./dev bench sinks.
+# The bare clients of ./dev bench sinks, and its HTTP endpoint.
 find_package(CURL REQUIRED)
 pkg_check_modules(bench_rabbitmq QUIET IMPORTED_TARGET librabbitmq)
 add_executable(sqs_limit sqs_limit.cc)
 target_link_libraries(sqs_limit PRIVATE CURL::libcurl)
-set(limits sqs_limit)
+add_executable(webhook_limit webhook_limit.cc)
+target_link_libraries(webhook_limit PRIVATE CURL::libcurl)
+add_executable(webhook_receiver webhook_receiver.cc)
+set(limits sqs_limit webhook_limit webhook_receiver)
 if(bench_rabbitmq_FOUND)
   add_executable(rabbitmq_limit rabbitmq_limit.cc)
   target_link_libraries(rabbitmq_limit PRIVATE PkgConfig::bench_rabbitmq)

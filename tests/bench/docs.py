@@ -1,6 +1,7 @@
 """docs/evidence/performance.md and its pictures: the template, with a session's figures."""
 
 import os
+import re
 
 from audit.report import markdown
 from bench import goals, plans, plots, report, shape_report
@@ -10,6 +11,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 PATH = os.path.join("docs/evidence/performance.md")
 _TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "PERFORMANCE.template.md")
 _MARK = "<!-- results -->\n"
+# `./dev bench sinks --write-docs` fills these sections.
+_SINK_SECTION = re.compile(r"<!-- results: (\w+) -->\n(.*?)<!-- end -->", re.S)
 # `./dev bench report` prints these columns and facts; the page leaves them out.
 _DETAILS = ("written/s", "p95 ms", "p99.9 ms", "last record after s", "job s", "load_before",
             "minutes")
@@ -85,10 +88,27 @@ def capacity(runs):
     return ["### What a steady rate costs\n", markdown(lines) + "\n"] if len(lines) > 1 else []
 
 
+def _page():
+    with open(os.path.join(ROOT, PATH), encoding="utf-8") as file:
+        return file.read()
+
+
+def _with_sinks(text, sections):
+    """`sections` are {sink: its figures}."""
+    return _SINK_SECTION.sub(lambda old: f"<!-- results: {old[1]} -->\n"
+                             f"{sections.get(old[1], old[2])}<!-- end -->", text)
+
+
+def write_sink(name, figures):
+    text = _with_sinks(_page(), {name: figures})
+    with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
+        out.write(text)
+
+
 def write(data, scenarios, full=None):
     """Write page and pictures; `data` is a session's, or None. Returns the paths."""
     with open(_TEMPLATE, encoding="utf-8") as file:
-        text = file.read()
+        text = _with_sinks(file.read(), dict(_SINK_SECTION.findall(_page())))
     written = [PATH]
     with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
         out.write(text.replace(_MARK, results(data, scenarios, full) if data else _NOTHING))

@@ -117,29 +117,40 @@ class BareClient(OwnedProcess):
 
 class SinkStage:
     def __init__(self, programs):
-        self._programs = programs
+        self.programs = programs
         self._runs = itertools.count(1)
         self._rows = 0
+        self._slot_name = None
         self._cluster = PostgresCluster(settings={"checkpoint_timeout": "1h"})
         self._cluster.query(_TABLES)
         run_file(self._cluster, "postgres", "checkpoints.sql")
+        run_file(self._cluster, "postgres", "dead_letters.sql")
 
     def close(self):
         self._cluster.close()
 
-    def write(self, rows):
-        """Events 1 to `rows`, a transaction each, for the runs from now on."""
+    def write(self, rows, per_transaction=1):
+        """Events 1 to `rows`, for the runs from now on."""
         if self._rows:
             self._cluster.query("SELECT pg_drop_replication_slot(%s)", (MASTER_SLOT,))
         self._rows = rows
         self._cluster.query(
             "SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (MASTER_SLOT,)
         )
-        shape = {"per_transaction": 1, "size": DataSet.payload_bytes, "others": 0}
+        shape = {"per_transaction": per_transaction, "size": DataSet.payload_bytes, "others": 0}
         self._cluster.query(_ONE_BY_ONE.format(first=1, last=rows, **shape))
 
+    def stream_starts(self):
+        """How often the latest run has started its replication stream, by the server's log."""
+        return self._cluster.log_text().count(f'logical decoding for slot "{self._slot_name}"')
+
+    def dead_letters(self):
+        """Of the latest run."""
+        query = "SELECT count(*) FROM outrider.dead_letters WHERE slot = %s"
+        return self._cluster.query(query, (self._slot_name,))[0][0]
+
     def bare_client(self, broker, window):
-        program = self._programs / broker.program
+        program = self.programs / broker.program
         return BareClient(program, broker.server.port, broker.address, self._rows, window)
 
     @contextlib.contextmanager
@@ -180,7 +191,7 @@ class SinkStage:
 
     @contextlib.contextmanager
     def _slot(self):
-        name = f"run_{next(self._runs)}"
+        name = self._slot_name = f"run_{next(self._runs)}"
         self._cluster.query("SELECT pg_copy_logical_replication_slot(%s, %s)", (MASTER_SLOT, name))
         yield name
         cleanup.wait_until(lambda: not self._cluster.slot(name)["active"], 60, "a free slot")

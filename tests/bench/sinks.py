@@ -1,13 +1,12 @@
-"""./dev bench sinks: a backlog over 1,000 keys into RabbitMQ and SQS, each run audited.
+"""./dev bench sinks: a backlog over 1,000 keys into each sink but Kafka, each run audited.
 
-Outrider, a bare client and Debezium Server take turns. A rate is read off the queue's length, from
-its first tenth to its end, so nobody's start counts. Exit codes: 0 every line holds, 1 one does
+Outrider, a bare client and Debezium Server take turns. Exit codes: 0 every line holds, 1 one does
 not, 2 it could not be measured.
 """
 
 import argparse
 import contextlib
-import dataclasses
+import functools
 import re
 import statistics
 import sys
@@ -15,62 +14,15 @@ import time
 from pathlib import Path
 
 from audit.report import machine, markdown, today
+from bench import webhook_contest
+from bench.sink_runs import BARE, DEBEZIUM, OUTRIDER, PEAK_MB_MAX, all_hold, watch
 from bench.sink_stage import RabbitBroker, SinkStage, SqsBroker
 from bench.stage import KEYS
 from support.debezium import debezium_server
-from support.process import cpu_seconds, memory_kb
 from support.rigs.relay import binary
 
-BROKERS = {"rabbitmq": RabbitBroker, "sqs": SqsBroker}
-OUTRIDER, BARE, DEBEZIUM = "Outrider", "bare client", f"Debezium Server {debezium_server.VERSION}"
 OF_BARE_MIN = 0.8
 OF_DEBEZIUM_MIN = 2
-PEAK_MB_MAX = 64
-LOOK_INTERVAL_S = 0.2
-STANDSTILL_S = 90
-
-
-@dataclasses.dataclass(frozen=True)
-class Figures:
-    rate: float
-    peak_mb: float
-    cpu_us: float  # For each event, as the next.
-    broker_cpu_us: float
-
-
-def pause_s(looks, rows):
-    """A look costs the broker something, so they are frequent only where the end is near."""
-    if len(looks) < 2 or looks[-1][1] < rows / 10:
-        return LOOK_INTERVAL_S / 4
-    first = next(look for look in looks if look[1] >= rows / 10)
-    seconds, events = looks[-1][0] - first[0], looks[-1][1] - first[1]
-    left_s = (rows - looks[-1][1]) * seconds / events if events else LOOK_INTERVAL_S / 2
-    return min(LOOK_INTERVAL_S, max(0.01, left_s / 2))
-
-
-def watch(sender, broker, rows):
-    """Until the queue holds all rows."""
-    looks, peak_kb, moved_at = [], 0, time.monotonic()
-    while not looks or looks[-1][1] < rows:
-        time.sleep(pause_s(looks, rows))
-        ended = not sender.running()
-        before, count, now = time.monotonic(), broker.count(), time.monotonic()
-        peak_kb = max(peak_kb, memory_kb(sender.pid)[1])
-        if looks and count > looks[-1][1]:
-            moved_at = now
-        if now - moved_at > (2 if ended else STANDSTILL_S) and count < rows:
-            raise RuntimeError(
-                f"stands still at {count:,} of {rows:,}: {sender.log_text()[-2000:]}"
-            )
-        used = max(cpu_seconds(sender.pid), looks[-1][2] if looks else 0)
-        looks.append(((before + now) / 2, count, used, cpu_seconds(broker.server.pid)))
-    first = next((look for look in looks if rows / 10 <= look[1] < rows), looks[0])
-    seconds, events, own, brokers = (b - a for a, b in zip(first, looks[-1], strict=True))
-    if events == 0:
-        raise RuntimeError("the backlog is too small to be timed; give more --rows")
-    return Figures(
-        events / seconds, peak_kb * 1024 / 1e6, own / events * 1e6, brokers / events * 1e6
-    )
 
 
 def audit(bodies, rows):
@@ -153,29 +105,44 @@ def report(runs):
         lead: is_limited or ours >= OF_DEBEZIUM_MIN * debezium,
         f"{peak:.0f} MB (at most {PEAK_MB_MAX})": peak <= PEAK_MB_MAX,
     }
-    for line, holds in lines.items():
-        print(f"{'holds' if holds else 'DOES NOT HOLD'}: {line}", flush=True)
-    return all(lines.values())
+    return all_hold(lines)
+
+
+def compare(kind, stage, rows, asked):
+    with contextlib.closing(kind()) as broker:
+        print(f"\n{broker.title}; {rows:,} events over {KEYS:,} keys", flush=True)
+        return report(contest(stage, broker, rows, asked.rounds))
+
+
+#: {sink: (its default rows, a function that measures it and returns whether all lines hold)}
+SINKS = {
+    "rabbitmq": (RabbitBroker.rows, functools.partial(compare, RabbitBroker)),
+    "sqs": (SqsBroker.rows, functools.partial(compare, SqsBroker)),
+    "webhook": (webhook_contest.ROWS, webhook_contest.compare),
+}
 
 
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench sinks", description=__doc__)
-    parser.add_argument("--sink", choices=BROKERS, help="only this one")
-    defaults = ", ".join(f"{kind.rows:,} for {name}" for name, kind in BROKERS.items())
+    parser.add_argument("--sink", choices=SINKS, help="only this one")
+    defaults = ", ".join(f"{rows:,} for {name}" for name, (rows, _) in SINKS.items())
     parser.add_argument("--rows", type=int, metavar="N", help=f"of the backlog; {defaults}")
     parser.add_argument("--rounds", type=int, default=3, metavar="N")
     parser.add_argument("--programs", type=Path, help="folder of the bare clients")
+    parser.add_argument(
+        "--write-docs", action="store_true", help="put the webhook's figures into performance.md"
+    )
     arguments = parser.parse_args()
+    if arguments.write_docs and arguments.rows:
+        parser.error("--write-docs needs the default --rows")
     programs = arguments.programs or Path(binary()).parent.parent.parent / "tests" / "bench"
     debezium_server.fetch()
     print(f"{today()}, {machine()}; everything on this machine", flush=True)
     held = []
     with contextlib.closing(SinkStage(programs)) as stage:
-        for name in [arguments.sink] if arguments.sink else BROKERS:
-            began, rows = time.monotonic(), arguments.rows or BROKERS[name].rows
-            with contextlib.closing(BROKERS[name]()) as broker:
-                print(f"\n{broker.title}; {rows:,} events over {KEYS:,} keys", flush=True)
-                held.append(report(contest(stage, broker, rows, arguments.rounds)))
+        for name in [arguments.sink] if arguments.sink else SINKS:
+            began, (rows, measure_sink) = time.monotonic(), SINKS[name]
+            held.append(measure_sink(stage, arguments.rows or rows, arguments))
             print(f"({time.monotonic() - began:.0f} s)", flush=True)
     return 0 if all(held) else 1
 

@@ -141,3 +141,14 @@ def test_a_script_of_somebody_else_says_why_it_cannot_run(tmp_path):
     mine = contestants.find([str(script)])["mine"]
     assert (mine.kind, mine.plugin) == ("relay", "wal2json")
     assert mine.obstacle(dict(os.environ)) == "no 9 today"
+
+
+def test_a_sinks_figures_outlive_a_new_page(tmp_path, monkeypatch):
+    page = tmp_path / docs.PATH
+    page.parent.mkdir(parents=True)
+    page.write_text("")
+    monkeypatch.setattr(docs, "ROOT", str(tmp_path))
+    docs.write(None, [])
+    docs.write_sink("webhook", "1.5 × \\1\n")
+    docs.write(None, [])
+    assert "<!-- results: webhook -->\n1.5 × \\1\n<!-- end -->" in page.read_text()
