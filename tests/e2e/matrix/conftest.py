@@ -4,6 +4,13 @@ import pytest
 
 from support.rigs.matrix_site import KafkaDestination, Site
 from support.servers.elasticmq import SqsDestination
+from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
+
+
+@pytest.fixture
+def endpoint():
+    with WebhookReceiver() as receiver:
+        yield receiver
 
 
 @pytest.fixture
@@ -16,6 +23,7 @@ def site(request, postgres):
             "kafka": lambda: KafkaDestination(request.getfixturevalue("kafka")),
             "rabbitmq": lambda: request.getfixturevalue("rabbit"),
             "sqs": lambda: SqsDestination(request.getfixturevalue("elasticmq")),
+            "webhook": lambda: WebhookDestination(request.getfixturevalue("endpoint")),
         }[setup.sink]()
         made.append(Site(postgres, destination, setup))
         return made[-1]

@@ -1,7 +1,7 @@
 """The release runs on a clean host: the tarball over TLS and SCRAM, the .deb as an upgrade.
 
 Makes the release with ./dev package, unless OUTRIDER_RELEASE names a folder that holds one. The
-short form checks its files, and sends to RabbitMQ and SQS. The long form needs root rights and
+short form checks its files, and sends to the other sinks. The long form needs root rights and
 debootstrap.
 """
 

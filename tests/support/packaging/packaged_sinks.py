@@ -1,23 +1,26 @@
-"""A packaged relay sends to RabbitMQ and to SQS: what the packaging proofs share."""
+"""A packaged relay sends to each sink but Kafka: what the packaging proofs share."""
 
 import contextlib
 import shlex
 import shutil
+import ssl
 from pathlib import Path
 
 from support.packaging import clean_root
 from support.proofs import say, stop_cleanly
 from support.rigs.sink_rig import SinkRig
+from support.servers.certificates import Authority
 from support.servers.elasticmq import CREDENTIALS, ElasticMq, SqsDestination
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.rabbitmq import RabbitNode
+from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
 
 EVENTS = 200
 
 
 def check_program(program):
-    """On this machine; RabbitMQ over TLS, which the bundled libcurl does."""
-    _relay_to_both(lambda _relay: program, tls=True)
+    """On this machine; RabbitMQ and the webhook over TLS, which the bundled libcurl does."""
+    _relay_to_each(lambda _relay: program, tls=True)
 
 
 def check_root(root, program, uid, gid):
@@ -34,11 +37,21 @@ def check_root(root, program, uid, gid):
         path.chmod(0o755)
         return path
 
-    _relay_to_both(launcher, tls=False)
+    _relay_to_each(launcher, tls=False)
 
 
-def _relay_to_both(program_for, tls):
-    with PostgresCluster() as postgres, RabbitNode(tls=tls) as rabbit, ElasticMq() as sqs:
+def _relay_to_each(program_for, tls):
+    context, trust = None, {}
+    if tls:
+        issuer, context = Authority(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*issuer.issue("endpoint", host="127.0.0.1"))
+        trust = {"ca_file": issuer.path}
+    with (
+        PostgresCluster() as postgres,
+        RabbitNode(tls=tls) as rabbit,
+        ElasticMq() as sqs,
+        WebhookReceiver(tls=context) as endpoint,
+    ):
         secure = {}
         if tls:
             hosts, authority = f"localhost:{rabbit.tls_port}", str(rabbit.authority.path)
@@ -46,6 +59,7 @@ def _relay_to_both(program_for, tls):
         for name, destination, over in (
             ("RabbitMQ" + " over TLS" * tls, rabbit, secure),
             ("SQS", SqsDestination(sqs), {}),
+            ("a webhook" + " over TLS" * tls, WebhookDestination(endpoint, **trust), {}),
         ):
             with contextlib.closing(SinkRig(postgres, destination, over=over)) as rig:
                 rig.start(program=program_for(rig.relay), timeout_s=120).numbers(EVENTS)

@@ -146,8 +146,8 @@ class Site(Rig):
         if setup.cleanup != "no_cleanup":
             settings["cleanup"] |= {"method": setup.cleanup, "retention_ms": SHORT_RETENTION_MS}
         # A slow machine must not make the relay send again.
-        patient = {"rabbitmq": {"confirm_timeout_ms": 120_000}, "sqs": {"timeout_ms": 120_000}}
-        return settings | ({setup.sink: patient[setup.sink]} if setup.sink in patient else {})
+        patient = "confirm_timeout_ms" if setup.sink == "rabbitmq" else "timeout_ms"
+        return settings | ({} if setup.sink == "kafka" else {setup.sink: {patient: 120_000}})
 
     def use_source(self, source):
         """A stream needs a direct source.dsn, so there only the other connections are pooled."""
