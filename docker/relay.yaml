@@ -12,3 +12,7 @@ pipelines:
       topics:
         create: true
         replication_factor: 1
+    # Or, in place of kafka, and with WEBHOOK_SECRET in the relay's environment:
+    # webhook:
+    #   url: https://orders.example.com/events
+    #   secret: ${env:WEBHOOK_SECRET}

@@ -1,4 +1,4 @@
--- The checkpoint table of pipelines that send to RabbitMQ or SQS: how far each slot may have been
+-- The checkpoint table of pipelines whose sink is not Kafka: how far each slot may have been
 -- confirmed, so that a slot that was dropped or advanced is noticed.
 --
 -- Who:   a superuser, or a role with CREATE on the database; once, in the source database or in the

@@ -727,7 +727,7 @@ int print_version(const char* version) {
 }
 
 int command_line(int argc, char** argv) {
-  CLI::App app{"outrider: relays committed outbox rows from PostgreSQL to Kafka, RabbitMQ or SQS",
+  CLI::App app{"outrider: relays committed outbox rows from PostgreSQL to a broker or a webhook",
                "outrider"};
   app.set_version_flag("--version", std::string("outrider ") + kVersion);
   app.require_subcommand(1);

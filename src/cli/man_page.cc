@@ -62,7 +62,7 @@ std::string man_page(const CommandTree& tree, const std::string& version) {
   std::string text =
       ".TH " + to_upper(tree.name) + " 1 \"\" \"outrider " + escaped(version) +
       "\" \"User Commands\"\n.SH NAME\noutrider \\- relays committed outbox rows "
-      "from PostgreSQL to Kafka, RabbitMQ or SQS\n.SH SYNOPSIS\n\\fBoutrider\\fR \\fICOMMAND\\fR "
+      "from PostgreSQL to a broker or a webhook\n.SH SYNOPSIS\n\\fBoutrider\\fR \\fICOMMAND\\fR "
       "[\\fIFLAGS\\fR]\n.SH DESCRIPTION\n" +
       escaped(tree.help) +
       ".\nEvery option of the configuration file: \\fBoutrider options\\fR.\n"

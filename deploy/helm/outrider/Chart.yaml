@@ -1,8 +1,8 @@
 apiVersion: v2
 name: outrider
-description: Relays committed rows of a PostgreSQL outbox table to Kafka
+description: Relays committed rows of a PostgreSQL outbox table to a broker or a webhook
 type: application
 # The release number of the whole project: cmake/version.cmake reads it here.
 version: 0.2.0
 appVersion: "0.2.0"
-keywords: [outbox, postgresql, kafka, cdc]
+keywords: [outbox, postgresql, kafka, rabbitmq, sqs, webhook, cdc]

@@ -145,6 +145,9 @@ def test_the_relay_reads_from_the_values_what_it_would_read_from_a_file():
     route: {replacement: "events.${routedByValue}"}
     cleanup: {retention_ms: 315360000000}
     dead_letters: {automatic_retry: off}
+  - name: hooks
+    source: {dsn: host=db, slot: hooks}
+    webhook: {url: "http://127.0.0.1:1/${topic}?a=b", dead_letter_statuses: [400, 409]}
 """ % ("long  text " * 20)
 
     def effective(text):
