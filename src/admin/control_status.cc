@@ -25,6 +25,7 @@ constexpr CounterRow kCounters[] = {
     {"events_published", &RelayCounters::acknowledged},
     {"events_produced", &RelayCounters::events},
     {"events_failed", &RelayCounters::refused},
+    {"events_filtered", &RelayCounters::filtered},
     {"dead_letters", &RelayCounters::dead_letters},
     {"dead_letter_followers", &RelayCounters::followers},
     {"transactions", &RelayCounters::transactions},

@@ -18,6 +18,7 @@ inline constexpr char kDelivered[] = "delivered";
 inline constexpr char kInFlight[] = "in_flight";
 inline constexpr char kWaiting[] = "waiting";
 inline constexpr char kDeadLetter[] = "dead_letter";
+inline constexpr char kFiltered[] = "filtered";
 inline constexpr char kUnknown[] = "unknown";
 }  // namespace event_state
 

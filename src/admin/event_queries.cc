@@ -26,6 +26,8 @@ const char* state_of(const RecentEvent& event) {
     case EventStage::dead_letter:
       return event.reason == DeadLetterReason::key_parked ? event_state::kWaiting
                                                           : event_state::kDeadLetter;
+    case EventStage::filtered:
+      return event_state::kFiltered;
     case EventStage::sent:
     case EventStage::uncommitted:
       return event_state::kInFlight;
@@ -74,6 +76,8 @@ void explain_stage(const RecentEvent& event, const std::string& broker, EventAns
                            ? "It was set aside behind a dead letter of the same key."
                            : "It could not be sent to " + broker + " and became a dead letter.";
       return;
+    case EventStage::filtered:
+      return answer.set(answer.state, "", "The pipeline's filter did not select its type.");
     case EventStage::delivered:
       answer.message = broker + " acknowledged it" +
                        (event.retried ? " when its dead letter was retried." : ".");
@@ -160,7 +164,7 @@ void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervise
     EventAnswer answer = answer_of(event);
     answer.source = "relay";
     explain_stage(event, pipeline.sink_words().name, answer);
-    if (event.number == 0) {
+    if (event.number == 0 && event.stage != EventStage::filtered) {
       answer.cause = cause;
       if (answer.state == event_state::kWaiting && front && front->id != id) {
         answer.behind = front->id;

@@ -79,6 +79,12 @@ class ChangeOver {
   }
 
   Result<int> to_polling(const ChangeOverFlags& flags) {
+    if (!config_.pipelines.front().outbox.filter.empty()) {
+      return fail(ErrorKind::configuration,
+                  "a change-over to polling would mark the rows that the filter has left out as "
+                  "published; nothing was changed",
+                  "keep source.mode: wal, or remove the filter first");
+    }
     OUTRIDER_TRY(open());
     OUTRIDER_TRY(const bool there, slot_exists());
     if (!there) {

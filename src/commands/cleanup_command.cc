@@ -12,11 +12,13 @@
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
 #include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
+#include "postgres/cleanup/other_slots.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
@@ -29,6 +31,8 @@ constexpr char kName[] = "outrider_cleanup";
 /// An idle server flushes a record without a commit only with the background writer's next one,
 /// which can take 25 s. The relay cannot confirm it before then.
 constexpr std::chrono::seconds kPatience{40};
+/// How long the other slots get to reach the position that ours has reached.
+constexpr int kOthersTenths = 50;
 
 std::string duration_text(std::int64_t ms) {
   constexpr std::pair<std::int64_t, const char*> kUnits[] = {
@@ -102,7 +106,30 @@ class DryRun {
     OUTRIDER_TRY(QueryResult rows, session_->query(CleanupSql::horizon()));
     mark_.xid = rows.text(0, "xid");
     OUTRIDER_TRY(rows, session_->query(CleanupSql::wal_end()));
-    return !doubt.empty() ? Result<>() : wait_for(rows.text(0, "lsn"));
+    if (!doubt.empty()) return {};
+    OUTRIDER_TRY(wait_for(rows.text(0, "lsn")));
+    return heed_other_slots(Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max()));
+  }
+
+  Result<> heed_other_slots(Lsn mark) {
+    OtherSlots others(config_);
+    bool anew = false;
+    for (int tenths = 0; tenths == 0 || (tenths < kOthersTenths && others.behind(mark)); ++tenths) {
+      OUTRIDER_TRY(session_->pause(std::chrono::milliseconds(tenths == 0 ? 0 : 100)));
+      OUTRIDER_TRY(const QueryResult rows, session_->query(others.statement()));
+      others.take(rows);
+      anew |= others.follow(catalog_.coverage.other_slots, Lsn());
+    }
+    if (const std::optional<Error> warning = others.unheeded()) {
+      std::printf("Warning: %s.\n", describe(*warning).c_str());
+    }
+    const std::optional<CleanupObstacle> held = others.behind(mark);
+    if (held || anew) {
+      std::printf("The rows that are there now are kept: %s.\n",
+                  held ? held->message.c_str() : "a slot of cleanup.other_slots may lack them");
+      mark_.covered = {};
+    }
+    return {};
   }
 
   /// Why a relay that started now would hold the clean-up back; empty if it would not.
@@ -188,6 +215,7 @@ class DryRun {
     std::int64_t old = 0;
     std::int64_t removable = 0;
     std::int64_t undated = 0;
+    std::int64_t unselected = 0;
     bool some_stay = false;
     for (CleanupLeaf& leaf : facts_.leaves) {
       if (leaf.table != table || leaf.is_young || (whole_days && leaf.is_day && !leaf.is_over)) {
@@ -201,9 +229,11 @@ class DryRun {
       const std::int64_t here = rows.number(0, "old").value_or(0);
       const std::int64_t gone = rows.number(0, "removable").value_or(0);
       undated += rows.number(0, "undated").value_or(0);
-      some_stay = some_stay || gone < here || undated > 0;
+      const std::int64_t left_out = rows.number(0, "unselected").value_or(0);
+      unselected += left_out;
+      some_stay = some_stay || gone + left_out < here || undated > 0;
       if (!whole_days || !leaf.is_day) {
-        old += here;
+        old += here - left_out;
         removable += gone;
       } else if (gone == here) {
         std::printf("  %s: would be %s, with %lld rows\n", leaf.name.c_str(),
@@ -225,6 +255,10 @@ class DryRun {
                   static_cast<long long>(undated));
     }
     std::printf("\n");
+    if (unselected > 0) {
+      const CleanupObstacle kept = unselected_obstacle(facts_.tables[table], unselected);
+      std::printf("    Also, %s: %s.\n", kept.message.c_str(), kept.hint.c_str());
+    }
     if (some_stay && !polls(config_)) {
       const bool verifiable = capabilities_of(config_.sink()).verifiable;
       std::printf("    For those that stay, %s.\n",
@@ -265,8 +299,9 @@ Result<> cleanup_command(const LoadRequest& request, const CleanupFlags& flags) 
                 "set it, in the file or with --set pipelines.0.cleanup.retention_ms=604800000 for "
                 "a week");
   }
-  OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(*pipeline));
-  return DryRun(*pipeline, std::move(sql)).run();
+  const PipelineConfig known = with_native_columns(*pipeline);
+  OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(known));
+  return DryRun(known, std::move(sql)).run();
 }
 
 }  // namespace outrider

@@ -356,7 +356,7 @@ int ControlText::republish_result(const JsonDom& tree) const {
   if (lacks_ids) {
     std::fprintf(stderr,
                  "outrider: no matching outbox row for %zu of %zu ids; a row that was deleted "
-                 "cannot be republished\n",
+                 "cannot be republished, nor one that the filter leaves out\n",
                  ids - found, ids);
   }
   if (refused != "0") return kExitPoison;

@@ -67,10 +67,12 @@ std::string backlog_rows(const JsonDom& pipeline) {
 }
 
 std::string counter_rows(const JsonDom& counters) {
+  const std::string filtered = counters["events_filtered"].text();
   return status_row(
              "published",
              fmt::format("{} of {} produced, {} failed", counters["events_published"].text(),
                          counters["events_produced"].text(), counters["events_failed"].text())) +
+         (filtered.empty() || filtered == "0" ? "" : status_row("filtered", filtered)) +
          status_row("reconnects", fmt::format("database connection lost {}, producer replaced {}",
                                               with_noun(counters["source_losses"], "time"),
                                               with_noun(counters["producer_restarts"], "time")));

@@ -266,6 +266,14 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(outbox.cloudevents.content_type),
      "What the payload is, sent as header `content-type`.",
      {.native_router = true}},
+    {"pipelines[].filter.include",
+     [](Scope s) { return field_of(s.pipeline->outbox.filter.include); },
+     "Event types to send; `*` stands for any text. Empty: all.",
+     {.may_be_empty = true}},
+    {"pipelines[].filter.exclude",
+     [](Scope s) { return field_of(s.pipeline->outbox.filter.exclude); },
+     "Event types not to send, even if included.",
+     {.may_be_empty = true}},
     {PIPELINE_OPTION(route.router),
      "native: this section and `outbox` shape the records. debezium: `debezium.properties` do, "
      "and `by`, `pattern`, `replacement`, `topic`, `outbox.columns` and `outbox.headers` are "
@@ -354,7 +362,7 @@ const std::vector<Option> kOptions = {
      "Kafka only: compacted topic for checkpoints. Pipelines may share it.",
      {.needs = &SinkCapabilities::position_topic}},
     {PIPELINE_OPTION(delivery.checkpoint_dsn),
-     "RabbitMQ and SQS only: database with the table `outrider.checkpoints`, needed when the "
+     "Not for Kafka: database with the table `outrider.checkpoints`, needed when the "
      "source is a standby, which takes no writes. Empty: source.dsn.",
      {.may_be_empty = true, .checkpoint_table = true, .conninfo = true}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
@@ -450,6 +458,13 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(cleanup.days_ahead),
      "How many days ahead partitions are made; not with `method: rows`.",
      {.min = 1, .max = 366}},
+    {PIPELINE_OPTION(cleanup.other_slots),
+     "Other slots that must have passed a row before it goes. With a filter it is required, even "
+     "if empty.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(cleanup.other_types),
+     "Event types that may go although no known filter selects them.",
+     {.may_be_empty = true}},
     {PIPELINE_OPTION(limits.in_flight_records_max),
      "Reading pauses at this many unacknowledged records, and resumes at half. auto: 20,000 to "
      "220,000. A running Kafka producer holds at most twice the limit that it started with.",

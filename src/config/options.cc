@@ -65,6 +65,7 @@ const std::vector<Section>& sections() {
        "be `column->member`, [inside a JSON column](records.md#inside-a-json-column)."},
       {"pipelines[].outbox.messages", "Events written as [logical messages](records.md#messages)."},
       {"pipelines[].outbox.cloudevents", "Adds the headers of CloudEvents 1.0."},
+      {"pipelines[].filter", "See [Several destinations](../guides/filters.md)."},
       {"pipelines[].route", "How an event gets its [topic](../sinks/overview.md#topics)."},
       {"pipelines[].debezium", "See [Debezium compatibility](debezium.md)."},
       {"pipelines[].schema_registry", "See [Schema registry](../guides/schema-registry.md)."},

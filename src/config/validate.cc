@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -102,6 +103,10 @@ class Validator {
       at_ = "pipelines[" + std::to_string(i) + "]";
       pipeline(i, loaded_.config.pipelines[i]);
     }
+    const auto all = std::make_shared<const std::vector<PipelineConfig>>(loaded_.config.pipelines);
+    for (PipelineConfig& each : loaded_.config.pipelines) {
+      if (each.cleanup.retention_ms > 0) each.cleanup.file_pipelines = all;
+    }
   }
 
  private:
@@ -143,6 +148,7 @@ class Validator {
     dead_letters(config);
     polling(config);
     cleanup(config);
+    other_slots(config);
     if (config.source.snapshot == SnapshotMode::only && config.outbox.tables.empty()) {
       problem(at_ + ".source.snapshot",
               "the value \"only\" has nothing to publish without outbox.tables");
@@ -236,6 +242,28 @@ class Validator {
       problem(at_ + ".cleanup.retention_ms", "which rows are certainly published is kept in " +
                                                  checkpoint_place(config) +
                                                  "; set witness: true, or retention_ms: 0");
+    }
+  }
+
+  void other_slots(PipelineConfig& config) {
+    CleanupConfig& cleanup = config.cleanup;
+    const std::string path = at_ + ".cleanup.other_slots";
+    cleanup.names_other_slots = is_written(path);
+    if (cleanup.retention_ms > 0 && !cleanup.names_other_slots && !config.outbox.filter.empty()) {
+      problem(path,
+              "is required for a clean-up beside a filter: list the slots of the other pipelines "
+              "that read these tables, or write []");
+    }
+    for (const std::string& slot : cleanup.other_slots) {
+      if (config.source.mode == SourceMode::polling) {
+        problem(path,
+                "cannot be heeded with source.mode: polling; let a pipeline that has a slot do the "
+                "clean-up, or write []");
+      } else if (!is_slot_name(slot) || slot == config.source.slot) {
+        problem(path, "found \"" + slot +
+                          "\"; allowed: the name of another replication slot, 1 to 63 of a-z, 0-9 "
+                          "and _");
+      }
     }
   }
 

@@ -23,6 +23,7 @@
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
 #include "outrider/debezium/column_values.h"
+#include "outrider/route/event_filter.h"
 #include "outrider/route/outbox_layout.h"
 #include "outrider/route/table_rule.h"
 #include "outrider/route/topic_name.h"
@@ -104,6 +105,7 @@ class DebeziumMapper final : public RecordMapper {
     TransformChain transforms;
     Converters converters;
     bool skips_truncates = true;
+    FilterConfig filter;
   };
 
   DebeziumMapper(Parts parts, std::unique_ptr<ContextHeaders> context, TopicSet topics)
@@ -234,6 +236,13 @@ Result<MapOutcome> DebeziumMapper::map(const Insert& insert, const RowContext& c
   row.event.event_id = insert.text_or_empty(plan.id);
   row.event.event_type = insert.text_or_empty(plan.type);
   row.event.aggregate_id = insert.text_or_empty(plan.key);
+  if (!plan.type && !parts_.filter.empty()) {
+    return fail(ErrorKind::poison, plan.table + ": a row has no event type, which the filter needs",
+                "name its column in table.field.event.type");
+  }
+  if (!selects(parts_.filter, row.event.event_type)) {
+    return insert.change == nullptr ? MapOutcome::filtered : MapOutcome::not_outbox;
+  }
   if (plan.schema == nullptr) {
     return fail(ErrorKind::poison,
                 plan.table + ": the types of a row's columns are not known at the moment",
@@ -301,6 +310,7 @@ Result<MapOutcome> DebeziumMapper::map_message(const LogicalMessage& message,
     row.event.event_id = text_or_empty(row_, parts_.transforms.options().id);
     row.event.event_type = text_or_empty(row_, parts_.transforms.options().type);
     row.event.aggregate_id = text_or_empty(row_, parts_.transforms.options().key);
+    if (!selects(parts_.filter, row.event.event_type)) return MapOutcome::filtered;
     sent = send({}, context, row.record);
   } else {
     sent = fail(std::move(decoded).error());
@@ -468,9 +478,9 @@ Result<std::unique_ptr<RecordMapper>> make_debezium_mapper(const OutboxConfig& o
                               transforms.inserted_headers();
   OUTRIDER_TRY(Converters converters, Converters::create(properties, headers, ids));
   OUTRIDER_TRY(MessageFilter messages, MessageFilter::create(properties));
-  DebeziumMapper::Parts parts{std::move(tables),     std::move(messages),
-                              std::move(columns),    std::move(transforms),
-                              std::move(converters), skips_truncates(properties)};
+  DebeziumMapper::Parts parts{
+      std::move(tables),     std::move(messages),         std::move(columns), std::move(transforms),
+      std::move(converters), skips_truncates(properties), outbox.filter};
   return std::unique_ptr<RecordMapper>(std::make_unique<DebeziumMapper>(
       std::move(parts), std::move(context),
       TopicSet(static_cast<std::size_t>(std::max<std::int64_t>(route.topics_max, 1)), route.sink)));

@@ -1,6 +1,8 @@
 #include "outrider/debezium/outbox_columns.h"
 
 #include <algorithm>
+#include <iterator>
+#include <memory>
 #include <string_view>
 
 #include "debezium/import/import_transforms.h"
@@ -23,14 +25,15 @@ RouterOptions options_of(const KeyValues& properties) {
   return options ? *options : RouterOptions{};
 }
 
-std::vector<RouterColumn> columns_of(const RouterOptions& options) {
+std::vector<RouterColumn> columns_of(const RouterOptions& options, bool filtered) {
   using Use = RouterColumn::Kind;
   using Where = ColumnPlacement::Where;
-  std::vector<RouterColumn> columns = {{options.id, "table.field.event.id"},
-                                       {options.route, "route.by.field", Use::text},
-                                       {options.key, "table.field.event.key"},
-                                       {options.type, "table.field.event.type", Use::text, true},
-                                       {options.payload, "table.field.event.payload"}};
+  std::vector<RouterColumn> columns = {
+      {options.id, "table.field.event.id"},
+      {options.route, "route.by.field", Use::text},
+      {options.key, "table.field.event.key"},
+      {options.type, "table.field.event.type", Use::text, !filtered},
+      {options.payload, "table.field.event.payload"}};
   if (options.timestamp) {
     columns.push_back({*options.timestamp, "table.field.event.timestamp", Use::timestamp});
   }
@@ -70,12 +73,17 @@ void adjust_names(const KeyValues& properties, std::vector<RouterColumn>& column
 }  // namespace
 
 PipelineConfig with_native_columns(PipelineConfig pipeline) {
+  if (auto& all = pipeline.cleanup.file_pipelines; all && !pipeline.cleanup.other_slots.empty()) {
+    auto native = std::make_shared<std::vector<PipelineConfig>>();
+    std::ranges::transform(*all, std::back_inserter(*native), with_native_columns);
+    all = std::move(native);
+  }
   if (pipeline.route.router != RouterKind::debezium) {
     return pipeline;
   }
   const RouterOptions options = options_of(pipeline.debezium.properties);
   OutboxConfig& outbox = pipeline.outbox;
-  outbox.router_columns = columns_of(options);
+  outbox.router_columns = columns_of(options, !outbox.filter.empty());
   adjust_names(pipeline.debezium.properties, outbox.router_columns);
   if (decodes_messages(pipeline.debezium.properties)) {
     // The members of messages, and not of any table.

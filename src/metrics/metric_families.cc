@@ -157,6 +157,9 @@ const Metrics kRelayMetrics = {
      core_counter<&RelayCounters::empty_transactions>},
     {counter, "outbox_other_table_rows_total", "Rows received of tables that are not outboxes",
      core_counter<&RelayCounters::other_tables>},
+    {counter, "outbox_events_filtered_total",
+     "Events in the stream or snapshot that the filter skipped",
+     core_counter<&RelayCounters::filtered>},
     {counter, "outbox_updates_ignored_total", "Updates of an outbox table, which never are events",
      core_counter<&RelayCounters::updates>},
     {counter, "outbox_deletes_ignored_total", "Deletes in an outbox table, which never are events",
@@ -208,7 +211,7 @@ const Metrics kRelayMetrics = {
      "outbox_errors_total",
      "Errors by side and class: database (the link was lost or could not be made; first two "
      "characters of the SQLSTATE, or transient), kafka (client or record; librdkafka's name), "
-     "rabbitmq and sqs (the broker's code), row (a row failed; code or reason), stop (the pipeline "
+     "the other sinks (the broker's code), row (a row failed; code or reason), stop (the pipeline "
      "ends)",
      errors_by_side,
      {"side", "class"}},
@@ -278,7 +281,7 @@ const Metrics kRelayMetrics = {
     {gauge,
      "outbox_stall_seconds",
      "Time for which the oldest pending write has had no acknowledgement, or PostgreSQL has "
-     "made no progress; only past limits.stall_timeout_ms. side: database, kafka, rabbitmq, sqs, "
+     "made no progress; only past limits.stall_timeout_ms. side: database, the sink's section, "
      "checkpoints, dead_letters or relay. code: the error's name, such as NOT_ENOUGH_REPLICAS or "
      "STANDBY_WAIT, or unknown",
      [](S s) {
@@ -436,20 +439,20 @@ const Metrics kSinkMetrics = {
     {gauge,
      "outbox_sink_healthy",
      "1 while the broker answers, no destination is waited for and no write to it is stalled. "
-     "sink: kafka, rabbitmq or sqs",
+     "sink: the name of its section",
      [](S s) { s.put(!s.pipeline.broker_trouble(), {s.pipeline.sink_words().section}); },
      {"sink"}},
 };
 
 const Metrics kKeyedMetrics = {
     {counter, "outbox_sink_retries_total",
-     "RabbitMQ and SQS: messages sent again after a rejection, throttling or a lost connection",
+     "not for Kafka: messages sent again after a rejection, throttling or a lost connection",
      [](S s) { s.put(s.pipeline.keyed()->retries()); }},
     {gauge, "outbox_sink_unanswered_records",
-     "RabbitMQ and SQS: messages sent and not answered, at most one of each key",
+     "not for Kafka: messages sent and not answered, at most one of each key",
      [](S s) { s.put(s.pipeline.keyed()->in_flight()); }},
     {gauge, "outbox_sink_waiting_records",
-     "RabbitMQ and SQS: messages not sent yet; many, beside few unanswered ones, mean a hot key",
+     "not for Kafka: messages not sent yet; many, beside few unanswered ones, mean a hot key",
      [](S s) { s.put(s.pipeline.keyed()->waiting()); }},
 };
 
@@ -541,9 +544,8 @@ const Metrics kCleanupMetrics = {
     {gauge,
      "outbox_cleanup_blocked",
      "Causes for which the clean-up leaves old rows, by reason: error, relay_behind, "
-     "open_transaction, lock, trigger, not_known_published, snapshot, no_time, future_time; "
-     "outrider status "
-     "describes them",
+     "open_transaction, lock, trigger, not_known_published, snapshot, no_time, future_time, "
+     "other_slot, unselected; outrider status describes them",
      [](S s) {
        std::array<std::uint64_t, kCleanupReasons.size()> counts{};
        for (const CleanupObstacle& each : s.pipeline.cleaner()->obstacles()) {
@@ -554,7 +556,7 @@ const Metrics kCleanupMetrics = {
      {"reason"}},
     {gauge, "outbox_cleanup_kept_rows",
      "Rows that the clean-up has seen and will never remove, because they are not known to be "
-     "published or have no time",
+     "published, have no time, or are selected by no known filter",
      [](S s) {
        std::int64_t rows = 0;
        for (const CleanupObstacle& each : s.pipeline.cleaner()->obstacles()) rows += each.rows;

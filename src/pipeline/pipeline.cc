@@ -116,7 +116,10 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
                                                                  : config.source.watch_interval_ms),
                                       clock.now().mono);
   pipeline->registry_ = make_schema_registry(config, dry_run_out != nullptr);
-  OUTRIDER_TRY(pipeline->mapper_, make_mapper(config, clock.now().wall, *pipeline->registry_));
+  PipelineConfig mapped = config;
+  // Polling filters in its query, and marks each row that it has read as sent.
+  if (polls(config)) mapped.outbox.filter = {};
+  OUTRIDER_TRY(pipeline->mapper_, make_mapper(mapped, clock.now().wall, *pipeline->registry_));
   if (polls(config)) {
     pipeline->mapper_ = with_recent_timestamps(std::move(pipeline->mapper_), clock);
   }
@@ -146,7 +149,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   pipeline->relay_ = std::make_unique<Relay>(options, ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
     OUTRIDER_TRY(pipeline->cleaner_,
-                 OutboxCleaner::create(loop, config, pipeline->source_dsn(),
+                 OutboxCleaner::create(loop, with_native_columns(config), pipeline->source_dsn(),
                                        observer.source_notes(), pipeline->source_.get()));
   }
   return pipeline;

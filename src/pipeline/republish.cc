@@ -18,6 +18,7 @@
 #include "pipeline/pipeline.h"
 #include "pipeline/pipeline_sink.h"
 #include "pipeline/relay_log.h"
+#include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/snapshot_reader.h"
 #include "postgres/snapshot/table_source.h"
@@ -75,6 +76,11 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
                   "name the column that holds the time of insertion with --time-column");
     }
     conditions.push_back(quote_identifier(time) + comparison + quote_literal(bound));
+  }
+  // The mapper applies the filter too, but the rows are counted by the server.
+  if (const auto type = find_type_place(table.columns, config.outbox);
+      type && !config.outbox.filter.empty()) {
+    conditions.push_back(filter_sql(config.outbox.filter, *type, ""));
   }
   if (!order.where.empty()) {
     conditions.push_back(order.where);

@@ -25,6 +25,10 @@ Result<> check_outcome(MapOutcome outcome, bool message) {
   if (outcome == MapOutcome::event) {
     return {};
   }
+  if (outcome == MapOutcome::filtered) {
+    return fail(ErrorKind::poison, "the pipeline's filter does not select the event's type",
+                "change filter.include or filter.exclude, or discard the dead letter");
+  }
   if (!message) {
     return fail(ErrorKind::poison, "the row's table is no longer an outbox table",
                 "list the table in outbox.tables, or discard the dead letter");

@@ -21,6 +21,7 @@ EventJournal::EventJournal(RecentEvents& owner, std::string pipeline, WallTime n
     : owner_(owner), pipeline_(std::move(pipeline)), complete_since_(now) {}
 
 EventJournal::Series& EventJournal::series_of(std::uint64_t sequence) {
+  if ((sequence & kFilteredBit) != 0) return filtered_;
   return (sequence & DeadLetterRetry::kSequenceBit) != 0 ? retries_ : rows_;
 }
 
@@ -92,6 +93,10 @@ void EventJournal::note(std::uint64_t sequence, EventStage stage, const OutboxEv
       .at = now, .text_at = entry.text_at, .sizes = entry.sizes, .stage = stage, .reason = reason};
   block->last_noted = now;
   owner_.trim();
+}
+
+void EventJournal::filtered(const OutboxEvent& event, WallTime now) {
+  note(kFilteredBit | filtered_count_++, EventStage::filtered, event, {}, now);
 }
 
 void EventJournal::accepted(std::uint64_t sequence, BrokerPlace place) {
@@ -194,7 +199,7 @@ RecentEvent EventJournal::view(const Series& series, const Block& block, const E
 std::vector<RecentEvent> EventJournal::find(std::string_view id) const {
   std::vector<RecentEvent> attempts;
   if (id.size() >= kTextBytesMax) return attempts;
-  for (const Series* series : {&rows_, &retries_}) {
+  for (const Series* series : {&rows_, &retries_, &filtered_}) {
     for (const auto& [key, block] : series->blocks) {
       for (const Entry& entry : block.entries) {
         if (entry.stage != EventStage::none && entry.sizes[0] == id.size() &&
@@ -230,7 +235,8 @@ EventJournal& RecentEvents::open(const std::string& pipeline, WallTime now) {
 
 void RecentEvents::close(const std::string& pipeline) {
   if (const auto node = journals_.extract(pipeline)) {
-    bytes_ -= node.mapped().rows_.bytes + node.mapped().retries_.bytes;
+    bytes_ -=
+        node.mapped().rows_.bytes + node.mapped().retries_.bytes + node.mapped().filtered_.bytes;
   }
 }
 
@@ -239,7 +245,7 @@ void RecentEvents::trim() {
     EventJournal* owner = &journals_.begin()->second;
     EventJournal::Series* largest = &owner->rows_;
     for (auto& [name, journal] : journals_) {
-      for (EventJournal::Series* series : {&journal.rows_, &journal.retries_}) {
+      for (EventJournal::Series* series : {&journal.rows_, &journal.retries_, &journal.filtered_}) {
         if (series->bytes <= largest->bytes) continue;
         owner = &journal;
         largest = series;

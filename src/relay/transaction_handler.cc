@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "outrider/base/murmur2.h"
+#include "outrider/relay/recent_events.h"
 
 namespace outrider {
 namespace {
@@ -54,6 +55,7 @@ TransactionHandler::TransactionHandler(const RelayPorts& ports, AckTracker& trac
                                        RelayCounters& counters, Traffic& traffic)
     : source_(ports.source),
       mapper_(ports.mapper),
+      journal_(ports.journal),
       transactional_(ports.sink.transactional() != nullptr),
       tracker_(tracker),
       recovery_(recovery),
@@ -103,15 +105,17 @@ Outcome TransactionHandler::on_insert(const PendingChange& pending, const Insert
     return outside_transaction("a row");
   }
   if (open_.settled_before) {
-    return skip_settled(mapper_.map(insert, open_.context, row_) != MapOutcome::not_outbox, now);
+    const Result<MapOutcome> mapped = mapper_.map(insert, open_.context, row_);
+    return skip_settled(!mapped || *mapped == MapOutcome::event, now);
   }
   open_.context.index_in_transaction = open_.rows;
   row_.event = OutboxEvent{};
   row_bytes_ = bytes_of(insert);
   auto mapped = mapper_.map(insert, open_.context, row_);
-  if (!mapped || *mapped != MapOutcome::not_outbox) {
+  if (!mapped || *mapped == MapOutcome::event) {
     return on_row(pending, mapped ? nullptr : &mapped.error(), now);
   }
+  if (*mapped == MapOutcome::filtered) return skip_filtered(now);
   if (insert.change == nullptr) {
     ++counters_.other_tables;
   } else {
@@ -155,6 +159,7 @@ Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
     const Begin begin{0, name_of(message), now.wall};
     open_.context = RowContext{begin.xid, begin.commit_lsn, begin.commit_time, 0};
     mapped = map_message(message);
+    if (*mapped == MapOutcome::filtered) return skip_filtered(now);
     if (*mapped && **mapped != MapOutcome::event) {
       ++counters_.messages;
       return Handled::taken;
@@ -189,6 +194,7 @@ Result<MapOutcome> TransactionHandler::map_message(const LogicalMessage& message
 
 Outcome TransactionHandler::on_mapped_message(const PendingChange& pending,
                                               const Result<MapOutcome>& mapped, Now now) {
+  if (mapped == MapOutcome::filtered) return skip_filtered(now);
   if (mapped && *mapped == MapOutcome::not_outbox) {
     ++counters_.messages;
     return Handled::taken;
@@ -200,6 +206,13 @@ Outcome TransactionHandler::on_mapped_message(const PendingChange& pending,
     return Handled::taken;
   }
   return on_row(pending, mapped ? nullptr : &mapped.error(), now);
+}
+
+/// A filtered event takes no place in the tracker, so any number of them can pass during an outage.
+Outcome TransactionHandler::skip_filtered(Now now) {
+  ++counters_.filtered;
+  if (journal_ != nullptr) journal_->filtered(row_.event, now.wall);
+  return Handled::taken;
 }
 
 Outcome TransactionHandler::skip_settled(bool is_event, Now now) {
@@ -309,7 +322,7 @@ Error TransactionHandler::split_differs() const {
        "the first " + std::to_string(recovery_.resumed().partial_rows) + " rows of transaction " +
            open_.context.commit_lsn.to_string() +
            " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
-           "publication or id column were changed in its middle",
+           "filter, publication or id column were changed in its middle",
        "start with the earlier settings until this transaction is through; or run \"outrider "
        "forget-position\", and what the slot has not confirmed is sent again, some of it twice",
        "SPLIT_TRANSACTION_DIFFERS"});

@@ -237,8 +237,9 @@ bool find_roles(const OutboxConfig& outbox, const RouteConfig& route, ColumnFind
   // These two may be absent, unless somebody asked for them.
   const bool by_event = route.topic.empty() && route.by == "event_type";
   const bool by_aggregate = route.topic.empty() && route.by == "aggregate_type";
-  layout.event_type =
-      finder.role("outbox.columns.event_type", mapping.event_type, kEventTypeNames, by_event);
+  const bool filtered = !outbox.filter.empty() && route.router == RouterKind::native;
+  layout.event_type = finder.role("outbox.columns.event_type", mapping.event_type, kEventTypeNames,
+                                  by_event || filtered);
   layout.aggregate_type = finder.role("outbox.columns.aggregate_type", mapping.aggregate_type,
                                       kAggregateTypeNames, by_aggregate);
   if (by_event || by_aggregate) {

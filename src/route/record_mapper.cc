@@ -13,6 +13,7 @@
 #include "outrider/base/base64.h"
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
+#include "outrider/route/event_filter.h"
 #include "outrider/route/table_rule.h"
 #include "route/column_plan.h"
 #include "route/envelope.h"
@@ -86,8 +87,8 @@ class OutboxRecordMapper final : public RecordMapper {
 
   Result<> fill_record(const ColumnPlan& plan, const Insert& insert, const RowContext& context,
                        MappedRow& row);
-  Result<> fill_with_members(const ColumnPlan& plan, const Insert& insert,
-                             const RowContext& context, MappedRow& row);
+  Result<MapOutcome> map_members(const ColumnPlan& plan, const Insert& insert,
+                                 const RowContext& context, MappedRow& row);
   Result<std::optional<std::string_view>> payload_of(const Field& field);
   Result<std::optional<std::string_view>> value_of(const ColumnPlan& plan, const Insert& insert);
   Result<> fill_headers(const ColumnPlan& plan, const Insert& insert, KafkaRecord& record);
@@ -177,24 +178,27 @@ Result<MapOutcome> OutboxRecordMapper::map(const Insert& insert, const RowContex
   row.event.event_id = insert.text_or_empty(plan.named.id);
   row.event.event_type = insert.text_or_empty(plan.named.event_type);
   row.event.aggregate_id = insert.text_or_empty(plan.named.aggregate_id);
+  if (plan.named.event_type && !selects(outbox_.filter, row.event.event_type)) {
+    return MapOutcome::filtered;
+  }
   if (!plan.layout) {
     return fail(plan.fault);
   }
-  OUTRIDER_TRY(plan.layout->members.empty() ? fill_record(plan, insert, context, row)
-                                            : fill_with_members(plan, insert, context, row));
+  if (!plan.layout->members.empty()) return map_members(plan, insert, context, row);
+  OUTRIDER_TRY(fill_record(plan, insert, context, row));
   return MapOutcome::event;
 }
 
-Result<> OutboxRecordMapper::fill_with_members(const ColumnPlan& plan, const Insert& insert,
-                                               const RowContext& context, MappedRow& row) {
+Result<MapOutcome> OutboxRecordMapper::map_members(const ColumnPlan& plan, const Insert& insert,
+                                                   const RowContext& context, MappedRow& row) {
   Result<> read = members_.read(*plan.layout, insert, plan.table);
   const Insert wide = members_.row();
   row.event.event_type = wide.text_or_empty(plan.layout->event_type);
   row.event.aggregate_id = wide.text_or_empty(plan.layout->aggregate_id);
-  if (!read) {
-    return read;
-  }
-  return fill_record(plan, wide, context, row);
+  if (!read) return fail(std::move(read).error());
+  if (!selects(outbox_.filter, row.event.event_type)) return MapOutcome::filtered;
+  OUTRIDER_TRY(fill_record(plan, wide, context, row));
+  return MapOutcome::event;
 }
 
 Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& insert,
@@ -336,6 +340,9 @@ Result<MapOutcome> OutboxRecordMapper::map_message(const LogicalMessage& message
     row.event.event_type = parts.event_type.text.value_or("");
     if (outbox_.key == RecordKey::aggregate_id) {
       row.event.aggregate_id = parts.aggregate_id.text.value_or("");
+    }
+    if (!parts.annotates && !selects(outbox_.filter, row.event.event_type)) {
+      return MapOutcome::filtered;
     }
     filled = fill_from_message(EventSource::of(message), context, row);
   }

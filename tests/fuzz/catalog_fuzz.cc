@@ -10,6 +10,7 @@
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/cleanup/noted_time.h"
+#include "postgres/cleanup/other_slots.h"
 #include "postgres/snapshot/snapshot_matches.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -26,6 +27,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   OUTRIDER_CHECK(outrider::take_noted_time(noted.encode(), noted.encode_stamps()) == noted,
                  "a cut-off survives a round trip");
   (void)noted.times_for("7");
+  (void)outrider::take_notice(text);
+  outrider::PipelineConfig config;
+  config.cleanup.other_slots = {"a", "b"};
+  std::string slots(text);
+  (void)outrider::OtherSlots(config).follow(slots, {});
   if (auto progress = outrider::decode_snapshot(text)) {
     std::vector<outrider::TableMatch> found = {{{"a", "outbox"}, 1}, {{"b", "outbox"}, 2}};
     (void)outrider::plan_matches(*progress, found, true);

@@ -33,6 +33,7 @@ enum class EventStage : std::uint8_t {
   refused,      ///< The event cannot be published, and its dead letter is not durable yet.
   dead_letter,
   delivered,
+  filtered,
 };
 
 /// One attempt to publish an event. The views are valid until any journal is written to.
@@ -68,6 +69,7 @@ class EventJournal {
   void begin_run();
   void note(std::uint64_t sequence, EventStage stage, const OutboxEvent& event,
             std::string_view topic, WallTime now, DeadLetterReason reason = {});
+  void filtered(const OutboxEvent& event, WallTime now);
   void accepted(std::uint64_t sequence, BrokerPlace place);
   /// Records that the event was delivered, or that its dead letter is durable.
   void settled(std::uint64_t sequence, BrokerPlace place, WallTime now);
@@ -88,6 +90,7 @@ class EventJournal {
  private:
   friend class RecentEvents;
 
+  static constexpr std::uint64_t kFilteredBit = std::uint64_t{1} << 61U;
   static constexpr std::size_t kBlockEvents = 64;
   static constexpr std::size_t kCachedBlocks = 256;
 
@@ -111,8 +114,8 @@ class EventJournal {
     std::uint64_t last_number = 0;
     WallTime last_noted;
   };
-  /// A sequence of journal entries. Streamed rows and dead-letter retries each have their own,
-  /// because their sequence numbers are independent.
+  /// A sequence of journal entries. Sent rows, filtered rows and dead-letter retries each have
+  /// their own, because their sequence numbers are independent.
   struct Series {
     using Blocks = std::map<std::uint64_t, Block>;
 
@@ -139,6 +142,8 @@ class EventJournal {
   const std::string pipeline_;
   Series rows_;
   Series retries_;
+  Series filtered_;
+  std::uint64_t filtered_count_ = 0;
   std::uint64_t run_ = 0;
   WallTime complete_since_;
 };

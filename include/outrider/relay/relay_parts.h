@@ -72,6 +72,7 @@ struct RelayCounters {
   std::uint64_t transactions = 0;  ///< Transactions with at least one event.
   std::uint64_t empty_transactions = 0;
   std::uint64_t other_tables = 0;  ///< Inserts into tables that are not outboxes.
+  std::uint64_t filtered = 0;      ///< Events that the filter does not select.
   std::uint64_t updates = 0;
   std::uint64_t deletes = 0;
   std::uint64_t truncates = 0;

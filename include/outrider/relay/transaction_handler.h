@@ -51,6 +51,7 @@ class TransactionHandler {
                             Now now);
   Outcome on_row(const PendingChange& pending, const Error* fault, Now now);
   Outcome on_commit(const Commit& commit, Now now);
+  Outcome skip_filtered(Now now);
   Outcome skip_settled(bool is_event, Now now);
   Result<MapOutcome> map_message(const LogicalMessage& message);
   void count_skipped(Skipped::What what);
@@ -59,6 +60,7 @@ class TransactionHandler {
 
   const ChangeSource& source_;
   RecordMapper& mapper_;
+  EventJournal* const journal_;
   const bool transactional_;
   AckTracker& tracker_;
   Recovery& recovery_;

@@ -35,6 +35,7 @@ enum class MapOutcome : std::uint8_t {
   not_outbox,  ///< The row belongs to a table that is not ours, the message to somebody else.
   annotation,  ///< A message whose `row.record.headers` go onto the later events of its
                ///< transaction.
+  filtered,    ///< An event that the filter does not select; only `row.event` is filled.
 };
 
 class RecordMapper {

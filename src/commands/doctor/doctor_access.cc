@@ -77,8 +77,13 @@ Outcome check_cleanup(const DoctorInput& in) {
     }
   }
   if (!misfits.empty()) return failed(misfits, "");
-  if (!ends_partitions(in.pipeline)) return passed("each table has the time column");
   const auto foreign = std::ranges::find(in.access, false, &OutboxAccess::manages_partitions);
+  if (in.other_slots && (!ends_partitions(in.pipeline) || foreign == in.access.end())) {
+    Outcome outcome = failed(*in.other_slots);
+    outcome.verdict = Verdict::warn;
+    return outcome;
+  }
+  if (!ends_partitions(in.pipeline)) return passed("each table has the time column");
   if (foreign == in.access.end()) return passed("the role may end and create daily partitions");
   return {
       Verdict::fail,

@@ -60,6 +60,7 @@ struct DoctorInput {
   std::string system_id;  ///< Empty if it is not known.
   DoctorFacts more;
   std::vector<OutboxAccess> access;
+  std::optional<Error> other_slots;  ///< What the clean-up waits for in vain, or fails to heed.
   std::vector<Error> near_matches;
   std::optional<Error> snapshot_fault;  ///< Why a snapshot that is due cannot read a listed table.
   std::vector<NumberedOutbox> numbered;

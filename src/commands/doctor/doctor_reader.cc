@@ -15,6 +15,7 @@
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
+#include "postgres/cleanup/other_slots.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
@@ -110,6 +111,14 @@ Result<> Reader::access(SqlSession& session) {
   const TableRule& rule = in_.server.rule;
   OUTRIDER_TRY(QueryResult rows, session.query(outbox_access_sql(rule, in_.pipeline.cleanup)));
   in_.access = take_outbox_access(rows);
+  if (in_.pipeline.cleanup.retention_ms > 0 && !polls(in_.pipeline)) {
+    OtherSlots others(in_.pipeline);
+    OUTRIDER_TRY(rows, session.query(others.statement()));
+    others.take(rows);
+    const std::optional<CleanupObstacle> missing = others.missing();
+    in_.other_slots = missing ? Error{ErrorKind::configuration, missing->message, missing->hint, ""}
+                              : others.unheeded();
+  }
   if (in_.pipeline.source.snapshot == SnapshotMode::never || in_.server.slot ||
       rule.names().empty()) {
     return {};

@@ -58,6 +58,12 @@ class StoredSearch {
     for (const FoundRow& row : rows_) {
       if (!row.accounted_for) answers_.push_back(explain_absence(row));
     }
+    for (const std::uint32_t table : scanned_.filtered_in) {
+      EventAnswer& answer = answers_.emplace_back(new_answer());
+      answer.set(event_state::kFiltered, "", "The pipeline's filter does not select its type.");
+      answer.table = quote_table_name(scanned_.tables[table].name);
+      answer.source = "table";
+    }
     if (answers_.empty() && !scanned_.unchecked.empty()) {
       return fail(scanned_.unchecked.front().why);
     }

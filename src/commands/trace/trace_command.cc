@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 #include <utility>
 
 #include "commands/check_config.h"
@@ -41,6 +42,12 @@ class Trace {
         if (!newer.empty()) answers = std::move(newer);
       }
     }
+    for (auto& [pipeline, filtered] : filtered_) {
+      std::erase_if(answers, [&name = pipeline](const EventAnswer& each) {
+        return each.pipeline == name && each.state == event_state::kFiltered;
+      });
+      answers.push_back(std::move(filtered));
+    }
     if (answers.empty()) answers.push_back(not_found());
     for (EventAnswer& answer : answers) answer.command = next_command(answer);
     return answers;
@@ -54,7 +61,11 @@ class Trace {
     if (!views_) return answers;
     several_ = several_ || views_->size() > 1;
     for (const RelayView& view : *views_) {
-      answers.insert(answers.end(), view.events.begin(), view.events.end());
+      for (const EventAnswer& event : view.events) {
+        // That one pipeline has filtered the event must not end the search in the others.
+        (event.state == event_state::kFiltered ? filtered_[view.pipeline]
+                                               : answers.emplace_back()) = event;
+      }
     }
     return answers;
   }
@@ -153,6 +164,7 @@ class Trace {
   const Result<std::string> socket_;
   const MonoTime relay_deadline_;
   Result<std::vector<RelayView>> views_;
+  std::map<std::string, EventAnswer> filtered_;  ///< As the relay says, by pipeline.
   std::vector<std::string> failures_;
   bool several_ = false;
   bool has_kafka_ = false;

@@ -245,6 +245,9 @@ class TableScan {
     }
     if (outcome && *outcome != MapOutcome::event) {
       ++result_.skipped;
+      if (*outcome == MapOutcome::filtered && !options_.event_id.empty()) {
+        result_.filtered_in.push_back(plan.table);
+      }
       return {};
     }
     row_.event_id = mapped_.event.event_id;

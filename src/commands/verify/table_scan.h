@@ -35,6 +35,8 @@ struct ScannedTables {
   std::uint32_t xid_base = 0;
   std::uint64_t rows = 0;
   std::uint64_t skipped = 0;  ///< How many scanned rows produce no event.
+  /// The tables in which the filter leaves out the row of Options::event_id.
+  std::vector<std::uint32_t> filtered_in;
 };
 
 /// Receives each row and its expected Kafka record, which is null if the row cannot be mapped. Both

@@ -49,6 +49,7 @@ struct CatalogRules {
   Plugin plugin = Plugin::pgoutput;
   std::string publication;
   bool allow_row_filter = false;
+  std::uint32_t filter_digest = 0;
 };
 
 /// A finding about one table that only a look at that table can confirm.

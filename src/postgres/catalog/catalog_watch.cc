@@ -7,6 +7,7 @@
 
 #include "outrider/base/murmur2.h"
 #include "outrider/base/text.h"
+#include "outrider/route/event_filter.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/cleanup/coverage_update.h"
 #include "postgres/tenants/catalog_matches.h"
@@ -49,7 +50,8 @@ CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbo
       rule_trace_(trace_of(
           TraceKind::rule,
           std::to_string(murmur2(join(rule_.names(), ",", quote_table_name) + rule_.regex())))),
-      rules_{Plugin::pgoutput, source.publication, source.allow_row_filter} {}
+      rules_{Plugin::pgoutput, source.publication, source.allow_row_filter, filter_digest(outbox)} {
+}
 
 void CatalogWatch::begin(const Stream& stream) {
   stream_ = stream;
@@ -66,6 +68,10 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
   if (stream_.new_slot || stream_.confirmed > known.confirmed || stream_.restart > known.flushed ||
       !coverage.since.is_valid()) {
     coverage.restart(stream_.confirmed, known.confirmed.is_valid() && coverage.since.is_valid());
+  } else if (!stored.identity.empty() && !rules_.allow_row_filter &&
+             coverage.row_filters != rules_.filter_digest) {
+    // The first look would notice the other filter too, but a checkpoint may be written before it.
+    coverage.restart(std::max({coverage.since, stream_.confirmed, known.flushed}), true);
   }
   if (stored.checkpoint && stored.checkpoint->lsn > floor_.lsn) {
     good_.reset();  // Another relay held the slot, and has dealt with the changes of its time.
@@ -121,6 +127,7 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
     ours_since_xid_ = seen.next_xid;
     began_empty_ = fresh && !rule_.has_patterns() &&
                    std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows);
+    empty_at_ = began_empty_ ? seen.lsn : Lsn();
   }
   Floor floor;
   Findings found = look(seen, floor);
@@ -308,15 +315,27 @@ void CatalogWatch::encode() {
 void CatalogWatch::keep_rows(const std::string& oid) {
   if (oid.empty() || !good_) return;
   ++tables_left_out_;
-  Coverage& coverage = state_.coverage;
+  left_out_at_ = good_->lsn;
   const bool alone = !rule_.has_patterns() && rule_.names().size() == 1;
-  if (alone || time_column_.empty() || !coverage.leave_out(oid, time_column_)) {
-    const std::uint32_t row_filters = coverage.row_filters;
-    coverage.restart(good_->lsn, true);
-    coverage.origin = good_->moment;
-    coverage.row_filters = row_filters;
+  if (alone || time_column_.empty() || !state_.coverage.leave_out(oid, time_column_)) {
+    restart_coverage(good_->lsn);
   }
   encode();
+}
+
+// `since` stays, or two clean-ups that name each other's slots would restart each other for ever.
+void CatalogWatch::note_other_slots(std::string noted, bool anew) {
+  if (anew) restart_coverage(state_.coverage.since);
+  state_.coverage.other_slots = std::move(noted);
+  encode();
+}
+
+void CatalogWatch::restart_coverage(Lsn since) {
+  Coverage& coverage = state_.coverage;
+  const std::uint32_t row_filters = coverage.row_filters;
+  coverage.restart(since, true);
+  if (good_) coverage.origin = good_->moment;
+  coverage.row_filters = row_filters;
 }
 
 /// `all_seen`: the table is new, or the event trigger has listed those that have left.

@@ -9,6 +9,7 @@
 // the rows. Thread: loop. Limits: docs/adr/0017-catalogue-watch.md.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -56,6 +57,12 @@ class CatalogWatch {
   /// state(), encoded; but while a doubt is open, with the catalog as it was before.
   std::string_view seen() const { return seen_; }
   void note_rows_after(std::string times, std::string columns = {});
+  /// `anew`: another slot may have missed the present rows, so they leave the coverage.
+  void note_other_slots(std::string noted, bool anew);
+  /// Since when no row of any table was missed, as far as this process knows.
+  Lsn whole_since() const { return std::max(state_.coverage.since, left_out_at_); }
+  /// Where this process saw the tables empty at the slot's first look; else invalid.
+  Lsn empty_at() const { return empty_at_; }
 
   /// False: events come as messages only, which no change of the catalogue can hide.
   bool has_tables() const { return !rule_.empty(); }
@@ -104,6 +111,7 @@ class CatalogWatch {
   std::vector<TableDoubt> doubts_of(const Findings& findings, const CatalogFacts& seen,
                                     const Floor& floor) const;
   void open(std::vector<TableDoubt> doubts);
+  void restart_coverage(Lsn since);
   void encode();
   void settle(CatalogFacts seen);
   void store(CatalogCheckpoint checkpoint);
@@ -131,6 +139,8 @@ class CatalogWatch {
   std::string probe_;
   std::string time_column_;
   std::uint64_t tables_left_out_ = 0;
+  Lsn left_out_at_;
+  Lsn empty_at_;
   std::vector<TableDoubt> doubts_;
   std::deque<std::weak_ptr<const CatalogState>> doubted_states_;  ///< The oldest first.
   bool is_stored_ = true;                                         ///< As told to remember().

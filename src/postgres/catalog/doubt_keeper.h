@@ -32,6 +32,7 @@ class DoubtKeeper {
   Result<> give_up();
   void interrupt() { examiner_.interrupt(); }
 
+  bool empty() const { return examiner_.empty(); }
   bool doubts(const std::string& oid) const { return examiner_.doubts(oid); }
   std::optional<MonoTime> deadline() const { return examiner_.deadline(); }
 

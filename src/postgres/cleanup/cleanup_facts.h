@@ -104,6 +104,10 @@ struct CleanupTable {
   bool skipped = false;
   std::optional<Error> fault;
   CleanupMembership membership;
+  /// The SQL condition that some pipeline's filter, or cleanup.other_types, selects the row `o`.
+  std::string selected = "true";
+  /// True if other slots need the rows too, about which a mark by polling says nothing.
+  bool is_shared = false;
 };
 
 /// The bounds of a partition in UTC, each like "2026-01-31 00:00:00".

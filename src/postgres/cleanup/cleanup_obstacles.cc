@@ -37,6 +37,15 @@ CleanupObstacle relay_behind_obstacle(Lsn mark) {
           "the clean-up goes on by itself when the relay has caught up"};
 }
 
+CleanupObstacle unselected_obstacle(const CleanupTable& table, std::int64_t rows) {
+  return {CleanupObstacle::Reason::unselected,
+          fmt::format("at least {} rows of {} stay, because no known filter selects their type",
+                      rows, quote_table_name(table.name)),
+          "if a filter is mistyped, correct it and send them with \"outrider republish\"; if they "
+          "may go, list their types in cleanup.other_types",
+          rows};
+}
+
 std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const TableLeftovers& left,
                                              const CoveredRows& covered, bool verifiable) {
   using Reason = CleanupObstacle::Reason;
@@ -79,6 +88,7 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
     found.push_back({left.of_snapshot ? Reason::snapshot : Reason::not_known_published,
                      std::move(message), kept_rows_remedy(table, verifiable), left.unknown});
   }
+  if (left.unselected > 0) found.push_back(unselected_obstacle(table, left.unselected));
   if (left.undated > 0) {
     found.push_back({Reason::no_time,
                      fmt::format("{} rows of {} stay, because their time is NULL or infinity",

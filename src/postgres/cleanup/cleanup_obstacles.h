@@ -25,6 +25,8 @@ struct CleanupObstacle {
     snapshot,
     no_time,
     future_time,
+    other_slot,
+    unselected,
   };
   Reason reason = Reason::error;
   std::string message;
@@ -34,9 +36,10 @@ struct CleanupObstacle {
 };
 
 /// The names of the reasons, in the order of CleanupObstacle::Reason.
-inline constexpr std::array kCleanupReasons = {"error",    "relay_behind", "open_transaction",
-                                               "lock",     "trigger",      "not_known_published",
-                                               "snapshot", "no_time",      "future_time"};
+inline constexpr std::array kCleanupReasons = {"error",      "relay_behind", "open_transaction",
+                                               "lock",       "trigger",      "not_known_published",
+                                               "snapshot",   "no_time",      "future_time",
+                                               "other_slot", "unselected"};
 
 inline const char* to_string(CleanupObstacle::Reason reason) {
   return kCleanupReasons.at(static_cast<std::size_t>(reason));
@@ -56,6 +59,7 @@ struct TableLeftovers {
   bool of_snapshot = false;
   /// The name of an expired partition that cannot be dropped, because one of its rows must be kept.
   std::string partition = {};
+  std::int64_t unselected = 0;
 };
 
 /// Returns the reasons why old rows remain in `table`. `verifiable` means that `outrider verify`
@@ -70,6 +74,7 @@ std::string kept_rows_remedy(const CleanupTable& table, bool verifiable);
 std::string kept_times_text(const KeptTimes& times);
 
 CleanupObstacle open_transaction_obstacle(const std::string& consequence);
+CleanupObstacle unselected_obstacle(const CleanupTable& table, std::int64_t rows);
 CleanupObstacle relay_behind_obstacle(Lsn mark);
 
 }  // namespace outrider

@@ -7,8 +7,11 @@
 #include <utility>
 
 #include "outrider/base/check.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/catalog/catalog_facts.h"
+#include "postgres/cleanup/other_slots.h"
+#include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/schema/outbox_access.h"
@@ -19,6 +22,9 @@ namespace {
 
 /// What a change of a table waits for others: while it waits, writers wait behind it.
 constexpr char kShortLock[] = "SET LOCAL lock_timeout = '100ms'; ";
+constexpr const char* kColumnListSql =
+    "(SELECT pg_catalog.string_agg(atttypid || ' ' || attname, E'\\n' ORDER BY attnum) FROM "
+    "pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)";
 constexpr std::size_t kPartitionNameBytesMax = 62;
 
 /// outbox_20260131, or outbox_20260131150000 for a partition that does not begin at midnight.
@@ -47,7 +53,8 @@ std::string rows_of(const CleanupTable& table, const CleanupLeaf& leaf) {
 
 std::string published_behind(const CleanupTable& table, const CleanupLeaf& leaf,
                              const CleanupMark& mark) {
-  std::string published = published_sql(table, leaf.members, mark.covered, mark.xid);
+  std::string published = fmt::format(
+      "({} AND {})", published_sql(table, leaf.members, mark.covered, mark.xid), table.selected);
   if (mark.server.empty()) return published;
   // After a failover this statement can reach the new primary before the stream has noticed that
   // the old one is gone. The mark says nothing about that server's rows.
@@ -92,7 +99,39 @@ CleanupSql::CleanupSql(const PipelineConfig& config)
 Result<CleanupSql> CleanupSql::create(const PipelineConfig& config) {
   CleanupSql sql(config);
   OUTRIDER_TRY(sql.rule_, TableRule::create(config.outbox));
+  if (config.outbox.filter.empty()) return sql;
+  sql.readers_.push_back({sql.rule_, config.outbox});
+  if (!config.cleanup.other_types.empty()) {
+    sql.readers_.push_back({sql.rule_, config.outbox});
+    sql.readers_.back().outbox.filter = {config.cleanup.other_types, {}};
+  }
+  for (const std::string& slot : config.cleanup.other_slots) {
+    const PipelineConfig* other = pipeline_of_slot(config.cleanup, slot);
+    if (other == nullptr || other->source.allow_row_filter) continue;
+    sql.readers_.push_back({TableRule::create(other->outbox).value_or(TableRule()), other->outbox});
+  }
   return sql;
+}
+
+/// `column_list` has a line for each column, with its type and name.
+std::string CleanupSql::selected(const QualifiedName& table, const std::string& column_list) const {
+  std::vector<Column> columns;
+  for (const std::string_view line : split_at(column_list, '\n')) {
+    const std::size_t blank = line.find(' ');
+    Column& column = columns.emplace_back();
+    column.name = line.substr(blank + 1);
+    column.type_oid = parse_number<std::uint32_t>(line.substr(0, blank)).value_or(0);
+  }
+  std::string sql = "false";
+  for (const Reader& reader : readers_) {
+    if (!reader.tables.matches(table)) continue;
+    const FilterConfig& filter = reader.outbox.filter;
+    if (filter.exclude.empty() && selects(filter, "")) return "true";
+    if (const std::optional<TypePlace> place = find_type_place(columns, reader.outbox)) {
+      sql += " OR " + filter_sql(filter, *place, "o.");
+    }
+  }
+  return "(" + sql + ")";
 }
 
 /// One row for each outbox table that exists. A table's size and bounds wait for its lock, so they
@@ -111,7 +150,7 @@ std::string CleanupSql::table_facts() const {
       "pg_catalog.pg_get_partkeydef(c.oid) AS partition_key, "
       "tc.atttypid::bigint AS time_type, tc.attnum AS time_number, tc.xmin AS time_xid, NOT "
       "tc.xmin = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum = -1) "
-      "AS time_altered, {marks} AS has_processed FROM ({tables}) t, "
+      "AS time_altered, {marks} AS has_processed, {columns} AS column_list FROM ({tables}) t, "
       "LATERAL (SELECT * FROM pg_catalog.pg_class WHERE relname = "
       "t.table_name AND relkind IN ('r', 'p') AND relnamespace = (SELECT oid FROM "
       "pg_catalog.pg_namespace WHERE nspname = t.schema_name) OFFSET 0) c LEFT JOIN LATERAL "
@@ -125,6 +164,7 @@ std::string CleanupSql::table_facts() const {
       "true",
       fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("time", quote_literal(cleanup_.time_column)),
+      fmt::arg("columns", readers_.empty() ? "NULL" : kColumnListSql),
       fmt::arg("marks", has_marks_sql(polls_)), fmt::arg("tables", outbox_tables_sql(rule_)),
       fmt::arg("publication", quote_literal(publication_)));
 }
@@ -300,6 +340,8 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows, bool remove
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     if (facts.tables.empty() || facts.tables.back().oid != rows.text(row, "table_oid")) {
       CleanupTable& table = facts.tables.emplace_back(take_table(rows, row));
+      if (!readers_.empty()) table.selected = selected(table.name, rows.text(row, "column_list"));
+      table.is_shared = removes && !cleanup_.other_slots.empty();
       if (Result<> usable = removes ? check_table(table, rows, row) : Result<>(); !usable) {
         if (!table.is_match) return fail(std::move(usable).error());
         table.skipped = true;
@@ -367,12 +409,14 @@ std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& 
   // OFFSET keeps the planner from repeating the test for each aggregate.
   return fmt::format(
       "SELECT range, pg_catalog.count(*) FILTER (WHERE goes) AS rows, {oldest} AS oldest_ms, "
-      "pg_catalog.count(*) FILTER (WHERE undated) AS undated, pg_catalog.count(at) FILTER (WHERE "
-      "NOT goes AND NOT undated) AS unknown, pg_catalog.max(at) FILTER (WHERE at <= "
+      "pg_catalog.count(*) FILTER (WHERE undated AND selected) AS undated, pg_catalog.count(at) "
+      "FILTER (WHERE selected AND NOT goes AND NOT undated) AS unknown, pg_catalog.count(*) FILTER "
+      "(WHERE NOT selected) AS unselected, pg_catalog.max(at) FILTER (WHERE at <= "
       "pg_catalog.now()) AS latest, pg_catalog.min(at) FILTER (WHERE {ahead}) AS ahead_from, "
       "pg_catalog.max(at) FILTER (WHERE {ahead}) AS ahead_to FROM (SELECT {range} AS range, (NOT "
-      "{undated} AND {published}) IS TRUE AS goes, {undated} AS undated, {at} AS at FROM {from} "
-      "OFFSET 0) r GROUP BY 1",
+      "{undated} AND {published} AND {selected}) IS TRUE AS goes, {undated} AS undated, {selected} "
+      "AS selected, {at} AS at FROM {from} OFFSET 0) r GROUP BY 1",
+      fmt::arg("selected", table.selected),
       fmt::arg("oldest", epoch_ms_sql("least(greatest(pg_catalog.min(at) FILTER (WHERE goes), "
                                       "'epoch'), '9999-01-01')")),
       fmt::arg("ahead", "at > pg_catalog.now() AND NOT undated"),
@@ -394,7 +438,7 @@ std::string CleanupSql::first_survey(const CleanupFacts& facts, const CleanupLea
   const CleanupTable& table = facts.tables[leaf.table];
   const KeptTimes kept = KeptTimes::decode(at_least);
   return fmt::format(
-      "{}SELECT s.range, s.rows, s.oldest_ms, s.undated, s.unknown, CASE WHEN "
+      "{}SELECT s.range, s.rows, s.oldest_ms, s.undated, s.unknown, s.unselected, CASE WHEN "
       "{}::pg_catalog.regclass::pg_catalog.oid = {} THEN pg_catalog.concat_ws('~', "
       "greatest(pg_catalog.max(s.latest) OVER (), {}::timestamptz), "
       "least(pg_catalog.min(s.ahead_from) OVER (), nullif({}, '')::timestamptz), "
@@ -412,7 +456,8 @@ std::vector<DueMap::Found> CleanupSql::take_found(const QueryResult& rows) {
     if (const std::optional<std::int64_t> range = rows.number(row, "range")) {
       found.push_back(
           {*range, rows.number(row, "rows").value_or(0), rows.number(row, "oldest_ms").value_or(0),
-           rows.number(row, "unknown").value_or(0), rows.number(row, "undated").value_or(0)});
+           rows.number(row, "unknown").value_or(0), rows.number(row, "undated").value_or(0),
+           rows.number(row, "unselected").value_or(0)});
     }
   }
   return found;
@@ -445,8 +490,10 @@ std::string CleanupSql::count(const CleanupFacts& facts, const CleanupLeaf& leaf
   const CleanupTable& table = facts.tables[leaf.table];
   return fmt::format(
       "SELECT pg_catalog.count(*) FILTER (WHERE {0}) AS old, pg_catalog.count(*) FILTER (WHERE {0} "
-      "AND {1}) AS removable, pg_catalog.count(*) FILTER (WHERE {2}) AS undated FROM {3}",
-      old_enough(table), published_behind(table, leaf, mark), undated(table), rows_of(table, leaf));
+      "AND {1}) AS removable, pg_catalog.count(*) FILTER (WHERE {2}) AS undated, "
+      "pg_catalog.count(*) FILTER (WHERE {0} AND NOT {4}) AS unselected FROM {3}",
+      old_enough(table), published_behind(table, leaf, mark), undated(table), rows_of(table, leaf),
+      table.selected);
 }
 
 std::string CleanupSql::as_owner(const CleanupTable& table) const {
@@ -462,7 +509,9 @@ std::string CleanupSql::end_partition(const CleanupFacts& facts, const CleanupLe
       "BEGIN IF " + quote_literal(leaf.name) + "::pg_catalog.regclass::pg_catalog.oid <> " +
       leaf.oid + " OR EXISTS (SELECT FROM ONLY " + leaf.name + " o WHERE " +
       published_behind(table, leaf, mark) + " IS NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '" +
-      kNotPublished + "', MESSAGE = 'not published'; END IF; END";
+      kNotPublished +
+      "', MESSAGE = 'not published', DETAIL = (SELECT pg_catalog.count(*) FROM ONLY " + leaf.name +
+      " o WHERE NOT " + table.selected + "); END IF; END";
   return as_owner(table) + "LOCK TABLE ONLY " + leaf.name + " IN SHARE MODE; DO " +
          quote_literal(check) + "; " +
          (cleanup_.method == CleanupMethod::drop_partitions

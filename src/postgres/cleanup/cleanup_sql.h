@@ -60,12 +60,13 @@ class CleanupSql {
   /// meant to go, which is NULL where no trigger can keep any.
   std::string remove(const CleanupFacts& facts, const CleanupLeaf& leaf, const DueMap::Step& step,
                      const CleanupMark& mark) const;
-  /// Counts instead, over all pages: `old`, `removable`, `undated`.
+  /// Counts instead, over all pages: `old`, `removable`, `undated`, `unselected`.
   std::string count(const CleanupFacts& facts, const CleanupLeaf& leaf,
                     const CleanupMark& mark) const;
 
   /// Drops or detaches one partition, unless a row of it is not known to be published: then the
-  /// statement fails with kNotPublished and changes nothing.
+  /// statement fails with kNotPublished and changes nothing. The error's detail is the number of
+  /// rows that no filter selects.
   std::string end_partition(const CleanupFacts& facts, const CleanupLeaf& leaf,
                             const CleanupMark& mark) const;
   /// Each day from today on, or part of one, that has no partition and no row in the default one.
@@ -79,7 +80,14 @@ class CleanupSql {
  private:
   explicit CleanupSql(const PipelineConfig& config);
 
+  /// A pipeline whose filter makes rows of its tables removable.
+  struct Reader {
+    TableRule tables;
+    OutboxConfig outbox;
+  };
+
   std::string table_facts() const;
+  std::string selected(const QualifiedName& table, const std::string& column_list) const;
   std::string cutoff() const;
   Result<CleanupFacts> take_facts(const QueryResult& rows, bool removes) const;
   CleanupTable take_table(const QueryResult& rows, std::size_t row) const;
@@ -98,6 +106,7 @@ class CleanupSql {
   std::string publication_;
   TableRule rule_;
   bool polls_ = false;
+  std::vector<Reader> readers_;  ///< Empty if this pipeline selects every row.
 };
 
 }  // namespace outrider

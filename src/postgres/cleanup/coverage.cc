@@ -32,6 +32,7 @@ bool Coverage::leave_out(const std::string& oid, const std::string& time_column)
 void Coverage::adopt(const Coverage& stored) {
   if (stored.since > since) *this = stored;
   if (stored.since != since) return;
+  if (stored.other_slots != other_slots) other_slots.clear();
   const NotedTime ours = take_noted_time(rows_after);
   const NotedTime theirs = take_noted_time(stored.rows_after);
   for (const auto& [oid, times] : theirs.own_times) {
@@ -44,8 +45,8 @@ std::string Coverage::encode() const { return since.to_string() + (gap ? "@" : "
 
 std::string Coverage::encode_premises() const {
   if (*this == Coverage{since, rows_after, gap}) return {};
-  return fmt::format("{}/{}/{}/{}/{}", static_cast<int>(older), origin.next_xid, origin.time_ms,
-                     row_filters, time_columns);
+  return fmt::format("{}/{}/{}/{}/{}{}{}", static_cast<int>(older), origin.next_xid, origin.time_ms,
+                     row_filters, time_columns, other_slots.empty() ? "" : "/", other_slots);
 }
 
 Coverage Coverage::decode(std::string_view text, std::string_view premises) {
@@ -68,6 +69,7 @@ Coverage Coverage::decode(std::string_view text, std::string_view premises) {
   coverage.origin = {*xid, *time_ms};
   coverage.row_filters = *filters;
   coverage.time_columns = fields[4];
+  if (fields.size() > 5) coverage.other_slots = fields[5];
   return coverage;
 }
 

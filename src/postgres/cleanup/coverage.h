@@ -43,10 +43,13 @@ class Coverage {
   /// The server's xid and time at the first catalog check after the LSN `since`. Rows store no LSN,
   /// so they are compared with this instead.
   ServerMoment origin = {};
-  std::uint32_t row_filters = 0;  ///< A hash of the publication's row filters, or zero for none.
+  /// A hash of the publication's row filters and the pipeline's filter, or zero for none.
+  std::uint32_t row_filters = 0;
   /// The catalog version of each table's cleanup.time_column when the clean-up first scanned the
   /// tables. It is used to detect that the column was later altered or replaced.
   std::string time_columns = {};
+  /// What the clean-up knows of cleanup.other_slots (other_slots.h); empty if it knows nothing.
+  std::string other_slots = {};
 
   /// Resets the coverage to start at `lsn`, because earlier rows may never have reached the relay.
   void restart(Lsn lsn, bool after_gap);

@@ -19,7 +19,7 @@ struct RowFilters {
 /// forbids are left to the catalog check to report. Hashing each pg_publication_rel row's OID and
 /// xmin is enough, because PostgreSQL replaces that row whenever its filter changes.
 RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rules) {
-  RowFilters filters;
+  RowFilters filters{rules.filter_digest};
   if (rules.plugin != Plugin::pgoutput || !rules.allow_row_filter) return filters;
   std::string entries;
   for (const auto* tables : {&seen.tables, &seen.matches}) {
@@ -28,7 +28,7 @@ RowFilters allowed_row_filters(const CatalogFacts& seen, const CatalogRules& rul
       filters.recorded |= std::ranges::count(table.gaps, "filtered", &RecordedGap::kind) > 0;
     }
   }
-  filters.digest = entries.empty() ? 0 : murmur2(entries) | 1U;
+  if (!entries.empty()) filters.digest = (filters.digest + murmur2(entries)) | 1U;
   return filters;
 }
 

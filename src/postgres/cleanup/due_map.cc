@@ -73,6 +73,7 @@ void DueMap::merge_pairs() {
     whole.rows += half.rows;
     whole.unknown += half.unknown;
     whole.undated += half.undated;
+    whole.unselected += half.unselected;
     whole.has_room = whole.has_room || half.has_room;
   }
   ranges_ = std::move(merged);
@@ -100,7 +101,7 @@ bool DueMap::recount_is_due() const {
     return false;
   }
   const Leftovers left = leftovers();
-  return left.unknown > 0 || left.undated > 0 || left.ahead;
+  return left.unknown > 0 || left.undated > 0 || left.unselected > 0 || left.ahead;
 }
 
 DueMap::Leftovers DueMap::leftovers() const {
@@ -108,6 +109,7 @@ DueMap::Leftovers DueMap::leftovers() const {
   for (const Range& range : ranges_) {
     left.unknown += range.unknown;
     left.undated += range.undated;
+    left.unselected += range.unselected;
     if (range.rows == 0) continue;
     left.overdue |= range.oldest_ms < round_.now_ms - round_.retention_ms;
     left.ahead |= range.oldest_ms > round_.now_ms + kAheadMs;
@@ -120,7 +122,8 @@ DueMap::Range DueMap::range_from(const Found& found) {
           .rows = static_cast<std::uint32_t>(found.rows),
           .has_room = false,
           .unknown = static_cast<std::uint32_t>(found.unknown),
-          .undated = static_cast<std::uint32_t>(found.undated)};
+          .undated = static_cast<std::uint32_t>(found.undated),
+          .unselected = static_cast<std::uint32_t>(found.unselected)};
 }
 
 bool DueMap::is_due(const Range& range) const {
@@ -210,7 +213,8 @@ void DueMap::removed(const Step& step, std::optional<std::int64_t> rows) {
     return;
   }
   for (; at_ < run_end_; ++at_) {
-    ranges_[at_] = {.unknown = ranges_[at_].unknown, .undated = ranges_[at_].undated};
+    const Range& old = ranges_[at_];
+    ranges_[at_] = {.unknown = old.unknown, .undated = old.undated, .unselected = old.unselected};
   }
   phase_ = Phase::sweep;
 }
@@ -249,7 +253,7 @@ void DueMap::take_look(std::size_t first, std::size_t end, const std::vector<Fou
   for (std::size_t i = first; i < end; ++i) {
     Range now = seen[i - first];
     const Range& before = ranges_[i];
-    gained += std::int64_t{now.rows} - before.rows;
+    gained += std::int64_t{now.rows} + now.unselected - before.rows - before.unselected;
     if (now.rows > before.rows) filling = i;
     now.has_room = now.has_room || after_removal || (before.has_room && now.rows <= before.rows);
     now.held = after_removal ? !run_locked_ && !round_.horizon.empty() && is_due(now) : before.held;

@@ -4,7 +4,7 @@
 // A full table scan (a survey) fills the map. Later scans read only ranges with expired rows, and
 // those where new rows land: the end of the table, and ranges with free space. If the server's
 // write count shows that rows were missed, another full scan follows. The DELETE checks each row
-// itself, so a wrong map can delay a removal but never cause one. The map does no I/O. It takes 24
+// itself, so a wrong map can delay a removal but never cause one. The map does no I/O. It takes 32
 // bytes per range, and has at most twice `ranges_max` ranges.
 #pragma once
 
@@ -57,12 +57,14 @@ class DueMap {
     std::int64_t unknown = 0;    ///< The number of rows that are not known to be published.
     /// The number of rows that never expire, because their time column holds no usable value.
     std::int64_t undated = 0;
+    std::int64_t unselected = 0;  ///< The number of rows that no known filter selects.
   };
 
   /// Summarises the rows that are known to remain in the table.
   struct Leftovers {
     std::int64_t unknown = 0;
     std::int64_t undated = 0;
+    std::int64_t unselected = 0;
     bool overdue = false;  ///< True if expired rows are still waiting to be deleted.
     bool ahead = false;    ///< True if some otherwise removable rows are dated in the future.
   };
@@ -90,6 +92,7 @@ class DueMap {
     bool held = false;
     std::uint32_t unknown = 0;
     std::uint32_t undated = 0;
+    std::uint32_t unselected = 0;
   };
 
   static Range range_from(const Found& found);

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
@@ -86,7 +87,9 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
         [source] { return source->server_run(); },
         std::bind_front(&WalSource::doubts, source),
         std::bind_front(&WalSource::tables_left_out, source),
-        [source] { return source->catalog_state().examined_since(); }};
+        [source] { return source->catalog_state().examined_since(); },
+        std::bind_front(&WalSource::note_other_slots, source),
+        std::bind_front(&WalSource::empty_at, source)};
     source->clean_up_by(config.cleanup.time_column);
   }
   return std::make_unique<OutboxCleaner>(loop, config, std::move(sql), dsn, std::move(note),
@@ -101,6 +104,7 @@ OutboxCleaner::OutboxCleaner(EventLoop& loop, const PipelineConfig& config, Clea
       sql_(std::move(sql)),
       note_(std::move(note)),
       slot_(std::move(slot)),
+      others_(config),
       options_(cleanup_connection(config.source, dsn)),
       runner_(connector(loop, options_)) {}
 
@@ -242,6 +246,7 @@ std::vector<CleanupObstacle> OutboxCleaner::obstacles() const {
   std::vector<CleanupObstacle> all;
   if (!confirmed_) return all;
   if (standstill_) all.push_back(*standstill_);
+  if (held_) all.push_back(*held_);
   for (const Error& problem : table_problems()) {
     all.push_back({CleanupObstacle::Reason::error, problem.message, problem.hint});
   }
@@ -256,13 +261,16 @@ void OutboxCleaner::note_leftovers() {
     TableLeftovers& table = tables[leaf.table];
     if (config_.method != CleanupMethod::rows && leaf.is_day) {
       table.locked |= state.locked;
-      if (state.must_stay && table.partition.empty()) table.partition = leaf.name;
+      table.unselected += state.unselected;
+      const bool is_unknown = state.must_stay && state.unselected == 0;
+      if (is_unknown && table.partition.empty()) table.partition = leaf.name;
       continue;
     }
     const DueMap::Leftovers left = state.map.leftovers();
     state.swallowed &= left.overdue;
     table.unknown += left.unknown;
     table.undated += left.undated;
+    table.unselected += left.unselected;
     table.ahead |= left.ahead;
     table.locked |= left.overdue && state.locked;
     table.swallowed |= state.swallowed;
@@ -299,7 +307,55 @@ Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   for (const CleanupTable& table : facts_.tables) {
     if (table.fault) note_problem(table, *table.fault, true);
   }
-  return slot_ ? take_mark(now) : next_leaf(now);
+  if (!slot_) return next_leaf(now);
+  if (coverage_changed()) {
+    covered_since_ = slot_->coverage().since;
+    left_out_ = slot_->tables_left_out();
+    first_xid_.clear();
+    earlier_ended_ = false;
+  }
+  mark_reached_ = false;
+  marked_at_ = now.mono;
+  return slot_->note_other_slots ? ask_others(now) : take_mark(now);
+}
+
+Result<> OutboxCleaner::ask_others(Now now) {
+  return query(others_.statement(), &OutboxCleaner::on_others, now);
+}
+
+/// The other slots must exist before the mark is taken, and must have passed it afterwards.
+Result<> OutboxCleaner::on_others(const QueryResult& rows, Now now) {
+  others_.take(rows);
+  if (const std::optional<Error> warning = others_.unheeded();
+      warning && std::exchange(unheeded_, warning->message) != warning->message) {
+    tell(LogLevel::warn, warning->message, warning->hint);
+  }
+  const Coverage& coverage = slot_->coverage();
+  std::string noted = coverage.other_slots;
+  const bool anew =
+      others_.follow(noted, coverage.older == OlderRows::none ? slot_->empty_at() : Lsn());
+  if (anew || noted != coverage.other_slots) slot_->note_other_slots(std::move(noted), anew);
+  if (anew) {
+    first_xid_.clear();
+    earlier_ended_ = false;
+    held_.reset();
+    return query(sql_.facts(), &OutboxCleaner::on_facts, now);
+  }
+  auto obstacle = mark_reached_ ? others_.behind(mark_lsn_) : others_.missing();
+  if (!obstacle) {
+    if (!mark_reached_) return take_mark(now);
+    held_.reset();
+    return next_leaf(now);
+  }
+  if (!held_ && now.mono - marked_at_ < kMarkPatience) {
+    return pause(now, kMarkLook, &OutboxCleaner::ask_others);
+  }
+  if (!std::exchange(held_, obstacle) && others_.missing()) {
+    tell(LogLevel::warn, obstacle->message, obstacle->hint);
+  }
+  // The application needs the partitions of the coming days, however long a slot stands still.
+  leaf_ = facts_.leaves.size();
+  return next_leaf(now);
 }
 
 /// Forgets the tables that are gone, and what is known of those whose rows may have moved.
@@ -340,14 +396,8 @@ DueMap::Round OutboxCleaner::round_of(std::size_t leaf) const {
 }
 
 Result<> OutboxCleaner::take_mark(Now now) {
-  const Coverage& coverage = slot_->coverage();
-  if (coverage_changed()) {
-    covered_since_ = coverage.since;
-    left_out_ = slot_->tables_left_out();
-    first_xid_.clear();
-    earlier_ended_ = false;
-  }
-  mark_.covered = removable_rows(coverage, facts_, config_.time_column);
+  if (coverage_changed()) return query(sql_.facts(), &OutboxCleaner::on_facts, now);
+  mark_.covered = removable_rows(slot_->coverage(), facts_, config_.time_column);
   const bool is_surveyed = mark_.covered.is_surveyed() && (has_surveyed_ || !keeps_the_present());
   if (is_surveyed) {
     forget_own_times();
@@ -410,6 +460,10 @@ Result<> OutboxCleaner::survey_left_out(Now now) {
   });
   if (table == facts_.tables.end()) {
     leaf_ = 0;
+    if (held_ && !mark_.xid.empty() && mark_.server == slot_->server_run()) {
+      mark_stands_still_ = false;
+      return pause(now, kBreath, &OutboxCleaner::await_mark);
+    }
     return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
   }
   latest_ = "-infinity";
@@ -540,7 +594,9 @@ Result<> OutboxCleaner::await_mark(Now now) {
   } else if (reached && standstill_ && trouble_.empty()) {
     standstill_.reset();
   }
-  return reached ? next_leaf(now) : pause(now, kMarkLook, &OutboxCleaner::await_mark);
+  if (!reached) return pause(now, kMarkLook, &OutboxCleaner::await_mark);
+  mark_reached_ = true;
+  return others_.empty() ? next_leaf(now) : ask_others(now);
 }
 
 /// The next pages, the next table or partition, and then the days ahead.
@@ -606,6 +662,7 @@ Result<> OutboxCleaner::on_partition_ended(const Answer& answer, Now now) {
   LeafState& state = state_of(facts_.leaves[leaf_++]);
   state.locked = answer.error && is_locked(*answer.error);
   state.must_stay = answer.error && !state.locked;
+  state.unselected = state.must_stay ? parse_number(answer.error->detail).value_or(0) : 0;
   if (!answer.error) {
     ++counts_.ended_partitions;
   } else if (state.must_stay) {
@@ -651,7 +708,7 @@ Result<> OutboxCleaner::next_table(Now now) {
   const auto is_awaited = [this](const CleanupTable& table) {
     return !table.is_match && slot_ && (slot_->doubts(table.oid) || coverage_changed());
   };
-  if (std::ranges::none_of(facts_.tables, is_awaited)) counts_.round_ended = now.mono;
+  if (!held_ && std::ranges::none_of(facts_.tables, is_awaited)) counts_.round_ended = now.mono;
   trouble_.clear();
   standstill_.reset();
   forget_problems(true);

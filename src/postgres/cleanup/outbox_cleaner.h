@@ -24,6 +24,7 @@
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
+#include "postgres/cleanup/other_slots.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/wal_source.h"
@@ -48,6 +49,8 @@ struct SlotCoverage {
   std::function<bool(const std::string& oid)> doubts = [](const std::string&) { return false; };
   std::function<std::uint64_t()> tables_left_out = [] { return std::uint64_t{0}; };
   std::function<std::int64_t()> examined_since = [] { return std::int64_t{0}; };
+  std::function<void(std::string noted, bool anew)> note_other_slots = {};
+  std::function<Lsn()> empty_at = [] { return Lsn(); };
 };
 
 class OutboxCleaner {
@@ -87,6 +90,7 @@ class OutboxCleaner {
     bool locked = false;
     bool swallowed = false;
     bool must_stay = false;
+    std::int64_t unselected = 0;  ///< Of a partition that must stay.
   };
 
   struct TableProblem {
@@ -96,6 +100,8 @@ class OutboxCleaner {
 
   Result<> advance(Now now);
   Result<> on_facts(const QueryResult& rows, Now now);
+  Result<> ask_others(Now now);
+  Result<> on_others(const QueryResult& rows, Now now);
   Result<> take_mark(Now now);
   Result<> on_xid(const QueryResult& rows, Now now);
   Result<> on_ended(const QueryResult& rows, Now now);
@@ -142,6 +148,7 @@ class OutboxCleaner {
   const CleanupSql sql_;
   const NoteSink note_;
   const std::optional<SlotCoverage> slot_;
+  OtherSlots others_;
   ConnectionOptions options_;
   SqlRunner runner_;
 
@@ -154,6 +161,11 @@ class OutboxCleaner {
   CleanupMark mark_;
   Lsn mark_lsn_;
   MonoTime marked_at_{};
+  bool mark_reached_ = false;  ///< By this relay, in this round.
+  /// Why other slots hold the clean-up back. The mark then stays for the next round, or a slot that
+  /// always lags would never reach one.
+  std::optional<CleanupObstacle> held_;
+  std::string unheeded_;            ///< The last warning about other readers, told once.
   bool mark_stands_still_ = false;  ///< The round before had the same oldest transaction.
   bool has_surveyed_ = false;       ///< This process has noted the times of the rows to keep.
   Lsn covered_since_;               ///< When the mark was taken.

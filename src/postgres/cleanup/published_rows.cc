@@ -64,7 +64,7 @@ std::string written_as_member(std::span<const CleanupMember> members, bool reche
 /// catalog would make unsent rows look processed.
 std::string marked_by_polling(const CleanupTable& table, std::span<const CleanupMember> members,
                               bool recheck) {
-  if (!table.has_processed_at) return "false";
+  if (!table.has_processed_at || table.is_shared) return "false";
   if (!recheck) return "o.processed_at IS NOT NULL";
   std::vector<std::string> oids{table.oid};
   for (const CleanupMember& member : members) oids.push_back(member.oid);

@@ -7,9 +7,10 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/advice.h"
+#include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/outbox_access.h"
 #include "postgres/schema/message_schema.h"
+#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {
@@ -181,7 +182,23 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
       time != nullptr && time->is_time()) {
     polled.created_at = *time;
   }
+  if (outbox.filter.empty()) return polled;
+  const std::optional<TypePlace> place = find_type_place(polled.table.columns, outbox);
+  if (!place) {
+    return fail(ErrorKind::configuration,
+                fmt::format("polling cannot apply the filter to {}: SQL cannot read the event "
+                            "type there, so rows would be marked that were not sent",
+                            quote_table_name(name)),
+                "keep the type in a column of its own or inside a jsonb column, or remove the "
+                "filter");
+  }
+  polled.filter = outbox.filter;
+  polled.type_place = *place;
   return polled;
+}
+
+std::string PolledTable::waits(std::string_view row) const {
+  return book.waits(row) + (filter.empty() ? "" : " AND " + filter_sql(filter, type_place, row));
 }
 
 Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup) {

@@ -15,6 +15,7 @@
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "outrider/route/event_filter.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
 #include "postgres/polling/bookkeeping.h"
@@ -36,6 +37,11 @@ struct PolledTable {
   std::optional<ColumnTraits> created_at;  ///< Only as a time.
   Bookkeeping book;
   std::string shape;  ///< The value of table_shape_sql() for these columns.
+  FilterConfig filter;
+  TypePlace type_place;  ///< Only with a filter.
+
+  /// The SQL condition that a row is selected and not processed. Other rows are never touched.
+  std::string waits(std::string_view row = {}) const;
 
   /// No two rows have the same `order`, and it is a whole number.
   bool exact_order() const { return order.is_integer() && (order.is_serial || order.is_unique); }

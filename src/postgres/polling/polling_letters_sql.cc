@@ -116,7 +116,7 @@ std::string PollingSql::retry(const DeadLetterFilter& filter) const {
     again =
         fmt::format("UPDATE {} o SET attempts = 0, retry_after = {} WHERE {} AND o.attempts > 0{}",
                     name_, table_.has_ties() || book.retry_after->not_null ? "'-infinity'" : "NULL",
-                    book.waits("o."), meant(filter));
+                    table_.waits("o."), meant(filter));
   } else {
     again = fmt::format(
         "UPDATE outrider.polling_refusals SET attempts = 0, retry_after = '-infinity' WHERE "
@@ -132,7 +132,7 @@ std::string PollingSql::retry(const DeadLetterFilter& filter) const {
 std::string PollingSql::discard(const DeadLetterFilter& filter) const {
   const std::string rows =
       table_.book.notes_refusals()
-          ? fmt::format("{} AND o.attempts > 0{}", table_.book.waits("o."), meant(filter))
+          ? fmt::format("{} AND o.attempts > 0{}", table_.waits("o."), meant(filter))
           : fmt::format("(o.tableoid, o.ctid) IN (SELECT o.refused_in, o.refused_at{}{})",
                         refused_rows("o"), meant(filter));
   return fmt::format("{} SELECT pg_catalog.count(*) AS count FROM gone",

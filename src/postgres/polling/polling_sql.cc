@@ -83,7 +83,7 @@ std::string PollingSql::due(const std::string& row) const {
 std::string PollingSql::refused_rows(const std::string& name) const {
   if (table_.book.notes_refusals()) {
     return fmt::format("{0} {1} WHERE {2} AND {1}.attempts > 0", from_, name,
-                       table_.book.waits(name + "."));
+                       table_.waits(name + "."));
   }
   std::string columns;
   for (const Column& column : table_.table.columns) {
@@ -95,7 +95,7 @@ std::string PollingSql::refused_rows(const std::string& name) const {
       " FROM (SELECT {}x.attempts, x.retry_after, x.last_error, x.relation AS refused_in, x.tid AS "
       "refused_at FROM outrider.polling_refusals x JOIN {} q ON q.tableoid = x.relation AND q.ctid "
       "= x.tid AND {} = x.event_id WHERE x.attempts > 0 AND ({})::integer = 1) {} WHERE true",
-      columns, name_, id_of("q"), table_.book.waits("q."), name);
+      columns, name_, id_of("q"), table_.waits("q."), name);
 }
 
 std::string PollingSql::refusal_aside() const {
@@ -137,7 +137,7 @@ std::string PollingSql::order() const {
 
 /// With `with_key`: and no row of its key was refused and waits. A row without a key waits alone.
 std::string PollingSql::open(bool with_key) const {
-  std::string sql = table_.book.waits("o.") + " AND ";
+  std::string sql = table_.waits("o.") + " AND ";
   sql += table_.book.notes_refusals()
              ? due("o")
              : "NOT EXISTS (SELECT" + refusal_aside() + " AND x.retry_after > pg_catalog.now())";
@@ -193,7 +193,7 @@ std::string PollingSql::count_waiting(std::uint64_t cap) const {
   return fmt::format(
       "SELECT (SELECT pg_catalog.count(*) FROM (SELECT{} o WHERE {} LIMIT {} + d.dead) w) - d.dead "
       "AS waiting FROM (SELECT pg_catalog.count(*) AS dead{} AND {}) d",
-      from_, table_.book.waits("o."), cap, refused_rows("r"), kDead);
+      from_, table_.waits("o."), cap, refused_rows("r"), kDead);
 }
 
 // The lanes are chosen among those of the oldest rows, each once, and only then locked. CASE sees
@@ -251,7 +251,7 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
             "1000000)::bigint END"
           : "NULL::bigint";
   // As in refused_rows(), the cast keeps the planner from searching the index of all that wait.
-  const std::string still_waits = fmt::format("({})::integer = 1", table_.book.waits("o."));
+  const std::string still_waits = fmt::format("({})::integer = 1", table_.waits("o."));
   // A mark changes no key, so rows that refer to this one may come meanwhile.
   const std::string lock =
       polling_.on_success == OnPublished::mark ? " FOR NO KEY UPDATE" : " FOR UPDATE";
@@ -320,8 +320,7 @@ PollingLook take_look(const QueryResult& rows) {
 std::string survey_sql(const std::vector<const PolledTable*>& tables, const std::string& slot) {
   const auto pending = [](const PolledTable* table) {
     return fmt::format("EXISTS (SELECT FROM {} WHERE {}) OR {}",
-                       quote_table_name(table->table.name), table->book.waits(),
-                       has_changed(*table));
+                       quote_table_name(table->table.name), table->waits(), has_changed(*table));
   };
   return fmt::format("SELECT pg_catalog.array_to_string(ARRAY[{}], '') AS pending, {} AS by_log",
                      join(tables, ", ", pending), polled_slot_exists(slot));

@@ -24,6 +24,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/heartbeat.h"
+#include "postgres/replication/slot_notice.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/walsender_state.h"
 #include "postgres/tenants/near_matches.h"
@@ -72,6 +73,9 @@ class StreamWatch {
   /// Called after each good look.
   std::function<void()> on_look = [] {};
 
+  /// What to tell other pipelines, once the slot was compared with the checkpoint.
+  std::function<std::optional<SlotNotice>()> notice = [] { return std::nullopt; };
+
   /// Asked when nothing else is due; null: nobody wants to know.
   NearMatchWatch* near_matches = nullptr;
 
@@ -113,6 +117,7 @@ class StreamWatch {
     Trouble control_down;
     bool has_synchronous_standby = false;
     bool fresh_connection = false;
+    std::optional<SlotNotice> posted;
   };
 
   Result<> on_control_lost(const Error& error, Now now);

@@ -82,6 +82,10 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
     problems_.update(catalog_, settings_);
     doubts_.on_look();
   };
+  watch_.notice = [this, selection = selection_digest(settings_.outbox)] {
+    const bool is_sure = has_looked() && doubts_.empty() && catalog_.unrelayed().empty();
+    return is_sure ? std::optional(SlotNotice{catalog_.whole_since(), selection}) : std::nullopt;
+  };
 }
 
 void WalSource::open(std::optional<Lsn> resume_from, Now) {

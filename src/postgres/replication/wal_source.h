@@ -87,6 +87,10 @@ class WalSource final : public SlotSource {
   void note_rows_after(std::string times, std::string columns) {
     catalog_.note_rows_after(std::move(times), std::move(columns));
   }
+  void note_other_slots(std::string noted, bool anew) {
+    catalog_.note_other_slots(std::move(noted), anew);
+  }
+  Lsn empty_at() const { return catalog_.empty_at(); }
   /// No row is read from the stream, and none is known to be covered, before that look.
   bool awaits_first_look() const { return watch_.awaits_first_look(); }
   Lsn wal_end() const override { return latest().server_wal_end; }

@@ -100,7 +100,7 @@ class InitRig(Rig):
 
     def obstacles(self):
         """{reason: message and remedy}, as the status has them."""
-        (status,) = obeyed(self.relay, "status")["pipelines"]
+        status = obeyed(self.relay, "status")["pipelines"][0]
         found = status["cleanup_blocked"]["first"]
         return {each["reason"]: f"{each['message']}; {each['hint']}" for each in found}
 

@@ -28,6 +28,22 @@ TEST(Validate, RefusesSlotNamesThatPostgresWouldRefuse) {
   EXPECT_EQ(problem_of(with_slot("_9z")), "");
 }
 
+TEST(Validate, ACleanUpBesideAFilterNeedsTheListOfOtherSlots) {
+  const auto with = [](const std::string& more) {
+    return problem_of(
+        minimal_file("    filter: {exclude: [A]}\n    cleanup: {retention_ms: 1" + more + "}\n"));
+  };
+  EXPECT_THAT(with(""), HasSubstr("cleanup.other_slots: is required"));
+  EXPECT_EQ(with(", other_slots: []"), "");
+  EXPECT_EQ(with(", other_slots: [bills]"), "");
+  EXPECT_THAT(with(", other_slots: [orders]"), HasSubstr("another replication slot"));
+  EXPECT_THAT(with(", other_slots: [Bills]"), HasSubstr("another replication slot"));
+  LoadRequest polling;
+  polling.sets = {"pipelines.0.source.mode=polling"};
+  EXPECT_THAT(problem_of(minimal_file("    cleanup: {other_slots: [bills]}\n"), polling),
+              HasSubstr("cannot be heeded"));
+}
+
 TEST(Validate, NeedsAPipelineAndItsRequiredValues) {
   EXPECT_THAT(problem_of("version: 1\n"), HasSubstr("o.yaml: pipelines: no pipeline is defined"));
   EXPECT_THAT(problem_of("version: 1\npipelines: []\n"), HasSubstr("no pipeline is defined"));

@@ -103,11 +103,12 @@ class CleanupRig {
   }
 
   Answer look() const {
-    Answer answer = rows_answer({"range", "rows", "oldest_ms", "latest", "unknown", "undated"}, {});
+    Answer answer = rows_answer(
+        {"range", "rows", "oldest_ms", "latest", "unknown", "undated", "unselected"}, {});
     for (int page = 0; page < 130; ++page) {
       const bool full = full_ranges.contains(page / 64 * 64);
       answer.rows.rows.push_back(
-          {std::to_string(page), full ? "1" : "0", "0", kLatestRow, "0", "0"});
+          {std::to_string(page), full ? "1" : "0", "0", kLatestRow, "0", "0", "0"});
     }
     return answer;
   }
