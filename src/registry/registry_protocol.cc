@@ -6,6 +6,7 @@
 
 #include "outrider/base/json.h"
 #include "outrider/base/text.h"
+#include "outrider/net/http_url.h"
 
 namespace outrider {
 namespace {
@@ -14,14 +15,7 @@ constexpr std::size_t kReasonBytesMax = 300;
 
 std::string path_segment(std::string_view text) {
   std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (is_alnum(c) || c == '-' || c == '_' || c == '.') {
-      out += c;
-    } else {
-      out += {'%', "0123456789ABCDEF"[byte >> 4U], "0123456789ABCDEF"[byte & 15U]};
-    }
-  }
+  append_percent_encoded(out, text, "-_.");
   return out;
 }
 

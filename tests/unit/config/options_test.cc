@@ -43,6 +43,12 @@ std::string other_value(const Option& option) {
   if (option.key() == "prefixes") {
     return "[outrider, 'a:b/c']";
   }
+  if (option.key() == "other_slots") {
+    return "[one, two]";
+  }
+  if (option.key().ends_with("_statuses")) {
+    return "[404, 500]";
+  }
   if (is_list(field)) {
     return "['public.\"a, b\"', \"c:d # e\"]";
   }
@@ -74,7 +80,11 @@ std::string file_for(const Option& option) {
   }
   std::string section = std::string("    ") + words_of(*option.sink()).section + ":\n";
   for (const Option& row : options_of(*option.sink()).rows) {
-    if (row.rule.required) section += "      " + std::string(row.key()) + ": q\n";
+    const char* const value = row.rule.hidden ? ": ${env:Q}\n" : ": q\n";
+    if (row.rule.required) section += "      " + std::string(row.key()) + value;
+  }
+  if (option.sink() == SinkKind::webhook) {
+    section += "      certificate_file: c\n      oauth: {token_url: '${env:T}', client_id: i}\n";
   }
   return sinkless_file(section);
 }
