@@ -192,6 +192,13 @@ void AckTracker::accepted(std::uint64_t sequence) {
   in_flight_bytes_ -= std::exchange(row(sequence).bytes, 0);
 }
 
+void AckTracker::move_to_dead_letters(std::uint64_t sequence) {
+  OUTRIDER_CHECK(under_way(sequence, Place::sink), "what the sink gives back is under way");
+  row(sequence).state = State::at_dead_letters;
+  --in_flight_[static_cast<std::size_t>(Place::sink)];
+  ++in_flight_[static_cast<std::size_t>(Place::dead_letters)];
+}
+
 void AckTracker::acknowledge(std::uint64_t sequence) {
   OUTRIDER_CHECK(sequence >= first_sequence_ && sequence < next_sequence_,
                  "an ack names a row in flight");

@@ -35,15 +35,18 @@ void LetterStreak::blame(const Error& fault, std::string_view event_id,
   update(acknowledged);
   if (cause_) return;
   cause_ = prefixed(fmt::format("event {} was refused: ", quote_escaping(event_id, '"')), fault);
+  cause_->summary = fault.headline();
 }
 
 Trouble LetterStreak::trouble(std::uint64_t acknowledged) const {
   if (acknowledged != acknowledged_ || letters_ < kLettersToReport || !cause_) return {};
-  return prefixed(
+  Error why = prefixed(
       fmt::format(
           "the last {} rows all became dead letters, and their keys are parked (nothing is lost); ",
           letters_),
       *cause_);
+  why.summary = fmt::format("the last {} rows are dead letters: {}", letters_, cause_->summary);
+  return why;
 }
 
 }  // namespace outrider

@@ -30,6 +30,24 @@ DeadLetterReason reason_of(const Rejection& error, DeadLetterReason otherwise) {
   return otherwise;
 }
 
+DeadLetterReason reason_of_destination(const Rejection& error) {
+  return error.reason == RejectReason::not_authorised ? DeadLetterReason::not_authorised
+                                                      : DeadLetterReason::topic_missing;
+}
+
+bool is_topic_fault(DeadLetterReason reason) {
+  return reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
+}
+
+Error follows_parked_key() {
+  return {ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
+}
+
+/// Returns the message for a dead letter. Unlike the error's own, it must not be logged.
+std::string with_answer(const Rejection& error) {
+  return error.answer.empty() ? error.message : error.message + "; its answer: " + error.answer;
+}
+
 /// Serialises the unmapped source row for its dead letter.
 std::string raw_row_of(const OutgoingRow& row) {
   if (row.source.undecodable) {
@@ -41,11 +59,10 @@ std::string raw_row_of(const OutgoingRow& row) {
                             : encode_raw_row(std::get<Insert>(row.source.change), annotations);
 }
 
-void note_row(EventJournal* journal, const OutgoingRow& row, EventStage stage, Now now,
-              DeadLetterReason reason = {}) {
+void note_row(EventJournal* journal, const OutgoingRow& row, EventStage stage, Now now) {
   if (journal == nullptr) return;
   const std::string_view topic = row.fault == nullptr ? row.mapped.record.topic : "";
-  journal->note(row.sequence, stage, row.mapped.event, topic, now.wall, reason);
+  journal->note(row.sequence, stage, row.mapped.event, topic, now.wall);
 }
 
 }  // namespace
@@ -64,6 +81,7 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
                      const Recovery& recovery, RelayCounters& counters, Traffic& traffic)
     : ports_(ports),
       transactions_(ports.sink.transactional()),
+      answers_(ports.sink.refusals()),
       letter_topic_(options.dead_letters.topic),
       sink_kind_(options.slot.sink),
       tracker_(tracker),
@@ -82,7 +100,7 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
 }
 
 Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
-  if (producer_.isolator.one_alone() || retry_unresolved()) {
+  if (producer_.isolator.one_alone() || retry_unresolved() || !producer_.turned_down.empty()) {
     return false;
   }
   if (!known_letters_.reached(row.place)) {
@@ -102,8 +120,7 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
     return row.fault->message.empty() ? false : hold(row, now.mono, *row.fault);
   }
   if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
-    const Error follows{ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
-    return dead_letter(row, DeadLetterReason::key_parked, follows, now);
+    return dead_letter(row, DeadLetterReason::key_parked, follows_parked_key(), now);
   }
   if (row.fault != nullptr) {
     // A record in flight may yet show that its topic is missing, which frees a place for this one.
@@ -162,6 +179,8 @@ ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, b
   ProduceOptions options = row.transaction.produce_options;
   options.origin = &origin;
   options.divisible = divisible;
+  const RowDetails details = details_of(row);
+  options.row = &details;
   return ports_.sink.produce(record, row.sequence, options, now);
 }
 
@@ -253,10 +272,12 @@ Result<bool> Publisher::condemned(const OutgoingRow& row, const RefusalBook::Ver
 
 Result<bool> Publisher::destination_is_down(const OutgoingRow& row,
                                             FailurePolicy::DestinationFault& fault, Now now) {
+  // The key's earlier records go first, so that its dead letters are retried in their order.
+  if (answers_ != nullptr && answers_->holds_key_of(row.mapped.record)) {
+    return false;
+  }
   ports_.mapper.discount_topic(row.mapped.record.topic);
-  const DeadLetterReason reason = fault.error.reason == RejectReason::not_authorised
-                                      ? DeadLetterReason::not_authorised
-                                      : DeadLetterReason::topic_missing;
+  const DeadLetterReason reason = reason_of_destination(fault.error);
   const std::string_view key = row.mapped.event.aggregate_id;
   return follow(policy_.on_destination_fault(fault, key, can_release_keys(), now.mono), row, reason,
                 fault.error, now);
@@ -277,60 +298,80 @@ Result<bool> Publisher::follow(const FailurePolicy::Decision& decision, const Ou
   return fail(error);
 }
 
-Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason reason,
-                                    const Error& error, Now now) {
-  const OutboxEvent& event = row.mapped.event;
-  const std::string raw_row = row.fault != nullptr ? raw_row_of(row) : std::string();
-  DeadLetter letter;
-  letter.row = row.place;
-  letter.xid = row.transaction.context.xid;
-  letter.commit_time = row.transaction.context.commit_time;
-  while (known_letters_.find(row.place, letter.commit_time) != nullptr) {
-    letter.commit_time += kLetterShift;
+RowDetails Publisher::details_of(const OutgoingRow& row) const {
+  const RowContext& context = row.transaction.context;
+  RowDetails details{row.mapped.event, context.xid, context.commit_time};
+  while (known_letters_.find(row.place, details.commit_time) != nullptr) {
+    details.commit_time += kLetterShift;
   }
-  letter.event = event;
-  letter.record = row.fault == nullptr ? &row.mapped.record : nullptr;
-  letter.raw_row = raw_row;
+  return details;
+}
+
+/// Returns a dead letter that lacks only its record or raw row.
+DeadLetter Publisher::letter_of(const RowDetails& details, const RowPlace& place,
+                                DeadLetterReason reason, const Error& error) const {
+  DeadLetter letter;
+  letter.row = place;
+  letter.xid = details.xid;
+  letter.commit_time = details.commit_time;
+  letter.event = details.event;
   letter.reason = reason;
   letter.code = error.code;
   letter.message = error.message;
   const bool follower = reason == DeadLetterReason::key_parked;
-  const bool topic_fault =
-      reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
-  letter.attempts = follower || topic_fault ? 0 : 1;
+  letter.attempts = follower || is_topic_fault(reason) ? 0 : 1;
   // If the row's key is already parked (blocked by an earlier dead letter), store this dead letter
   // under that key too, even if key parking has since been turned off.
-  if ((policy_.parks_keys() || follower) && !event.aggregate_id.empty()) {
-    // Before parking (blocking) the key, wait for the rows in flight. If the broker rejects an
-    // earlier row of this key, that row must become the key's first dead letter.
-    if (!follower && !producer_.isolator.quiet()) {
-      return false;
-    }
-    letter.parked_key = event.aggregate_id;
+  if ((policy_.parks_keys() || follower) && !letter.event.aggregate_id.empty()) {
+    letter.parked_key = letter.event.aggregate_id;
   }
+  return letter;
+}
+
+Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason reason,
+                                    const Error& error, Now now) {
+  DeadLetter letter = letter_of(details_of(row), row.place, reason, error);
+  // Before parking (blocking) the key, wait for the rows in flight. If the broker rejects an
+  // earlier row of this key, that row must become the key's first dead letter.
+  if (letter.parked_key && reason != DeadLetterReason::key_parked && !producer_.isolator.quiet()) {
+    return false;
+  }
+  const std::string raw_row = row.fault != nullptr ? raw_row_of(row) : std::string();
+  letter.record = row.fault == nullptr ? &row.mapped.record : nullptr;
+  letter.raw_row = raw_row;
   OUTRIDER_TRY(const bool taken, ports_.letter_writer != nullptr
                                      ? store_letter(row.sequence, letter, now)
                                      : send_letter(row, letter, now));
-  if (!taken) {
-    return false;
+  if (taken) {
+    holdup_.release();
+    count_letter(letter, row.sequence, error, now);
   }
+  return taken;
+}
+
+/// Notes a dead letter that the store or the sink has taken.
+void Publisher::count_letter(const DeadLetter& letter, std::uint64_t sequence, const Error& error,
+                             Now now) {
+  const bool follower = letter.reason == DeadLetterReason::key_parked;
   if (letter.parked_key) {
-    policy_.park(*letter.parked_key, row.place);
+    policy_.park(*letter.parked_key, letter.row);
     retry_.parked(*letter.parked_key);
   }
   if (!follower) {
     policy_.dead_lettered();
   }
-  if (topic_fault) {
-    streak_.blame(error, event.event_id, counters_.acknowledged);
+  if (is_topic_fault(letter.reason)) {
+    streak_.blame(error, letter.event.event_id, counters_.acknowledged);
   }
   streak_.add_letter(counters_.acknowledged);
-  holdup_.release();
   ++(follower ? counters_.followers : counters_.refused);
   ++counters_.dead_letters;
-  note_row(ports_.journal, row, EventStage::refused, now, reason);
-  ports_.observer.on_dead_letter(event, row.place, reason, error);
-  return true;
+  if (ports_.journal != nullptr) {
+    ports_.journal->note(sequence, EventStage::refused, letter.event,
+                         letter.record != nullptr ? letter.record->topic : "", now.wall,
+                         letter.reason);
+  }
+  ports_.observer.on_dead_letter(letter.event, letter.row, letter.reason, error);
 }
 
 Result<bool> Publisher::store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now) {
@@ -431,7 +472,7 @@ Result<> Publisher::refused(Refused refused, Now now) {
   }
   const RowPlace place = tracker_.place_of(refused.sequence);
   refusals_.suspect(place);
-  if (how == Sent::in_batch && refused.error.reason != RejectReason::no_route) {
+  if (how == Sent::in_batch && !refused.named) {
     return {};
   }
   if (how == Sent::as_dead_letter && refused.error.kind == ErrorKind::configuration) {
@@ -446,6 +487,99 @@ Result<> Publisher::refused(Refused refused, Now now) {
   counters_.topic_faults += refused.error.kind == ErrorKind::configuration ? 1 : 0;
   refusals_.condemn(place, std::move(refused.error), now.mono);
   return {};
+}
+
+Result<> Publisher::answer_refusals(Now now) {
+  std::deque<TurnedDown>& queue = producer_.turned_down;
+  while (!queue.empty()) {
+    const bool follower = producer_.followers > 0;
+    // An answer inserts followers at the front, which leaves no reference into the queue valid.
+    TurnedDown report = std::move(queue.front());
+    queue.pop_front();
+    OUTRIDER_TRY(const bool answered, follower ? dead_letter(report, DeadLetterReason::key_parked,
+                                                             follows_parked_key(), now)
+                                               : answer(report, now));
+    if (!answered) {
+      queue.push_front(std::move(report));
+      break;
+    }
+    producer_.followers -= follower ? 1 : 0;
+  }
+  return {};
+}
+
+/// Applies the failure policy to a record that the sink has given back. Returns false if that has
+/// to wait. A policy that holds or stops the whole stream halts the sink; the row is then replayed.
+Result<bool> Publisher::answer(const TurnedDown& report, Now now) {
+  const Rejection& error = report.error;
+  if (is_retry(report.sequence)) {
+    producer_.isolator.accepted(report.sequence);
+    answers_->drop(report.sequence, now);
+    retry_rejected(error, now);
+    return true;
+  }
+  const bool poison = error.kind == ErrorKind::poison;
+  if (!policy_.dead_letters(error.kind) || letter_topic_refusal_) {
+    answers_->halt(report.sequence);
+    return true;
+  }
+  const std::string_view key = report.message->row.event.aggregate_id;
+  const auto decision = policy_.to_dead_letters(key, error, can_release_keys(), now.mono);
+  if (decision.action == FailurePolicy::Decision::Action::wait) {
+    // The record is sent again instead of kept: the cause of so many refusals may be mended.
+    answers_->try_again(report.sequence, decision.why, now);
+    return true;
+  }
+  const DeadLetterReason reason =
+      poison ? reason_of(error, DeadLetterReason::refused) : reason_of_destination(error);
+  OUTRIDER_TRY(const bool answered, dead_letter(report, reason, error, now));
+  if (answered && !poison) {
+    ++counters_.topic_faults;
+    ports_.mapper.discount_topic(report.message->record.topic);
+  }
+  return answered;
+}
+
+Result<bool> Publisher::dead_letter(const TurnedDown& report, DeadLetterReason reason,
+                                    const Error& error, Now now) {
+  const std::uint64_t sequence = report.sequence;
+  const bool follower = reason == DeadLetterReason::key_parked;
+  const std::string message = follower ? error.message : with_answer(report.error);
+  DeadLetter letter = letter_of(report.message->row, tracker_.place_of(sequence), reason, error);
+  letter.record = &report.message->record;
+  letter.message = message;
+  if (ports_.letter_writer == nullptr) {
+    // The topic gets one dead letter at a time, so that the parts of two never interleave.
+    const PoisonIsolator& isolator = producer_.isolator;
+    if (isolator.one_alone() && !isolator.is_alone(sequence)) return false;
+    const ProduceResult replaced =
+        answers_->replace(sequence, letter_record_.make(letter, letter_topic_, now.wall), now);
+    if (!replaced) answers_->halt(sequence);
+    if (replaced != ProduceStatus::accepted) return !replaced;
+    producer_.isolator.accepted(sequence);
+    producer_.isolator.sent(sequence, Sent::as_dead_letter);
+    count_letter(letter, sequence, error, now);
+    return true;
+  }
+  OUTRIDER_TRY(const ProduceStatus stored, ports_.letter_writer->store(letter, sequence, now));
+  if (stored == ProduceStatus::busy) return false;
+  producer_.isolator.accepted(sequence);
+  tracker_.move_to_dead_letters(sequence);
+  count_letter(letter, sequence, error, now);
+  if (follower) return true;
+  if (letter.parked_key) {
+    const std::vector<TurnedDown> followers = answers_->take_followers(sequence);
+    producer_.turned_down.insert(producer_.turned_down.begin(), followers.begin(), followers.end());
+    producer_.followers = followers.size();
+  }
+  // After a crash a row without a dead letter is sent again, so its successors wait for the letter.
+  // A key that keeps failing does not, or it would advance at the pace of the database's commits.
+  if (report.repeats) {
+    answers_->drop(sequence, now);
+  } else {
+    producer_.held_for_letter.push_back(sequence);
+  }
+  return true;
 }
 
 void Publisher::restart_sink(Now now) {
@@ -498,6 +632,11 @@ void Publisher::poll_store(Now now) {
       if (ports_.journal != nullptr) ports_.journal->settled(sequence, {}, now.wall);
     }
   }
+  std::erase_if(producer_.held_for_letter, [&](std::uint64_t held) {
+    if (tracker_.under_way(held, AckTracker::Place::dead_letters)) return false;
+    answers_->drop(held, now);
+    return true;
+  });
   read_known_letters(now);
   if (ports_.letter_writer->takes_over_keys()) {
     policy_.release_all();
@@ -591,7 +730,9 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
   retry_has_turn_ = !retry_awaits_commit() || (row_is_held && idle);
   const bool alone =
       producer_.isolator.quiet() && (transactions_ == nullptr || (retry_has_turn_ && idle));
-  return alone && send_retry(now) && transactions_ != nullptr;
+  // A sink that names the record that it refuses needs no pause in the rows for that.
+  const bool beside_rows = answers_ != nullptr && !producer_.isolator.one_alone();
+  return (alone || beside_rows) && send_retry(now) && transactions_ != nullptr;
 }
 
 bool Publisher::send_retry(Now now) {
@@ -603,11 +744,16 @@ bool Publisher::send_retry(Now now) {
       return false;
     }
   }
-  const LetterOrigin origin(ports_.source.identity(), retry_.letter());
+  const StoredLetter& letter = retry_.letter();
+  const LetterOrigin origin(ports_.source.identity(), letter);
+  const RowDetails details{{letter.table, letter.event_id, letter.event_type, letter.aggregate_id},
+                           0,
+                           letter.commit_time};
   // Give the resent record a new timestamp if it is older than the topic's retention. Otherwise the
   // event could be lost: the broker would expire the record, and we would delete its dead letter.
-  auto produced = ports_.sink.produce(retry_.record(), retry_.sequence(),
-                                      {.stamp_expired = true, .origin = &origin}, now);
+  auto produced = ports_.sink.produce(
+      retry_.record(), retry_.sequence(),
+      {.stamp_expired = true, .origin = &origin, .row = &details, .refused_before = true}, now);
   if (!produced) {
     retry_rejected(produced.error(), now);
     return false;
@@ -615,13 +761,10 @@ bool Publisher::send_retry(Now now) {
   if (*produced == ProduceStatus::busy) {
     return false;
   }
-  producer_.isolator.sent(retry_.sequence(), Sent::alone);
+  producer_.isolator.sent(retry_.sequence(), answers_ != nullptr ? Sent::in_batch : Sent::alone);
   retry_.sent();
   if (ports_.journal != nullptr) {
-    const StoredLetter& letter = retry_.letter();
-    ports_.journal->note(retry_.sequence(), EventStage::sent,
-                         {letter.table, letter.event_id, letter.event_type, {}},
-                         retry_.record().topic, now.wall);
+    ports_.journal->note(retry_.sequence(), EventStage::sent, details.event, topic, now.wall);
   }
   return true;
 }
@@ -629,7 +772,9 @@ bool Publisher::send_retry(Now now) {
 void Publisher::retry_rejected(const Rejection& error, Now now) {
   if (error.kind == ErrorKind::poison) {
     ports_.observer.on_retried(retry_.number(), retry_.event_id(), &error);
-    retry_.refused(*ports_.letter_reader, error, now);
+    Error stored = error;
+    stored.message = with_answer(error);
+    retry_.refused(*ports_.letter_reader, stored, now);
     return;
   }
   if (error.kind == ErrorKind::configuration) {

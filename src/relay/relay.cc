@@ -34,7 +34,7 @@ bool may_follow(Phase from, Phase to) {
     case Phase::draining:
       return to == Phase::finishing || to == Phase::stopped;
     case Phase::finishing:
-      return to == Phase::stopped;
+      return to == Phase::stopped || to == Phase::draining;  // The latter to record a gap.
     case Phase::stopped:
       return false;
   }
@@ -97,6 +97,9 @@ void Relay::turn(Now now) {
   drive_sink(now);
   serve_reports(now);
   serve_place(now);
+  if (auto answered = publisher_.answer_refusals(now); !answered) {
+    stop_with(on_side(ErrorSide::dead_letters, std::move(answered).error()), now);
+  }
   recovery_.gap().drive(now);
   drive_source(now);
   advance_session(now);
@@ -190,6 +193,10 @@ void Relay::serve_reports(Now now) {
     }
     if (const auto* accepted = std::get_if<Accepted>(&report)) {
       publisher_.accepted(*accepted);
+      continue;
+    }
+    if (auto* turned_down = std::get_if<TurnedDown>(&report)) {
+      publisher_.turned_down(std::move(*turned_down));
       continue;
     }
     settle(now);  // What is acknowledged counts, whatever becomes of the rest.
@@ -593,7 +600,7 @@ void Relay::finish_or_stop(Now now) {
   // A letter that is sent and stays in the table would be sent again.
   const bool letter_open = shutdown_.drains() && !shutdown_.error() && reader_ != nullptr &&
                            !reader_->trouble() &&
-                           (publisher_.isolator().one_alone() || reader_->unresolved() > 0);
+                           (!publisher_.isolator().quiet() || reader_->unresolved() > 0);
   if (!drained || letter_open) {
     return;
   }
@@ -718,7 +725,7 @@ void Relay::notice_freeze(Now now) {
   Error error{ErrorKind::transient,
               "this process was frozen for " + std::to_string(late->count()) + " s",
               "find out what stopped it; another relay may have taken over meanwhile", ""};
-  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || publisher_.isolator().one_alone()) {
+  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || !publisher_.isolator().quiet()) {
     replace_producer(now);
   }
   recovery_.distrust_checkpoint();
@@ -740,7 +747,7 @@ void Relay::lose_source(Error error, Now now) {
     // a configuration error the server still has it all.
     const bool may_be_only_copy = error.kind == ErrorKind::fatal && phase_ != Phase::finishing;
     stop_with(std::move(error), now);
-    enter(may_be_only_copy ? Phase::draining : Phase::stopped);
+    enter(may_be_only_copy || recovery_.gap().pending() ? Phase::draining : Phase::stopped);
     return;
   }
   ++counters_.source_losses;

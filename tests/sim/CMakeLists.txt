@@ -3,7 +3,7 @@ file(GLOB sources CONFIGURE_DEPENDS *.cc)
 add_library(sim_objects OBJECT ${sources}
             ${CMAKE_SOURCE_DIR}/src/sinks/kafka/batches/batch_pace.cc)
 target_include_directories(sim_objects PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-target_link_libraries(sim_objects PUBLIC outrider_relay outrider_postgres)
+target_link_libraries(sim_objects PUBLIC outrider_relay outrider_postgres outrider_keyed)
 outrider_unity(sim_objects)
 outrider_file_local(sim_objects link_error)
 
@@ -11,7 +11,8 @@ add_executable(sim)
 target_link_libraries(sim PRIVATE sim_objects)
 add_dependencies(suite sim)
 add_test(NAME sim_seeds COMMAND sim --seeds 10000)
-set_tests_properties(sim_seeds PROPERTIES LABELS sim TIMEOUT 600 COST 100)
+add_test(NAME sim_keyed_seeds COMMAND sim --keyed --seeds 3000)
+set_tests_properties(sim_seeds sim_keyed_seeds PROPERTIES LABELS sim TIMEOUT 600 COST 100)
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
 # ahead of the relay, an idle server that lacks a transaction in flight, a skipped message) and
 # beside a clone.
@@ -71,7 +72,9 @@ function(outrider_mutant name file from to)
     add_test(NAME ${test} COMMAND sim_${name} --seeds 300)
   else()
     set(test sim_catches_${name})
-    add_test(NAME ${test} COMMAND sim_${name} --seeds 3000 --expect-breach)
+    string(REGEX MATCH "^keyed" sink ${name})
+    list(TRANSFORM sink PREPEND --)
+    add_test(NAME ${test} COMMAND sim_${name} ${sink} --seeds 3000 --expect-breach)
   endif()
   set_tests_properties(${test} PROPERTIES LABELS mutant TIMEOUT 300)
 endfunction()
@@ -166,6 +169,8 @@ outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/
   producer_ = PerProducer{}")
 outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/publisher.cc
   "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
+outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/relay/publisher.cc
+  "answers_->take_followers(sequence)" "{}")
 outrider_mutant(relay_without_a_breaker src/relay/publisher.cc "policy_.dead_lettered();" "")
 outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/recovery.cc
   "std::min(durable, history_.verified())" "durable")

@@ -176,7 +176,7 @@ Result<> FakeSource::identify() {
     return fail(ErrorKind::fatal, "the server was promoted", "", "SERVER_PROMOTED");
   }
   if (resume_from_ && !db_.has_slot) {
-    return fail(ErrorKind::fatal, "the slot has disappeared", "", "SLOT_MISSING");
+    return fail(with_lost_slot({ErrorKind::fatal, "the slot has disappeared", "", "SLOT_MISSING"}));
   }
   identity_.timeline = db_.timeline;
   return {};

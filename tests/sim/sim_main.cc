@@ -1,6 +1,7 @@
 // sim: run the simulator over many seeds. `sim --seeds N [--from S] [--expect-breach]`, or
 // `sim --seed S` to replay one. Every 50th seed runs twice and must give the same trace.
-// `--traces` prints each seed's hash of its records and confirmations (see compare.sh).
+// `--traces` prints each seed's hash of its records and confirmations (see compare.sh). `--keyed`
+// runs the real KeyedSink instead of a model of Kafka.
 //
 // Exit 0 when every seed held (with --expect-breach: when at least one did not, which is how a
 // deliberately broken core is shown to be caught).
@@ -16,8 +17,8 @@
 
 namespace {
 
-std::string run_seed(std::uint64_t seed, std::uint64_t* hash) {
-  outrider::sim::SimWorld world(seed);
+std::string run_seed(std::uint64_t seed, bool keyed, std::uint64_t* hash) {
+  outrider::sim::SimWorld world(seed, keyed);
   std::string breach = world.run();
   *hash = world.trace_hash();
   return breach;
@@ -30,11 +31,14 @@ int main(int argc, char** argv) {
   std::uint64_t seeds = 200;
   bool expect_breach = false;
   bool traces = false;
+  bool keyed = false;
   for (int i = 1; i < argc; ++i) {
     const std::string flag = argv[i];
     const bool has_value = i + 1 < argc;
     if (flag == "--expect-breach") {
       expect_breach = true;
+    } else if (flag == "--keyed") {
+      keyed = true;
     } else if (flag == "--traces") {
       traces = true;
     } else if (flag == "--seeds" && has_value) {
@@ -57,20 +61,20 @@ int main(int argc, char** argv) {
   std::time_t last_report = std::time(nullptr);
   for (std::uint64_t seed = from; seed < from + seeds; ++seed) {
     std::uint64_t hash = 0;
-    std::string breach = run_seed(seed, &hash);
+    std::string breach = run_seed(seed, keyed, &hash);
     if (traces) {
       std::printf("trace %llu %016llx\n", static_cast<unsigned long long>(seed),
                   static_cast<unsigned long long>(hash));
     }
     if (breach.empty() && seed % 50 == 0) {
       std::uint64_t again = 0;
-      run_seed(seed, &again);
+      run_seed(seed, keyed, &again);
       breach = again == hash ? "" : "the same seed gave two traces";
     }
     if (!breach.empty()) {
       ++breaches;
-      std::printf("seed %llu: %s (replay: sim --seed %llu)\n",
-                  static_cast<unsigned long long>(seed), breach.c_str(),
+      std::printf("seed %llu: %s (replay: sim%s --seed %llu)\n",
+                  static_cast<unsigned long long>(seed), breach.c_str(), keyed ? " --keyed" : "",
                   static_cast<unsigned long long>(seed));
       if (expect_breach) {
         return 0;

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "sim/chance.h"
+#include "sim/fake_receiver.h"
+#include "sinks/keyed/keyed_sink.h"
 
 namespace outrider::sim {
 namespace {
@@ -14,10 +16,17 @@ using std::chrono::milliseconds;
 
 }  // namespace
 
-SimWorld::SimWorld(std::uint64_t seed) : seed_(seed), random_(seed), key_numbers_(7, 0) {
+SimWorld::SimWorld(std::uint64_t seed, bool keyed)
+    : seed_(seed), keyed_(keyed), random_(seed), key_numbers_(7, 0) {
   now_ = Now{MonoTime{} + std::chrono::hours(1), WallTime{microseconds{1'800'000'000'000'000}}};
   draw_odds();
-  draw_path();
+  if (keyed_) {
+    odds_.transactional = false;
+    odds_.fatal_producer = odds_.idle_clone = 0;
+    odds_.handler_fails = chance(0.5) ? 0.95 : 0;
+  } else {
+    draw_path();
+  }
   odds_.streaming = seed % 3 == 0;
   // As for a restore, no order is defined between the parked keys of two histories.
   if ((seed % 7 == 0 || seed % 7 == 3) && !odds_.snapshot &&
@@ -164,8 +173,16 @@ void SimWorld::start_relay() {
   if (std::exchange(slot_.accepting, false)) {
     options.slot.on_slot_lost = OnSlotLost::recreate;
   }
+  if (keyed_) {
+    auto receiver = std::make_unique<FakeReceiver>(random_, broker_, odds_, invariants_);
+    receiver_ = receiver.get();
+    keyed_sink_ =
+        std::make_unique<KeyedSink>(std::move(receiver), nullptr, options.shutdown_timeout,
+                                    odds_.policy.on_poison == OnPoison::park_key);
+  }
+  EventSink& sink = keyed_ ? *keyed_sink_ : *sink_;
   relay_ = std::make_unique<Relay>(
-      options, RelayPorts{*source, *sink_, *sink_, *mapper_, *this, place, place});
+      options, RelayPorts{*source, sink, *sink_, *mapper_, *this, place, place});
   invariants_.process_started(odds_.policy, now_);
   slot_at_start_ = db_.confirmed;
 }
@@ -180,6 +197,7 @@ void SimWorld::stop_relay() {
     source_->close();
   }
   sink_->abandon();
+  if (keyed_) receiver_->restart(now_);
   if (chance(odds_.cure)) {
     invariants_.cure();
   }
@@ -413,6 +431,7 @@ void SimWorld::step() {
   }
   source_->exchange(now_);
   sink_->exchange(now_);
+  if (keyed_) receiver_->exchange(now_);
   place_->exchange(now_);
   if (calm_ || chance(0.9)) {
     relay_->turn(now_);
@@ -485,6 +504,14 @@ void SimWorld::on_sink_restart(const Error&, Lsn rewind_to) {
     db_.down_until = now_.mono + milliseconds(10'500);
   }
   invariants_.trace(rewind_to.to_wire());
+}
+void SimWorld::on_isolation(const Error&, std::size_t suspects) {
+  invariants_.trace(suspects);
+  const DeadLetterConfig& policy = odds_.policy;
+  if (keyed_ && policy.on_poison != OnPoison::stop && policy.topic.empty() &&
+      policy.on_topic_error == OnTopicError::dead_letter) {
+    invariants_.breach("the stream is restarted for a record that becomes a dead letter");
+  }
 }
 void SimWorld::on_row_refused(const OutboxEvent&, Lsn, const Error& error) {
   if (!policy_stops_for(error)) {

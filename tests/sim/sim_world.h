@@ -33,6 +33,8 @@
 
 namespace outrider::sim {
 
+class FakeReceiver;
+
 struct Row {
   bool outbox = true;
   bool message = false;     ///< A logical message; of a foreign prefix if it is not `outbox`.
@@ -81,6 +83,8 @@ struct Odds {
   int transactions = 40;
   PathLimit path = {};  ///< Unlike the faults, it stays to the end.
   bool streaming = false;  ///< The server streams some transactions while they are open.
+  /// With KeyedSink: the receiver fails on a bad row instead of refusing it.
+  double handler_fails = 0;
 };
 
 struct TableRow {
@@ -402,7 +406,8 @@ class FakePlace final : public DeadLetterWriter, public DeadLetterReader {
 
 class SimWorld final : public RelayObserver {
  public:
-  explicit SimWorld(std::uint64_t seed);
+  /// `keyed`: the sink is the real KeyedSink, and FakeSink only keeps the checkpoints.
+  explicit SimWorld(std::uint64_t seed, bool keyed = false);
   ~SimWorld() override;
 
   /// Run to the end; empty if every invariant held, else what broke and where.
@@ -418,7 +423,7 @@ class SimWorld final : public RelayObserver {
   void on_stop_reason(const Error& error) override;
   void on_dead_letter(const OutboxEvent& event, const RowPlace& row, DeadLetterReason reason,
                       const Error&) override;
-  void on_isolation(const Error&, std::size_t suspects) override { invariants_.trace(suspects); }
+  void on_isolation(const Error&, std::size_t suspects) override;
   void on_rows_held(const Trouble&) override {}
   void on_slot_verdict(bool, const std::vector<Error>& warnings) override;
   void on_retried(std::int64_t, const std::string&, const Error*) override {}
@@ -452,6 +457,7 @@ class SimWorld final : public RelayObserver {
   bool finished() const;
 
   std::uint64_t seed_;
+  bool keyed_;
   std::mt19937_64 random_;
   Odds odds_;
   Now now_;
@@ -474,6 +480,8 @@ class SimWorld final : public RelayObserver {
   std::unique_ptr<FakeSource> source_;
   std::unique_ptr<SnapshotSource> snapshot_;
   std::unique_ptr<FakeSink> sink_;
+  std::unique_ptr<EventSink> keyed_sink_;
+  FakeReceiver* receiver_ = nullptr;  ///< Owned by keyed_sink_.
   std::unique_ptr<FakePlace> place_;
   std::unique_ptr<Relay> relay_;
   std::vector<std::uint64_t> key_numbers_;

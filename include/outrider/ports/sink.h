@@ -4,9 +4,11 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
@@ -27,9 +29,6 @@ enum class RejectReason : std::uint8_t {
   too_large,
   bad_timestamp,
   not_authorised,
-  /// The broker returned the record as unroutable. That identifies the faulty record, so the relay
-  /// need not resend its batch one by one to find it.
-  no_route,
 };
 
 /// Which records are affected when the broker reports a destination as missing or forbidden.
@@ -44,6 +43,8 @@ enum class FaultScope : std::uint8_t {
 struct Rejection : Error {
   RejectReason reason = RejectReason::other;
   FaultScope scope = FaultScope::topic;
+  /// The start of the receiver's answer. It may quote the payload, so only a dead letter has it.
+  std::string answer = {};
 };
 
 using ProduceResult = Expected<ProduceStatus, Rejection>;
@@ -62,6 +63,24 @@ class RecordOrigin {
   virtual void describe(const Part& part) const = 0;
 };
 
+/// What a dead letter says about its row, besides the record.
+struct RowDetails {
+  OutboxEvent event;
+  std::uint32_t xid = 0;
+  WallTime commit_time{};
+};
+
+/// A record that owns its bytes. It never changes, so any thread may read and release it.
+struct Message {
+  Record record;  ///< The string views of `record` and `row` point into `bytes`.
+  RowDetails row;
+  /// The deduplication id: 64 hexadecimal digits, or empty for a broker that has no use for one. It
+  /// is unique to a row, and stable across retries and replays (docs/concepts/delivery.md).
+  std::string identity;
+  std::unique_ptr<char[]> bytes;
+};
+using MessagePtr = std::shared_ptr<const Message>;
+
 struct ProduceOptions {
   /// If set, a record older than its topic's retention gets the current time as its timestamp,
   /// unless the relay is configured to stop on such records.
@@ -70,8 +89,12 @@ struct ProduceOptions {
   /// a unique id.
   const RecordOrigin* origin = nullptr;
   /// If true, the sink may split an oversized value into several messages. The caller must produce
-  /// nothing else until this record's delivery report arrives.
+  /// no other such record until this one's delivery report arrives.
   bool divisible = false;
+  /// Valid during produce(). A sink that reports TurnedDown keeps a copy.
+  const RowDetails* row = nullptr;
+  /// The record is a dead letter's retry. If the receiver fails on it, that counts as a refusal.
+  bool refused_before = false;
 };
 
 /// A record's partition and offset. Both are negative if the broker has no such concepts.
@@ -103,15 +126,46 @@ struct Refused {
   /// may be another record of the same batch.
   std::string event_id;
   std::string topic = {};
+  bool named = false;  ///< The broker has named this very record.
 };
 
-/// Reports that the sink is unusable until restart(). Every rejection is followed by this report,
-/// so that no later record overtakes the rejected one.
+/// Reports that the broker refused this very record, while the sink goes on with other keys. The
+/// record holds back its key until the relay has answered through Refusals.
+struct TurnedDown {
+  std::uint64_t sequence = 0;
+  Rejection error;
+  MessagePtr message;
+  bool repeats = false;  ///< The key's previous record was turned down too.
+};
+
+/// Reports that the sink is unusable until restart(). Every Refused is followed by this report, so
+/// that no later record overtakes the rejected one.
 struct SinkLost {
   Error error;
 };
 
-using SinkReport = std::variant<Delivered, Accepted, Refused, SinkLost>;
+using SinkReport = std::variant<Delivered, Accepted, Refused, TurnedDown, SinkLost>;
+
+/// The relay's answers to TurnedDown. A record that restart() has dropped gets none.
+class Refusals {
+ public:
+  virtual ~Refusals() = default;
+
+  /// Forgets the record, so that the next one of its key is sent.
+  virtual void drop(std::uint64_t sequence, Now now) = 0;
+  /// Sends the record again after a pause. `why` tells the operator what it waits for.
+  virtual void try_again(std::uint64_t sequence, const Error& why, Now now) = 0;
+  /// Sends a divisible record in its place and under its sequence. Unless that record is accepted,
+  /// nothing changes.
+  virtual ProduceResult replace(std::uint64_t sequence, const Record& record, Now now) = 0;
+  /// Takes back the records of the same aggregate that wait behind it, in their order.
+  virtual std::vector<TurnedDown> take_followers(std::uint64_t sequence) = 0;
+  /// Stops all sending. Refused follows once nothing is in flight, and then SinkLost.
+  virtual void halt(std::uint64_t sequence) = 0;
+
+  /// True if the sink has an earlier record that this one would have to wait for.
+  virtual bool holds_key_of(const Record& record) = 0;
+};
 
 /// The part of a sink that commits records and their checkpoint atomically.
 class Transactional {
@@ -164,6 +218,8 @@ class EventSink : public Pollable {
   /// Returns the sink's transaction interface, or null under at-least-once delivery. The result
   /// never changes.
   virtual Transactional* transactional() { return nullptr; }
+  /// Null for a sink that never reports TurnedDown.
+  virtual Refusals* refusals() { return nullptr; }
 
   /// Tells the sink whether a delivery report must wake the event loop. A wake-up is unnecessary if
   /// the loop will run soon anyway.

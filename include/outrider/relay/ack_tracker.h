@@ -73,6 +73,9 @@ class AckTracker {
   /// The broker has the record in an open transaction: its bytes are not ours any more.
   void accepted(std::uint64_t sequence);
 
+  /// The sink has given the row back, and the dead-letter store has taken it.
+  void move_to_dead_letters(std::uint64_t sequence);
+
   /// One row is settled. CHECK: the sequence is under way.
   void acknowledge(std::uint64_t sequence);
 

@@ -44,6 +44,14 @@ class FailurePolicy {
   /// Decides what happens to a row whose topic or route has an error.
   Decision on_destination_fault(DestinationFault& fault, std::string_view key, bool can_release,
                                 MonoTime now);
+  /// True if a row that the broker refuses with this kind of error becomes a dead letter.
+  bool dead_letters(ErrorKind kind) const {
+    return kind == ErrorKind::poison ? config_.on_poison != OnPoison::stop
+                                     : config_.on_topic_error == OnTopicError::dead_letter;
+  }
+  /// Decides whether such a row may become a dead letter now, or waits at a limit.
+  Decision to_dead_letters(std::string_view key, const Error& error, bool can_release,
+                           MonoTime now);
   /// Counts a dead letter against the rate limit.
   void dead_lettered() { breaker_.take(); }
 
@@ -79,8 +87,6 @@ class FailurePolicy {
   std::size_t parked_keys() const { return parked_.size(); }
 
  private:
-  Decision to_dead_letters(std::string_view key, const Error& error, bool can_release,
-                           MonoTime now);
   Decision rate_limited(const Error& error, MonoTime now);
   DestinationFault* find_fault(const Record& record, FaultScope scope, MonoTime now);
 

@@ -53,6 +53,7 @@ class PoisonIsolator {
   /// Whether a record that was sent alone is in flight. Nothing else may be sent until it is
   /// answered.
   bool one_alone() const { return alone_.has_value(); }
+  bool is_alone(std::uint64_t sequence) const { return how_sent(sequence) != Sent::in_batch; }
   bool isolating() const { return isolating_; }
 
  private:

@@ -8,9 +8,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "outrider/relay/ack_tracker.h"
 #include "outrider/relay/dead_letter_record.h"
@@ -63,6 +66,10 @@ class Publisher {
   void delivered(const Delivered& report, Now now);
   /// Handles a rejection caused by the record, its route or its topic. A sink restart follows.
   Result<> refused(Refused refused, Now now);
+  /// Queues a record that the sink has given back. It is answered by answer_refusals(), which is
+  /// called once per event loop iteration; no row is taken meanwhile.
+  void turned_down(TurnedDown report) { producer_.turned_down.push_back(std::move(report)); }
+  Result<> answer_refusals(Now now);
   /// Restarts the sink and marks its in-flight rows for resending.
   void restart_sink(Now now);
   void forget_flushed() { refusals_.forget_before(tracker_.flushed_lsn()); }
@@ -90,6 +97,11 @@ class Publisher {
   struct PerProducer {
     PoisonIsolator isolator;
     ResumePoint marked;
+    std::deque<TurnedDown> turned_down;
+    /// How many of the first records in `turned_down` only follow a parked one.
+    std::size_t followers = 0;
+    /// The records that hold back their key in the sink until their dead letter is durable.
+    std::vector<std::uint64_t> held_for_letter;
   };
 
   Result<bool> offer(const OutgoingRow& row, Now now);
@@ -104,6 +116,13 @@ class Publisher {
   Result<bool> follow(const FailurePolicy::Decision& decision, const OutgoingRow& row,
                       DeadLetterReason reason, const Error& error, Now now);
   Result<bool> dead_letter(const OutgoingRow& row, DeadLetterReason reason, const Error& error,
+                           Now now);
+  DeadLetter letter_of(const RowDetails& details, const RowPlace& place, DeadLetterReason reason,
+                       const Error& error) const;
+  void count_letter(const DeadLetter& letter, std::uint64_t sequence, const Error& error, Now now);
+  RowDetails details_of(const OutgoingRow& row) const;
+  Result<bool> answer(const TurnedDown& report, Now now);
+  Result<bool> dead_letter(const TurnedDown& report, DeadLetterReason reason, const Error& error,
                            Now now);
   Result<bool> store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now);
   Result<bool> send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now);
@@ -122,6 +141,7 @@ class Publisher {
 
   const RelayPorts ports_;
   Transactional* const transactions_;
+  Refusals* const answers_;
   const std::string letter_topic_;
   const SinkKind sink_kind_;
   AckTracker& tracker_;

@@ -14,9 +14,10 @@ namespace {
 class KeyedPipelineSink final : public PipelineSink {
  public:
   KeyedPipelineSink(std::unique_ptr<Transport> transport,
-                    std::unique_ptr<DrivenCheckpointStore> store,
-                    std::chrono::milliseconds shutdown_timeout)
-      : sink_(std::move(transport), std::move(store), shutdown_timeout) {}
+                    std::unique_ptr<DrivenCheckpointStore> store, const PipelineConfig& config)
+      : sink_(std::move(transport), std::move(store),
+              std::chrono::milliseconds(config.limits.shutdown_timeout_ms),
+              config.dead_letters.on_poison == OnPoison::park_key) {}
 
   EventSink& events() override { return sink_; }
   CheckpointStore& checkpoints() override { return sink_.checkpoints(); }
@@ -46,8 +47,7 @@ Result<std::unique_ptr<PipelineSink>> KeyedDriver::open(SinkContext context) con
   OUTRIDER_TRY(check_settings(context.config));
   OUTRIDER_TRY(auto transport, make_transport(context));
   return std::unique_ptr<PipelineSink>(std::make_unique<KeyedPipelineSink>(
-      std::move(transport), std::move(context.checkpoint_table),
-      std::chrono::milliseconds(context.config.limits.shutdown_timeout_ms)));
+      std::move(transport), std::move(context.checkpoint_table), context.config));
 }
 
 Result<std::unique_ptr<CheckpointPlace>> KeyedDriver::position_topic(

@@ -1,4 +1,4 @@
-// KeyedDriver is the base class of the drivers for sinks built on KeyedSink (RabbitMQ, SQS).
+// KeyedDriver is the base class of the drivers for sinks built on KeyedSink.
 //
 // It checks the secrets in the broker's configuration section and the dead-letter topic, and builds
 // the sink from the broker's transport and the checkpoint table. Errors are `configuration`.

@@ -18,26 +18,57 @@ constexpr int kRoundTripSmoothing = 16;
 
 bool is_too_large(const Rejection& error) { return error.reason == RejectReason::too_large; }
 
+Lanes lanes_of(const Transport& transport, bool parks_keys) {
+  return parks_keys && transport.lanes() != Lanes::single ? Lanes::by_key : transport.lanes();
+}
+
+/// Derives a deduplication id from that of another message.
+class MessageOrigin final : public RecordOrigin {
+ public:
+  explicit MessageOrigin(const Message& message) : message_(message) {}
+
+  void describe(const Part& part) const override { part(message_.identity); }
+
+ private:
+  const Message& message_;
+};
+
 }  // namespace
 
 KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store,
-                     std::chrono::milliseconds shutdown_timeout)
+                     std::chrono::milliseconds shutdown_timeout, bool parks_keys)
     : transport_(std::move(transport)),
       store_(std::move(store)),
+      lanes_(lanes_of(*transport_, parks_keys)),
+      batch_limits_(transport_->batch_limits()),
       lane_time_max_(std::max(shutdown_timeout / 4, kLaneTimeMin)),
-      run_(transport_->lanes()) {
+      judge_(transport_->patience()),
+      run_(lanes_) {
   if (transport_->deduplicates()) identities_.emplace();
 }
 
 // produce() only queues the record, so that the next drive() can send many records in one write.
 ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
                                  ProduceOptions options, Now now) {
-  if (run_.halted || run_.parts || lane_is_full(record)) return ProduceStatus::busy;
+  if (run_.halted || lane_is_full(record)) return ProduceStatus::busy;
   return counts_.produce_time.run([&] {
-    ProduceResult taken = options.divisible ? take_divisible(record, sequence, options.origin, now)
-                                            : take_whole(record, sequence, options.origin, now);
+    QueuedMessage queued{sequence, nullptr, now.mono};
+    const auto copy = [&] {
+      return make_message(record, identity_of(record, options.origin),
+                          options.row != nullptr ? *options.row : RowDetails{});
+    };
+    if (options.divisible) {
+      queued.message = copy();
+      queued.parts = std::make_unique<MessageParts>(queued.message);
+    }
+    ProduceResult taken =
+        queued.parts ? admit_parts(*queued.parts, now) : transport_->admit(record, now);
     if (!taken) count_failure(taken.error());
+    if (taken != ProduceStatus::accepted) return taken;
+    if (!queued.message) queued.message = copy();
+    queued.refused_before = options.refused_before;
+    run_.lanes.add(std::move(queued));
     return taken;
   });
 }
@@ -45,42 +76,24 @@ ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
 // Returns true if the record's key already has as many messages queued as a clean shutdown has time
 // to send. Shutdown must send them all, or a restart would duplicate later rows of other keys that
 // are already delivered. The limit is lifted while a message keeps failing, because a clean
-// shutdown is then impossible anyway.
+// shutdown is then impossible anyway, and the other keys would wait for that message.
 bool KeyedSink::lane_is_full(const Record& record) {
   const MonoTime::duration step = round_trip_.value_or(kRoundTripAssumed);
   const auto too_long = [&](std::size_t messages) {
-    return step * static_cast<std::int64_t>(messages) >= lane_time_max_;
+    return step * static_cast<std::int64_t>(messages / batch_limits_.messages) >= lane_time_max_;
   };
   return too_long(run_.lanes.size()) && !run_.retries.overdue() &&
-         too_long(run_.lanes.length_before(record));
+         too_long(run_.lanes.length_before(record)) && !judge_.is_failing(record);
 }
 
-MessagePtr KeyedSink::copy_of(const Record& record, const RecordOrigin* origin) {
-  return make_message(record, identities_ ? identities_->make(record.topic, origin) : "");
+std::string KeyedSink::identity_of(const Record& record, const RecordOrigin* origin) {
+  return identities_ ? identities_->make(record.topic, origin) : "";
 }
 
-ProduceResult KeyedSink::take_whole(const Record& record, std::uint64_t sequence,
-                                    const RecordOrigin* origin, Now now) {
-  ProduceResult admitted = transport_->admit(record, now);
-  if (admitted == ProduceStatus::accepted) {
-    run_.lanes.add({sequence, copy_of(record, origin), now.mono});
-  }
-  return admitted;
-}
-
-ProduceResult KeyedSink::take_divisible(const Record& record, std::uint64_t sequence,
-                                        const RecordOrigin* origin, Now now) {
-  if (run_.lanes.size() > 0) return ProduceStatus::busy;
-  MessageParts parts(copy_of(record, origin));
+ProduceResult KeyedSink::admit_parts(MessageParts& parts, Now now) {
   for (;;) {
-    MessagePtr part = parts.current(identities());
-    ProduceResult admitted = transport_->admit(part->record, now);
-    if (!admitted && is_too_large(admitted.error()) && parts.halve()) continue;
-    if (admitted == ProduceStatus::accepted) {
-      run_.lanes.add({sequence, std::move(part), now.mono});
-      run_.parts = std::move(parts);
-    }
-    return admitted;
+    ProduceResult admitted = transport_->admit(parts.current(identities())->record, now);
+    if (admitted || !is_too_large(admitted.error()) || !parts.halve()) return admitted;
   }
 }
 
@@ -102,55 +115,167 @@ Result<> KeyedSink::drive(Now now) {
 }
 
 void KeyedSink::take(SendOutcome& outcome, Now now) {
+  paused_until_ = std::max(paused_until_, now.mono + outcome.pause);
   auto sent = run_.in_flight.extract(outcome.ticket);
   if (sent.empty()) return;  // Ignore the outcome of a message sent before a restart.
-  QueuedMessage& queued = sent.mapped();
+  Flight& flight = sent.mapped();
+  run_.messages_in_flight -= flight.messages.size();
+  if (std::exchange(run_.suspect_in_flight, false) &&
+      outcome.kind == SendOutcome::Kind::suspected) {
+    outcome.kind = SendOutcome::Kind::refused;
+  }
   if (outcome.kind == SendOutcome::Kind::delivered) {
-    count_delivery(queued, now);
-    const MonoTime::duration took = now.mono - queued.sent_at;
+    const MonoTime::duration took = now.mono - flight.sent_at;
     round_trip_ = round_trip_ ? *round_trip_ + (took - *round_trip_) / kRoundTripSmoothing : took;
-    finish(queued, run_.parts && run_.parts->advance(), now);
+    if (flight.messages.front().is_untried()) judge_.count(false);
+    for (QueuedMessage& each : flight.messages) take_delivery(std::move(each), outcome.ticket, now);
     return;
   }
   count_failure(outcome.error);
-  if (outcome.kind == SendOutcome::Kind::again) {
-    run_.retries.put_off(std::move(queued), outcome.error, now.mono);
+  QueuedMessage& first = flight.messages.front();
+  // A dead letter on its way to a topic has no other place to go, so it is never given up.
+  if (flight.messages.size() > 1 || outcome.kind == SendOutcome::Kind::again ||
+      (outcome.kind == SendOutcome::Kind::failed && first.parts)) {
+    retry_batch(flight, outcome, now);
+  } else if (outcome.kind == SendOutcome::Kind::failed) {
+    take_failure(std::move(first), outcome, now);
+  } else if (outcome.kind == SendOutcome::Kind::suspected) {
+    first.suspect = true;
+    run_.lanes.put_back(std::move(first));
+  } else {
+    take_refusal(std::move(first), std::move(outcome.error), false, now);
+  }
+}
+
+void KeyedSink::take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now) {
+  const MessagePtr part = queued.parts ? queued.parts->current(nullptr) : nullptr;
+  count_delivery((part ? part : queued.message)->record, queued.taken_at, now);
+  if (!part) judge_.delivered(queued, ticket);
+  run_.retries.finished(queued, now.mono);
+  if (part && queued.parts->advance()) {
+    run_.lanes.put_back(std::move(queued));
     return;
   }
-  if (run_.parts && is_too_large(outcome.error) && run_.parts->halve()) {
-    finish(queued, true, now);
+  run_.lanes.finish(queued);
+  run_.delivered.push_back(queued.sequence);
+}
+
+/// Retries the messages of a send. If one of them may be at fault, they go in smaller batches.
+void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now) {
+  const bool passes =
+      outcome.kind == SendOutcome::Kind::again || outcome.kind == SendOutcome::Kind::failed;
+  if (passes && flight.messages.front().is_untried()) judge_.count(true);
+  const auto half = static_cast<std::uint32_t>((flight.messages.size() + 1) / 2);
+  for (auto each = flight.messages.rbegin(); each != flight.messages.rend(); ++each) {
+    if (outcome.kind != SendOutcome::Kind::again) each->batch_max = half;
+    if (passes && !each->follows) {
+      run_.retries.put_off(std::move(*each), outcome.error, now.mono, outcome.pause);
+    } else {
+      run_.lanes.put_back(std::move(*each));
+    }
+  }
+}
+
+void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now) {
+  using Verdict = FailureJudge::Verdict;
+  const Verdict verdict =
+      queued.refused_before ? Verdict::at_fault : judge_.failed(queued, outcome.ticket, now.mono);
+  if (verdict == Verdict::unknown || verdict == Verdict::suspect) {
+    queued.batch_max = 1;
+    run_.retries.put_off(std::move(queued), outcome.error, now.mono, outcome.pause,
+                         verdict == Verdict::suspect);
     return;
   }
-  const Record& record = queued.message->record;
-  run_.refused.push_back({queued.sequence, std::move(outcome.error),
-                          std::string(event_id_in(record)), std::string(record.topic)});
+  outcome.error.kind = ErrorKind::poison;
+  take_refusal(std::move(queued), std::move(outcome.error), verdict == Verdict::repeated, now);
+}
+
+void KeyedSink::take_refusal(QueuedMessage queued, Rejection error, bool repeats, Now now) {
+  if (queued.parts && is_too_large(error) && queued.parts->halve()) {
+    run_.retries.finished(queued, now.mono);
+    run_.lanes.put_back(std::move(queued));
+    return;
+  }
+  const std::uint64_t sequence = queued.sequence;
+  const bool divisible = queued.parts != nullptr;
+  queued.batch_max = 1;
+  if (!divisible) {
+    run_.other_reports.emplace_back(TurnedDown{sequence, error, queued.message, repeats});
+  }
+  run_.turned_down.try_emplace(sequence, std::move(queued), std::move(error));
+  if (divisible) halt(sequence);
+}
+
+void KeyedSink::drop(std::uint64_t sequence, Now now) {
+  auto refused = run_.turned_down.extract(sequence);
+  if (refused.empty()) return;
+  run_.retries.finished(refused.mapped().first, now.mono);
+  run_.lanes.finish(refused.mapped().first);
+}
+
+void KeyedSink::try_again(std::uint64_t sequence, const Error& why, Now now) {
+  auto refused = run_.turned_down.extract(sequence);
+  run_.retries.put_off(std::move(refused.mapped().first), why, now.mono);
+}
+
+ProduceResult KeyedSink::replace(std::uint64_t sequence, const Record& record, Now now) {
+  QueuedMessage& queued = run_.turned_down.at(sequence).first;
+  const MessageOrigin origin(*queued.message);
+  MessageParts parts(make_message(record, identity_of(record, &origin), queued.message->row));
+  ProduceResult admitted = admit_parts(parts, now);
+  if (admitted != ProduceStatus::accepted) return admitted;
+  queued.parts = std::make_unique<MessageParts>(std::move(parts));
+  run_.retries.finished(queued, now.mono);
+  run_.lanes.put_back(std::move(queued));
+  run_.turned_down.erase(sequence);
+  return admitted;
+}
+
+std::vector<TurnedDown> KeyedSink::take_followers(std::uint64_t sequence) {
+  std::vector<TurnedDown> followers;
+  for (QueuedMessage& each : run_.lanes.take_followers(run_.turned_down.at(sequence).first)) {
+    followers.push_back({each.sequence, {}, std::move(each.message)});
+  }
+  return followers;
+}
+
+void KeyedSink::halt(std::uint64_t sequence) {
+  auto refused = run_.turned_down.extract(sequence);
+  auto& [queued, error] = refused.mapped();
+  const MessagePtr sent = queued.parts ? queued.parts->current(nullptr) : queued.message;
+  run_.refused.push_back({sequence, std::move(error), std::string(event_id_in(sent->record)),
+                          std::string(sent->record.topic), true});
   run_.halted = true;
 }
 
-/// Removes the message from its key's queue. If `more_parts` is set, queues the next part of the
-/// split record; otherwise reports the record as delivered.
-void KeyedSink::finish(const QueuedMessage& queued, bool more_parts, Now now) {
-  run_.retries.delivered(queued, now.mono);
-  run_.lanes.finish(queued);
-  if (run_.parts && more_parts) {
-    run_.lanes.add({queued.sequence, run_.parts->current(identities()), now.mono});
-    return;
-  }
-  run_.parts.reset();
-  run_.delivered.push_back(queued.sequence);
+/// Ignores a pause that the receiver has asked for.
+bool KeyedSink::can_send() const {
+  const QueuedMessage* const next = run_.lanes.next();
+  return next != nullptr && !run_.halted && !run_.suspect_in_flight &&
+         (!next->suspect || run_.in_flight.empty()) && transport_->has_room();
 }
 
 void KeyedSink::send_ready(Now now) {
   run_.retries.release_due(run_.lanes, now.mono);
-  const std::uint64_t first = next_ticket_;
-  while (run_.lanes.has_ready() && transport_->has_room()) {
+  const std::uint64_t first_ticket = next_ticket_;
+  while (now.mono >= paused_until_ && can_send()) {
     const std::uint64_t ticket = next_ticket_++;
-    QueuedMessage& queued = run_.in_flight.emplace(ticket, run_.lanes.take()).first->second;
-    queued.sent_at = now.mono;
-    retries_ += queued.times_put_off > 0 ? 1 : 0;
-    transport_->send(ticket, queued.message, now);
+    Flight& flight = run_.in_flight[ticket] = {run_.lanes.take(batch_limits_), now.mono};
+    run_.messages_in_flight += flight.messages.size();
+    for (const QueuedMessage& each : flight.messages) retries_ += each.times_put_off > 0 ? 1 : 0;
+    QueuedMessage& first = flight.messages.front();
+    run_.suspect_in_flight = std::exchange(first.suspect, false);
+    if (flight.messages.size() == 1) {
+      transport_->send(ticket, first.parts ? first.parts->current(identities()) : first.message,
+                       now);
+      continue;
+    }
+    std::vector<MessagePtr> batch;
+    batch.reserve(flight.messages.size());
+    for (const QueuedMessage& each : flight.messages) batch.push_back(each.message);
+    transport_->send_batch(ticket, batch, now);
   }
-  if (next_ticket_ != first) transport_->flush(now);
+  if (next_ticket_ != first_ticket) transport_->flush(now);
 }
 
 void KeyedSink::report_refusals() {
@@ -158,9 +283,9 @@ void KeyedSink::report_refusals() {
   std::ranges::sort(run_.refused, {}, &Refused::sequence);
   Error loss = run_.refused.front().error;
   loss.kind = ErrorKind::transient;
-  for (Refused& each : run_.refused) run_.final_reports.emplace_back(std::move(each));
+  for (Refused& each : run_.refused) run_.other_reports.emplace_back(std::move(each));
   run_.refused.clear();
-  run_.final_reports.emplace_back(SinkLost{std::move(loss)});
+  run_.other_reports.emplace_back(SinkLost{std::move(loss)});
 }
 
 bool KeyedSink::next_report(SinkReport& report) {
@@ -169,22 +294,24 @@ bool KeyedSink::next_report(SinkReport& report) {
     run_.delivered.pop_front();
     return true;
   }
-  if (run_.final_reports.empty()) return false;
-  report = std::move(run_.final_reports.front());
-  run_.final_reports.pop_front();
+  if (run_.other_reports.empty()) return false;
+  report = std::move(run_.other_reports.front());
+  run_.other_reports.pop_front();
   return true;
 }
 
 void KeyedSink::restart(Now now) {
   transport_->restart(now);
-  run_ = Run(transport_->lanes());
+  run_ = Run(lanes_);
 }
 
 std::optional<MonoTime> KeyedSink::deadline() const {
-  const bool may_send = !run_.halted && run_.lanes.has_ready() && transport_->has_room();
-  if (may_send || !run_.delivered.empty() || !run_.final_reports.empty()) return MonoTime{};
-  const std::optional<MonoTime> due =
+  const bool must_report = !run_.delivered.empty() || !run_.other_reports.empty() ||
+                           (!run_.refused.empty() && run_.in_flight.empty());
+  if (must_report) return MonoTime{};
+  std::optional<MonoTime> due =
       earliest(transport_->deadline(), store_ ? store_->deadline() : std::nullopt);
+  if (can_send()) due = earliest(due, paused_until_);
   return run_.halted ? due : earliest(due, run_.retries.deadline());
 }
 
@@ -215,8 +342,7 @@ std::optional<MonoTime> KeyedSink::checkpoint_pending_since() const {
 
 Trouble KeyedSink::checkpoint_trouble() const { return store_ ? store_->trouble() : Trouble(); }
 
-void KeyedSink::count_delivery(const QueuedMessage& queued, Now now) {
-  const Record& record = queued.message->record;
+void KeyedSink::count_delivery(const Record& record, MonoTime taken_at, Now now) {
   auto topic = topics_.find(record.topic);
   if (topic == topics_.end()) {
     if (topics_.size() == kTopicHandlesMax) {
@@ -227,7 +353,7 @@ void KeyedSink::count_delivery(const QueuedMessage& queued, Now now) {
   }
   counts_.delivered(&*topic, record.topic,
                     record.key.value_or("").size() + record.value.value_or("").size(),
-                    to_seconds(now.mono - queued.taken_at));
+                    to_seconds(now.mono - taken_at));
 }
 
 void KeyedSink::count_failure(const Error& error) {

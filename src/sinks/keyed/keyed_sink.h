@@ -1,12 +1,11 @@
-// KeyedSink is the sink for brokers that can reject one message and take the next (RabbitMQ, SQS).
+// KeyedSink is the sink for brokers that can reject one message and take the next.
 //
-// It preserves order by keeping one message per key in flight, for many keys at once. After a
-// transient failure a message is retried while its key waits. After a permanent rejection the sink
-// stops sending, awaits the messages in flight to avoid duplicates, and reports Refused and
-// SinkLost. Owns and drives the transport and the checkpoint store; drive() returns their errors.
-// Thread: loop. Limits: one copy of each record, so the relay's flow control bounds the memory; a
-// key's queue holds only what can be sent in a quarter of the shutdown timeout. Reasons:
-// docs/adr/0032-one-message-per-key.md.
+// It preserves order by keeping one send per key in flight, for many keys at once. After a
+// transient failure a message is retried while its key waits. A rejected message is reported as
+// TurnedDown, and only its key waits for the relay's answer. Owns and drives the transport and the
+// checkpoint store; drive() returns their errors. Thread: loop. Limits: one copy of each record, so
+// the relay's flow control bounds the memory; a key's queue holds only what can be sent in a
+// quarter of the shutdown timeout. Reasons: docs/adr/0032-one-message-per-key.md.
 #pragma once
 
 #include <chrono>
@@ -18,25 +17,28 @@
 #include <set>
 #include <string>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "outrider/base/delivery_counts.h"
 #include "outrider/ports/checkpoint_store.h"
 #include "outrider/ports/sink.h"
+#include "sinks/keyed/failure_judge.h"
 #include "sinks/keyed/identity.h"
 #include "sinks/keyed/lane_queues.h"
-#include "sinks/keyed/message_parts.h"
 #include "sinks/keyed/retry_schedule.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {
 
-class KeyedSink final : public EventSink {
+class KeyedSink final : public EventSink, private Refusals {
  public:
-  /// With a null `store`, no checkpoints are kept.
+  /// With a null `store`, no checkpoints are kept. If the relay `parks_keys`, a key has one lane
+  /// for all topics, as it is parked for all.
   explicit KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store = nullptr,
-                     std::chrono::milliseconds shutdown_timeout = std::chrono::seconds(30));
+                     std::chrono::milliseconds shutdown_timeout = std::chrono::seconds(30),
+                     bool parks_keys = false);
 
   Result<> drive(Now now) override;
   std::optional<MonoTime> deadline() const override;
@@ -47,6 +49,7 @@ class KeyedSink final : public EventSink {
   Trouble trouble() const override;
   Trouble stall_reason() const override;
   SinkPath path() const override { return transport_->path(); }
+  Refusals* refusals() override { return this; }
 
   CheckpointStore& checkpoints();
   std::optional<MonoTime> checkpoint_pending_since() const;
@@ -59,10 +62,16 @@ class KeyedSink final : public EventSink {
   std::uint64_t retries() const { return retries_; }
   /// in_flight() counts the messages that await the broker's answer. waiting() counts those that
   /// wait for an earlier message of their key, for transport capacity or for a retry.
-  std::size_t in_flight() const { return run_.in_flight.size(); }
+  std::size_t in_flight() const { return run_.messages_in_flight; }
   std::size_t waiting() const { return run_.lanes.size() - in_flight(); }
 
  private:
+  /// One call of Transport::send() or send_batch().
+  struct Flight {
+    std::vector<QueuedMessage> messages;
+    MonoTime sent_at{};
+  };
+
   /// The state that restart() discards: queued and in-flight messages, and the delivery reports
   /// that the relay has not yet collected.
   struct Run {
@@ -70,40 +79,52 @@ class KeyedSink final : public EventSink {
 
     LaneQueues lanes;
     RetrySchedule retries;
-    /// The messages that await an outcome, keyed by the ticket passed to Transport::send().
-    std::unordered_map<std::uint64_t, QueuedMessage> in_flight;
+    std::unordered_map<std::uint64_t, Flight> in_flight;  ///< By ticket.
+    std::size_t messages_in_flight = 0;
+    bool suspect_in_flight = false;
+    /// The rejected messages that await the relay's answer, by sequence number.
+    std::unordered_map<std::uint64_t, std::pair<QueuedMessage, Rejection>> turned_down;
     /// The sequence numbers of delivered records that next_report() has not yet returned.
     std::deque<std::uint64_t> delivered;
-    std::vector<Refused> refused;  ///< Rejections, which are reported once no message is in flight.
-    std::deque<SinkReport> final_reports;
-    /// Set while sending a record that may be split into several messages if it is too large. No
-    /// other record is accepted meanwhile.
-    std::optional<MessageParts> parts;
-    bool halted = false;  ///< True once a permanent rejection has stopped all sending.
+    std::deque<SinkReport> other_reports;
+    std::vector<Refused> refused;  ///< After halt(); reported once no message is in flight.
+    bool halted = false;
   };
 
-  ProduceResult take_whole(const Record& record, std::uint64_t sequence, const RecordOrigin* origin,
-                           Now now);
-  ProduceResult take_divisible(const Record& record, std::uint64_t sequence,
-                               const RecordOrigin* origin, Now now);
-  MessagePtr copy_of(const Record& record, const RecordOrigin* origin);
+  void drop(std::uint64_t sequence, Now now) override;
+  void try_again(std::uint64_t sequence, const Error& why, Now now) override;
+  ProduceResult replace(std::uint64_t sequence, const Record& record, Now now) override;
+  std::vector<TurnedDown> take_followers(std::uint64_t sequence) override;
+  void halt(std::uint64_t sequence) override;
+  bool holds_key_of(const Record& record) override { return run_.lanes.length_before(record) > 0; }
+
+  ProduceResult admit_parts(MessageParts& parts, Now now);
+  std::string identity_of(const Record& record, const RecordOrigin* origin);
   IdentityMaker* identities() { return identities_ ? &*identities_ : nullptr; }
   bool lane_is_full(const Record& record);
   void take(SendOutcome& outcome, Now now);
-  void finish(const QueuedMessage& queued, bool more_parts, Now now);
-  void count_delivery(const QueuedMessage& queued, Now now);
+  void take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now);
+  void take_failure(QueuedMessage queued, SendOutcome& outcome, Now now);
+  void take_refusal(QueuedMessage queued, Rejection error, bool repeats, Now now);
+  void retry_batch(Flight& flight, const SendOutcome& outcome, Now now);
+  void count_delivery(const Record& record, MonoTime taken_at, Now now);
   void count_failure(const Error& error);
+  bool can_send() const;
   void send_ready(Now now);
   void report_refusals();
 
   const std::unique_ptr<Transport> transport_;
   const std::unique_ptr<DrivenCheckpointStore> store_;
+  const Lanes lanes_;
+  const BatchLimits batch_limits_;
   const MonoTime::duration lane_time_max_;
   /// The moving average of the time from sending a message to its acknowledgement.
   std::optional<MonoTime::duration> round_trip_;
   NoCheckpoints no_checkpoints_;
   std::optional<IdentityMaker> identities_;
+  FailureJudge judge_;
   Run run_;
+  MonoTime paused_until_{};  ///< The receiver's request to pause also outlasts a restart.
   std::uint64_t next_ticket_ = 1;
   DeliveryCounts counts_;
   /// Interned topic names, whose addresses identify the topics in the delivery counters.

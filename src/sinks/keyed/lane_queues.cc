@@ -10,6 +10,43 @@ namespace {
 
 bool is_younger(const QueuedMessage& a, const QueuedMessage& b) { return a.sequence > b.sequence; }
 
+/// The messages of one send, as they are gathered.
+class Batch {
+ public:
+  explicit Batch(const BatchLimits& limits) : limits_(limits), size_max_(limits.messages) {}
+
+  bool is_full() const { return messages_.size() >= size_max_; }
+  bool admits(const QueuedMessage& next) const {
+    const Record& record = next.message->record;
+    return messages_.size() < std::min(size_max_, size_max_of(next)) &&
+           bytes_ + record.value.value_or("").size() <= limits_.bytes &&
+           (limits_.mixes_topics || record.topic == messages_.front().message->record.topic);
+  }
+  void add(QueuedMessage queued) {
+    size_max_ = std::min(size_max_, size_max_of(queued));
+    bytes_ += queued.message->record.value.value_or("").size();
+    messages_.push_back(std::move(queued));
+  }
+  /// Adds the first messages of a lane, as far as they fit.
+  void add_from(std::list<QueuedMessage>* lane) {
+    for (; lane != nullptr && !lane->empty() && admits(lane->front()); lane->pop_front()) {
+      lane->front().follows = true;
+      add(std::move(lane->front()));
+    }
+  }
+  std::vector<QueuedMessage>& messages() { return messages_; }
+
+ private:
+  static std::size_t size_max_of(const QueuedMessage& queued) {
+    return queued.parts || queued.suspect || queued.refused_before ? 1 : queued.batch_max;
+  }
+
+  const BatchLimits& limits_;
+  std::size_t size_max_;
+  std::size_t bytes_ = 0;
+  std::vector<QueuedMessage> messages_;
+};
+
 }  // namespace
 
 bool LaneQueues::name_lane(const Record& record) {
@@ -38,7 +75,44 @@ std::size_t LaneQueues::length_before(const Record& record) {
   return lane == behind_.end() ? 0 : lane->second.size() + 1;
 }
 
-QueuedMessage LaneQueues::take() {
+std::list<QueuedMessage>* LaneQueues::lane_of(const QueuedMessage& queued) {
+  return name_lane(queued.message->record) ? &behind_.at(name_) : nullptr;
+}
+
+std::vector<QueuedMessage> LaneQueues::take(const BatchLimits& limits) {
+  Batch batch(limits);
+  batch.add(take_oldest());
+  if (!batch.is_full()) batch.add_from(lane_of(batch.messages().back()));
+  // Messages of other topics are passed over, but only a few, so that a send stays cheap.
+  std::vector<QueuedMessage> passed;
+  while (!batch.is_full() && !ready_.empty() && passed.size() < 4 * limits.messages) {
+    if (!batch.admits(ready_.front())) {
+      passed.push_back(take_oldest());
+      continue;
+    }
+    batch.add(take_oldest());
+    batch.add_from(lane_of(batch.messages().back()));
+  }
+  for (QueuedMessage& each : passed) put_back(std::move(each));
+  return std::move(batch.messages());
+}
+
+std::list<QueuedMessage> LaneQueues::take_followers(const QueuedMessage& queued) {
+  std::list<QueuedMessage> followers;
+  std::list<QueuedMessage>* const lane = lane_of(queued);
+  if (lane == nullptr) return followers;
+  const std::string_view aggregate = queued.message->row.event.aggregate_id;
+  for (auto next = lane->begin(); next != lane->end();) {
+    const auto each = next++;
+    if (each->message->row.event.aggregate_id == aggregate && !each->refused_before) {
+      followers.splice(followers.end(), *lane, each);
+    }
+  }
+  size_ -= followers.size();
+  return followers;
+}
+
+QueuedMessage LaneQueues::take_oldest() {
   std::pop_heap(ready_.begin(), ready_.end(), is_younger);
   QueuedMessage oldest = std::move(ready_.back());
   ready_.pop_back();
@@ -46,13 +120,18 @@ QueuedMessage LaneQueues::take() {
 }
 
 void LaneQueues::put_back(QueuedMessage queued) {
+  if (std::exchange(queued.follows, false)) {
+    std::list<QueuedMessage>* const lane = lane_of(queued);
+    lane->push_front(std::move(queued));
+    return;
+  }
   ready_.push_back(std::move(queued));
   std::push_heap(ready_.begin(), ready_.end(), is_younger);
 }
 
 void LaneQueues::finish(const QueuedMessage& queued) {
   --size_;
-  if (!name_lane(queued.message->record)) return;
+  if (queued.follows || !name_lane(queued.message->record)) return;
   const auto lane = behind_.find(name_);
   OUTRIDER_CHECK(lane != behind_.end(), "a lane lasts until its last message is finished");
   if (lane->second.empty()) {

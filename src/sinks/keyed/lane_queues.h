@@ -1,4 +1,4 @@
-// LaneQueues picks the next message to send, so that each lane has at most one in flight.
+// LaneQueues picks the next messages to send, so that each lane has at most one send in flight.
 //
 // A lane is a queue of messages that must stay in order, usually those of one key. A lane's next
 // message becomes ready when finish() is called for the previous one. The oldest ready message is
@@ -8,22 +8,34 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <list>
+#include <memory>
 #include <string>
 #include <unordered_map>
 #include <vector>
 
+#include "sinks/keyed/message_parts.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {
 
 /// A message that the sink has accepted but not yet reported as delivered or rejected.
 struct QueuedMessage {
+  static constexpr std::uint32_t kAnyBatch = std::numeric_limits<std::uint32_t>::max();
+
   std::uint64_t sequence = 0;
-  MessagePtr message;
+  MessagePtr message;  ///< Names the lane, also when `parts` are sent in its place.
   MonoTime taken_at{};
-  MonoTime sent_at{};  ///< The time of the latest attempt to send the message.
+  std::unique_ptr<MessageParts> parts = nullptr;
   std::uint32_t times_put_off = 0;
+  /// The largest batch that it may join. It shrinks until a batch's faulty message is found.
+  std::uint32_t batch_max = kAnyBatch;
+  bool refused_before = false;  ///< See ProduceOptions.
+  bool suspect = false;         ///< It is next sent with nothing else in flight.
+  bool follows = false;         ///< It is in a batch, behind the first message of its lane.
+
+  bool is_untried() const { return times_put_off == 0 && batch_max == kAnyBatch; }
 };
 
 class LaneQueues {
@@ -31,12 +43,15 @@ class LaneQueues {
   explicit LaneQueues(Lanes lanes) : kind_(lanes) {}
 
   void add(QueuedMessage queued);
-  bool has_ready() const { return !ready_.empty(); }
-  /// Removes and returns the oldest ready message; requires has_ready(). Later messages of its lane
-  /// (ordered queue) wait until finish(). Use put_back() to retry the message.
-  QueuedMessage take();
+  /// Returns the oldest ready message, or null.
+  const QueuedMessage* next() const { return ready_.empty() ? nullptr : &ready_.front(); }
+  /// Removes and returns next(), and the messages that may share its batch. Later messages of their
+  /// lanes wait until finish(). To retry a batch, call put_back() from its last to its first.
+  std::vector<QueuedMessage> take(const BatchLimits& limits);
   void put_back(QueuedMessage queued);
   void finish(const QueuedMessage& queued);
+  /// Removes the messages of the same aggregate that wait behind a message that was taken.
+  std::list<QueuedMessage> take_followers(const QueuedMessage& queued);
 
   /// Returns how many messages would have to be delivered before this record could be sent.
   std::size_t length_before(const Record& record);
@@ -46,6 +61,9 @@ class LaneQueues {
  private:
   /// Stores the record's ordering key in `name_`. Returns false if the record needs no ordering.
   bool name_lane(const Record& record);
+  /// Returns the messages behind the first of this message's lane; null if it needs no ordering.
+  std::list<QueuedMessage>* lane_of(const QueuedMessage& queued);
+  QueuedMessage take_oldest();
 
   Lanes kind_;
   /// For each ordering key, the messages that wait behind its first undelivered message.

@@ -5,12 +5,15 @@
 
 namespace outrider {
 
-MessagePtr make_message(const Record& record, std::string identity) {
+MessagePtr make_message(const Record& record, std::string identity, const RowDetails& row) {
   std::size_t size =
       record.topic.size() + record.key.value_or("").size() + record.value.value_or("").size();
   for (const RecordHeader& header : record.headers) {
     size += header.name.size() + header.value.value_or("").size();
   }
+  const OutboxEvent& event = row.event;
+  size += event.table.size() + event.event_id.size() + event.event_type.size() +
+          event.aggregate_id.size();
   auto message = std::make_shared<Message>();
   message->identity = std::move(identity);
   message->bytes = std::make_unique_for_overwrite<char[]>(size);
@@ -29,6 +32,11 @@ MessagePtr make_message(const Record& record, std::string identity) {
     keep(header.name);
     if (header.value) keep(*header.value);
   }
+  message->row = row;
+  keep(message->row.event.table);
+  keep(message->row.event.event_id);
+  keep(message->row.event.event_type);
+  keep(message->row.event.aggregate_id);
   return message;
 }
 

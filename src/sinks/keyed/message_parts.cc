@@ -50,9 +50,9 @@ MessagePtr MessageParts::current(IdentityMaker* identities) const {
   // Insert the part header near the front, so that it gets its own SQS message attribute. SQS
   // allows few attributes, and the headers beyond that limit are packed into a single one.
   part.headers.insert(part.headers.begin() + (part.headers.empty() ? 0 : 1), {kPartHeader, place});
-  if (identities == nullptr) return make_message(part);
+  if (identities == nullptr) return make_message(part, {}, whole_->row);
   const PartOrigin origin(whole_->identity, offset_, piece().size());
-  return make_message(part, identities->make(part.topic, &origin));
+  return make_message(part, identities->make(part.topic, &origin), whole_->row);
 }
 
 bool MessageParts::halve() {

@@ -9,7 +9,8 @@
 
 namespace outrider {
 
-void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now) {
+void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now,
+                            std::chrono::milliseconds pause, bool alone) {
   using std::chrono::milliseconds;
   constexpr std::uint32_t kDoublingsMax = 16;
   const auto [entry, is_new] =
@@ -18,15 +19,16 @@ void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now
   const auto cause = join(queued.message->record, why, undelivered.since, now);
   if (!is_new) leave(undelivered.cause);
   undelivered.cause = cause;
-  if (!undelivered.overdue && now - undelivered.since >= kOverdue) {
+  if (alone) ++cause->second.allowance;
+  if (!alone && !undelivered.overdue && now + pause - undelivered.since >= kOverdue) {
     undelivered.overdue = true;
     ++overdue_;
   }
   const milliseconds most =
       std::min(kPauseFirst * (std::int64_t{1} << queued.times_put_off), kPauseMax);
   queued.times_put_off = std::min(queued.times_put_off + 1, kDoublingsMax);
-  std::uniform_int_distribution<milliseconds::rep> pause(most.count() / 2, most.count());
-  cause->second.paused.emplace(now + milliseconds(pause(jitter_)), std::move(queued));
+  std::uniform_int_distribution<milliseconds::rep> backoff(most.count() / 2, most.count());
+  cause->second.paused.emplace(now + milliseconds(backoff(jitter_)), std::move(queued));
 }
 
 RetrySchedule::Causes::iterator RetrySchedule::join(const Record& record, const Error& why,
@@ -46,8 +48,8 @@ void RetrySchedule::leave(Causes::iterator cause) {
   if (--cause->second.messages == 0) causes_.erase(cause);
 }
 
-void RetrySchedule::delivered(const QueuedMessage& queued, MonoTime now) {
-  if (queued.times_put_off == 0) return;
+void RetrySchedule::finished(QueuedMessage& queued, MonoTime now) {
+  if (std::exchange(queued.times_put_off, 0) == 0) return;
   const Undelivered undelivered = std::move(undelivered_.extract(queued.sequence).mapped());
   overdue_ -= undelivered.overdue ? 1 : 0;
   Cause& cause = undelivered.cause->second;

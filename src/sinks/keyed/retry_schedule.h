@@ -33,9 +33,12 @@ class RetrySchedule {
   /// A message that keeps failing for this long makes the sink unhealthy.
   static constexpr std::chrono::seconds kOverdue{2};
 
-  void put_off(QueuedMessage queued, const Error& why, MonoTime now);
-  /// Clears a message's retry state. Call it for every delivered message, retried or not.
-  void delivered(const QueuedMessage& queued, MonoTime now);
+  /// `pause` is how long the sink will send nothing. A message that fails `alone`, while others are
+  /// delivered, is no outage: its retry needs no budget and does not make the sink unhealthy.
+  void put_off(QueuedMessage queued, const Error& why, MonoTime now,
+               std::chrono::milliseconds pause = {}, bool alone = false);
+  /// Clears a message's retry state. Call it for every message that leaves the sink.
+  void finished(QueuedMessage& queued, MonoTime now);
   /// Moves the messages whose retry is due back into the send queues.
   void release_due(LaneQueues& lanes, MonoTime now);
   std::optional<MonoTime> deadline() const;

@@ -6,27 +6,21 @@
 // through a file descriptor.
 #pragma once
 
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "outrider/ports/sink.h"
 
 namespace outrider {
 
-/// A record that owns its bytes. It never changes, so any thread may read and release it.
-struct Message {
-  Record record;  ///< The record's string views point into `bytes`.
-  /// The deduplication id: 64 hexadecimal digits if Transport::deduplicates(), else empty. It is
-  /// unique to a row, and stable across retries and replays (docs/concepts/delivery.md).
-  std::string identity;
-  std::unique_ptr<char[]> bytes;
-};
-using MessagePtr = std::shared_ptr<const Message>;
-
-/// Returns a message that owns a deep copy of `record`.
-MessagePtr make_message(const Record& record, std::string identity = {});
+/// Returns a message that owns a deep copy of `record` and `row`.
+MessagePtr make_message(const Record& record, std::string identity = {},
+                        const RowDetails& row = {});
 
 /// Returns the value of the record's `id` header, or an empty view if there is none.
 std::string_view event_id_in(const Record& record);
@@ -38,15 +32,28 @@ struct SendOutcome {
     /// The failure is transient (nack, full queue, throttling) or the outcome unknown (timeout,
     /// lost connection). The message is retried indefinitely; `error` tells the operator why.
     again,
-    /// The broker has rejected the message permanently. `error.kind` is poison (the message is
-    /// invalid) or configuration (its destination is missing, forbidden or routes nowhere). If the
-    /// faulty message is unknown, as when a channel closes, report all candidates as refused: the
-    /// relay blames a message only if it is rejected when sent alone.
+    /// The receiver failed while it handled the message, as with HTTP status 500. The message is
+    /// retried, and counts as refused once it has kept failing while others were delivered.
+    failed,
+    /// The broker has rejected this message permanently. `error.kind` is poison (the message is
+    /// invalid) or configuration (its destination is missing, forbidden or routes nowhere).
     refused,
+    /// As `refused`, but another message in flight may be the cause, as when a channel closes. The
+    /// sink then sends each suspect with nothing else in flight.
+    suspected,
   };
   std::uint64_t ticket = 0;
   Kind kind = Kind::delivered;
   Rejection error = {};
+  /// The sink sends nothing at all for this long, because the receiver has asked for a pause.
+  std::chrono::milliseconds pause{0};
+};
+
+/// The most that send_batch() takes.
+struct BatchLimits {
+  std::size_t messages = 1;
+  std::size_t bytes = 0;  ///< Of the values. A larger message is sent alone.
+  bool mixes_topics = false;
 };
 
 /// How messages are grouped into lanes. The messages of a lane are sent one at a time, in order.
@@ -74,6 +81,12 @@ class Transport : public Pollable {
   /// follows, unless restart() comes first. The transport may buffer the message until flush().
   virtual void send(std::uint64_t ticket, MessagePtr message, Now now) = 0;
 
+  /// As send(), for two or more messages that the receiver takes or rejects as a whole, with one
+  /// outcome. Several may have one key, and are then in their order. After an outcome that blames a
+  /// message, the sink passes each of them to send(). Only called if batch_limits() allows it.
+  virtual void send_batch(std::uint64_t /*ticket*/, const std::vector<MessagePtr>& /*messages*/,
+                          Now /*now*/) {}
+
   /// Writes buffered messages. It is called after the last send() of an event-loop iteration.
   virtual void flush(Now now) = 0;
 
@@ -82,8 +95,7 @@ class Transport : public Pollable {
   virtual bool next_outcome(SendOutcome& outcome) = 0;
 
   /// Drops all messages, including unwritten ones; the sink ignores the outcomes of earlier sends.
-  /// The sink also calls this after each permanent rejection, with nothing in flight. In that case
-  /// the transport should keep its connection open if it is healthy.
+  /// If nothing was in flight, the transport should keep a healthy connection open.
   virtual void restart(Now now) = 0;
 
   /// Tells the operator why nothing can be delivered; nothing while healthy. There must be a
@@ -95,11 +107,15 @@ class Transport : public Pollable {
   virtual Trouble stall_reason() const { return {}; }
   virtual SinkPath path() const { return {}; }
 
-  /// Returns which messages must stay in order. Its result, like that of deduplicates(), must be
-  /// constant for the transport's lifetime.
+  /// Returns which messages must stay in order. Its result, like those of the functions below,
+  /// must be constant for the transport's lifetime.
   virtual Lanes lanes() const { return Lanes::by_topic_and_key; }
   /// Returns true if the broker drops duplicates by a deduplication id (Message::identity).
   virtual bool deduplicates() const { return false; }
+  virtual BatchLimits batch_limits() const { return {}; }
+  /// Returns how long a message that has `failed` is retried before it may count as refused. It is
+  /// given up sooner if it is about to hold back the other keys.
+  virtual std::chrono::milliseconds patience() const { return std::chrono::seconds(10); }
 };
 
 }  // namespace outrider

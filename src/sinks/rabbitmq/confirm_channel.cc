@@ -168,7 +168,7 @@ Rejection ConfirmChannel::unroutable(const amqp_basic_return_t& returned) const 
            exchange.empty() ? "declare a quorum queue that is named as the routing key"
                             : "bind a quorum queue to it, or give it an alternate exchange",
            "NO_ROUTE"},
-          RejectReason::no_route,
+          RejectReason::other,
           FaultScope::route};
 }
 
@@ -201,12 +201,12 @@ Result<> ConfirmChannel::confirmed(std::uint64_t tag, bool multiple, const SendO
 }
 
 void ConfirmChannel::closed(const amqp_channel_close_t& close, MonoTime now) {
-  SendOutcome outcome{0, SendOutcome::Kind::refused, scoped(rejection_of(close))};
+  SendOutcome outcome{0, SendOutcome::Kind::suspected, scoped(rejection_of(close))};
   if (outcome.error.kind == ErrorKind::configuration) exchanges_.forget_all();
   if (outcome.error.reason == RejectReason::too_large) known_body_bytes_ = kAmqpFrameBytesMax;
   // If an exchange was deleted, retry all unconfirmed messages. The first message to each exchange
   // is then sent alone, which identifies the missing exchange. Other permanent errors reject all
-  // unconfirmed messages, and the relay finds the faulty one by resending them singly.
+  // unconfirmed messages, and the sink finds the faulty one by resending them singly.
   if (close.reply_code == AMQP_NOT_FOUND && pending_.span() > 1) {
     outcome.error.kind = ErrorKind::transient;
   }

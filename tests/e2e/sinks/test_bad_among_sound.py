@@ -333,6 +333,7 @@ def test_only_the_bad_rows_suffer(site, sink, guarantee, kind, policy):
         rig.wait_confirmed(PATIENCE_S)
         assert letters(rig) == dead
         assert_arrived(site, set(ROWS) - set(dead), guarantee)
+        assert sink == "kafka" or relay.log_text().count(" walsender_pid=") == 1
         relay.wait_ready(PATIENCE_S)
 
         fault.repair()

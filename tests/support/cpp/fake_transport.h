@@ -24,7 +24,16 @@ namespace outrider {
 
 class FakeBroker {
  public:
-  enum class Fate : std::uint8_t { store, put_off, store_unconfirmed, too_large, no_destination };
+  enum class Fate : std::uint8_t {
+    store,
+    put_off,
+    store_unconfirmed,
+    too_large,
+    no_destination,
+    crash,     ///< The receiver fails while it handles the message.
+    throttle,  ///< It asks for kPause.
+  };
+  static constexpr std::chrono::seconds kPause{5};
   struct Stored {
     std::string topic;
     std::string key;
@@ -36,6 +45,7 @@ class FakeBroker {
   ProduceResult admission = ProduceStatus::accepted;
   Lanes lanes = Lanes::by_topic_and_key;
   bool deduplicates = false;
+  BatchLimits batch_limits;
   std::size_t room = 1'000'000;
   int latency_min_ms = 1;
   int latency_max_ms = 1;
@@ -50,7 +60,7 @@ class FakeBroker {
   struct Flight {
     int link = 0;
     std::uint64_t ticket = 0;
-    MessagePtr message;
+    std::vector<MessagePtr> messages;
   };
 
   class Link final : public Transport {
@@ -72,13 +82,18 @@ class FakeBroker {
     ProduceResult admit(const Record&, Now) override { return broker_.admission; }
     bool has_room() const override { return open_.size() < broker_.room; }
 
-    void send(std::uint64_t ticket, MessagePtr message, Now) override {
+    void send(std::uint64_t ticket, MessagePtr message, Now now) override {
+      send_batch(ticket, {std::move(message)}, now);
+    }
+    void send_batch(std::uint64_t ticket, const std::vector<MessagePtr>& messages, Now) override {
       EXPECT_TRUE(has_room());
       EXPECT_GT(ticket, std::exchange(last_ticket_, ticket));
-      const std::string lane = lane_of(message->record, ticket);
-      EXPECT_TRUE(busy_lanes_.insert(lane).second) << "two messages of " << lane << " in flight";
-      open_.emplace(ticket, lane);
-      unflushed_.push_back({id_, ticket, std::move(message)});
+      std::set<std::string>& lanes = open_[ticket];
+      for (const MessagePtr& message : messages) lanes.insert(lane_of(message->record, ticket));
+      for (const std::string& lane : lanes) {
+        EXPECT_TRUE(busy_lanes_.insert(lane).second) << "two sends of " << lane << " in flight";
+      }
+      unflushed_.push_back({id_, ticket, messages});
       ++broker_.sends;
     }
     void flush(Now now) override {
@@ -92,7 +107,8 @@ class FakeBroker {
       if (outcomes_.empty()) return false;
       outcome = std::move(outcomes_.front());
       outcomes_.pop_front();
-      if (const auto open = open_.extract(outcome.ticket)) busy_lanes_.erase(open.mapped());
+      for (const std::string& lane : open_[outcome.ticket]) busy_lanes_.erase(lane);
+      open_.erase(outcome.ticket);
       return true;
     }
     void restart(Now) override {
@@ -102,6 +118,7 @@ class FakeBroker {
     Trouble trouble() const override { return {}; }
     Lanes lanes() const override { return broker_.lanes; }
     bool deduplicates() const override { return broker_.deduplicates; }
+    BatchLimits batch_limits() const override { return broker_.batch_limits; }
 
    private:
     std::string lane_of(const Record& record, std::uint64_t ticket) const {
@@ -114,7 +131,7 @@ class FakeBroker {
     FakeBroker& broker_;
     const int id_;
     std::uint64_t last_ticket_ = 0;
-    std::map<std::uint64_t, std::string> open_;
+    std::map<std::uint64_t, std::set<std::string>> open_;
     std::set<std::string> busy_lanes_;
     std::vector<Flight> unflushed_;
     std::deque<SendOutcome> outcomes_;
@@ -122,15 +139,25 @@ class FakeBroker {
 
   SendOutcome arrive(const Flight& flight) {
     using Kind = SendOutcome::Kind;
-    const Message& message = *flight.message;
-    const Fate decided = fate(message);
+    Fate decided = Fate::store;
+    for (const MessagePtr& message : flight.messages) {
+      if (decided == Fate::store) decided = fate(*message);
+    }
     const bool stores = decided == Fate::store || decided == Fate::store_unconfirmed;
-    if (stores && (!deduplicates || identities_.insert(message.identity).second)) {
-      const Record& record = message.record;
+    for (const MessagePtr& message : flight.messages) {
+      if (!stores || (deduplicates && !identities_.insert(message->identity).second)) continue;
+      const Record& record = message->record;
       log.push_back({std::string(record.topic), std::string(record.key.value_or("")),
-                     std::string(record.value.value_or("")), message.identity});
+                     std::string(record.value.value_or("")), message->identity});
     }
     if (decided == Fate::store) return {flight.ticket};
+    if (decided == Fate::crash) {
+      return {flight.ticket, Kind::failed, {{ErrorKind::transient, "it crashed", "", "CRASH"}}};
+    }
+    if (decided == Fate::throttle) {
+      return {
+          flight.ticket, Kind::again, {{ErrorKind::transient, "slow down", "", "SLOW"}}, kPause};
+    }
     if (decided == Fate::too_large) {
       return {flight.ticket,
               Kind::refused,

@@ -162,6 +162,7 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
   std::optional<Error> produce_error;
   RejectReason produce_reason = RejectReason::other;
   std::string refuse_key;  ///< A record of this key is refused, at once and each time.
+  bool names_refusals = false;
   Rejection refusal{{ErrorKind::poison, "too large", "", "MSG_SIZE_TOO_LARGE"},
                     RejectReason::too_large};
   std::optional<StoredPosition> position;  ///< What loaded() gives back.
@@ -185,7 +186,7 @@ class ScriptedSink final : public EventSink, public CheckpointStore {
       headers.append(header.name).append("=").append(header.value.value_or("-")).append(" ");
     }
     if (!refuse_key.empty() && record.key == refuse_key) {
-      reports.push_back(Refused{sequence, refusal, std::string(refuse_key), "t"});
+      reports.push_back(Refused{sequence, refusal, std::string(refuse_key), "t", names_refusals});
       reports.push_back(SinkLost{Error{ErrorKind::transient, "a record was refused", "", ""}});
       lost_ = true;
     } else if (acknowledge_at_once && !lost_) {

@@ -233,8 +233,9 @@ class UnroutableKeyTest : public RelayRefusalsTest {
     sink_.acknowledge_at_once = true;
     sink_.refuse_key = "x";
     sink_.refusal = {{ErrorKind::configuration, "no queue", "bind one", "NO_ROUTE"},
-                     RejectReason::no_route,
+                     RejectReason::other,
                      FaultScope::route};
+    sink_.names_refusals = true;
     options_.dead_letters.on_topic_error = OnTopicError::dead_letter;
     options_.dead_letters.automatic_retry = AutomaticRetry::off;
   }

@@ -10,8 +10,11 @@ namespace outrider {
 namespace {
 
 using namespace std::chrono_literals;
+using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::Not;
+using ::testing::StartsWith;
 using ::testing::UnorderedElementsAre;
 
 /// Time jumps to the sink's deadline, so a sink that forgets to ask for a turn stalls.
@@ -28,7 +31,8 @@ class KeyedSinkTest : public ::testing::Test {
     record.key = key;
     record.value = value;
     record.headers = {{"id", value}};
-    return sink().produce(record, next_++, {}, now_);
+    const RowDetails row{{"outbox", value, "created", key.value_or("")}};
+    return sink().produce(record, next_++, {.row = &row, .refused_before = retries_letters_}, now_);
   }
 
   ProduceResult offer_divisible(std::string_view value) {
@@ -85,6 +89,8 @@ class KeyedSinkTest : public ::testing::Test {
   FakeBroker broker_;
   Now now_{MonoTime{} + 1h, WallTime{}};
   std::vector<std::string> reports_;
+  bool drops_ = false;  ///< The answer to a record that is turned down; otherwise the sink halts.
+  bool retries_letters_ = false;
 
  private:
   void note(const SinkReport& report) {
@@ -92,6 +98,11 @@ class KeyedSinkTest : public ::testing::Test {
       reports_.push_back(std::to_string(delivered->sequence));
     } else if (const auto* refused = std::get_if<Refused>(&report)) {
       reports_.push_back("refused " + std::to_string(refused->sequence) + " " + refused->topic);
+    } else if (const auto* down = std::get_if<TurnedDown>(&report); down != nullptr && drops_) {
+      reports_.push_back("dropped " + std::to_string(down->sequence));
+      sink().refusals()->drop(down->sequence, now_);
+    } else if (down != nullptr) {
+      sink().refusals()->halt(down->sequence);
     } else {
       reports_.emplace_back("lost");
     }
@@ -211,7 +222,6 @@ TEST_F(KeyedSinkTest, ADivisibleRecordThatIsTooLargeGoesInPartsAndIsReportedOnce
   std::string value = "a";
   while (value.size() < 3'001) value += "€";
   ASSERT_TRUE(offer_divisible(value) == ProduceStatus::accepted);
-  EXPECT_TRUE(offer("next") == ProduceStatus::busy);
   run_for(1s);
   EXPECT_THAT(reports_, ElementsAre("1"));
   ASSERT_EQ(places.size(), broker_.log.size());
@@ -231,7 +241,7 @@ TEST_F(KeyedSinkTest, ADivisibleRecordIsRefusedIfNoPartIsSmallEnough) {
   EXPECT_THAT(reports_, ElementsAre("refused 1 dead", "lost"));
 }
 
-TEST_F(KeyedSinkTest, ARefusalIsReportedWhenAllElseInFlightHasItsOutcome) {
+TEST_F(KeyedSinkTest, AfterAHaltARefusalIsReportedWhenAllElseInFlightHasItsOutcome) {
   broker_.latency_max_ms = 50;
   only_key("a", Fate::no_destination);
   for (const char* key : {"a", "a", "b", "c", "d"}) ASSERT_TRUE(offer(key));
@@ -246,6 +256,128 @@ TEST_F(KeyedSinkTest, ARefusalIsReportedWhenAllElseInFlightHasItsOutcome) {
   sink().restart(now_);
   EXPECT_EQ(sink().waiting(), 0U);
   EXPECT_TRUE(offer("e") == ProduceStatus::accepted);
+}
+
+TEST_F(KeyedSinkTest, NothingIsSentWithinAPauseThatTheReceiverAsksFor) {
+  only_key("a", Fate::throttle);
+  ASSERT_TRUE(offer("a"));
+  run_for(1ms);
+  only_key("a", Fate::store);
+  EXPECT_THAT(describe(sink().trouble()), HasSubstr("slow down"));
+  sink().restart(now_);
+  ASSERT_TRUE(offer("a") && offer("b"));
+  EXPECT_EQ(sends_in(FakeBroker::kPause - 1ms), 0U);
+  EXPECT_EQ(sends_in(1ms), 2U);
+}
+
+TEST_F(KeyedSinkTest, ABatchHoldsSeveralMessagesOfEachKeyInOrderButOneTopic) {
+  broker_.batch_limits = {4, 1'000, false};
+  ASSERT_TRUE(offer("a") && offer("x", "u") && offer("b") && offer("a") && offer("b") &&
+              offer("b"));
+  EXPECT_EQ(sends_in(0ms), 2U);
+  EXPECT_EQ(sink().in_flight(), 5U);
+  EXPECT_EQ(sends_in(1s), 1U);
+  EXPECT_THAT(reports_, ElementsAre("1", "4", "3", "5", "2", "6"));
+}
+
+TEST_F(KeyedSinkTest, ABatchKeepsItsLimitOfBytes) {
+  broker_.batch_limits = {100, 3, true};
+  for (int i = 0; i < 9; ++i) ASSERT_TRUE(offer("a"));
+  EXPECT_EQ(sends_in(1s), 3U);
+}
+
+TEST_F(KeyedSinkTest, ARefusedBatchIsHalvedUntilItsFaultyMessageIsAlone) {
+  drops_ = true;
+  broker_.batch_limits = {100, 1'000, true};
+  broker_.fate = [](const Message& message) {
+    return message.record.value == "70" ? Fate::too_large : Fate::store;
+  };
+  std::vector<std::string> expected;
+  for (int i = 1; i <= 100; ++i) {
+    ASSERT_TRUE(offer("a"));
+    expected.push_back((i == 70 ? "dropped " : "") + std::to_string(i));
+  }
+  EXPECT_LT(sends_in(1s), 20U);
+  EXPECT_EQ(reports_, expected);
+}
+
+TEST_F(KeyedSinkTest, AReceiverThatFailsOnEverythingGetsNoMessageBlamed) {
+  drops_ = true;
+  ASSERT_TRUE(offer("early"));
+  run_for(1s);
+  broker_.fate = [](const Message&) { return Fate::crash; };
+  ASSERT_TRUE(offer("lonely"));
+  run_for(10min);
+  for (int key = 0; key < 100; ++key) ASSERT_TRUE(offer(std::to_string(key)));
+  run_for(10min);
+  EXPECT_THAT(describe(sink().trouble()), HasSubstr("it crashed"));
+  broker_.fate = [](const Message&) { return Fate::store; };
+  run_for(1min);
+  EXPECT_EQ(broker_.log.size(), 102U);
+}
+
+TEST_F(KeyedSinkTest, AReceiverThatFailsOnEveryOtherRequestGetsNoMessageBlamed) {
+  drops_ = true;
+  broker_.fate = [this](const Message&) {
+    return broker_.random() % 2 == 0 ? Fate::crash : Fate::store;
+  };
+  for (int i = 0; i < 25'000; ++i) ASSERT_TRUE(offer(std::to_string(i)));
+  run_for(10min);
+  EXPECT_EQ(broker_.log.size(), 25'000U);
+}
+
+TEST_F(KeyedSinkTest, AKeyThatFailsWhileOthersPassIsGivenUpPatientlyAndThenAtOnce) {
+  drops_ = true;
+  only_key("bad", Fate::crash);
+  for (const char* key : {"bad", "good", "bad", "bad"}) ASSERT_TRUE(offer(key));
+  run_for(9s);
+  EXPECT_THAT(reports_, ElementsAre("2"));
+  EXPECT_FALSE(sink().trouble());
+  run_for(2s + 10ms);
+  EXPECT_THAT(reports_, ElementsAre("2", "dropped 1", "dropped 3", "dropped 4"));
+
+  run_for(1h);
+  ASSERT_TRUE(offer("bad") && offer("good"));
+  run_for(9s);
+  EXPECT_EQ(reports_.back(), "6") << "an old verdict says nothing about this event";
+}
+
+TEST_F(KeyedSinkTest, AFailingMessageIsGivenUpBeforeItHoldsBackTheOthers) {
+  drops_ = true;
+  only_key("bad", Fate::crash);
+  ASSERT_TRUE(offer("bad"));
+  for (std::uint64_t i = 0; i < FailureJudge::kOvertakenMax; ++i) {
+    ASSERT_TRUE(offer(std::to_string(i)));
+  }
+  run_for(100ms);
+  EXPECT_THAT(reports_, Not(Contains(StartsWith("dropped"))));
+  run_for(2s);
+  EXPECT_THAT(reports_, Contains("dropped 1"));
+}
+
+TEST_F(KeyedSinkTest, AVerdictIsReachedOverRestarts) {
+  drops_ = true;
+  broker_.fate = [](const Message& message) {
+    return message.record.key == "bad" ? Fate::crash : Fate::store;
+  };
+  const RowDetails row{{"outbox", "the same event", "created", "bad"}};
+  Record record;
+  record.topic = "t";
+  record.key = "bad";
+  for (std::uint64_t batch = 101; batch <= 103; ++batch) {
+    sink().restart(now_);
+    ASSERT_TRUE(sink().produce(record, batch, {.row = &row}, now_) && offer("good"));
+    run_for(4s);
+  }
+  EXPECT_THAT(reports_, ElementsAre("1", "2", "3", "dropped 103"));
+}
+
+TEST_F(KeyedSinkTest, ADeadLetterThatFailsAgainIsRefusedAtOnce) {
+  drops_ = retries_letters_ = true;
+  only_key("bad", Fate::crash);
+  ASSERT_TRUE(offer("bad"));
+  EXPECT_EQ(sends_in(1s), 1U);
+  EXPECT_THAT(reports_, ElementsAre("dropped 1"));
 }
 
 TEST_F(KeyedSinkTest, ARecordWithoutAnOriginKeepsItsIdentityOverItsTries) {
