@@ -280,7 +280,7 @@ std::string Pipeline::causes() const {
   }
   if (const Trouble client = client_trouble(); client && is_outage(*client)) add({}, client);
   add(ErrorSide::relay, relay_->trouble());
-  add(ErrorSide::database, polling_ ? polling_->slot_trouble() : std::nullopt);
+  add(ErrorSide::database, polling_ ? polling_->slot_trouble() : source_->stuck_holder());
   add(ErrorSide::checkpoints, checkpoint_trouble());
   add(ErrorSide::sink, relay_->sink_error());
   add(ErrorSide::sink, client_trouble());

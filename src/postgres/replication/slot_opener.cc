@@ -154,6 +154,7 @@ void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
     return;
   }
   slot_.waited = true;
+  holder_.is_stuck = holder_pid == std::to_string(history_.last_pid);
   history_.leaving_pid = 0;
   next_poll_ = now.mono + milliseconds(source_.slot_poll_interval_ms);
   if (now.mono >= history_.next_standby_note) {
@@ -196,20 +197,27 @@ Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
                      {"silent_ms", rows.text(0, "silent_ms")}}});
   }
   wait_for_slot(now, rows.text(0, "active_pid"));
-  if (slot_.waited) name_holder(rows);
+  if (slot_.waited) name_holder(rows, now);
   return {};
 }
 
 // Every release names its walsender after the slot. A process without a role has just ended.
-void SlotOpener::name_holder(const QueryResult& rows) {
+void SlotOpener::name_holder(const QueryResult& rows, Now now) {
   if (rows.text(0, "usename").empty()) return;
   const std::string application = rows.text(0, "application_name");
-  const Holder before = std::exchange(
-      holder_,
-      {fmt::format("another process ({}, application {}, role {})", rows.text(0, "active_pid"),
-                   quote_escaping(application, '"'), quote_escaping(rows.text(0, "usename"), '"')),
-       application != walsender_application_name(source_.slot)});
-  if (holder_.is_foreign && holder_.words != before.words) {
+  const std::string before = std::exchange(
+      holder_.words,
+      fmt::format("another process ({}, application {}, role {})", rows.text(0, "active_pid"),
+                  quote_escaping(application, '"'), quote_escaping(rows.text(0, "usename"), '"')));
+  holder_.is_foreign = application != walsender_application_name(source_.slot);
+  // A walsender that works ends by itself when its client has not replied for this long.
+  const milliseconds timeout(source_.wal_sender_timeout_ms);
+  const std::string reply = rows.text(0, "reply_time");
+  if (std::exchange(holder_.last_reply, reply) != reply || reply.empty()) {
+    holder_.replied_at = now.mono;
+  }
+  holder_.is_stuck |= timeout.count() > 0 && now.mono - holder_.replied_at > timeout;
+  if (holder_.is_foreign && holder_.words != before) {
     settings_.note({LogLevel::warn,
                     "the slot is held by a program that is not an Outrider",
                     {{"holder", holder_.words},

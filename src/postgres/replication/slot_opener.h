@@ -34,6 +34,7 @@ class SlotOpener {
     StreamingSwitch streaming;
     /// The walsender that a planned reconnect has left. It may hold the slot a little longer.
     int leaving_pid = 0;
+    int last_pid = 0;  ///< The walsender that last streamed to this relay.
   };
 
   /// The stages of opening the slot. Steps share a phase unless the caller or the error handling
@@ -70,6 +71,9 @@ class SlotOpener {
   struct Holder {
     std::string words = "another process";
     bool is_foreign = false;  ///< It is known not to be an Outrider.
+    bool is_stuck = false;    ///< It streams to no relay, and the server has not ended it.
+    std::string last_reply = {};
+    MonoTime replied_at{};  ///< By our clock, when `last_reply` was first seen.
   };
   /// Of the slot, in phase `waiting`.
   const Holder& holder() const { return holder_; }
@@ -95,7 +99,7 @@ class SlotOpener {
   void wait_for_slot(Now now, const std::string& holder_pid);
   Result<> poll_holder(Now now);
   Result<> on_holder(const QueryResult& rows, Now now);
-  void name_holder(const QueryResult& rows);
+  void name_holder(const QueryResult& rows, Now now);
   Result<> on_slot_free(Now now);
   Result<> prepare(Now now);
   Result<> run_statement(std::size_t index, Now now);

@@ -104,6 +104,7 @@ void WalSource::close() {
 }
 
 void WalSource::disconnect() {
+  if (stream_) history_.last_pid = slot_.walsender_pid;
   opener_.reset();
   stream_.reset();
   replication_.close();
@@ -283,14 +284,26 @@ bool WalSource::knows_slot(MonoTime now) const {
 SourceProgress WalSource::progress(MonoTime now) const {
   const std::uint64_t advances =
       progress_.advances + slot_watch_.decoding_advances() + watch_.signs_of_work();
-  if (!stream_) return {state() == SourceState::waiting && opener_->holder().is_foreign, advances};
+  if (!stream_) {
+    const bool waits = state() == SourceState::waiting;
+    return {waits && (opener_->holder().is_foreign || opener_->holder().is_stuck), advances};
+  }
   const bool at_end = knows_slot(now) && slot_health()->wal_end <= progress_.sent_until &&
                       !stream_->awaits_catalog() &&
                       watch_.walsender().replay == ReplayTrouble::none;
   return {!at_end && !progress_.bound_reached, advances};
 }
 
+Trouble WalSource::stuck_holder() const {
+  if (state() != SourceState::waiting || !opener_->holder().is_stuck) return {};
+  return transient("the slot is held by " + slot_holder() + ", which serves no relay",
+                   "events are safe; if PostgreSQL does not end that walsender within "
+                   "wal_sender_timeout, find out why it hangs",
+                   "SLOT_HELD");
+}
+
 Error WalSource::hold_up(MonoTime now) const {
+  if (Trouble stuck = stuck_holder()) return *stuck;
   if (state() == SourceState::waiting) {
     return transient("the slot is held by " + slot_holder(),
                      "stop that program, which is not an Outrider", "SLOT_HELD");

@@ -128,6 +128,8 @@ class WalSource final : public SlotSource {
   Trouble creation_wait() const { return opener_ ? opener_->creation_wait() : std::nullopt; }
   /// In words, while this relay is a standby.
   std::string slot_holder() const { return opener_ ? opener_->holder().words : std::string(); }
+  /// Set while this relay waits behind a walsender that streams to nobody.
+  Trouble stuck_holder() const;
 
   /// Of the last stream.
   const StartPlan& plan() const { return slot_.plan; }

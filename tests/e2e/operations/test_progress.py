@@ -193,6 +193,20 @@ def test_a_frozen_walsender(site):
     assert_recovers(rig)
 
 
+def test_no_relay_is_a_ready_standby_behind_a_frozen_walsender(site):
+    timeouts = {"wal_sender_timeout_ms": 2_000, "status_interval_ms": 500, "silence_probe_ms": 1_000}
+    rig = flowing(site().configure({"source": timeouts}))
+    walsender = rig.slot_state()["active_pid"]
+    with frozen(walsender):
+        rig.write("2")
+        assert_stopped(rig, rf"\({walsender}, .* serves no relay", lasting_s=2)
+        rig.relay.kill()
+        rig.sql(f"GRANT pg_read_all_stats TO {rig.slot}")  # A new process sees only by this.
+        rig.start(wait_ready=False)
+        assert_stopped(rig, rf"\({walsender}, .* serves no relay")
+    assert_recovers(rig)
+
+
 @full
 def test_a_walsender_that_freezes_within_a_large_transaction(site):
     """It still looks busy."""
