@@ -44,7 +44,8 @@ function(outrider_prelude name)
                                             ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
 endfunction()
 
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+# The upgrade tests include this file in the first release's build, which has no target for fmt.
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND TARGET fmt::fmt)
   outrider_prelude(prelude_cold -Og)
   # With it GCC 12 warns of overflows in std::string that are not there, so a build in which
   # warnings are errors goes without.
