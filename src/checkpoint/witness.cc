@@ -1,6 +1,7 @@
 #include "outrider/checkpoint/witness.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace outrider {
 
@@ -20,15 +21,15 @@ void WitnessBook::reserve(Lsn lsn) { wanted_ = std::max(wanted_, lsn); }
 
 bool WitnessBook::wanting() const {
   if (under_way_) return false;
-  if (exact_) return limit_ != *exact_ || changed_;
+  if (exact_) return limit() != *exact_ || changed_;
   if (!wanted_.is_valid()) return false;
-  if (wanted_ > limit_ || changed_) return true;
+  if (wanted_ > limit() || changed_) return true;
   return wanted_ > wanted_when_written_ && bytes_between(wanted_, limit_) < ahead_bytes_ / 2;
 }
 
 /// A reservation that is used up holds up every confirmation.
 std::chrono::milliseconds WitnessBook::interval() const {
-  return wanted_ > limit_ ? kBlockedInterval : kInterval;
+  return wanted_ > limit() ? kBlockedInterval : kInterval;
 }
 
 std::optional<Lsn> WitnessBook::due(MonoTime now, bool in_snapshot) const {
@@ -48,6 +49,7 @@ std::optional<Lsn> WitnessBook::due(MonoTime now, bool in_snapshot) const {
 
 void WitnessBook::written(Lsn lsn, MonoTime now) {
   under_way_ = lsn;
+  held_for_write_ = std::min(held_for_write_, std::exchange(held_, Lsn::max()));
   ahead_bytes_ = bytes_between(wanted_, lsn);
   wanted_when_written_ = wanted_;
   written_at_ = now;
@@ -55,7 +57,9 @@ void WitnessBook::written(Lsn lsn, MonoTime now) {
 }
 
 void WitnessBook::durable() {
-  if (under_way_) limit_ = *under_way_;
+  if (!under_way_) return;
+  limit_ = *under_way_;
+  held_for_write_ = Lsn::max();
   under_way_.reset();
 }
 

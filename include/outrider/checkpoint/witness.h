@@ -36,6 +36,12 @@ class WitnessBook {
   /// What stands beside the position in its record has changed: it is to be written again, at the
   /// usual pace, although the position may be the same.
   void changed() { changed_ = true; }
+  /// Like changed(), but the next process must not begin after later rows without knowing of the
+  /// change. The slot stays at what is wanted now until a witness with the change is durable.
+  void hold() {
+    changed_ = true;
+    held_ = std::min(held_, wanted_);
+  }
 
   /// The last position of the session, which is flushed, even if nothing was asked for before: a
   /// witness of exactly this is written at once, so that after a clean stop the slot may stand
@@ -48,7 +54,7 @@ class WitnessBook {
   /// Whether that witness is durable. Its position alone does not tell, because all witnesses of a
   /// snapshot have the same one.
   bool settled_at(Lsn lsn) const {
-    return exact_ == lsn && limit_ == lsn && !under_way_ && !changed_;
+    return exact_ == lsn && limit() == lsn && !under_way_ && !changed_;
   }
 
   /// The witness to write now, if any; the caller answers with written(). `in_snapshot`: it does
@@ -61,7 +67,7 @@ class WitnessBook {
   /// What was written last has an unknown fate.
   void lost() { under_way_.reset(); }
 
-  Lsn limit() const { return limit_; }
+  Lsn limit() const { return std::min({limit_, held_, held_for_write_}); }
   /// The highest position asked for: what a witness says is flushed.
   Lsn wanted() const { return wanted_; }
 
@@ -73,6 +79,8 @@ class WitnessBook {
 
   Lsn wanted_;
   Lsn limit_;
+  Lsn held_ = Lsn::max();            ///< For a change that is not written yet.
+  Lsn held_for_write_ = Lsn::max();  ///< For one that is written, and not known to be durable.
   Lsn wanted_when_written_;
   std::uint64_t ahead_bytes_ = kAheadBytes;
   bool changed_ = false;

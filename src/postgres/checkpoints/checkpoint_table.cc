@@ -115,9 +115,8 @@ void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {
 void CheckpointTable::note_catalog(std::string_view catalog, Now /*now*/) {
   if (catalog == catalog_) return;
   const bool busy = bytes_between(use_.flushed_written, use_.book.wanted()) >= kForeignWalBytes;
-  if (busy || !CatalogState::decode(catalog).renews(CatalogState::decode(catalog_))) {
-    use_.book.changed();
-  }
+  if (busy) use_.book.changed();
+  if (!CatalogState::decode(catalog).renews(CatalogState::decode(catalog_))) use_.book.hold();
   catalog_ = catalog;
 }
 

@@ -63,6 +63,26 @@ TEST(WitnessBook, IsWrittenAgainWhenWhatStandsBesideItHasChanged) {
   EXPECT_FALSE(book.deadline());
 }
 
+TEST(WitnessBook, HoldsTheSlotUntilAWitnessWithTheChangeIsDurable) {
+  WitnessBook book;
+  const MonoTime now = MonoTime{} + 1h;
+  book.open();
+  book.reserve(at(100));
+  book.written(at(116), now);
+  book.hold();
+  book.reserve(at(101));
+  book.durable();
+  EXPECT_EQ(book.limit(), at(100)) << "that witness was older than the change";
+  EXPECT_EQ(book.deadline(), now + WitnessBook::kBlockedInterval);
+  book.written(at(117), now);
+  book.lost();
+  EXPECT_EQ(book.limit(), at(100));
+  ASSERT_TRUE(book.due(now + WitnessBook::kBlockedInterval));
+  book.written(at(117), now);
+  book.durable();
+  EXPECT_EQ(book.limit(), at(117));
+}
+
 TEST(WitnessBook, RunsAheadSoThatSteadyLoadNeverWaits) {
   WitnessBook book;
   book.open();

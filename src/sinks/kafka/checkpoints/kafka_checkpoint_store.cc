@@ -117,7 +117,7 @@ void KafkaCheckpointStore::note_catalog(std::string_view catalog, Now now) {
   client_.set_time(now);
   if (catalog == catalog_) return;
   catalog_ = catalog;
-  schedule_.changed();
+  schedule_.hold();
 }
 
 void KafkaCheckpointStore::save(Lsn lsn, SaveMode mode, Now now) {
