@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 #include <vector>
@@ -35,6 +36,23 @@ std::string republish_sql(const std::set<QualifiedName>& tables, const std::stri
   });
 }
 
+/// One command for each table, or one for all if they are many or have no name.
+std::string republish_commands(std::span<const SettledDoubt> settled, const DoubtSpan& span) {
+  std::map<QualifiedName, bool> any_age;
+  for (const SettledDoubt& each : settled) {
+    any_age[each.doubt.table] |= each.doubt.finding.older_rows;
+  }
+  if (any_age.size() > kFindingsShown || any_age.contains({})) {
+    return "\"outrider republish --where true\"";
+  }
+  const std::string recent = fmt::format("age(xmin) <= age({}::text::xid)", span.from_xid);
+  return join(any_age, " and ", [&recent](const auto& each) {
+    return fmt::format("\"outrider republish --table {} --where {}\"",
+                       shell_word(quote_table_name(each.first)),
+                       shell_word(each.second ? "true" : recent));
+  });
+}
+
 std::string sending_hint(std::span<const SettledDoubt> settled, const DoubtSpan& span,
                          bool in_force, bool verifiable) {
   std::set<QualifiedName> tables;
@@ -45,14 +63,9 @@ std::string sending_hint(std::span<const SettledDoubt> settled, const DoubtSpan&
     any_age |= each.doubt.finding.older_rows || each.doubt.table.table.empty();
     rewritten |= each.doubt.is_rewritten;
   }
-  std::string hint = "run \"outrider verify --republish-missing\"";
-  if (!verifiable) {
-    const bool one = tables.size() == 1 && !tables.begin()->table.empty();
-    hint = fmt::format(
-        "send what the consumers lack with \"outrider republish --table {} --where "
-        "CONDITION\"",
-        one ? shell_word(quote_table_name(*tables.begin())) : "TABLE");
-  }
+  std::string hint = verifiable ? "run \"outrider verify --republish-missing\""
+                                : "run " + republish_commands(settled, span) +
+                                      " (rows that have arrived are sent again, with their ids)";
   // No statement is offered for rows of any age, or for a great many tables.
   if (!any_age && tables.size() <= kFindingsShown) {
     hint += rewritten ? ", or send again what may be every row, since a rewrite renews xmin: "

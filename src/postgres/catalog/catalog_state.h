@@ -27,6 +27,10 @@ enum class TraceKind : char {
   /// The OID of an outbox table that had inheritance children but has none left. The catalog shows
   /// this only until the next ANALYZE.
   children_gone = 'e',
+  /// The OID of an outbox table with partitions or children, a dot, and a digest of their OIDs.
+  members = 'p',
+  /// The slot may have rows from partitions of a table that was gone before a relay saw them.
+  members_unseen = 'q',
   rewrite = 'r',  ///< A transaction that rewrote a table, as SET LOGGED does.
   /// The data file of an outbox table that has no TOAST table. A new file counts as a possible
   /// rewrite, because for such a table the catalog cannot tell a rewrite from a TRUNCATE.

@@ -40,6 +40,10 @@ bool stops_at_once(const CatalogFinding& finding) {
   return finding.weight == Weight::drift && finding.evidence == Evidence::certain;
 }
 
+std::string members_trace(const CatalogTable& table) {
+  return trace_of(TraceKind::members, fmt::format("{}.{}", table.oid, murmur2(table.leaves)));
+}
+
 }  // namespace
 
 CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink)
@@ -121,6 +125,7 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
     return {CatalogReport::Kind::repeat};
   }
   seen.checkpoint.traces.insert(rule_trace_);
+  trace_members(seen);
   unrelayed_ = mark_unrelayed(seen, rules_);
   const bool fresh = !good_ && (stream_.new_slot || unused_);
   if (ours_since_xid_ == 0 || !good_) {
@@ -154,6 +159,26 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   std::erase_if(found, [](const CatalogFinding& each) { return each.weight != Weight::harmless; });
   if (found.empty()) return {};
   return {CatalogReport::Kind::changed, findings_text(found)};
+}
+
+void CatalogWatch::trace_members(CatalogFacts& seen) {
+  Traces& traces = seen.checkpoint.traces;
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) {
+      if (!table.leaves.empty()) traces.insert(members_trace(table));
+    }
+  }
+  const auto is_gone = [&traces](const std::string& trace) {
+    const auto kind = static_cast<TraceKind>(trace.front());
+    return kind == TraceKind::members_unseen ||
+           (kind == TraceKind::members &&
+            !traces.contains(trace_of(TraceKind::table, trace.substr(1, trace.find('.') - 1))));
+  };
+  if (!good_ && rule_.has_patterns() && !is_recorded(seen) &&
+      (!state_.checkpoint || std::ranges::any_of(state_.checkpoint->traces, is_gone))) {
+    members_unseen_until_ = seen.lsn;
+  }
+  if (members_unseen_until_.is_valid()) traces.insert(trace_of(TraceKind::members_unseen, "0"));
 }
 
 bool CatalogWatch::failed() {
@@ -298,10 +323,26 @@ void CatalogWatch::store(CatalogCheckpoint checkpoint) {
   checkpoint.xid = floor_.xid;
   CatalogState next{state_.identity, std::move(checkpoint), state_.coverage};
   if (!good_ || !next.renews(state_) || ++checks_since_checkpoint_ >= kChecksPerCheckpoint) {
+    note_departures(next);
     state_ = std::move(next);
     checks_since_checkpoint_ = 0;
   }
   encode();
+}
+
+// The rows of a table that leaves are skipped, and it may come back without a trace. An older state
+// that is stored for a doubt must therefore not tell the next process that it never left.
+void CatalogWatch::note_departures(const CatalogState& next) {
+  if (doubted_states_.empty() || !state_.checkpoint) return;
+  for (const std::string& trace : state_.checkpoint->traces) {
+    const std::string oid = trace.substr(1);
+    if (static_cast<TraceKind>(trace.front()) != TraceKind::table || next.relays(oid)) continue;
+    for (const auto& each : doubted_states_) {
+      if (const auto state = each.lock(); state && state->checkpoint && state->relays(oid)) {
+        state->checkpoint->traces.insert(trace_of(TraceKind::unrelayed, oid));
+      }
+    }
+  }
 }
 
 void CatalogWatch::encode() {
@@ -338,7 +379,7 @@ void CatalogWatch::restart_coverage(Lsn since) {
   coverage.row_filters = row_filters;
 }
 
-/// `all_seen`: the table is new, or the event trigger has listed those that have left.
+/// `all_seen`: no check has found a member that is gone, or the event trigger has listed those.
 std::vector<std::string> CatalogWatch::members_in_span(const CatalogTable& table,
                                                        bool all_seen) const {
   std::vector<std::string> oids;
@@ -375,7 +416,9 @@ TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTa
       is_new && !began_empty_ && ((doubt.is_listed && !rule_changed()) || had_name);
   doubt.may_be_successor = doubt.is_listed || had_name || !good_;
   doubt.is_recorded = !table.gaps.empty();
-  if (finding.members.empty()) doubt.members = members_in_span(table, is_new || is_recorded(seen));
+  const bool all_seen = is_new || is_recorded(seen) || old.contains(members_trace(table)) ||
+                        stream_.new_slot || unused_;
+  if (finding.members.empty()) doubt.members = members_in_span(table, all_seen);
   const bool is_young = doubt.created_xid != 0 && !xid_precedes(doubt.created_xid, ours_since_xid_);
   doubt.is_ours_alone =
       finding.members.empty() && ((is_new && finding.older_rows && (good_ || is_current_)) ||

@@ -75,6 +75,10 @@ class CatalogWatch {
   /// The present rows of this table are not known to be published.
   void keep_rows(const std::string& oid);
   std::uint64_t tables_left_out() const { return tables_left_out_; }
+  /// The slot is confirmed up to `lsn`.
+  void passed(Lsn lsn) {
+    if (lsn >= members_unseen_until_) members_unseen_until_ = {};
+  }
   /// Some doubts have let go of their `state_before`.
   void doubts_ended() { encode(); }
   /// The statement failed. True: repeat it now, without the event trigger's log.
@@ -111,6 +115,8 @@ class CatalogWatch {
   std::vector<TableDoubt> doubts_of(const Findings& findings, const CatalogFacts& seen,
                                     const Floor& floor) const;
   void open(std::vector<TableDoubt> doubts);
+  void trace_members(CatalogFacts& seen);
+  void note_departures(const CatalogState& next);
   void restart_coverage(Lsn since);
   void encode();
   void settle(CatalogFacts seen);
@@ -142,8 +148,9 @@ class CatalogWatch {
   Lsn left_out_at_;
   Lsn empty_at_;
   std::vector<TableDoubt> doubts_;
-  std::deque<std::weak_ptr<const CatalogState>> doubted_states_;  ///< The oldest first.
-  bool is_stored_ = true;                                         ///< As told to remember().
+  Lsn members_unseen_until_;  ///< While valid, the state has a trace of kind `members_unseen`.
+  std::deque<std::weak_ptr<CatalogState>> doubted_states_;  ///< The oldest first.
+  bool is_stored_ = true;                                   ///< As told to remember().
   bool is_current_ = false;   ///< No relay has read beyond the state that remember() was given.
   bool began_empty_ = false;  ///< This process has read every row that the listed tables have had.
   /// No other process has read the rows of this or a later transaction; zero until the next look.

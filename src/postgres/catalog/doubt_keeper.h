@@ -26,6 +26,7 @@ class DoubtKeeper {
   void on_look();
   /// `passed`: the stream has delivered everything that was committed before it.
   Result<> drive(Lsn passed, Now now) {
+    catalog_.passed(passed);
     return examiner_.empty() ? Result<>() : conclude(examiner_.drive(passed, now));
   }
   /// Ends every doubt as unknown, for a relay that will not run long enough to settle it.

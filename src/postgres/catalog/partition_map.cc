@@ -80,6 +80,9 @@ Result<> PartitionMap::learn(const CatalogFacts& facts) {
   by_layout_.clear();
   const CatalogCheckpoint& now = facts.checkpoint;
   recorded_since_ = now.recorded_since.is_valid() ? now.recorded_since : Lsn::max();
+  if (!members_unseen_until_.is_valid() && has_trace(now.traces, TraceKind::members_unseen)) {
+    members_unseen_until_ = facts.lsn;
+  }
   inherits_ = inherits_ || has_trace(now.traces, TraceKind::children) ||
               has_trace(now.traces, TraceKind::children_gone);
   for (const auto& [key, member] : members_) {
@@ -131,6 +134,8 @@ std::vector<const PartitionMap::MemberKey*> PartitionMap::update_members(
           auto& [key, member] = *members_.try_emplace({each.name, each.oid}).first;
           if (!present && std::exchange(member.entry, each.entry) == each.entry) continue;
           extend(member, &tables_.try_emplace(table.name).first->first, present ? Lsn::max() : now);
+          member.is_plain_match = tables == &facts.matches && each.name == table.name &&
+                                  table.kind == 'r' && table.leaves.empty();
           found.push_back(&key);
         }
       }
@@ -151,6 +156,15 @@ const QualifiedName* PartitionMap::lookalike(const Relation& relation) const {
     }
   }
   return nullptr;
+}
+
+bool PartitionMap::has_only_plain_matches(const std::string& schema) const {
+  const auto first = members_.lower_bound({{schema, ""}, 0});
+  const auto other = std::find_if(first, members_.end(), [&schema](const auto& each) {
+    return each.first.first.schema != schema;
+  });
+  return first != other &&
+         std::all_of(first, other, [](const auto& each) { return each.second.is_plain_match; });
 }
 
 // Both name the copy after the OID of the original; pg_squeeze keeps it in the original's schema.
@@ -240,8 +254,11 @@ Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn
   const bool is_proven = lsn >= recorded_since_ || foreign_.contains(relation.name);
   const bool is_namesake =
       std::ranges::count(rule_.scopes(), QualifiedName{"", relation.name.table}) > 0;
+  // It was no partition there. If it is a match under another name, that match will be examined.
+  const bool is_beside_match =
+      lsn >= members_unseen_until_ && has_only_plain_matches(relation.name.schema);
   // Otherwise a member's rows come under the outbox table's own name or OID.
-  if (is_proven || was_member || is_namesake || !(all_tables_ || inherits_)) {
+  if (is_proven || was_member || is_namesake || is_beside_match || !(all_tables_ || inherits_)) {
     if (!was_member && strangers_.size() < kLayoutsMax && strangers_.insert(relation.name).second) {
       by_layout_.erase(relation.layout_id);
     }
@@ -254,9 +271,10 @@ Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn
                   " that may be events: it has the columns of " +
                   (alike != nullptr ? quote_table_name(*alike) : "an outbox table") +
                   " and is not one of its partitions now",
-              "if it was a partition, add " + name +
-                  " to source.former_partitions, if it never was (the outbox of another service), "
-                  "to source.foreign_tables, and start the relay again; nothing was skipped");
+              "if they are events (of a partition, or of an outbox under another name), add " +
+                  name +
+                  " to source.former_partitions, if not (the outbox of another service), to "
+                  "source.foreign_tables, and start the relay again; nothing was skipped");
 }
 
 }  // namespace outrider

@@ -80,6 +80,7 @@ class PartitionMap {
     /// It was no member for rows written from the first position and committed up to the second.
     Lsn absent_from;
     Lsn absent_through;
+    bool is_plain_match = false;  ///< A pattern's match without a partition or child.
   };
   struct Layout {
     std::vector<Member> memberships = {};
@@ -94,6 +95,8 @@ class PartitionMap {
   /// Returns the members that are there, or that the log has listed anew.
   std::vector<const MemberKey*> update_members(const CatalogFacts& facts);
   Result<Layout> judge(const Relation& relation) const;
+  /// Whether every outbox table and member that was ever seen in this schema is a plain match.
+  bool has_only_plain_matches(const std::string& schema) const;
   /// Whether pg_repack or pg_squeeze made the table, to copy a table's rows into it.
   bool is_rebuild_copy(const QualifiedName& table) const;
   /// The outbox table whose events this table's rows could be; null if none.
@@ -114,6 +117,7 @@ class PartitionMap {
   Lsn last_stranger_;  ///< The last transaction with a row of one.
   std::set<QualifiedName> told_;
   Lsn passed_;
+  Lsn members_unseen_until_;  ///< Earlier rows may be from partitions of a table that is gone.
   bool all_tables_ = false;          ///< wal2json sends every table.
   bool inherits_ = false;            ///< An outbox table has or had inheritance children.
   Lsn recorded_since_ = Lsn::max();  ///< From here on the event trigger has listed every member.

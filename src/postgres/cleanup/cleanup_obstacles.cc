@@ -11,7 +11,7 @@ std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
       verifiable ? "run \"outrider verify --republish-missing\", which sends those that Kafka lacks"
                  : fmt::format(
                        "if the consumers lack them, send them with \"outrider republish --table {} "
-                       "--where CONDITION\"",
+                       "--where true\"",
                        shell_word(quote_table_name(table.name)));
   return send + "; then delete them yourself (docs/operations/cleanup.md)";
 }

@@ -167,8 +167,8 @@ Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& re
             {"lsn", transaction_.commit_lsn.to_string()},
             {"hint",
              "if they are events, also of a table that was taken out too early, let outbox.tables "
-             "cover it and send them with \"outrider verify --republish-missing\"; if not, list "
-             "it in source.foreign_tables"}}});
+             "cover it: the relay then examines it, and prints the command that sends them; if "
+             "not, list it in source.foreign_tables"}}});
   }
   return Row::other;
 }

@@ -80,6 +80,10 @@ Findings find_match_changes(const std::optional<CatalogFacts>& good,
   std::erase_if(found, [](const CatalogFinding& each) { return each.tables.empty(); });
   for (CatalogFinding& finding : found) {
     // A table that stood in for a match has come and gone between two checks, as any match may.
+    // Only a checkpoint tells whether an earlier relay saw the match away, and skipped its rows.
+    if (!before && finding.evidence == CatalogFinding::Evidence::elsewhere) {
+      finding.evidence = CatalogFinding::Evidence::trace;
+    }
     const bool is_back = finding.evidence == CatalogFinding::Evidence::elsewhere;
     finding.weight = std::min(
         finding.weight, is_back ? CatalogFinding::Weight::harmless : CatalogFinding::Weight::gap);
@@ -100,7 +104,10 @@ Findings find_earlier_rows(const CatalogCheckpoint& before, const CatalogFacts& 
       const bool was_out = rule_changed || has(before, TraceKind::unrelayed, table);
       // find_drift() and find_remade() judge a listed table that was not published at its birth.
       const bool is_judged = !is_match && table.member_xmin != table.type_xmin;
-      if (!was_out && (recorded || is_judged || (is_usual && is_covered))) continue;
+      // wal2json goes by names, and the transaction that creates a match may have renamed it too.
+      const bool is_safe =
+          is_usual && is_covered && (!is_match || rules.plugin == Plugin::pgoutput);
+      if (!was_out && (recorded || is_judged || is_safe)) continue;
       found.push_back(doubt_about(
           table,
           is_usual && !was_out ? CatalogFinding::Evidence::faint : CatalogFinding::Evidence::window,

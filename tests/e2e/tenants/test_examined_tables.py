@@ -6,6 +6,12 @@ from support.cleanup import wait_until
 from support.rigs.footprint import COLUMNS
 from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
 from support.rigs.migrating_tenants import HARMFUL, MigratingTenants
+from support.rigs.positions import stored_position
+from support.rigs.relay import EXIT_FATAL
+
+AWAY = {"away": ["ALTER TABLE {table} RENAME TO away", "INSERT INTO {schema}.away {row}"]}
+BACK = "ALTER TABLE tenant_a.away RENAME TO outbox"
+SKIPPED = "looks like the outbox"
 
 
 @pytest.fixture
@@ -79,4 +85,102 @@ def test_a_lock_on_one_new_table_holds_up_no_other(tenants):
         assert r.values(1, timeout_s=10) == list(r.written)
     r.write("locked")
     r.wait_emptied(r.names)
+    assert r.complaints() == []
+
+
+def expect_sent_or_kept(r):
+    """The rows of tenant a arrive, or are reported and outlive a clean-up of another table."""
+    if unsent := r.unsent():
+        wait_until(lambda: "a" in r.reported(GAP_FOUND) | r.reported(GAP_POSSIBLE), 30, "a report")
+        r.migrate("sign up with an event", "later")
+        r.wait_emptied(["later"])
+        assert unsent["a"] <= r.left("a")
+
+
+def with_tenant_a(r):
+    r.migrate("sign up with an event", "a")
+    r.wait_emptied(["a"])
+    return r
+
+
+def test_the_slot_passes_no_skipped_row_before_the_checkpoint_knows_that_its_table_left(
+    tenants, kafka
+):
+    r = with_tenant_a(tenants(trigger=False, over={"source": {"status_interval_ms": 50}}))
+    kafka.freeze()
+    try:
+        r.migrate("away", "a", AWAY)
+        ((end,),) = r.sql("SELECT pg_current_wal_lsn()::text")
+        slot = "FROM pg_replication_slots, pg_stat_replication WHERE pid = active_pid"
+        passed = f"SELECT confirmed_flush_lsn >= %s {slot} AND slot_name = %s AND write_lsn >= %s"
+        assert wait_until(lambda: r.sql(passed, (end, r.slot, end)), 30, "a status") == [(False,)]
+        r.relay.kill()
+    finally:
+        kafka.thaw()
+    r.sql(BACK)
+    expect_sent_or_kept(r.start())
+
+
+def test_the_doubt_about_one_table_does_not_hide_that_another_was_away(tenants):
+    r = with_tenant_a(tenants(trigger=False))
+    r.relay.freeze()
+    r.migrate("sign up with an event", "locked")
+    with r.locked("locked"):
+        r.relay.thaw()
+        wait_until(lambda: ",d0," in "," + stored_position(r)["catalog"].split(";")[1], 30, "it")
+        r.migrate("away", "a", AWAY)
+        r.relay.wait_for_log(SKIPPED)
+        r.wait_confirmed(60)
+        r.relay.kill()
+    r.sql(BACK)
+    expect_sent_or_kept(r.start())
+
+
+@pytest.mark.parametrize("running", [True, False], ids=["running", "stopped"])
+def test_under_wal2json_a_tenant_with_another_name_stops_no_other(tenants, running):
+    r = with_tenant_a(tenants(trigger=False, plugin="wal2json"))
+    if not running:
+        assert r.relay.stop() == 0
+    r.migrate("away", "a", AWAY)
+    r.sql(BACK)
+    expect_sent_or_kept(r if running else r.start())
+
+
+def test_under_wal2json_a_tenant_that_is_filled_and_renamed_at_birth_is_examined(tenants):
+    r = tenants(trigger=False, plugin="wal2json")
+    born = (
+        "CREATE SCHEMA aside; CREATE TABLE aside.outbox {columns}; INSERT INTO aside.outbox {row};"
+        " ALTER SCHEMA aside RENAME TO {schema}; {publish}"
+    )
+    r.migrate("born", "a", {"born": [born]})
+    expect_sent_or_kept(r)
+
+
+def test_a_plain_successor_does_not_excuse_the_rows_of_a_dropped_partition(tenants):
+    r = tenants(trigger=False, plugin="wal2json")
+    r.sql(
+        f"{r.creation('a', COLUMNS + ' PARTITION BY LIST (part)')};"
+        "CREATE TABLE tenant_a.rest PARTITION OF tenant_a.outbox DEFAULT"
+    )
+    r.write("a")
+    r.wait_emptied(["a"])
+    assert r.relay.stop() == 0
+    r.write("a")
+    r.sql(f"DROP SCHEMA tenant_a CASCADE; {r.creation('a')}")
+    for _ in range(2):
+        assert r.start(wait_ready=False).relay.wait() == EXIT_FATAL
+
+
+def test_a_partitioned_table_is_whole_at_the_first_start_and_after_a_restart(make):
+    layout = (
+        f"CREATE SCHEMA tenant_a; CREATE TABLE tenant_a.outbox {COLUMNS} PARTITION BY LIST (part);"
+        " CREATE TABLE tenant_a.rest PARTITION OF tenant_a.outbox DEFAULT"
+    )
+    r = make(MigratingTenants, layout=layout, trigger=False, plugin="wal2json")
+    r.migrate("grant", "a")
+    r.start_cleaning().relay.wait_for_log("no row was missed")
+    assert r.relay.stop() == 0
+    r.migrate("grant", "a")
+    r.start()
+    wait_until(lambda: r.relay.log_text().count("no row was missed") == 2, 30, "a second verdict")
     assert r.complaints() == []

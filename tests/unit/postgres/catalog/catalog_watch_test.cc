@@ -689,6 +689,18 @@ TEST_F(CatalogPatternTest, AnOpenDoubtIsRaisedAgainByTheNextProcess) {
   EXPECT_TRUE(CatalogState::decode(watch_.seen()).relays("16400"));
 }
 
+TEST(CatalogReport, GivesEachTableACommandThatRunsAsPrinted) {
+  std::vector<SettledDoubt> settled(2);
+  settled[0].doubt.table = {"a", "outbox"};
+  settled[0].doubt.finding.older_rows = true;
+  settled[1].doubt.table = {"b", "outbox"};
+  for (SettledDoubt& each : settled) each.doubt.span.from_xid = 900;
+  const std::string hint = report_on(Kind::gap, settled, false).hint;
+  EXPECT_THAT(hint, HasSubstr("republish --table a.outbox --where true"));
+  EXPECT_THAT(hint, HasSubstr("--table b.outbox --where 'age(xmin) <= age(900::text::xid)'"));
+  EXPECT_THAT(hint, Not(HasSubstr("verify")));
+}
+
 TEST_F(CatalogPatternTest, KeptRowsOfOneTableLeaveTheOthersCovered) {
   watch_.clean_up_by("at");
   watch_.note_rows_after("at=then", "+");
