@@ -584,16 +584,11 @@ const std::vector<MetricGroup>& pipeline_metric_groups() {
 
 void Scrape::put_number(double value, Labels labels) const {
   labels.insert(labels.begin(), pipeline.name());
-  if (auto* counters = std::get_if<CounterFamily>(&family)) {
-    counters->with(labels).set_total(value);
-  } else {
-    std::get<GaugeFamily>(family).with(labels).set(value);
-  }
+  family.set(labels, value);
 }
 
 void Scrape::put(const LatencyCounts& latencies) const {
-  Histogram shown = std::get<HistogramFamily>(family).with({pipeline.name()});
-  shown.set_totals(latencies.counts(), latencies.sum());
+  family.set({pipeline.name()}, latencies.counts(), latencies.sum());
 }
 
 void Scrape::put_age(MonoTime since) const {

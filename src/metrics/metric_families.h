@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "outrider/observe/metrics.h"
@@ -17,13 +16,12 @@ namespace outrider {
 /// One pipeline at one scrape, and the family that takes its values.
 struct Scrape {
   using Labels = std::vector<std::string>;
-  using Family = std::variant<CounterFamily, GaugeFamily, HistogramFamily>;
 
   const SupervisedPipeline& supervised;
   const Pipeline& pipeline;  ///< The current one.
   Now now;
   MonoTime slot_seen_at;  ///< Stays when the rest of the slot's health is lost.
-  Family& family;
+  MetricFamily& family;
 
   /// `labels`: the values of those after "pipeline".
   template <typename Number>

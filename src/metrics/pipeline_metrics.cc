@@ -12,38 +12,34 @@ namespace {
 /// Two windows of this length are kept, so that every scraper sees a long turn for a while.
 constexpr std::chrono::seconds kTurnWindow{30};
 
-Scrape::Family register_family(MetricsRegistry& registry, const PipelineMetric& metric) {
-  const std::size_t limit = metric.label_sets_max;
-  Scrape::Labels labels = metric.labels;
-  labels.insert(labels.begin(), "pipeline");
-  if (metric.type == MetricType::counter) {
-    return registry.counters(metric.name, metric.help, labels, limit);
+MetricFamily& register_family(MetricsRegistry& registry, const PipelineMetric& metric) {
+  MetricInfo info{metric.type, metric.name, metric.help, metric.labels};
+  info.labels.insert(info.labels.begin(), "pipeline");
+  if (metric.type == MetricType::histogram) {
+    info.bounds.assign(LatencyCounts::kBounds.begin(), LatencyCounts::kBounds.end());
   }
-  if (metric.type == MetricType::gauge) {
-    return registry.gauges(metric.name, metric.help, labels, limit);
-  }
-  return registry.histograms(metric.name, metric.help, labels,
-                             {LatencyCounts::kBounds.begin(), LatencyCounts::kBounds.end()}, limit);
+  return registry.add(std::move(info));
 }
 
 }  // namespace
 
 PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
-    : registry_(registry), clock_(clock) {
+    : registry_(registry),
+      clock_(clock),
+      busy_(registry.add(
+          {MetricType::counter, "outbox_loop_busy_seconds_total",
+           "Time that the event loop was busy; a rate of 1 means that it uses a whole core"})),
+      idle_(registry.add({MetricType::counter, "outbox_loop_idle_seconds_total",
+                          "Time that the event loop was idle"})),
+      longest_turn_(registry.add({MetricType::gauge, "outbox_loop_longest_turn_seconds",
+                                  "Longest turn of the loop within the last 30 to 60 s"})) {
   for (const MetricGroup& group : pipeline_metric_groups()) {
     for (const PipelineMetric& metric : group.metrics) {
       families_.push_back({group, metric, register_family(registry, metric)});
     }
   }
-  busy_ = registry.counter(
-      "outbox_loop_busy_seconds_total",
-      "Time that the event loop was busy; a rate of 1 means that it uses a whole core");
-  idle_ = registry.counter("outbox_loop_idle_seconds_total", "Time that the event loop was idle");
-  longest_turn_ = registry.gauge("outbox_loop_longest_turn_seconds",
-                                 "Longest turn of the loop within the last 30 to 60 s");
-  registry.gauges("outbox_build_info", "1; the version, from git, is the label", {"version"})
-      .with({kVersion})
-      .set(1);
+  const char* const help = "1; the version, from git, is the label";
+  registry.add({MetricType::gauge, "outbox_build_info", help, {"version"}}).set({kVersion}, 1);
   callback_ = registry_.on_collect([this] { collect(); });
 }
 
@@ -52,14 +48,15 @@ PipelineMetrics::~PipelineMetrics() { registry_.remove_on_collect(callback_); }
 void PipelineMetrics::add(SupervisedPipeline& pipeline) {
   pipelines_.push_back({&pipeline});
   for (const Registered& registered : families_) {
-    const PipelineMetric& metric = registered.metric;
-    registry_.set_limit(metric.name, metric.label_sets_max * pipelines_.size());
+    registered.family.set_limit(registered.metric.label_sets_max * pipelines_.size());
   }
 }
 
 void PipelineMetrics::remove(const SupervisedPipeline& pipeline) {
   std::erase_if(pipelines_, [&](const Scraped& each) { return each.supervised == &pipeline; });
-  registry_.forget("pipeline", pipeline.name());
+  for (const Registered& registered : families_) {
+    registered.family.forget(pipeline.name());
+  }
 }
 
 void PipelineMetrics::save_counters(const SupervisedPipeline& pipeline) {
@@ -72,11 +69,7 @@ void PipelineMetrics::save_counters(const SupervisedPipeline& pipeline) {
 
 void PipelineMetrics::continue_counters(const SupervisedPipeline& pipeline) {
   for (Registered& registered : families_) {
-    if (auto* counters = std::get_if<CounterFamily>(&registered.family)) {
-      counters->rebase(pipeline.name());
-    } else if (auto* histograms = std::get_if<HistogramFamily>(&registered.family)) {
-      histograms->rebase(pipeline.name());
-    }
+    registered.family.rebase(pipeline.name());
   }
 }
 
@@ -91,9 +84,9 @@ void PipelineMetrics::read(Registered& registered, const SupervisedPipeline& pip
 void PipelineMetrics::observe_turn(Now begin, Now end) {
   const double took = to_seconds(end.mono - begin.mono);
   if (last_end_ != MonoTime{}) {
-    idle_.add(to_seconds(begin.mono - last_end_));
+    idle_seconds_ += to_seconds(begin.mono - last_end_);
   }
-  busy_.add(took);
+  busy_seconds_ += took;
   last_end_ = end.mono;
   if (end.mono - window_begin_ >= kTurnWindow) {
     window_begin_ = end.mono;
@@ -114,15 +107,17 @@ void PipelineMetrics::observe_turn(Now begin, Now end) {
 void PipelineMetrics::collect() {
   const Now now = clock_.now();
   const bool fresh = now.mono - window_begin_ < 2 * kTurnWindow;
-  longest_turn_.set(fresh ? std::max(longest_now_, longest_before_) : longest_now_);
+  busy_.set({}, busy_seconds_);
+  idle_.set({}, idle_seconds_);
+  longest_turn_.set({}, fresh ? std::max(longest_now_, longest_before_) : longest_now_);
   for (Scraped& each : pipelines_) {
     if (const std::optional<SlotHealth>& health = each.supervised->current().slot_health()) {
       each.slot_seen_at = health->seen_at;
     }
   }
   for (Registered& registered : families_) {
-    if (auto* gauges = std::get_if<GaugeFamily>(&registered.family)) {
-      gauges->clear();
+    if (registered.metric.type == MetricType::gauge) {
+      registered.family.clear();
     }
     for (const Scraped& each : pipelines_) {
       read(registered, *each.supervised, now, each.slot_seen_at);

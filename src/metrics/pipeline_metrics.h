@@ -34,7 +34,7 @@ class PipelineMetrics {
   struct Registered {
     const MetricGroup& group;
     const PipelineMetric& metric;
-    Scrape::Family family;
+    MetricFamily& family;
   };
   struct Scraped {
     SupervisedPipeline* supervised;
@@ -49,9 +49,11 @@ class PipelineMetrics {
   const Clock& clock_;
   std::vector<Registered> families_;
   std::vector<Scraped> pipelines_;
-  Counter busy_;
-  Counter idle_;
-  Gauge longest_turn_;
+  MetricFamily& busy_;
+  MetricFamily& idle_;
+  MetricFamily& longest_turn_;
+  double busy_seconds_ = 0;
+  double idle_seconds_ = 0;
   MonoTime last_end_{};
   MonoTime window_begin_{};
   double longest_now_ = 0;     ///< In the window that runs.

@@ -1,17 +1,11 @@
 #include "outrider/observe/metrics.h"
 
-#include <prometheus/counter.h>
-#include <prometheus/family.h>
-#include <prometheus/gauge.h>
-#include <prometheus/histogram.h>
-#include <prometheus/registry.h>
+#include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
 #include <algorithm>
-#include <exception>
-#include <map>
+#include <limits>
 #include <sstream>
-#include <type_traits>
 #include <utility>
 
 #include "observe/text_escape.h"
@@ -19,140 +13,50 @@
 #include "outrider/base/text.h"
 
 namespace outrider {
-
-struct CounterCell {
-  prometheus::Counter* metric = nullptr;
-  double total = 0;  ///< Of this set alone; the metric may be shared ("other").
-};
-
-struct GaugeCell {
-  GaugeFamilyState* family = nullptr;
-  prometheus::Labels labels;
-  prometheus::Gauge* metric = nullptr;  ///< Null: no value, no line.
-};
-
-struct HistogramCell {
-  prometheus::Histogram* metric = nullptr;
-  std::vector<double> counts;  ///< Shown so far, where totals are set.
-  double sum = 0;
-};
-
 namespace {
 
 constexpr const char* kOther = "other";
 
-using Values = std::vector<std::string>;
-
-template <typename Metric>
-prometheus::Family<Metric>& add_family(prometheus::Registry& registry, const MetricInfo& info) {
-  try {
-    if constexpr (std::is_same_v<Metric, prometheus::Counter>) {
-      return prometheus::BuildCounter().Name(info.name).Help(info.help).Register(registry);
-    } else if constexpr (std::is_same_v<Metric, prometheus::Gauge>) {
-      return prometheus::BuildGauge().Name(info.name).Help(info.help).Register(registry);
-    } else {
-      return prometheus::BuildHistogram().Name(info.name).Help(info.help).Register(registry);
-    }
-  } catch (const std::exception& error) {
-    check_failed("valid metric name", __FILE__, __LINE__, error.what());
-  }
-}
-
-Values clean(const Values& values) {
-  Values result;
-  result.reserve(values.size());
-  for (const std::string& value : values) {
-    result.push_back(valid_utf8(value, kLabelValueBytesMax));
-  }
-  return result;
-}
-
-prometheus::Labels to_labels(const MetricInfo& info, const Values& values) {
-  prometheus::Labels labels;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    labels.emplace(info.labels[i], values[i]);
+MetricFamily::Labels clean(MetricFamily::Labels labels) {
+  for (std::string& value : labels) {
+    value = valid_utf8(value, kLabelValueBytesMax);
   }
   return labels;
 }
 
-bool is_label_name(std::string_view name) {
+bool is_prometheus_name(std::string_view name) {
   return !name.empty() && !is_digit(name[0]) && is_alnum_or(name, "_");
 }
 
-template <typename Metric, typename Cell>
-struct FamilyState {
-  FamilyState(prometheus::Registry& registry, MetricInfo family_info, std::size_t family_limit)
-      : info(std::move(family_info)),
-        limit(family_limit),
-        family(add_family<Metric>(registry, info)) {}
+bool has_first(const MetricFamily::Labels& labels, std::string_view value) {
+  return !labels.empty() && labels.front() == value;
+}
 
-  MetricInfo info;
-  std::size_t limit;
-  prometheus::Family<Metric>& family;
-  std::map<Values, Cell> shown;  ///< By label values. A map keeps the addresses of its cells.
+prometheus::MetricType library_type(MetricType type) {
+  if (type == MetricType::histogram) return prometheus::MetricType::Histogram;
+  return type == MetricType::gauge ? prometheus::MetricType::Gauge
+                                   : prometheus::MetricType::Counter;
+}
 
-  struct Found {
-    Cell* cell = nullptr;
-    bool other = false;  ///< Over the limit: the cell is shared.
-  };
-
-  /// The cell of these (clean) values; `make(labels)` gives a new one.
-  template <typename Make>
-  Found find(Values values, Make&& make) {
-    OUTRIDER_CHECK(values.size() == info.labels.size(), "one value for each label name");
-    if (auto found = shown.find(values); found != shown.end()) {
-      return {&found->second, false};
-    }
-    if (shown.size() < limit || values.empty()) {
-      return {show(std::move(values), make), false};
-    }
-    values.back() = kOther;
-    // The labels before the last are the operator's; should even they be too many, all give way.
-    if (shown.size() >= 2 * limit && !shown.contains(values)) {
-      std::fill(values.begin(), values.end(), kOther);
-    }
-    auto found = shown.find(values);
-    return {found != shown.end() ? &found->second : show(std::move(values), make), true};
+prometheus::ClientMetric library_metric(const MetricInfo& info, const MetricFamily::Labels& labels,
+                                        const std::vector<double>& shown) {
+  prometheus::ClientMetric metric;
+  for (std::size_t i = 0; i < labels.size(); ++i) {
+    metric.label.push_back({info.labels[i], labels[i]});
   }
-
-  /// Calls `gone` with each metric before it is removed.
-  template <typename Gone>
-  void forget(std::string_view label, std::string_view value, const Gone& gone) {
-    if (info.labels.empty() || info.labels.front() != label) {
-      return;
-    }
-    auto each = shown.lower_bound(Values{std::string(value)});
-    for (; each != shown.end() && each->first.front() == value; each = shown.erase(each)) {
-      if (each->second.metric != nullptr) {
-        gone(each->second.metric);
-        family.Remove(each->second.metric);
-      }
-    }
+  std::sort(metric.label.begin(), metric.label.end());
+  // The serializer reads only the member of the family's type.
+  metric.counter.value = metric.gauge.value = metric.histogram.sample_sum = shown.back();
+  for (std::size_t i = 0; i + 1 < shown.size(); ++i) {
+    metric.histogram.sample_count += static_cast<std::uint64_t>(shown[i]);
+    const double bound =
+        i < info.bounds.size() ? info.bounds[i] : std::numeric_limits<double>::infinity();
+    metric.histogram.bucket.push_back({metric.histogram.sample_count, bound});
   }
-
- private:
-  template <typename Make>
-  Cell* show(Values values, Make& make) {
-    Cell cell = make(to_labels(info, values));
-    return &shown.emplace(std::move(values), std::move(cell)).first->second;
-  }
-};
+  return metric;
+}
 
 }  // namespace
-
-struct CounterFamilyState : FamilyState<prometheus::Counter, CounterCell> {
-  using FamilyState::FamilyState;
-  std::map<Values, CounterCell> hidden;  ///< The totals behind "other".
-};
-
-struct GaugeFamilyState : FamilyState<prometheus::Gauge, GaugeCell> {
-  using FamilyState::FamilyState;
-};
-
-struct HistogramFamilyState : FamilyState<prometheus::Histogram, HistogramCell> {
-  using FamilyState::FamilyState;
-  std::vector<double> bounds;
-};
 
 const char* to_string(MetricType type) {
   switch (type) {
@@ -166,240 +70,109 @@ const char* to_string(MetricType type) {
   return "untyped";
 }
 
-void Counter::add(double amount) {
-  OUTRIDER_CHECK(cell_ != nullptr, "a handle comes from the registry");
-  OUTRIDER_CHECK(amount >= 0, "a counter only grows");
-  cell_->metric->Increment(amount);
-  cell_->total += amount;
-}
-
-void Counter::set_total(double total) {
-  OUTRIDER_CHECK(cell_ != nullptr, "a handle comes from the registry");
-  if (total > cell_->total) {
-    cell_->metric->Increment(total - cell_->total);
-    cell_->total = total;
+MetricFamily::Labels MetricFamily::place_of(Labels labels) const {
+  OUTRIDER_CHECK(labels.size() == info_.labels.size(), "one value for each label name");
+  if (series_.contains(labels) || series_.size() < limit_ || labels.empty()) {
+    return labels;
   }
-}
-
-double Counter::value() const {
-  OUTRIDER_CHECK(cell_ != nullptr, "a handle comes from the registry");
-  return cell_->total;
-}
-
-void Gauge::set(double value) {
-  OUTRIDER_CHECK(cell_ != nullptr, "a handle comes from the registry");
-  if (cell_->metric == nullptr) {
-    cell_->metric = &cell_->family->family.Add(cell_->labels);
+  labels.back() = kOther;
+  // The labels before the last are the operator's; should even they be too many, all give way.
+  if (series_.size() >= 2 * limit_ && !series_.contains(labels)) {
+    std::fill(labels.begin(), labels.end(), kOther);
   }
-  cell_->metric->Set(value);
+  return labels;
 }
 
-void Gauge::clear() {
-  OUTRIDER_CHECK(cell_ != nullptr, "a handle comes from the registry");
-  if (cell_->metric != nullptr) {
-    cell_->family->family.Remove(cell_->metric);
-    cell_->metric = nullptr;
+void MetricFamily::raise(const Labels& labels, const Numbers& totals) {
+  auto hidden = hidden_.find(labels);
+  const Labels place = hidden == hidden_.end() ? place_of(labels) : hidden->second.shown_as;
+  if (place != labels && hidden_.size() < kHiddenLabelSetsMax) {
+    hidden = hidden_.try_emplace(labels, Hidden{place}).first;
   }
-}
-
-void Histogram::set_totals(std::span<const std::uint64_t> counts, double sum) {
-  OUTRIDER_CHECK(cell_ != nullptr, "a handle comes from the registry");
-  cell_->counts.resize(counts.size());
-  std::vector<double> grown(counts.size());
-  for (std::size_t i = 0; i < counts.size(); ++i) {
-    grown[i] = std::max(0.0, static_cast<double>(counts[i]) - cell_->counts[i]);
-    cell_->counts[i] += grown[i];
-  }
-  try {
-    cell_->metric->ObserveMultiple(grown, std::max(0.0, sum - cell_->sum));
-  } catch (const std::exception& error) {
-    check_failed("a count for each bucket", __FILE__, __LINE__, error.what());
-  }
-  cell_->sum = std::max(cell_->sum, sum);
-}
-
-void Histogram::observe(double value) {
-  OUTRIDER_CHECK(cell_ != nullptr, "a handle comes from the registry");
-  cell_->metric->Observe(value);
-}
-
-Counter CounterFamily::with(const std::vector<std::string>& given) {
-  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
-  Values values = clean(given);
-  if (auto found = state_->hidden.find(values); found != state_->hidden.end()) {
-    return Counter(&found->second);
-  }
-  auto [cell, other] = state_->find(values, [&](const prometheus::Labels& labels) {
-    return CounterCell{&state_->family.Add(labels), 0};
-  });
-  if (!other || state_->hidden.size() >= kHiddenLabelSetsMax) {
-    return Counter(cell);
-  }
-  return Counter(
-      &state_->hidden.emplace(std::move(values), CounterCell{cell->metric, 0}).first->second);
-}
-
-void CounterFamily::rebase(std::string_view first_label) {
-  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
-  for (auto* cells : {&state_->shown, &state_->hidden}) {
-    for (auto& [values, cell] : *cells) {
-      if (!values.empty() && values.front() == first_label) {
-        cell.total = 0;
-      }
+  Series& series = series_[place];
+  Numbers& before = hidden == hidden_.end() ? series.totals : hidden->second.totals;
+  before.resize(totals.size());
+  series.shown.resize(totals.size());
+  for (std::size_t i = 0; i < totals.size(); ++i) {
+    if (totals[i] > before[i]) {
+      series.shown[i] += totals[i] - before[i];
+      before[i] = totals[i];
     }
   }
 }
 
-Gauge GaugeFamily::with(const std::vector<std::string>& values) {
-  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
-  return Gauge(state_
-                   ->find(clean(values),
-                          [&](const prometheus::Labels& labels) {
-                            return GaugeCell{state_, labels, nullptr};
-                          })
-                   .cell);
-}
-
-void GaugeFamily::clear() {
-  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
-  for (auto& entry : state_->shown) {
-    Gauge(&entry.second).clear();
+void MetricFamily::set(const Labels& labels, double value) {
+  OUTRIDER_CHECK(info_.type != MetricType::histogram, "a histogram takes counts");
+  if (info_.type == MetricType::counter) {
+    raise(clean(labels), {value});
+  } else {
+    series_[place_of(clean(labels))].shown = {value};
   }
 }
 
-Histogram HistogramFamily::with(const std::vector<std::string>& values) {
-  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
-  return Histogram(
-      state_
-          ->find(clean(values),
-                 [&](const prometheus::Labels& labels) {
-                   return HistogramCell{&state_->family.Add(labels, state_->bounds), {}, 0};
-                 })
-          .cell);
+void MetricFamily::set(const Labels& labels, std::span<const std::uint64_t> counts, double sum) {
+  OUTRIDER_CHECK(counts.size() == info_.bounds.size() + 1, "a count for each bucket");
+  Numbers totals;
+  for (const std::uint64_t count : counts) {
+    totals.push_back(static_cast<double>(count));
+  }
+  totals.push_back(sum);
+  raise(clean(labels), totals);
 }
 
-void HistogramFamily::rebase(std::string_view first_label) {
-  OUTRIDER_CHECK(state_ != nullptr, "a family comes from the registry");
-  for (auto& [values, cell] : state_->shown) {
-    if (!values.empty() && values.front() == first_label) {
-      cell.counts.clear();
-      cell.sum = 0;
-    }
+void MetricFamily::clear() {
+  for (auto& [labels, series] : series_) {
+    series.shown.clear();
   }
 }
 
-struct MetricsRegistry::State {
-  prometheus::Registry registry;
-  std::map<std::string, MetricInfo, std::less<>> infos;
-  std::vector<std::unique_ptr<CounterFamilyState>> counters;
-  std::vector<std::unique_ptr<GaugeFamilyState>> gauges;
-  std::vector<std::unique_ptr<HistogramFamilyState>> histograms;
-  std::map<std::uint64_t, std::function<void()>> callbacks;
-  std::uint64_t next_callback = 0;
-
-  MetricInfo add_info(std::string_view name, std::string_view help, MetricType type,
-                      std::vector<std::string> labels) {
-    MetricInfo info{std::string(name), type, std::string(help), std::move(labels)};
-    for (const std::string& label : info.labels) {
-      OUTRIDER_CHECK(is_label_name(label), "letters, digits and underscores");
-    }
-    OUTRIDER_CHECK(help.find_first_of("\\\n") == std::string_view::npos, "help is one plain line");
-    OUTRIDER_CHECK(infos.emplace(info.name, info).second, "a family is registered once");
-    return info;
+void MetricFamily::rebase(std::string_view first_label) {
+  for (auto& [labels, series] : series_) {
+    if (has_first(labels, first_label)) series.totals.clear();
   }
-};
-
-MetricsRegistry::MetricsRegistry() : state_(std::make_unique<State>()) {}
-
-MetricsRegistry::~MetricsRegistry() = default;
-
-CounterFamily MetricsRegistry::counters(std::string_view name, std::string_view help,
-                                        std::vector<std::string> labels, std::size_t limit) {
-  MetricInfo info = state_->add_info(name, help, MetricType::counter, std::move(labels));
-  state_->counters.push_back(
-      std::make_unique<CounterFamilyState>(state_->registry, std::move(info), limit));
-  return CounterFamily(state_->counters.back().get());
-}
-
-GaugeFamily MetricsRegistry::gauges(std::string_view name, std::string_view help,
-                                    std::vector<std::string> labels, std::size_t limit) {
-  MetricInfo info = state_->add_info(name, help, MetricType::gauge, std::move(labels));
-  state_->gauges.push_back(
-      std::make_unique<GaugeFamilyState>(state_->registry, std::move(info), limit));
-  return GaugeFamily(state_->gauges.back().get());
-}
-
-HistogramFamily MetricsRegistry::histograms(std::string_view name, std::string_view help,
-                                            std::vector<std::string> labels,
-                                            std::vector<double> bounds, std::size_t limit) {
-  OUTRIDER_CHECK(std::is_sorted(bounds.begin(), bounds.end()), "bounds ascend");
-  MetricInfo info = state_->add_info(name, help, MetricType::histogram, std::move(labels));
-  state_->histograms.push_back(
-      std::make_unique<HistogramFamilyState>(state_->registry, std::move(info), limit));
-  state_->histograms.back()->bounds = std::move(bounds);
-  return HistogramFamily(state_->histograms.back().get());
-}
-
-Counter MetricsRegistry::counter(std::string_view name, std::string_view help) {
-  return counters(name, help, {}).with({});
-}
-
-Gauge MetricsRegistry::gauge(std::string_view name, std::string_view help) {
-  return gauges(name, help, {}).with({});
-}
-
-Histogram MetricsRegistry::histogram(std::string_view name, std::string_view help,
-                                     std::vector<double> bounds) {
-  return histograms(name, help, {}, std::move(bounds)).with({});
-}
-
-void MetricsRegistry::set_limit(std::string_view family, std::size_t limit) {
-  const auto set_in = [&](auto& families) {
-    for (auto& each : families) {
-      each->limit = each->info.name == family ? limit : each->limit;
-    }
-  };
-  set_in(state_->counters);
-  set_in(state_->gauges);
-  set_in(state_->histograms);
-}
-
-void MetricsRegistry::forget(std::string_view label, std::string_view value) {
-  for (auto& family : state_->counters) {
-    family->forget(label, value, [&family](const prometheus::Counter* metric) {
-      std::erase_if(family->hidden, [=](const auto& each) { return each.second.metric == metric; });
-    });
+  for (auto& [labels, hidden] : hidden_) {
+    if (has_first(labels, first_label)) hidden.totals.clear();
   }
-  for (auto& family : state_->gauges) {
-    family->forget(label, value, [](const auto*) {});
-  }
-  for (auto& family : state_->histograms) {
-    family->forget(label, value, [](const auto*) {});
-  }
+}
+
+void MetricFamily::forget(std::string_view first_label) {
+  std::erase_if(series_, [=](const auto& each) { return has_first(each.first, first_label); });
+  std::erase_if(hidden_,
+                [=](const auto& each) { return has_first(each.second.shown_as, first_label); });
+}
+
+MetricFamily& MetricsRegistry::add(MetricInfo info) {
+  OUTRIDER_CHECK(is_prometheus_name(info.name), "a valid metric name");
+  OUTRIDER_CHECK(std::ranges::all_of(info.labels, is_prometheus_name),
+                 "letters, digits and underscores");
+  OUTRIDER_CHECK(info.help.find_first_of("\\\n") == std::string::npos, "help is one plain line");
+  OUTRIDER_CHECK(std::is_sorted(info.bounds.begin(), info.bounds.end()), "bounds ascend");
+  const std::string name = info.name;
+  const auto [family, is_new] = families_.try_emplace(name, std::move(info));
+  OUTRIDER_CHECK(is_new, "a family is registered once");
+  return family->second;
 }
 
 std::uint64_t MetricsRegistry::on_collect(std::function<void()> callback) {
-  const std::uint64_t id = state_->next_callback++;
-  state_->callbacks.emplace(id, std::move(callback));
-  return id;
+  callbacks_.emplace(next_callback_, std::move(callback));
+  return next_callback_++;
 }
 
-void MetricsRegistry::remove_on_collect(std::uint64_t id) { state_->callbacks.erase(id); }
-
 std::string MetricsRegistry::text() {
-  for (const auto& entry : state_->callbacks) {
+  for (const auto& entry : callbacks_) {
     entry.second();
   }
-  std::vector<prometheus::MetricFamily> families = state_->registry.Collect();
-  std::erase_if(families, [](const auto& family) { return family.metric.empty(); });
-  std::sort(families.begin(), families.end(),
-            [](const auto& left, const auto& right) { return left.name < right.name; });
-  for (prometheus::MetricFamily& family : families) {
-    for (prometheus::ClientMetric& metric : family.metric) {
-      std::sort(metric.label.begin(), metric.label.end());
+  std::vector<prometheus::MetricFamily> families;
+  for (const auto& [name, family] : families_) {
+    const MetricInfo& info = family.info_;
+    std::vector<prometheus::ClientMetric> metrics;
+    for (const auto& [labels, series] : family.series_) {
+      if (!series.shown.empty()) metrics.push_back(library_metric(info, labels, series.shown));
     }
-    std::sort(family.metric.begin(), family.metric.end(),
+    if (metrics.empty()) continue;
+    std::sort(metrics.begin(), metrics.end(),
               [](const auto& left, const auto& right) { return left.label < right.label; });
+    families.push_back({name, info.help, library_type(info.type), std::move(metrics)});
   }
   std::ostringstream out;
   prometheus::TextSerializer().Serialize(out, families);
@@ -408,8 +181,8 @@ std::string MetricsRegistry::text() {
 
 std::vector<MetricInfo> MetricsRegistry::families() const {
   std::vector<MetricInfo> result;
-  for (const auto& entry : state_->infos) {
-    result.push_back(entry.second);
+  for (const auto& [name, family] : families_) {
+    result.push_back(family.info_);
   }
   return result;
 }

@@ -1,9 +1,9 @@
 // MetricsRegistry: the numbers of the process, in Prometheus' text format.
 //
-// Rooms below `app` keep plain counters of their own; `app` registers families here once, keeps the
-// handles, and copies the snapshots in from a collect-callback, which runs before each scrape. A
-// name or label that Prometheus would not take is our mistake and ends in OUTRIDER_CHECK; label
-// *values* may be any bytes (invalid UTF-8 is replaced, over kLabelValueBytesMax cut).
+// Rooms below `app` keep plain counters of their own; `app` registers families here once, and
+// copies the snapshots in from a collect-callback, which runs before each scrape. A name or label
+// that Prometheus would not take is our mistake and ends in OUTRIDER_CHECK; label *values* may be
+// any bytes (invalid UTF-8 is replaced, over kLabelValueBytesMax cut).
 // Limits: a family holds at most its limit of label sets; one more is counted under "other".
 // Thread: loop. Units: seconds and bytes, named in the metric (Prometheus' naming rules).
 #pragma once
@@ -11,10 +11,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace outrider {
@@ -26,145 +27,76 @@ inline constexpr std::size_t kLabelValueBytesMax = 256;
 inline constexpr std::size_t kHiddenLabelSetsMax = 4096;
 
 enum class MetricType : std::uint8_t { counter, gauge, histogram };
+
 const char* to_string(MetricType type);
 
 /// One family, as docs/reference/metrics.md lists it.
 struct MetricInfo {
-  std::string name;
   MetricType type = MetricType::counter;
+  std::string name;
   std::string help;
-  std::vector<std::string> labels;
+  std::vector<std::string> labels = {};
+  /// The upper bounds of a histogram's buckets, ascending, without infinity.
+  std::vector<double> bounds = {};
 };
 
-struct CounterCell;
-struct GaugeCell;
-struct HistogramCell;
-struct CounterFamilyState;
-struct GaugeFamilyState;
-struct HistogramFamilyState;
-
-// Handles are pointers: copy them freely; the registry outlives them. A default-made one must be
-// assigned before use.
-
-class Counter {
+/// The series of one metric, each named by its label values in the order of the label names. The
+/// last label should be the one that data decides (a topic): over the limit its value becomes
+/// "other" first, and only then those of all labels.
+class MetricFamily {
  public:
-  Counter() = default;
-  void add(double amount = 1);
-  /// Raise to a total that somebody else counts; a smaller one changes nothing. Somebody who starts
-  /// again from zero has to be added with add().
-  void set_total(double total);
-  double value() const;
+  using Labels = std::vector<std::string>;
 
- private:
-  friend class CounterFamily;
-  explicit Counter(CounterCell* cell) : cell_(cell) {}
-  CounterCell* cell_ = nullptr;
-};
+  explicit MetricFamily(MetricInfo info) : info_(std::move(info)) {}
 
-class Gauge {
- public:
-  Gauge() = default;
-  void set(double value);
-  /// The value is not known any more: the line disappears until the next set().
+  /// Sets a gauge; under "other" it shows what was set last. Raises a counter to a total that
+  /// somebody else counts; a smaller one changes nothing.
+  void set(const Labels& labels, double value);
+  /// Raises a histogram to counts that somebody else keeps: one for each bucket (not cumulated) and
+  /// one for what lies behind the last bound.
+  void set(const Labels& labels, std::span<const std::uint64_t> counts, double sum);
+  /// No value of the gauge is known any more: each line disappears until its next set().
   void clear();
-
- private:
-  friend class GaugeFamily;
-  explicit Gauge(GaugeCell* cell) : cell_(cell) {}
-  GaugeCell* cell_ = nullptr;
-};
-
-class Histogram {
- public:
-  Histogram() = default;
-  void observe(double value);
-  /// Raise to counts that somebody else keeps: one for each bucket (not cumulated) and one for what
-  /// lies behind the last bound.
-  void set_totals(std::span<const std::uint64_t> counts, double sum);
-
- private:
-  friend class HistogramFamily;
-  explicit Histogram(HistogramCell* cell) : cell_(cell) {}
-  HistogramCell* cell_ = nullptr;
-};
-
-// A family gives the handle of one set of label values, in the order of the label names; the same
-// values give the same handle. The last label should be the one that data decides (a topic): over
-// the limit its value becomes "other" first, and only then those of all labels. A gauge under
-// "other" shows what was set last.
-
-class CounterFamily {
- public:
-  CounterFamily() = default;
-  Counter with(const std::vector<std::string>& values);
   /// The source of the sets with this first label counts from zero again: its next totals are
   /// added to what they show.
   void rebase(std::string_view first_label);
+  /// Drops the sets with this first label.
+  void forget(std::string_view first_label);
+  /// A new limit of label sets; those that the family has stay.
+  void set_limit(std::size_t limit) { limit_ = limit; }
 
  private:
   friend class MetricsRegistry;
-  explicit CounterFamily(CounterFamilyState* state) : state_(state) {}
-  CounterFamilyState* state_ = nullptr;
-};
 
-class GaugeFamily {
- public:
-  GaugeFamily() = default;
-  Gauge with(const std::vector<std::string>& values);
-  /// Clear every value of the family, e.g. when the connection that measures them is lost.
-  void clear();
+  /// One number, or for a histogram one for each bucket and then the sum.
+  using Numbers = std::vector<double>;
+  struct Series {
+    Numbers shown;   ///< Empty: no line.
+    Numbers totals;  ///< The highest that its source has reported.
+  };
+  struct Hidden {
+    Labels shown_as;
+    Numbers totals = {};
+  };
 
- private:
-  friend class MetricsRegistry;
-  explicit GaugeFamily(GaugeFamilyState* state) : state_(state) {}
-  GaugeFamilyState* state_ = nullptr;
-};
+  Labels place_of(Labels labels) const;
+  void raise(const Labels& labels, const Numbers& totals);
 
-class HistogramFamily {
- public:
-  HistogramFamily() = default;
-  Histogram with(const std::vector<std::string>& values);
-  /// As CounterFamily::rebase().
-  void rebase(std::string_view first_label);
-
- private:
-  friend class MetricsRegistry;
-  explicit HistogramFamily(HistogramFamilyState* state) : state_(state) {}
-  HistogramFamilyState* state_ = nullptr;
+  MetricInfo info_;
+  std::size_t limit_ = kLabelSetsMax;
+  std::map<Labels, Series> series_;
+  std::map<Labels, Hidden> hidden_;  ///< The totals behind "other".
 };
 
 class MetricsRegistry {
  public:
-  MetricsRegistry();
-  ~MetricsRegistry();
-  MetricsRegistry(const MetricsRegistry&) = delete;
-  MetricsRegistry& operator=(const MetricsRegistry&) = delete;
-
-  // Register a family, once for each name.
-  CounterFamily counters(std::string_view name, std::string_view help,
-                         std::vector<std::string> labels, std::size_t limit = kLabelSetsMax);
-  GaugeFamily gauges(std::string_view name, std::string_view help, std::vector<std::string> labels,
-                     std::size_t limit = kLabelSetsMax);
-  /// `bounds` are the upper bounds of the buckets, ascending, without infinity.
-  HistogramFamily histograms(std::string_view name, std::string_view help,
-                             std::vector<std::string> labels, std::vector<double> bounds,
-                             std::size_t limit = kLabelSetsMax);
-
-  // A family without labels and its one handle.
-  Counter counter(std::string_view name, std::string_view help);
-  Gauge gauge(std::string_view name, std::string_view help);
-  Histogram histogram(std::string_view name, std::string_view help, std::vector<double> bounds);
-
-  /// A new limit of label sets for that family; those that it has stay.
-  void set_limit(std::string_view family, std::size_t limit);
-  /// Drops the sets of all families whose first label is `label` and has this value. Their handles
-  /// must not be used again.
-  void forget(std::string_view label, std::string_view value);
+  /// Registers a family, once for each name. It lives as long as the registry.
+  MetricFamily& add(MetricInfo info);
 
   /// Run before each text(), in the order of registration. What it refers to must outlive the
   /// registry or be taken out with remove_on_collect.
   std::uint64_t on_collect(std::function<void()> callback);
-  void remove_on_collect(std::uint64_t id);
+  void remove_on_collect(std::uint64_t id) { callbacks_.erase(id); }
 
   /// The exposition text (version 0.0.4), sorted by name and labels; families without a value are
   /// left out.
@@ -174,8 +106,9 @@ class MetricsRegistry {
   std::vector<MetricInfo> families() const;
 
  private:
-  struct State;
-  std::unique_ptr<State> state_;
+  std::map<std::string, MetricFamily> families_;
+  std::map<std::uint64_t, std::function<void()>> callbacks_;
+  std::uint64_t next_callback_ = 0;
 };
 
 /// The content type of MetricsRegistry::text().

@@ -66,14 +66,17 @@ std::map<std::string, std::string> series(const std::string& text) {
   return result;
 }
 
+constexpr MetricType counter = MetricType::counter;
+constexpr MetricType gauge = MetricType::gauge;
+constexpr MetricType histogram = MetricType::histogram;
+using Counts = std::vector<std::uint64_t>;
+
 TEST(MetricsRegistry, PrintsEachKindWithHelpAndType) {
   MetricsRegistry registry;
-  registry.counter("outrider_b_total", "Things done.").add(3);
-  registry.gauge("outrider_a_bytes", "Bytes held.").set(2.5);
-  auto histogram = registry.histogram("outrider_c_seconds", "Time taken.", {0.1, 1});
-  histogram.observe(0.05);
-  histogram.observe(0.5);
-  histogram.observe(5);
+  registry.add({counter, "outrider_b_total", "Things done."}).set({}, 3);
+  registry.add({gauge, "outrider_a_bytes", "Bytes held."}).set({}, 2.5);
+  registry.add({histogram, "outrider_c_seconds", "Time taken.", {}, {0.1, 1}})
+      .set({}, Counts{1, 1, 1}, 5.55);
   EXPECT_EQ(registry.text(),
             "# HELP outrider_a_bytes Bytes held.\n"
             "# TYPE outrider_a_bytes gauge\n"
@@ -92,9 +95,9 @@ TEST(MetricsRegistry, PrintsEachKindWithHelpAndType) {
 
 TEST(MetricsRegistry, SortsLabelSetsAndEscapesTheirValues) {
   MetricsRegistry registry;
-  auto family = registry.counters("outrider_x_total", "X.", {"slot", "topic"});
-  family.with({"s", "b"}).add();
-  family.with({"s", "a\"\\\n\xFF"}).add(2);
+  auto& family = registry.add({counter, "outrider_x_total", "X.", {"slot", "topic"}});
+  family.set({"s", "b"}, 1);
+  family.set({"s", "a\"\\\n\xFF"}, 2);
   EXPECT_THAT(registry.text(),
               HasSubstr("outrider_x_total{slot=\"s\",topic=\"a\\\"\\\\\\n\xEF\xBF\xBD\"} 2\n"
                         "outrider_x_total{slot=\"s\",topic=\"b\"} 1\n"));
@@ -103,9 +106,9 @@ TEST(MetricsRegistry, SortsLabelSetsAndEscapesTheirValues) {
 
 TEST(MetricsRegistry, RunsCollectCallbacksBeforeEachText) {
   MetricsRegistry registry;
-  auto gauge = registry.gauge("outrider_turns", "Turns.");
+  auto& family = registry.add({gauge, "outrider_turns", "Turns."});
   int turns = 0;
-  const auto id = registry.on_collect([&] { gauge.set(++turns); });
+  const auto id = registry.on_collect([&] { family.set({}, ++turns); });
   EXPECT_EQ(series(registry.text()).at("outrider_turns"), "1");
   EXPECT_EQ(series(registry.text()).at("outrider_turns"), "2");
   registry.remove_on_collect(id);
@@ -114,9 +117,9 @@ TEST(MetricsRegistry, RunsCollectCallbacksBeforeEachText) {
 
 TEST(MetricsRegistry, ListsFamiliesForTheDocumentation) {
   MetricsRegistry registry;
-  registry.histograms("outrider_z_seconds", "Z.", {"topic"}, {1});
-  registry.gauge("outrider_a", "A.");
-  registry.counters("outrider_m_total", "M.", {"slot", "reason"});
+  registry.add({histogram, "outrider_z_seconds", "Z.", {"topic"}, {1}});
+  registry.add({gauge, "outrider_a", "A."});
+  registry.add({counter, "outrider_m_total", "M.", {"slot", "reason"}});
   auto families = registry.families();
   ASSERT_EQ(families.size(), 3U);
   EXPECT_EQ(families[0].name, "outrider_a");
@@ -129,62 +132,84 @@ TEST(MetricsRegistry, ListsFamiliesForTheDocumentation) {
 
 TEST(MetricsRegistry, LeavesOutFamiliesWithoutAValue) {
   MetricsRegistry registry;
-  registry.gauge("outrider_unknown", "Never set.");
-  registry.counters("outrider_by_topic_total", "No topic yet.", {"topic"});
+  registry.add({gauge, "outrider_unknown", "Never set."});
+  registry.add({counter, "outrider_by_topic_total", "No topic yet.", {"topic"}});
   EXPECT_EQ(registry.text(), "");
 }
 
 TEST(MetricsRegistry, KeepsLargeCountersExact) {
   MetricsRegistry registry;
-  registry.counter("outrider_bytes_total", "Bytes.").set_total(1234567890123456.0);
+  registry.add({counter, "outrider_bytes_total", "Bytes."}).set({}, 1234567890123456.0);
   const auto value = series(registry.text()).at("outrider_bytes_total");
   EXPECT_EQ(std::stod(value), 1234567890123456.0);
 }
 
 TEST(MetricsRegistryDeathTest, RefusesOurOwnMistakes) {
   MetricsRegistry registry;
-  registry.gauge("outrider_a", "A.");
-  EXPECT_DEATH(registry.counter("outrider_a", "Again."), "registered once");
-  EXPECT_DEATH(registry.counter("not a name", "B."), "metric name");
-  EXPECT_DEATH(registry.counters("outrider_c_total", "C.", {"no-label"}), "underscores");
-  EXPECT_DEATH(registry.counter("outrider_d_total", "two\nlines"), "one plain line");
-  auto family = registry.counters("outrider_e_total", "E.", {"a", "b"});
-  EXPECT_DEATH(family.with({"only one"}), "one value for each label");
-  EXPECT_DEATH(Counter().add(), "comes from the registry");
+  registry.add({gauge, "outrider_a", "A."});
+  EXPECT_DEATH(registry.add({counter, "outrider_a", "Again."}), "registered once");
+  EXPECT_DEATH(registry.add({counter, "not a name", "B."}), "metric name");
+  EXPECT_DEATH(registry.add({counter, "outrider_c_total", "C.", {"no-label"}}), "underscores");
+  EXPECT_DEATH(registry.add({counter, "outrider_d_total", "two\nlines"}), "one plain line");
+  auto& family = registry.add({counter, "outrider_e_total", "E.", {"a", "b"}});
+  EXPECT_DEATH(family.set({"only one"}, 1), "one value for each label");
+  auto& buckets = registry.add({histogram, "outrider_f_seconds", "F.", {}, {1}});
+  EXPECT_DEATH(buckets.set({}, Counts{1}, 1), "a count for each bucket");
+  EXPECT_DEATH(buckets.set({}, 1), "takes counts");
 }
 
 TEST(Counter, TakesAbsoluteTotalsAndNeverGoesBack) {
   MetricsRegistry registry;
-  auto counter = registry.counter("outrider_total", "T.");
+  auto& family = registry.add({counter, "outrider_total", "T."});
+  family.set({}, 0);
   EXPECT_EQ(series(registry.text()).at("outrider_total"), "0");
-  counter.set_total(10);
-  counter.set_total(7);
-  EXPECT_EQ(counter.value(), 10);
-  counter.set_total(12);
-  counter.add(1);
-  EXPECT_EQ(series(registry.text()).at("outrider_total"), "13");
+  family.set({}, 10);
+  family.set({}, 7);
+  EXPECT_EQ(series(registry.text()).at("outrider_total"), "10");
+  family.set({}, 12);
+  EXPECT_EQ(series(registry.text()).at("outrider_total"), "12");
 }
 
-TEST(CounterFamily, GivesTheSameHandleForTheSameValues) {
+TEST(CounterFamily, KeepsOneTotalForTheSameValues) {
   MetricsRegistry registry;
-  auto family = registry.counters("outrider_total", "T.", {"topic"});
-  family.with({"a"}).set_total(5);
-  family.with({"a"}).set_total(6);
-  EXPECT_EQ(family.with({"a"}).value(), 6);
+  auto& family = registry.add({counter, "outrider_total", "T.", {"topic"}});
+  family.set({"a"}, 5);
+  family.set({"a"}, 6);
+  EXPECT_EQ(series(registry.text()).at("outrider_total{topic=\"a\"}"), "6");
+}
+
+TEST(CounterFamily, GoesOnWhenItsSourceCountsFromZeroAgain) {
+  MetricsRegistry registry;
+  auto& family = registry.add({counter, "outrider_total", "T.", {"pipeline", "topic"}});
+  family.set_limit(2);
+  for (const double total : {5, 2}) {
+    family.set({"a", "x"}, total);
+    family.set({"b", "x"}, total);
+    family.set({"a", "over the limit"}, total);
+    family.rebase("a");
+  }
+  const auto values = series(registry.text());
+  EXPECT_EQ(values.at("outrider_total{pipeline=\"a\",topic=\"x\"}"), "7");
+  EXPECT_EQ(values.at("outrider_total{pipeline=\"a\",topic=\"other\"}"), "7");
+  EXPECT_EQ(values.at("outrider_total{pipeline=\"b\",topic=\"x\"}"), "5");
 }
 
 // A bug or an attacker that makes ten thousand topics must not make ten thousand series.
 TEST(CounterFamily, CountsOneLabelSetOverTheLimitUnderOther) {
   MetricsRegistry registry;
-  auto family = registry.counters("outrider_total", "T.", {"slot", "topic"}, 2);
-  family.with({"s", "a"}).add();
-  family.with({"s", "b"}).add();
+  auto& family = registry.add({counter, "outrider_total", "T.", {"slot", "topic"}});
+  family.set_limit(2);
+  family.set({"s", "a"}, 1);
+  family.set({"s", "b"}, 1);
   EXPECT_THAT(registry.text(), Not(HasSubstr("other")));
-  family.with({"s", "c"}).add(5);
-  for (int i = 0; i < 10000; ++i) {
-    family.with({"s", "topic" + std::to_string(i)}).add();
+  family.set({"s", "c"}, 5);
+  // Past kHiddenLabelSetsMax the sets share one total, so each reports one more than the last.
+  std::size_t shared_total = 0;
+  for (std::size_t sets = 1; sets <= 10000; ++sets) {
+    const std::size_t total = sets < kHiddenLabelSetsMax ? 1 : ++shared_total;
+    family.set({"s", "topic" + std::to_string(sets)}, static_cast<double>(total));
   }
-  family.with({"s", "a"}).add();
+  family.set({"s", "a"}, 2);
   const auto values = series(registry.text());
   EXPECT_EQ(values.size(), 3U);
   EXPECT_EQ(values.at("outrider_total{slot=\"s\",topic=\"a\"}"), "2");
@@ -193,20 +218,22 @@ TEST(CounterFamily, CountsOneLabelSetOverTheLimitUnderOther) {
 
 TEST(CounterFamily, AddsUpTheTotalsBehindOther) {
   MetricsRegistry registry;
-  auto family = registry.counters("outrider_total", "T.", {"topic"}, 1);
-  family.with({"a"}).set_total(1);
+  auto& family = registry.add({counter, "outrider_total", "T.", {"topic"}});
+  family.set_limit(1);
+  family.set({"a"}, 1);
   for (int scrape = 1; scrape <= 3; ++scrape) {
-    family.with({"b"}).set_total(10.0 * scrape);
-    family.with({"c"}).set_total(100.0 * scrape);
+    family.set({"b"}, 10.0 * scrape);
+    family.set({"c"}, 100.0 * scrape);
   }
   EXPECT_EQ(series(registry.text()).at("outrider_total{topic=\"other\"}"), "330");
 }
 
 TEST(CounterFamily, BoundsTheOtherSetsTooWhenLeadingLabelsVary) {
   MetricsRegistry registry;
-  auto family = registry.counters("outrider_total", "T.", {"slot", "topic"}, 10);
+  auto& family = registry.add({counter, "outrider_total", "T.", {"slot", "topic"}});
+  family.set_limit(10);
   for (int i = 0; i < 1000; ++i) {
-    family.with({"slot" + std::to_string(i), "t"}).add();
+    family.set({"slot" + std::to_string(i), "t"}, 1);
   }
   const auto values = series(registry.text());
   EXPECT_EQ(values.size(), 21U);
@@ -215,49 +242,46 @@ TEST(CounterFamily, BoundsTheOtherSetsTooWhenLeadingLabelsVary) {
 
 TEST(Gauge, DisappearsWhenItsValueIsNotKnownAnyMore) {
   MetricsRegistry registry;
-  auto family = registry.gauges("outrider_lag_bytes", "Lag.", {"slot"});
-  auto first = family.with({"a"});
-  auto second = family.with({"b"});
-  first.set(1);
-  second.set(2);
-  first.clear();
-  first.clear();
+  auto& family = registry.add({gauge, "outrider_lag_bytes", "Lag.", {"slot"}});
+  family.set({"a"}, 1);
+  family.set({"b"}, 2);
+  family.clear();
+  family.set({"a"}, 3);
   EXPECT_EQ(series(registry.text()).size(), 1U);
-  first.set(3);
   EXPECT_EQ(series(registry.text()).at("outrider_lag_bytes{slot=\"a\"}"), "3");
   family.clear();
   EXPECT_EQ(registry.text(), "");
-  second.set(4);
+  family.set({"b"}, 4);
   EXPECT_EQ(series(registry.text()).at("outrider_lag_bytes{slot=\"b\"}"), "4");
 }
 
 TEST(Gauge, SharesOtherOverTheLimit) {
   MetricsRegistry registry;
-  auto family = registry.gauges("outrider_lag_bytes", "Lag.", {"slot"}, 1);
-  family.with({"a"}).set(1);
-  auto over = family.with({"b"});
-  over.set(2);
-  family.with({"c"}).set(3);
+  auto& family = registry.add({gauge, "outrider_lag_bytes", "Lag.", {"slot"}});
+  family.set_limit(1);
+  family.set({"a"}, 1);
+  family.set({"b"}, 2);
+  family.set({"c"}, 3);
   EXPECT_EQ(series(registry.text()).at("outrider_lag_bytes{slot=\"other\"}"), "3");
-  over.clear();
-  EXPECT_EQ(series(registry.text()).size(), 1U);
+  EXPECT_EQ(series(registry.text()).size(), 2U);
 }
 
 TEST(MetricsRegistry, ForgetsALabelValueAndFreesItsPlace) {
   MetricsRegistry registry;
-  auto counters = registry.counters("outrider_total", "T.", {"pipeline", "topic"}, 2);
-  auto gauges = registry.gauges("outrider_level", "L.", {"pipeline"});
-  auto histograms = registry.histograms("outrider_seconds", "S.", {"pipeline"}, {1});
-  counters.with({"a", "x"}).set_total(5);
-  counters.with({"ab", "x"}).set_total(6);
-  counters.with({"a", "over the limit"}).set_total(7);
-  gauges.with({"a"}).set(1);
-  histograms.with({"a"}).observe(1);
-  registry.forget("pipeline", "a");
+  auto& counters = registry.add({counter, "outrider_total", "T.", {"pipeline", "topic"}});
+  counters.set_limit(2);
+  auto& gauges = registry.add({gauge, "outrider_level", "L.", {"pipeline"}});
+  auto& histograms = registry.add({histogram, "outrider_seconds", "S.", {"pipeline"}, {1}});
+  counters.set({"a", "x"}, 5);
+  counters.set({"ab", "x"}, 6);
+  counters.set({"a", "over the limit"}, 7);
+  gauges.set({"a"}, 1);
+  histograms.set({"a"}, Counts{1, 0}, 1);
+  for (MetricFamily* family : {&counters, &gauges, &histograms}) family->forget("a");
   EXPECT_EQ(series(registry.text()).size(), 1U);
-  counters.with({"a", "over the limit"}).set_total(2);
-  registry.set_limit("outrider_total", 3);
-  counters.with({"c", "x"}).set_total(3);
+  counters.set({"a", "over the limit"}, 2);
+  counters.set_limit(3);
+  counters.set({"c", "x"}, 3);
   const auto values = series(registry.text());
   EXPECT_EQ(values.at("outrider_total{pipeline=\"a\",topic=\"over the limit\"}"), "2");
   EXPECT_EQ(values.at("outrider_total{pipeline=\"ab\",topic=\"x\"}"), "6");
@@ -266,11 +290,11 @@ TEST(MetricsRegistry, ForgetsALabelValueAndFreesItsPlace) {
 
 TEST(Histogram, KeepsBucketsForEachLabelSet) {
   MetricsRegistry registry;
-  auto family = registry.histograms("outrider_seconds", "S.", {"slot"}, {1, 2}, 1);
-  family.with({"a"}).observe(1.5);
-  family.with({"a"}).observe(0.5);
-  family.with({"b"}).observe(9);
-  family.with({"c"}).observe(9);
+  auto& family = registry.add({histogram, "outrider_seconds", "S.", {"slot"}, {1, 2}});
+  family.set_limit(1);
+  family.set({"a"}, Counts{1, 1, 0}, 2);
+  family.set({"b"}, Counts{0, 0, 1}, 9);
+  family.set({"c"}, Counts{0, 0, 1}, 9);
   const auto values = series(registry.text());
   EXPECT_EQ(values.at("outrider_seconds_bucket{slot=\"a\",le=\"2\"}"), "2");
   EXPECT_EQ(values.at("outrider_seconds_count{slot=\"other\"}"), "2");
@@ -278,9 +302,9 @@ TEST(Histogram, KeepsBucketsForEachLabelSet) {
 
 TEST(Histogram, IsRaisedToTotalsThatSomebodyElseKeeps) {
   MetricsRegistry registry;
-  auto histogram = registry.histogram("outrider_seconds", "S.", {1, 2});
-  histogram.set_totals(std::vector<std::uint64_t>{1, 2, 3}, 20);
-  histogram.set_totals(std::vector<std::uint64_t>{1, 4, 3}, 23);
+  auto& family = registry.add({histogram, "outrider_seconds", "S.", {}, {1, 2}});
+  family.set({}, Counts{1, 2, 3}, 20);
+  family.set({}, Counts{1, 4, 3}, 23);
   const auto values = series(registry.text());
   EXPECT_EQ(values.at("outrider_seconds_bucket{le=\"1\"}"), "1");
   EXPECT_EQ(values.at("outrider_seconds_bucket{le=\"2\"}"), "5");
