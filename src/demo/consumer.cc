@@ -46,67 +46,39 @@ Result<std::int64_t> end_offset(rd_kafka_t* client, const std::string& topic,
   }
 }
 
-std::string id_header(const rd_kafka_message_t* message) {
-  rd_kafka_headers_t* headers = nullptr;
-  const void* value = nullptr;
-  std::size_t size = 0;
-  if (rd_kafka_message_headers(message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR ||
-      rd_kafka_header_get_last(headers, "id", &value, &size) != RD_KAFKA_RESP_ERR_NO_ERROR ||
-      value == nullptr) {
-    return {};
-  }
-  return {static_cast<const char*>(value), size};
-}
-
-std::string text_of(const void* data, std::size_t size) {
-  return data == nullptr ? std::string() : std::string(static_cast<const char*>(data), size);
-}
-
 }  // namespace
 
-struct Consumer::Client {
-  KafkaHandle client;
-  QueueHandle queue;
-  std::vector<std::pair<rd_kafka_topic_t*, int>> topics;
-
-  ~Client() {
-    for (const auto& [topic, partitions] : topics) {
-      for (std::int32_t partition = 0; partition < partitions; ++partition) {
-        rd_kafka_consume_stop(topic, partition);
-      }
-      rd_kafka_topic_destroy(topic);
-    }
-  }
-};
-
-Result<Consumer> Consumer::create(const std::string& bootstrap_servers,
-                                  const std::vector<std::string>& topics, int partitions,
-                                  bool quick_fetch) {
-  auto client = std::make_unique<Client>();
-  OUTRIDER_TRY(client->client, make_client(bootstrap_servers, quick_fetch));
-  client->queue.reset(rd_kafka_queue_new(client->client.get()));
-  for (const std::string& name : topics) {
-    rd_kafka_topic_t* topic = rd_kafka_topic_new(client->client.get(), name.c_str(), nullptr);
-    client->topics.emplace_back(topic, 0);
+Consumer::~Consumer() {
+  for (const auto& [topic, partitions] : topics_) {
     for (std::int32_t partition = 0; partition < partitions; ++partition) {
-      OUTRIDER_TRY(std::int64_t begin, end_offset(client->client.get(), name, partition));
-      if (rd_kafka_consume_start_queue(topic, partition, begin, client->queue.get()) != 0) {
-        return fail(ErrorKind::fatal, "cannot read topic \"" + name + "\"");
-      }
-      client->topics.back().second = partition + 1;
+      rd_kafka_consume_stop(topic.get(), partition);
     }
   }
-  return Consumer(std::move(client));
 }
 
-Consumer::Consumer(std::unique_ptr<Client> client) : client_(std::move(client)) {}
-Consumer::~Consumer() = default;
-Consumer::Consumer(Consumer&&) noexcept = default;
-Consumer& Consumer::operator=(Consumer&&) noexcept = default;
+Result<std::unique_ptr<Consumer>> Consumer::create(const std::string& bootstrap_servers,
+                                                   const std::vector<std::string>& topics,
+                                                   int partitions, bool quick_fetch) {
+  std::unique_ptr<Consumer> consumer(new Consumer);
+  OUTRIDER_TRY(consumer->client_, make_client(bootstrap_servers, quick_fetch));
+  consumer->queue_.reset(rd_kafka_queue_new(consumer->client_.get()));
+  for (const std::string& name : topics) {
+    rd_kafka_topic_t* topic = rd_kafka_topic_new(consumer->client_.get(), name.c_str(), nullptr);
+    consumer->topics_.emplace_back(topic, 0);
+    for (std::int32_t partition = 0; partition < partitions; ++partition) {
+      OUTRIDER_TRY(std::int64_t begin, end_offset(consumer->client_.get(), name, partition));
+      if (rd_kafka_consume_start_queue(topic, partition, begin, consumer->queue_.get()) != 0) {
+        return fail(ErrorKind::fatal, "cannot read topic \"" + name + "\"");
+      }
+      consumer->topics_.back().second = partition + 1;
+    }
+  }
+  return consumer;
+}
 
 std::optional<ReadRecord> Consumer::next(std::chrono::milliseconds wait) {
   rd_kafka_message_t* message =
-      rd_kafka_consume_queue(client_->queue.get(), static_cast<int>(wait.count()));
+      rd_kafka_consume_queue(queue_.get(), static_cast<int>(wait.count()));
   if (message == nullptr) return std::nullopt;
   std::optional<ReadRecord> record;
   // Anything else is an outage, and the client comes back by itself.
@@ -114,9 +86,9 @@ std::optional<ReadRecord> Consumer::next(std::chrono::milliseconds wait) {
     record = ReadRecord{rd_kafka_topic_name(message->rkt),
                         message->partition,
                         message->offset,
-                        text_of(message->key, message->key_len),
-                        text_of(message->payload, message->len),
-                        id_header(message),
+                        std::string(nullable_bytes(message->key, message->key_len).value_or("")),
+                        std::string(nullable_bytes(message->payload, message->len).value_or("")),
+                        event_id_of(*message),
                         std::chrono::steady_clock::now()};
   }
   rd_kafka_message_destroy(message);

@@ -9,32 +9,34 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "demo/ledger.h"
 #include "outrider/base/result.h"
+#include "sinks/kafka/client/handles.h"
 
 namespace outrider::demo {
 
 class Consumer {
  public:
   /// `quick_fetch`: for the mock cluster, which answers an empty fetch only after its whole wait.
-  static Result<Consumer> create(const std::string& bootstrap_servers,
-                                 const std::vector<std::string>& topics, int partitions,
-                                 bool quick_fetch);
+  static Result<std::unique_ptr<Consumer>> create(const std::string& bootstrap_servers,
+                                                  const std::vector<std::string>& topics,
+                                                  int partitions, bool quick_fetch);
 
   ~Consumer();
-  Consumer(Consumer&&) noexcept;
-  Consumer& operator=(Consumer&&) noexcept;
 
   /// The next record, waiting for one at most so long.
   std::optional<ReadRecord> next(std::chrono::milliseconds wait);
 
  private:
-  struct Client;
-  explicit Consumer(std::unique_ptr<Client> client);
+  Consumer() = default;
 
-  std::unique_ptr<Client> client_;
+  KafkaHandle client_;
+  QueueHandle queue_;
+  /// Each with the number of its partitions that are being read.
+  std::vector<std::pair<TopicHandle, int>> topics_;
 };
 
 }  // namespace outrider::demo

@@ -30,8 +30,6 @@ void Ledger::committed(Order order) {
   if (committed_.emplace(id, std::move(order)).second) ++missing_;
 }
 
-void Ledger::rolled_back(const std::string& id) { rolled_back_.insert(id); }
-
 void Ledger::arrived(const ReadRecord& record) {
   ++record_count_;
   const auto order = committed_.find(record.id);

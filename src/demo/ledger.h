@@ -1,16 +1,15 @@
 // Ledger: what was committed and what came out of Kafka, and whether the two agree. Pure.
 //
-// The application's side notes each committed order and each id that was rolled back; the
-// consumer's side notes each record. Lost, repeated, changed and out of order are judged here
-// alone. The order per key is judged by a number that the application takes per key and puts into
-// the payload. Limits: everything is kept; a demo has a few thousand orders.
+// The application's side notes each committed order; the consumer's side notes each record. Lost,
+// repeated, changed and out of order are judged here alone. The order per key is judged by a
+// number that the application takes per key and puts into the payload.
+// Limits: everything is kept; a demo has a few thousand orders.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -48,11 +47,9 @@ double percentile(std::vector<double> values, double fraction);
 class Ledger {
  public:
   void committed(Order order);
-  void rolled_back(const std::string& id);
   void arrived(const ReadRecord& record);
 
   std::size_t committed_count() const { return committed_.size(); }
-  std::size_t rolled_back_count() const { return rolled_back_.size(); }
   /// Distinct committed ids that arrived, and those that did not (yet).
   std::size_t relayed_count() const { return committed_.size() - missing_; }
   std::size_t missing_count() const { return missing_; }
@@ -78,7 +75,6 @@ class Ledger {
   void judge_order(const ReadRecord& record);
 
   std::unordered_map<std::string, Order> committed_;
-  std::set<std::string> rolled_back_;
   std::unordered_map<std::string, ReadRecord> first_;
   std::map<std::pair<std::string, std::string>, std::int64_t> last_number_;
   std::size_t missing_ = 0;

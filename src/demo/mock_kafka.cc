@@ -100,6 +100,4 @@ bool MockKafka::answered() {
   return readable(control_fd_.get(), 0) && read(control_fd_.get(), &answer, 1) == 1;
 }
 
-void MockKafka::stop() { process_.kill(); }
-
 }  // namespace outrider::demo

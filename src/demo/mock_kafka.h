@@ -28,8 +28,6 @@ class MockKafka {
   Result<> ask_up();
   bool answered();
 
-  void stop();
-
  private:
   MockKafka(ChildProcess process, UniqueFd control_fd)
       : control_fd_(std::move(control_fd)), process_(std::move(process)) {}

@@ -47,7 +47,6 @@ class RelayProcess {
 
   pid_t pid() const { return process_.pid(); }
   const std::string& config_path() const { return config_path_; }
-  bool running() { return process_.running(); }
 
   /// Nothing while it runs; else why it ended, with the end of its log.
   Result<> check_running();

@@ -1,5 +1,6 @@
 #include "demo/report.h"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -17,11 +18,7 @@ std::string grouped(std::uint64_t number) {
   return text;
 }
 
-std::string one_decimal(double number) {
-  char text[64];
-  std::snprintf(text, sizeof text, "%.1f", number);
-  return text;
-}
+std::string one_decimal(double number) { return fmt::format("{:.1f}", number); }
 
 std::string megabytes(std::int64_t kib) {
   return one_decimal(static_cast<double>(kib) * 1024 / 1e6) + " MB";

@@ -81,14 +81,12 @@ Result<std::string> Shop::pay() {
 Result<> Shop::place_and_roll_back() {
   OUTRIDER_TRY(Rows rows, database_.run("BEGIN;\n" + draft("OrderPlaced").sql + "ROLLBACK;"));
   if (rows.empty()) return fail(no_row());
-  ledger_.rolled_back(rows[0][0]);
   return {};
 }
 
 Result<> Shop::place_and_fail() {
   OUTRIDER_TRY(Rows rows, database_.run("BEGIN;\n" + draft("OrderPlaced").sql));
   if (rows.empty()) return fail(no_row());
-  ledger_.rolled_back(rows[0][0]);
   if (database_.run("INSERT INTO orders (id, customer, cents) VALUES (0, NULL, 0)")) {
     return fail(ErrorKind::fatal, "a statement that must fail did not");
   }
@@ -104,7 +102,6 @@ Result<std::string> Shop::place_and_roll_back_to_savepoint() {
   OUTRIDER_TRY(database_.run("ROLLBACK TO SAVEPOINT here; COMMIT"));
   kept.order.committed_at = std::chrono::steady_clock::now();
   if (first.empty() || second.empty()) return fail(no_row());
-  ledger_.rolled_back(second[0][0]);
   kept.order.id = first[0][0];
   kept.order.payload = first[0][1];
   std::string id = kept.order.id;

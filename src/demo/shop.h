@@ -1,6 +1,6 @@
 // Shop: the application of the demo. It writes an order and its event in one transaction.
 //
-// Notes every outcome in the ledger. The event's key is the customer; `number` counts the orders of
+// Notes every commit in the ledger. The event's key is the customer; `number` counts the orders of
 // a customer and is what the order per key is judged by. Database and ledger must outlive it.
 #pragma once
 

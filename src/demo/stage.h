@@ -67,7 +67,7 @@ class Stage {
   std::optional<ThrowawayPostgres> postgres_;
   std::optional<Database> database_;
   RelayProcess relay_;
-  std::optional<Consumer> consumer_;
+  std::unique_ptr<Consumer> consumer_;
   RelaySettings relay_settings_;
   std::optional<UserId> postgres_user_;
   PostgresBinaries postgres_binaries_;

@@ -6,6 +6,7 @@
 #include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
+#include "sinks/kafka/client/metadata_request.h"
 
 namespace outrider::verify {
 namespace {
@@ -71,11 +72,7 @@ Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings
                                                      settings.oauth, RD_KAFKA_CONSUMER));
   std::unique_ptr<KafkaClient> client(new KafkaClient(std::move(instance), options, activity));
   const Request list_brokers = [&client](int timeout_ms) {
-    const rd_kafka_metadata_t* answer = nullptr;
-    const auto code =
-        rd_kafka_metadata(client->instance().client(), 0, nullptr, &answer, timeout_ms);
-    const MetadataHandle owned(answer);
-    return code;
+    return fetch_metadata(client->instance().client(), kTopicsInUse, timeout_ms).code;
   };
   OUTRIDER_TRY(client->retry("cannot reach Kafka", list_brokers));
   return client;
@@ -84,9 +81,7 @@ Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings
 Result<std::int32_t> KafkaClient::partition_count(rd_kafka_topic_t* topic) {
   std::int32_t count = 0;
   const Request look_up = [&](int timeout_ms) {
-    const rd_kafka_metadata_t* answer = nullptr;
-    const auto code = rd_kafka_metadata(instance_->client(), 0, topic, &answer, timeout_ms);
-    const MetadataHandle metadata(answer);
+    const auto [code, metadata] = fetch_metadata(instance_->client(), {topic}, timeout_ms);
     if (code != kNoError) return code;
     if (metadata->topic_cnt != 1) return RD_KAFKA_RESP_ERR__PARTIAL;
     count = metadata->topics[0].partition_cnt;

@@ -12,11 +12,6 @@ namespace {
 /// If no record arrives for this long, librdkafka may have paused fetching, so the scan wakes it.
 constexpr std::chrono::milliseconds kFetchLull{2};
 
-std::optional<std::string_view> nullable_bytes(const void* bytes, std::size_t size) {
-  if (bytes == nullptr) return std::nullopt;
-  return std::string_view(static_cast<const char*>(bytes), size);
-}
-
 Result<> view_message(const rd_kafka_message_t& message, KafkaRecord& record) {
   record.topic = rd_kafka_topic_name(message.rkt);
   record.key = nullable_bytes(message.key, message.key_len);

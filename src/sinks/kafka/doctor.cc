@@ -8,6 +8,7 @@
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
+#include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider {
@@ -19,8 +20,6 @@ bool stores_positions(const PipelineConfig& pipeline) {
   return (pipeline.delivery.witness && pipeline.source.mode == SourceMode::wal) ||
          pipeline.delivery.guarantee == Delivery::exactly_once;
 }
-
-std::string topic_label(const std::string& topic) { return "topic \"" + topic + "\""; }
 
 /// The head of a command of Kafka's own tools; a cluster with logins wants an administrator's.
 std::string tool(const KafkaDoctorInput& in, const char* name) {
@@ -130,11 +129,7 @@ std::string login_of(const KafkaDoctorInput& in) {
 }
 
 Outcome reachable(const KafkaDoctorInput& in) {
-  if (in.kafka.unreachable) {
-    Outcome outcome{Verdict::fail, in.kafka.unreachable->message};
-    outcome.fix.note = in.kafka.unreachable->hint;
-    return outcome;
-  }
+  if (in.kafka.unreachable) return failed_with_hint(*in.kafka.unreachable);
   if (in.bootstrap_servers.find(".servicebus.") != std::string::npos &&
       in.kafka.compression != "none") {
     Outcome outcome{Verdict::warn,
@@ -150,8 +145,7 @@ Outcome reachable(const KafkaDoctorInput& in) {
 
 Outcome producer_id(const KafkaDoctorInput& in) {
   if (!in.kafka.producer_id_fault) return passed("the brokers gave a producer id");
-  Outcome outcome{Verdict::fail, in.kafka.producer_id_fault->message};
-  outcome.fix.note = in.kafka.producer_id_fault->hint;
+  Outcome outcome = failed_with_hint(*in.kafka.producer_id_fault);
   if (is_refused(*in.kafka.producer_id_fault)) {
     outcome.fix = grant_fix(in, {"IdempotentWrite"}, "--cluster");
     outcome.fix.note += std::string(outcome.fix.note.empty() ? "" : "; ") +
@@ -196,7 +190,7 @@ void judge_missing(const KafkaDoctorInput& in, const TopicFacts& topic, Gathered
                  "the topic of their type is made",
                  "", "make the topics, and name them with --topic to have them checked");
   } else if (!topic.exists && !topic.creation_asked) {
-    gathered.add(Verdict::fail, topic_label(topic.name) + " does not exist",
+    gathered.add(Verdict::fail, quoted_topic(topic.name) + " does not exist",
                  create_command(in, topic));
   } else if (!topic.exists && topic.creation) {
     gathered.add(Verdict::fail, topic.creation->message, create_command(in, topic),
@@ -254,7 +248,7 @@ Outcome size_limits(const KafkaDoctorInput& in) {
     ++known;
     if (topic.message_bytes_max && *topic.message_bytes_max < own) {
       gathered.add(Verdict::warn,
-                   topic_label(topic.name) + " takes records of " +
+                   quoted_topic(topic.name) + " takes records of " +
                        std::to_string(*topic.message_bytes_max) +
                        " bytes, and the relay sends up "
                        "to " +
@@ -269,7 +263,7 @@ Outcome size_limits(const KafkaDoctorInput& in) {
 
 void judge_replicas(const KafkaDoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
   const std::int64_t least = topic.in_sync_min.value_or(1);
-  const std::string of = topic_label(topic.name) + " has " + std::to_string(topic.replicas) +
+  const std::string of = quoted_topic(topic.name) + " has " + std::to_string(topic.replicas) +
                          " replica(s), " + std::to_string(topic.in_sync) + " in sync, and " +
                          "min.insync.replicas " + std::to_string(least);
   const std::string more_replicas =
@@ -342,26 +336,26 @@ Outcome position_topic(const KafkaDoctorInput& in) {
   if (topic->exists && topic->settings_known && !topic->compacts) {
     gathered.add(
         in.pipeline.delivery.guarantee == Delivery::exactly_once ? Verdict::fail : Verdict::warn,
-        topic_label(topic->name) + " is not compacted: positions are lost when they are old",
+        quoted_topic(topic->name) + " is not compacted: positions are lost when they are old",
         set_command(in, *topic, "cleanup.policy=compact"));
   }
   if (topic->exists && !topic->settings_known) {
     const bool refused = topic->settings_fault && is_refused(*topic->settings_fault);
     gathered.add(Verdict::warn,
-                 "whether " + topic_label(topic->name) + " is compacted is unknown" +
+                 "whether " + quoted_topic(topic->name) + " is compacted is unknown" +
                      (topic->settings_fault ? ": " + topic->settings_fault->message : ""),
                  refused ? grant(in, {"DescribeConfigs"}, on_topic(*topic)) : "");
   }
   judge_checkpoint(in, gathered);
   if (topic->exists && topic->partitions > 1) {
     gathered.add(Verdict::warn,
-                 topic_label(topic->name) + " has " + std::to_string(topic->partitions) +
+                 quoted_topic(topic->name) + " has " + std::to_string(topic->partitions) +
                      " partitions: the relay uses the first only",
                  "");
   }
-  return gathered.or_passed(topic_label(topic->name) + (topic->exists
-                                                            ? " is there, compacted"
-                                                            : " is created when the relay starts"));
+  return gathered.or_passed(
+      quoted_topic(topic->name) +
+      (topic->exists ? " is there, compacted" : " is created when the relay starts"));
 }
 
 Outcome position_grants(const KafkaDoctorInput& in) {
@@ -381,9 +375,9 @@ Outcome position_grants(const KafkaDoctorInput& in) {
     if (refused) break;  // The command grants both.
   }
   if (in.kafka.redpanda && !topic->read) {
-    return skipped("may read " + topic_label(topic->name) + "; " + kWriteUnknown);
+    return skipped("may read " + quoted_topic(topic->name) + "; " + kWriteUnknown);
   }
-  return gathered.or_passed("may write and read " + topic_label(topic->name));
+  return gathered.or_passed("may write and read " + quoted_topic(topic->name));
 }
 
 Outcome transactions(const KafkaDoctorInput& in) {

@@ -16,6 +16,7 @@
 #include "sinks/kafka/client/cluster_queries.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/client/instance.h"
+#include "sinks/kafka/client/metadata_request.h"
 
 namespace outrider {
 namespace {
@@ -108,12 +109,9 @@ void Probe::note_error(rd_kafka_event_t* event) {
 }
 
 bool Probe::list(int timeout_ms) {
-  const rd_kafka_metadata_t* answer = nullptr;
-  if (rd_kafka_metadata(client_->client(), question_.prefix.empty() ? 0 : 1, nullptr, &answer,
-                        timeout_ms) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-    return false;
-  }
-  const MetadataHandle metadata(answer);
+  const MetadataScope scope = question_.prefix.empty() ? kTopicsInUse : kEveryTopic;
+  const auto [code, metadata] = fetch_metadata(client_->client(), scope, timeout_ms);
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return false;
   facts_.brokers = metadata->broker_cnt;
   for (int i = 0; i < metadata->topic_cnt; ++i) {
     const std::string name = metadata->topics[i].topic;
@@ -188,10 +186,8 @@ void Probe::choose_topics() {
 
 void Probe::look_up(TopicFacts& topic) {
   const TopicHandle handle(rd_kafka_topic_new(client_->client(), topic.name.c_str(), nullptr));
-  const rd_kafka_metadata_t* answer = nullptr;
-  rd_kafka_resp_err_t code = rd_kafka_metadata(client_->client(), 0, handle.get(), &answer,
-                                               static_cast<int>(kAnswerPatience.count()));
-  const MetadataHandle metadata(answer);
+  auto [code, metadata] =
+      fetch_metadata(client_->client(), {handle.get()}, static_cast<int>(kAnswerPatience.count()));
   if (code == RD_KAFKA_RESP_ERR_NO_ERROR && metadata->topic_cnt == 1) {
     code = metadata->topics[0].err;
   }
@@ -432,7 +428,6 @@ KafkaFacts probe_once(const KafkaQuestion& question) {
   if (!facts.redpanda) ask_writes(question, facts);
   for (TopicFacts& topic : facts.topics) {
     if (topic.use != TopicUse::positions || !topic.exists) continue;
-    topic.read_asked = true;
     topic.read = read_fault(question.settings, topic.name);
     if (!topic.read && !question.slot.system_id.empty()) read_checkpoint(question, facts);
   }

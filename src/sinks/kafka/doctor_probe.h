@@ -41,7 +41,6 @@ struct TopicFacts {
 
   bool write_asked = false;
   std::optional<Error> write = {};  ///< Why it cannot be written.
-  bool read_asked = false;
   std::optional<Error> read = {};
 
   std::optional<Error> settings_fault = {};

@@ -10,7 +10,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "sinks/kafka/batches/partition_queues.h"
 #include "sinks/kafka/client/credentials.h"

@@ -27,17 +27,6 @@ constexpr milliseconds kTimeoutScan{1'000};
 constexpr milliseconds kPurgeInterval{100};
 constexpr const char* kOriginalTimestamp = "outrider.original_timestamp";
 
-std::string event_id_of(const rd_kafka_message_t& message) {
-  rd_kafka_headers_t* headers = nullptr;
-  const void* value = nullptr;
-  std::size_t size = 0;
-  if (rd_kafka_message_headers(&message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR ||
-      rd_kafka_header_get_last(headers, "id", &value, &size) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-    return {};
-  }
-  return std::string(static_cast<const char*>(value), size);
-}
-
 std::uint64_t sequence_of(const rd_kafka_message_t& message) {
   return reinterpret_cast<std::uintptr_t>(message._private);
 }

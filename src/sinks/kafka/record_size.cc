@@ -1,7 +1,8 @@
 #include "sinks/kafka/record_size.h"
 
-#include <algorithm>
 #include <string>
+
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -28,11 +29,6 @@ std::int64_t field_bytes(const std::optional<std::string_view>& value) {
   return value ? field_bytes(static_cast<std::int64_t>(value->size())) : 1;
 }
 
-bool is_topic_character(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-         c == '_' || c == '-';
-}
-
 }  // namespace
 
 std::int64_t lone_batch_bytes(const KafkaRecord& record) {
@@ -47,7 +43,7 @@ std::int64_t lone_batch_bytes(const KafkaRecord& record) {
 
 bool is_legal_topic(std::string_view topic) {
   if (topic.empty() || topic.size() > kTopicNameMax || topic == "." || topic == "..") return false;
-  return std::ranges::all_of(topic, is_topic_character);
+  return is_alnum_or(topic, "._-");
 }
 
 Result<> check_record(const KafkaRecord& record, std::string_view position_topic) {

@@ -58,13 +58,11 @@ std::string_view collision_in(std::string_view refusal) {
   return at == std::string_view::npos ? std::string_view() : refusal.substr(at + 2);
 }
 
-std::string topic_label(std::string_view name) { return "topic \"" + std::string(name) + "\""; }
-
 // Only the cluster knows which of two such names is the real one.
 Error collision_error(std::string_view name, std::string_view other) {
   return {ErrorKind::poison,
           fmt::format("{} differs from {} only by '.' and '_', which no broker allows",
-                      topic_label(name), topic_label(other)),
+                      quoted_topic(name), quoted_topic(other)),
           "spell the value of the route column as the existing topic does",
           rd_kafka_err2name(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION)};
 }
@@ -72,7 +70,7 @@ Error collision_error(std::string_view name, std::string_view other) {
 Error creation_refused(std::string_view name, std::size_t topics_max) {
   return {ErrorKind::poison,
           fmt::format("{} is not created: route.topics_max allows {}, and so many were",
-                      topic_label(name), topics_max),
+                      quoted_topic(name), topics_max),
           "raise route.topics_max if so many topics are meant, else correct the route column's "
           "values",
           "TOO_MANY_TOPICS"};
@@ -278,7 +276,7 @@ void TopicCatalog::create(const std::string& name, Topic& topic, Now now) {
   const Result<NewTopicHandle> wish = make_new_topic(name, configs_.at(topic.config));
   if (!wish) {
     topic.fault = wish.error();
-    topic.fault->message.insert(0, "cannot create " + topic_label(name) + ": ");
+    topic.fault->message.insert(0, "cannot create " + quoted_topic(name) + ": ");
     ask_again(topic, kFirstDelay, now);
     return;
   }
@@ -357,7 +355,7 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
     topic.missing = false;
     topic.fault.reset();
     topic.delay = milliseconds(0);
-    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, "created " + topic_label(name));
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, "created " + quoted_topic(name));
     created_.insert(name);
     ask_again(topic, kCreatedDelay, now);
     return;
@@ -365,8 +363,8 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
   if (const std::string_view other = collision_in(text); !other.empty()) {
     return rule_out(name, topic, collision_error(name, other), now);
   }
-  Error error = kafka_error(code, "cannot create " + topic_label(name));
-  if (!text.empty()) error.message = "cannot create " + topic_label(name) + ": " + text;
+  Error error = kafka_error(code, "cannot create " + quoted_topic(name));
+  if (!text.empty()) error.message = "cannot create " + quoted_topic(name) + ": " + text;
   if (refuses_topic_settings(code) && topic.config + 1 < configs_.size()) {
     log_(LogLevel::info, error.message + "; trying again with fewer settings");
     ++topic.config;
@@ -406,7 +404,7 @@ void TopicCatalog::take_probe(const MetadataAnswer& answer, Now now) {
   } else if (kafka_error(code, {}).kind == ErrorKind::transient) {
     ask_again(topic, kCreatedDelay, now);
   } else {
-    Error error = kafka_error(code, "cannot use " + topic_label(name));
+    Error error = kafka_error(code, "cannot use " + quoted_topic(name));
     const bool of_topic = answered && code != RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
     if (error.kind == ErrorKind::configuration) {
       if (of_topic) {
@@ -473,7 +471,7 @@ void TopicCatalog::found(const std::string& name, Topic& topic,
   topic.limits.partitions = read_partitions(metadata);
   topic.answered_at = now.mono;
   topic.described = topic.just_asked = false;
-  if (topic.missing) log_(LogLevel::info, topic_label(name) + " exists now");
+  if (topic.missing) log_(LogLevel::info, quoted_topic(name) + " exists now");
   topic.missing = false;
   topic.fault.reset();
   topic.created = false;
@@ -492,7 +490,7 @@ void TopicCatalog::not_found(const std::string& name, Topic& topic, Now now) {
     if (created_.size() >= created_max_ && !created_.contains(name)) {
       return rule_out(name, topic, creation_refused(name, created_max_), now);
     }
-    if (!topic.missing) log_(LogLevel::info, topic_label(name) + " does not exist; creating it");
+    if (!topic.missing) log_(LogLevel::info, quoted_topic(name) + " does not exist; creating it");
     topic.missing = true;
     return create(name, topic, now);
   }
@@ -516,10 +514,10 @@ void TopicCatalog::wait_for_topic(const std::string& name, Topic& topic, Now now
     return rule_out(name, topic, collision_error(name, other), now);
   }
   if (!topic.missing) {
-    log_(LogLevel::warn, topic_label(name) + " does not exist; waiting until it does");
+    log_(LogLevel::warn, quoted_topic(name) + " does not exist; waiting until it does");
   }
   topic.missing = true;
-  topic.fault = Error{ErrorKind::configuration, topic_label(name) + " does not exist",
+  topic.fault = Error{ErrorKind::configuration, quoted_topic(name) + " does not exist",
                       "create it, or set kafka.topics.create: true to have it created",
                       rd_kafka_err2name(RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)};
   ask_again(topic, kFirstDelay, now);
@@ -557,9 +555,9 @@ Trouble TopicCatalog::trouble(Now now) const {
   if (denial != denied_.end()) return denial->second.error;
   const Topic& topic = topics_.find(wanted_)->second;
   if (topic.fault) return topic.fault;
-  if (topic.missing) return transient(topic_label(wanted_) + " is being created");
+  if (topic.missing) return transient(quoted_topic(wanted_) + " is being created");
   if (now.mono - topic.waiting_since < kPatience) return {};
-  return transient("waiting for the brokers' answer about " + topic_label(wanted_));
+  return transient("waiting for the brokers' answer about " + quoted_topic(wanted_));
 }
 
 std::optional<MonoTime> TopicCatalog::deadline() const {

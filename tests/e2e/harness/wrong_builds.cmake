@@ -42,8 +42,8 @@ endfunction()
 
 # Delivered is what librdkafka has in its queue.
 outrider_wrong_build(confirms_on_produce src/sinks/kafka/producer_sink.cc
-  "std::string event_id_of("
-  "std::deque<std::uint64_t> settled_early;\n\nstd::string event_id_of("
+  "std::uint64_t sequence_of("
+  "std::deque<std::uint64_t> settled_early;\n\nstd::uint64_t sequence_of("
   "  ++reporting_.open;\n"
   "  ++reporting_.open;\n  if (!client_.exactly_once()) settled_early.push_back(sequence);\n"
   "  if (const auto sequence = client_.transactions().take_finished()) {\n"

@@ -57,11 +57,9 @@ TEST(Ledger, SeesThatARepetitionIsNotTheSame) {
 
 TEST(Ledger, SeesRecordsThatNobodyCommitted) {
   Ledger ledger;
-  ledger.rolled_back("1");
   ledger.arrived(record_of(order("1", 1)));
   ledger.arrived(record_of(order("stranger", 1)));
   EXPECT_EQ(ledger.uncommitted_count(), 2U);
-  EXPECT_EQ(ledger.rolled_back_count(), 1U);
 }
 
 TEST(Ledger, SeesOtherBytesThanCommitted) {

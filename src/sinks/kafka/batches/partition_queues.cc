@@ -1,7 +1,6 @@
 #include "sinks/kafka/batches/partition_queues.h"
 
 #include <algorithm>
-#include <chrono>
 #include <string_view>
 #include <utility>
 

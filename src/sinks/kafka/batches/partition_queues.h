@@ -17,7 +17,6 @@
 #include <vector>
 
 #include "outrider/base/clock.h"
-#include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
 #include "outrider/ports/sink.h"
 #include "sinks/kafka/batches/batch_pace.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <span>
-#include <string>
 #include <string_view>
 #include <utility>
 

@@ -15,11 +15,6 @@ constexpr int kRecordsPerTurnMax = 1'000;
 constexpr std::int64_t kWindowGrowth = 4;
 constexpr std::chrono::seconds kCommandReadTimeout{15};
 
-std::optional<std::string_view> view_of(const void* bytes, std::size_t size) {
-  if (bytes == nullptr) return std::nullopt;
-  return std::string_view(static_cast<const char*>(bytes), size);
-}
-
 }  // namespace
 
 Result<std::unique_ptr<PositionReader>> PositionReader::create(EventLoop* loop,
@@ -119,8 +114,8 @@ Result<> PositionReader::advance(std::int64_t next, const rd_kafka_message_t* me
     if (*end_ - kFirstWindow > next) return seek({*end_ - kFirstWindow, *end_});
   }
   if (message != nullptr && next <= window_.to) {
-    OUTRIDER_TRY(search_.take(view_of(message->key, message->key_len).value_or(""),
-                              view_of(message->payload, message->len), message->offset));
+    OUTRIDER_TRY(search_.take(nullable_bytes(message->key, message->key_len).value_or(""),
+                              nullable_bytes(message->payload, message->len), message->offset));
   }
   const bool complete = next >= window_.to || (last_window_ && message == nullptr);
   return complete ? next_window() : Result<>();

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "outrider/base/result.h"
-#include "outrider/config/config.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/producer.h"
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "sinks/kafka/client/handles.h"
+#include "sinks/kafka/client/metadata_request.h"
 
 namespace outrider {
 
@@ -20,10 +20,7 @@ inline std::optional<std::string> cluster_id_of(rd_kafka_t* client, int timeout_
 
 /// Tests for a connected broker by sending it a metadata request, without waiting for the response.
 inline bool has_connected_broker(rd_kafka_t* client) {
-  const rd_kafka_metadata_t* answer = nullptr;
-  const rd_kafka_resp_err_t code = rd_kafka_metadata(client, 0, nullptr, &answer, 0);
-  const MetadataHandle metadata(answer);
-  return code != RD_KAFKA_RESP_ERR__TRANSPORT;
+  return fetch_metadata(client, kTopicsInUse, 0).code != RD_KAFKA_RESP_ERR__TRANSPORT;
 }
 
 }  // namespace outrider

@@ -1,4 +1,4 @@
-// One unique_ptr alias for each librdkafka type this room owns, with its deleter.
+// One unique_ptr alias for each librdkafka type this room owns, and views of a message's parts.
 //
 // Order of destruction matters: topics, options and events before their client; a client destroyed
 // while a topic handle lives would wait for it. Not for other rooms: includes librdkafka's header.
@@ -7,6 +7,9 @@
 #include <librdkafka/rdkafka.h>
 
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 
 namespace outrider {
 
@@ -42,5 +45,23 @@ using PartitionListHandle = std::unique_ptr<rd_kafka_topic_partition_list_t,
                                             KafkaRelease<rd_kafka_topic_partition_list_destroy>>;
 using ConfigResourceHandle =
     std::unique_ptr<rd_kafka_ConfigResource_t, KafkaRelease<rd_kafka_ConfigResource_destroy>>;
+
+/// Views bytes that a message or a header owns; nothing for a null.
+inline std::optional<std::string_view> nullable_bytes(const void* bytes, std::size_t size) {
+  if (bytes == nullptr) return std::nullopt;
+  return std::string_view(static_cast<const char*>(bytes), size);
+}
+
+/// The value of the message's last header "id"; empty if it has none.
+inline std::string event_id_of(const rd_kafka_message_t& message) {
+  rd_kafka_headers_t* headers = nullptr;
+  const void* value = nullptr;
+  std::size_t size = 0;
+  if (rd_kafka_message_headers(&message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR ||
+      rd_kafka_header_get_last(headers, "id", &value, &size) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    return {};
+  }
+  return std::string(nullable_bytes(value, size).value_or(""));
+}
 
 }  // namespace outrider

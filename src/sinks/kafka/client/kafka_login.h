@@ -4,7 +4,6 @@
 #pragma once
 
 #include "outrider/base/result.h"
-#include "outrider/config/config.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

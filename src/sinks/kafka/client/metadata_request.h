@@ -30,16 +30,17 @@ struct MetadataScope {
 constexpr MetadataScope kTopicsInUse{};
 constexpr MetadataScope kEveryTopic{.whole_cluster = true};
 
+/// Blocks for at most the timeout.
+inline MetadataAnswer fetch_metadata(rd_kafka_t* client, MetadataScope scope, int timeout_ms) {
+  const rd_kafka_metadata_t* metadata = nullptr;
+  const rd_kafka_resp_err_t code =
+      rd_kafka_metadata(client, scope.whole_cluster ? 1 : 0, scope.topic, &metadata, timeout_ms);
+  return {code, MetadataHandle(metadata)};
+}
+
 inline MetadataRequest request_metadata(rd_kafka_t* client, MetadataScope scope,
                                         std::chrono::milliseconds timeout, MonoTime now) {
-  const auto call = [=] {
-    const rd_kafka_metadata_t* metadata = nullptr;
-    const rd_kafka_resp_err_t code =
-        rd_kafka_metadata(client, scope.whole_cluster ? 1 : 0, scope.topic, &metadata,
-                          static_cast<int>(timeout.count()));
-    return MetadataAnswer{code, MetadataHandle(metadata)};
-  };
-  return {call, now};
+  return {[=] { return fetch_metadata(client, scope, static_cast<int>(timeout.count())); }, now};
 }
 
 }  // namespace outrider

@@ -10,6 +10,7 @@
 #include "outrider/base/json.h"
 #include "outrider/base/parse_number.h"
 #include "sinks/kafka/client/token_failure.h"
+#include "sinks/kafka/record_time.h"
 
 namespace outrider {
 namespace {
@@ -44,14 +45,8 @@ Claims read_claims(std::string_view token) {
   return claims;
 }
 
-std::int64_t wall_ms() {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(
-             std::chrono::system_clock::now().time_since_epoch())
-      .count();
-}
-
 Result<bool> set_token(rd_kafka_t* client, const OauthSource& source) {
-  OUTRIDER_TRY(const std::optional<OauthToken> read, source.read(wall_ms()));
+  OUTRIDER_TRY(const std::optional<OauthToken> read, source.read(wall_ms(SystemClock().now())));
   if (!read) return false;
   const OauthToken& token = *read;
   std::vector<const char*> extensions;

@@ -19,7 +19,7 @@ KafkaDoctorInput healthy_cluster() {
     TopicFacts topic;
     topic.name = use == TopicUse::events ? "orders" : "outrider.positions";
     topic.use = use;
-    topic.exists = topic.write_asked = topic.read_asked = topic.settings_known = true;
+    topic.exists = topic.write_asked = topic.settings_known = true;
     topic.partitions = 1;
     topic.replicas = topic.in_sync = 3;
     topic.in_sync_min = 2;
