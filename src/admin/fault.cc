@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "admin/health_words.h"
+#include "admin/letter_jobs.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
-#include "outrider/base/timestamp_text.h"
 
 namespace outrider {
 namespace {
@@ -180,8 +180,7 @@ PipelineFault letters_fault(const FaultFacts::DeadLetters& letters, const FaultF
 }
 
 std::string utc_words(WallTime time) {
-  const auto ms = std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch());
-  const std::string text = rfc3339_text(ms.count()).value_or("");
+  const std::string text = time_text(time);
   return replace_all(text.substr(0, text.find_first_of(".Z")), "T", " ") + " UTC";
 }
 

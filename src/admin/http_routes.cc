@@ -1,14 +1,12 @@
 #include "admin/http_routes.h"
 
 #include <algorithm>
-#include <array>
-#include <cstdio>
-#include <random>
 #include <string_view>
 
 #include "admin/control_status.h"
 #include "admin/status_page.h"
 #include "admin/table_problems.h"
+#include "outrider/base/hex.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
@@ -34,18 +32,6 @@ HttpResponse json_response(const Result<std::string>& json) {
 
 bool is_open(const std::string& path) {
   return path == "/" || path == "/livez" || path == "/readyz" || path == "/readyz/any";
-}
-
-/// A number that nobody can guess, made anew for each answer.
-std::string new_nonce() {
-  std::random_device random;
-  std::string text;
-  for (int i = 0; i < 4; ++i) {
-    std::array<char, 16> part{};
-    std::snprintf(part.data(), part.size(), "%08x", static_cast<unsigned>(random()));
-    text += part.data();
-  }
-  return text;
 }
 
 }  // namespace
@@ -82,7 +68,7 @@ std::optional<HttpResponse> refusal_of(const HttpRequest& request,
 }
 
 HttpResponse status_page_response() {
-  const std::string nonce = new_nonce();
+  const std::string nonce = random_hex(16);  // Nobody can guess it, and each answer has its own.
   std::string page = replace_all(kStatusPage, kNonceMark, nonce);
   return HttpResponse{
       200,

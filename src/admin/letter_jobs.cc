@@ -78,8 +78,7 @@ class BaseJob : public LetterJob {
  public:
   BaseJob(ControlServer& server, std::uint64_t session, ControlTarget& target, LetterOrder order,
           Now now)
-      : server_(server),
-        session_(session),
+      : LetterJob(server, session),
         target_(target),
         order_(std::move(order)),
         cursor_(*target.letters(), order_.filter),
@@ -118,16 +117,6 @@ class BaseJob : public LetterJob {
   virtual void progress(JsonWriter& json) const = 0;
   virtual std::string wait_reason() { return describe(target_.letters()->trouble()); }
 
-  void fail_with(const Error& error) { server_.finish(session_, control_error_line(error)); }
-
-  template <typename Fill>
-  void finish_with(Fill&& fill) {
-    JsonWriter json;
-    json.open_object().name("result").open_object();
-    fill(json);
-    server_.finish(session_, json.close_object().close_object().json());
-  }
-
   void write_row(const StoredLetter& letter, bool whole) {
     JsonWriter json;
     json.open_object().name("row");
@@ -135,8 +124,6 @@ class BaseJob : public LetterJob {
     server_.write_line(session_, json.close_object().json());
   }
 
-  ControlServer& server_;
-  const std::uint64_t session_;
   ControlTarget& target_;
   const LetterOrder order_;
   LetterCursor cursor_;

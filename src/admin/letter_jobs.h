@@ -11,6 +11,7 @@
 #include <string>
 
 #include "admin/control_target.h"
+#include "outrider/base/json.h"
 #include "outrider/control/control_server.h"
 
 namespace outrider {
@@ -26,16 +27,32 @@ struct LetterOrder {
 
 class LetterJob {
  public:
+  LetterJob(ControlServer& server, std::uint64_t session) : server_(server), session_(session) {}
   virtual ~LetterJob() = default;
   /// Go on; true when there is nothing left to do, also for a client that is gone. `at_place`:
   /// false while another job reads.
   virtual bool step(bool at_place, Now now) = 0;
   /// No other job may be at the place.
-  virtual bool reads() const = 0;
+  virtual bool reads() const { return false; }
   /// The pipeline is about to be removed from the process.
   virtual void forget(const ControlTarget& /*target*/) {}
   /// When step() is due although no descriptor wakes the loop.
   virtual MonoTime deadline() const = 0;
+
+ protected:
+  void fail_with(const Error& error) { server_.finish(session_, control_error_line(error)); }
+
+  /// `fill` writes the members of the result.
+  template <typename Fill>
+  void finish_with(Fill&& fill) {
+    JsonWriter json;
+    json.open_object().name("result").open_object();
+    fill(json);
+    server_.finish(session_, json.close_object().close_object().json());
+  }
+
+  ControlServer& server_;
+  const std::uint64_t session_;
 };
 
 std::unique_ptr<LetterJob> make_letter_job(ControlServer& server, std::uint64_t session,

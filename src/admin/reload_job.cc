@@ -62,8 +62,7 @@ class ReloadJob final : public LetterJob {
  public:
   ReloadJob(ControlServer& server, std::uint64_t session,
             std::shared_ptr<const ReloadReport> report, Now now)
-      : server_(server),
-        session_(session),
+      : LetterJob(server, session),
         report_(std::move(report)),
         tell_at_(now.mono + kReloadProgressInterval) {}
 
@@ -83,7 +82,6 @@ class ReloadJob final : public LetterJob {
     return false;
   }
 
-  bool reads() const override { return false; }
   MonoTime deadline() const override { return tell_at_; }
 
  private:
@@ -95,8 +93,6 @@ class ReloadJob final : public LetterJob {
     }
   }
 
-  ControlServer& server_;
-  const std::uint64_t session_;
   const std::shared_ptr<const ReloadReport> report_;
   MonoTime tell_at_;
 };

@@ -14,8 +14,7 @@ class RepublishJob final : public LetterJob {
  public:
   RepublishJob(ControlServer& server, std::uint64_t session, std::unique_ptr<Republish> republish,
                bool dry_run, Now now)
-      : server_(server),
-        session_(session),
+      : LetterJob(server, session),
         republish_(std::move(republish)),
         dry_run_(dry_run),
         progress_at_(now.mono + kProgressInterval) {}
@@ -43,7 +42,6 @@ class RepublishJob final : public LetterJob {
     return false;
   }
 
-  bool reads() const override { return false; }
   MonoTime deadline() const override {
     return std::min(republish_->deadline().value_or(progress_at_), progress_at_);
   }
@@ -73,17 +71,12 @@ class RepublishJob final : public LetterJob {
         error.message +=
             "; " + std::to_string(progress.delivered) + " rows had been delivered by then";
       }
-      server_.finish(session_, control_error_line(error));
+      fail_with(error);
       return;
     }
-    JsonWriter json;
-    json.open_object().name("result").open_object();
-    fill(json, progress);
-    server_.finish(session_, json.close_object().close_object().json());
+    finish_with([&](JsonWriter& json) { fill(json, progress); });
   }
 
-  ControlServer& server_;
-  const std::uint64_t session_;
   const std::unique_ptr<Republish> republish_;
   const bool dry_run_;
   MonoTime progress_at_;

@@ -12,8 +12,7 @@ class RestartJob final : public LetterJob {
  public:
   RestartJob(ControlServer& server, std::uint64_t session, std::vector<ControlTarget*> targets,
              Now now)
-      : server_(server),
-        session_(session),
+      : LetterJob(server, session),
         targets_(std::move(targets)),
         answer_at_(now.mono + kRestartWait) {}
 
@@ -41,13 +40,10 @@ class RestartJob final : public LetterJob {
     return true;
   }
 
-  bool reads() const override { return false; }
   void forget(const ControlTarget& target) override { std::erase(targets_, &target); }
   MonoTime deadline() const override { return answer_at_; }
 
  private:
-  ControlServer& server_;
-  const std::uint64_t session_;
   std::vector<ControlTarget*> targets_;
   const MonoTime answer_at_;
 };

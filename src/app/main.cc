@@ -31,18 +31,19 @@
 #include "commands/sql_command.h"
 #include "commands/take_over/take_over_command.h"
 #include "commands/teardown_command.h"
+#include "commands/trace/tail_command.h"
+#include "commands/trace/trace_command.h"
+#include "commands/verify/command.h"
 #include "daemon/application.h"
 #include "metrics/metrics_docs.h"
 #include "outrider/aws/credentials.h"
 #include "outrider/base/exit_code.h"
+#include "outrider/base/text.h"
 #include "outrider/base/version.h"
 #include "outrider/config/docs.h"
 #include "outrider/config/load.h"
 #include "outrider/loop/detached.h"
 #include "pipeline/pipeline_sink.h"
-#include "commands/trace/tail_command.h"
-#include "commands/trace/trace_command.h"
-#include "commands/verify/command.h"
 #ifdef OUTRIDER_DEMO
 #include "demo/demo.h"
 #endif
@@ -104,9 +105,7 @@ int run_command(ConfigFlags& flags, RunRequest request, const UntilFlags& until)
 std::string exit_codes_text() {
   std::string text = "Exit codes:\n";
   for (const ExitCodeHelp& each : kExitCodes) {
-    const std::string code = std::to_string(each.code);
-    text +=
-        "  " + code + std::string(code.size() < 5 ? 5 - code.size() : 1, ' ') + each.meaning + "\n";
+    text += "  " + padded(std::to_string(each.code), 5) + each.meaning + "\n";
   }
 #ifdef OUTRIDER_DEMO
   text += "outrider demo exits with 1 if one of its checks fails, and with 130 if interrupted.\n";
@@ -139,11 +138,18 @@ struct CommandLine {
   int code = kExitOk;
 };
 
+int reported(const Result<>& done) { return done ? kExitOk : report_error(done.error()); }
+
+/// The flags of a command that reads a configuration file, or a connector's file in its place.
+void add_source_flags(CLI::App& command, ConfigFlags& flags) {
+  add_config_flags(command, flags);
+  add_connector_flags(command, flags);
+  add_connector_tables(command, flags.connector);
+}
+
 void add_run(CLI::App& app, CommandLine& line) {
   CLI::App* run = app.add_subcommand("run", "relay events until stopped; SIGTERM stops it cleanly");
-  add_config_flags(*run, line.flags);
-  add_connector_flags(*run, line.flags);
-  add_connector_tables(*run, line.flags.connector);
+  add_source_flags(*run, line.flags);
   run->add_flag("--dry-run", line.request.dry_run,
                 "print records as JSON lines until interrupted; reads a temporary copy of the "
                 "slot, and does not touch the broker");
@@ -167,9 +173,7 @@ void add_check_config(CLI::App& app, CommandLine& line) {
   CLI::App* check = app.add_subcommand(
       "check-config",
       "check the configuration; connects to the database only with --connect or --debezium");
-  add_config_flags(*check, line.flags);
-  add_connector_flags(*check, line.flags);
-  add_connector_tables(*check, line.flags.connector);
+  add_source_flags(*check, line.flags);
   check->add_flag("--print", line.print, "show the effective values and where each came from");
   check->add_flag("--connect", line.connect, "also check the database, logging in with source.dsn");
   check->footer(
@@ -253,8 +257,7 @@ void add_init(CLI::App& app, CommandLine& line) {
     line.flags.connector.needs_kafka = false;
     line.flags.connector.makes_tables = true;
     line.init.bootstrap_servers = line.flags.connector.bootstrap_servers;
-    auto done = init_command(request_of(line.flags), line.init);
-    line.code = done ? kExitOk : report_error(done.error());
+    line.code = reported(init_command(request_of(line.flags), line.init));
   });
 }
 
@@ -262,19 +265,14 @@ void add_sql(CLI::App& app, CommandLine& line) {
   CLI::App* sql = app.add_subcommand("sql", "list the SQL helpers, or print one as a psql script");
   sql->add_option("NAME", line.sql_file, "the helper to print, such as emit or uninstall");
   sql->footer("outrider init installs them, with --with NAME or --only NAME.\n");
-  sql->callback([&line] {
-    auto done = sql_command(line.sql_file);
-    line.code = done ? kExitOk : report_error(done.error());
-  });
+  sql->callback([&line] { line.code = reported(sql_command(line.sql_file)); });
 }
 
 void add_doctor(CLI::App& app, CommandLine& line) {
   CLI::App* doctor = app.add_subcommand(
       "doctor", "check server, slot, tables, brokers and topics, and suggest fixes");
   DoctorFlags& flags = line.doctor;
-  add_config_flags(*doctor, line.flags);
-  add_connector_flags(*doctor, line.flags);
-  add_connector_tables(*doctor, line.flags.connector);
+  add_source_flags(*doctor, line.flags);
   doctor->add_option("--pipeline", flags.pipeline, "only this pipeline (default: all)");
   doctor->add_option("--topic", flags.topics, "also check this topic (may be repeated)");
   doctor->add_flag("--json", flags.json, "print one JSON object per pipeline");
@@ -290,9 +288,7 @@ void add_verify(CLI::App& app, CommandLine& line) {
   CLI::App* check = app.add_subcommand(
       "verify", "compare the rows in the outbox tables with Kafka; republish what is missing");
   verify::Options& flags = line.verify;
-  add_config_flags(*check, line.flags);
-  add_connector_flags(*check, line.flags);
-  add_connector_tables(*check, line.flags.connector);
+  add_source_flags(*check, line.flags);
   check->add_option("--pipeline", flags.pipeline, "only this pipeline (default: all)");
   add_time_range(*check, "only rows inserted", flags.since, flags.until);
   check->add_option("--time-column", flags.time_column,
@@ -327,9 +323,7 @@ void add_teardown(CLI::App& app, CommandLine& line) {
   CLI::App* teardown = app.add_subcommand(
       "teardown", "drop the slot and the publication of a stopped relay, after confirmation");
   TeardownFlags& flags = line.teardown;
-  add_config_flags(*teardown, line.flags);
-  add_connector_flags(*teardown, line.flags);
-  add_connector_tables(*teardown, line.flags.connector);
+  add_source_flags(*teardown, line.flags);
   teardown->get_option("--table")->needs("--debezium");
   teardown->add_option("--dsn", flags.dsn,
                        "an administrator's connection string (default: source.dsn)");
@@ -345,17 +339,14 @@ void add_teardown(CLI::App& app, CommandLine& line) {
       "Events that have not been published when the slot is dropped will not be published.\n");
   teardown->callback([&line] {
     line.flags.connector.needs_kafka = false;
-    auto done = teardown_command(request_of(line.flags), line.teardown);
-    line.code = done ? kExitOk : report_error(done.error());
+    line.code = reported(teardown_command(request_of(line.flags), line.teardown));
   });
 }
 
 void add_forget(CLI::App& app, CommandLine& line) {
   CLI::App* forget = app.add_subcommand(
       "forget-position", "delete the stored checkpoint after a planned move, such as pg_upgrade");
-  add_config_flags(*forget, line.flags);
-  add_connector_flags(*forget, line.flags);
-  add_connector_tables(*forget, line.flags.connector);
+  add_source_flags(*forget, line.flags);
   forget->add_option("--pipeline", line.forget.pipeline, "the pipeline, if the file has several");
   forget->add_option("--database", line.forget.database,
                      "database name (default: from source.dsn)");
@@ -364,26 +355,20 @@ void add_forget(CLI::App& app, CommandLine& line) {
   forget->footer(
       "Stop the relay first. Its next start accepts the slot's position unchecked, and cannot\n"
       "detect missed events, so do this only if you know why slot and checkpoint differ.\n");
-  forget->callback([&line] {
-    auto done = forget_command(request_of(line.flags), line.forget);
-    line.code = done ? kExitOk : report_error(done.error());
-  });
+  forget->callback(
+      [&line] { line.code = reported(forget_command(request_of(line.flags), line.forget)); });
 }
 
 void add_cleanup(CLI::App& app, CommandLine& line) {
   CLI::App* cleanup = app.add_subcommand(
       "cleanup", "show which rows and partitions cleanup.retention_ms would remove");
-  add_config_flags(*cleanup, line.flags);
-  add_connector_flags(*cleanup, line.flags);
-  add_connector_tables(*cleanup, line.flags.connector);
+  add_source_flags(*cleanup, line.flags);
   cleanup->add_option("--pipeline", line.cleanup.pipeline, "the pipeline, if the file has several");
   cleanup->add_flag("--dry-run")
       ->description("only report; rows are removed by the running relay")
       ->required();
-  cleanup->callback([&line] {
-    auto done = cleanup_command(request_of(line.flags), line.cleanup);
-    line.code = done ? kExitOk : report_error(done.error());
-  });
+  cleanup->callback(
+      [&line] { line.code = reported(cleanup_command(request_of(line.flags), line.cleanup)); });
 }
 
 void add_change_over(CLI::App& app, CommandLine& line) {
@@ -415,9 +400,7 @@ void add_take_over(CLI::App& app, CommandLine& line) {
   CLI::App* take = app.add_subcommand(
       "take-over", "take over a Debezium connector's slot without losing events");
   TakeOverFlags& flags = line.take_over;
-  add_config_flags(*take, line.flags);
-  add_connector_flags(*take, line.flags);
-  add_connector_tables(*take, line.flags.connector);
+  add_source_flags(*take, line.flags);
   take->add_option("--pipeline", flags.pipeline, "the pipeline, if the file has several");
   take->add_flag("--apply", flags.apply,
                  "carry out the steps; you are told when to stop the connector");
@@ -451,8 +434,7 @@ void add_take_over(CLI::App& app, CommandLine& line) {
     LoadRequest request = request_of(line.flags);  // Makes the source.
     std::optional<ConnectorSource>& source = line.flags.source;
     if (source) source->do_without_dead_letter_table(request);
-    auto done = take_over_command(request, source ? &*source : nullptr, line.take_over);
-    line.code = done ? kExitOk : report_error(done.error());
+    line.code = reported(take_over_command(request, source ? &*source : nullptr, line.take_over));
   });
 }
 

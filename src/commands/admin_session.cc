@@ -114,4 +114,12 @@ Result<std::string> with_prompted_password(const std::string& dsn) {
   return completed;
 }
 
+void unblock_signals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGINT);
+  sigaddset(&signals, SIGTERM);
+  static_cast<void>(sigprocmask(SIG_UNBLOCK, &signals, nullptr));
+}
+
 }  // namespace outrider

@@ -25,4 +25,7 @@ Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& connin
 /// it opens its own connection.
 Result<std::string> with_prompted_password(const std::string& dsn);
 
+/// A session's loop keeps SIGINT and SIGTERM to itself. After this they end the process again.
+void unblock_signals();
+
 }  // namespace outrider

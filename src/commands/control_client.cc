@@ -123,38 +123,6 @@ class Line {
   std::string buffer_;
 };
 
-Result<std::string> socket_path(const LoadRequest& request, const CommandFlags& flags) {
-  if (!flags.socket.empty()) {
-    return flags.socket;
-  }
-  LoadRequest lenient = request;
-  lenient.complete = false;
-  // A connector's keys say nothing about the socket, and importing them would need the database.
-  if (lenient.translate) {
-    lenient.translate = [](const std::string&) { return Result<std::string>(kImportedHead); };
-  }
-  OUTRIDER_TRY(const ConfigReport report, report_config(lenient));
-  const LoadedConfig& loaded = report.loaded;
-  // The relay judges the file for a reload, and questions must work while it is being edited.
-  const bool relay_judges = flags.command == "status" || flags.command == "reload" ||
-                            flags.command == "trace" || flags.command == "tail" ||
-                            lenient.translate;
-  const bool automatic = loaded.config.control.socket == kAutomaticSocket;
-  const bool names_socket = automatic || loaded.config.control.socket.starts_with('/');
-  if (report.problem_count > 0 && !(relay_judges && names_socket)) {
-    return fail(problems_error(report.problems, report.problem_count));
-  }
-  if (loaded.config.control.socket.empty()) {
-    return fail(ErrorKind::configuration, "no control socket is configured",
-                "name the relay's file with -c or --debezium, or its socket with --socket; if the "
-                "file has no control.socket, set it to auto and restart the relay");
-  }
-  if (automatic) {
-    return find_automatic_socket(config_file_of(request).value_or(""), has_exit_note);
-  }
-  return loaded.config.control.socket;
-}
-
 Result<Line> connect_or_explain(const std::string& path, const CommandFlags& flags) {
   Result<Line> line = Line::connect(path);
   if (line || flags.command != "status") return line;
@@ -168,7 +136,7 @@ Result<Line> connect_or_explain(const std::string& path, const CommandFlags& fla
 
 Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
   OUTRIDER_TRY(const ControlArguments arguments, control_arguments(flags));
-  OUTRIDER_TRY(const std::string path, socket_path(request, flags));
+  OUTRIDER_TRY(const std::string path, control_socket_path(request, flags));
   OUTRIDER_TRY(Line line, connect_or_explain(path, flags));
   line.send_all(control_request_line(flags.command, arguments) + "\n");
   const char* file_option = request.translate ? "--debezium " : "-c ";
@@ -247,7 +215,35 @@ std::optional<std::int64_t> parse_age(std::string_view text) {
 }
 
 Result<std::string> control_socket_path(const LoadRequest& request, const CommandFlags& flags) {
-  return socket_path(request, flags);
+  if (!flags.socket.empty()) {
+    return flags.socket;
+  }
+  LoadRequest lenient = request;
+  lenient.complete = false;
+  // A connector's keys say nothing about the socket, and importing them would need the database.
+  if (lenient.translate) {
+    lenient.translate = [](const std::string&) { return Result<std::string>(kImportedHead); };
+  }
+  OUTRIDER_TRY(const ConfigReport report, report_config(lenient));
+  const LoadedConfig& loaded = report.loaded;
+  // The relay judges the file for a reload, and questions must work while it is being edited.
+  const bool relay_judges = flags.command == "status" || flags.command == "reload" ||
+                            flags.command == "trace" || flags.command == "tail" ||
+                            lenient.translate;
+  const bool automatic = loaded.config.control.socket == kAutomaticSocket;
+  const bool names_socket = automatic || loaded.config.control.socket.starts_with('/');
+  if (report.problem_count > 0 && !(relay_judges && names_socket)) {
+    return fail(problems_error(report.problems, report.problem_count));
+  }
+  if (loaded.config.control.socket.empty()) {
+    return fail(ErrorKind::configuration, "no control socket is configured",
+                "name the relay's file with -c or --debezium, or its socket with --socket; if the "
+                "file has no control.socket, set it to auto and restart the relay");
+  }
+  if (automatic) {
+    return find_automatic_socket(config_file_of(request).value_or(""), has_exit_note);
+  }
+  return loaded.config.control.socket;
 }
 
 Result<RelayReply> query_relay(const std::string& socket, std::string_view command,

@@ -1,9 +1,7 @@
 #include "commands/start_check.h"
 
 #include <memory>
-#include <string>
 #include <utility>
-#include <vector>
 
 #include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_polling.h"
@@ -11,9 +9,7 @@
 #include "commands/match_faults.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
-#include "postgres/client/sql_session.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/schema/outbox_access.h"

@@ -1,7 +1,6 @@
 #include "commands/teardown_command.h"
 
 #include <algorithm>
-#include <csignal>
 #include <cstdio>
 #include <memory>
 #include <utility>
@@ -196,10 +195,8 @@ std::string foreign_statement(const Found& found, const PipelineConfig& pipeline
 Result<> check_owner(SqlSession& session, const Found& found, const PipelineConfig& pipeline) {
   OUTRIDER_TRY(const QueryResult rows, session.query(foreign_statement(found, pipeline)));
   if (rows.rows.empty()) return {};
-  std::string all;
-  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    all += (all.empty() ? "" : ", ") + rows.text(row, "what");
-  }
+  const std::string all =
+      join(rows.rows, ", ", [](const auto& row) { return row[0].value_or(""); });
   return fail(left_behind(
       Error{ErrorKind::configuration,
             "role \"" + found.server.role + "\" does not own " + all + ": nothing was dropped",
@@ -295,11 +292,7 @@ void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, boo
 
 /// Only "yes" is an agreement; the signals end the wait, as the session keeps them to itself.
 bool agreed() {
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGINT);
-  sigaddset(&signals, SIGTERM);
-  static_cast<void>(sigprocmask(SIG_UNBLOCK, &signals, nullptr));
+  unblock_signals();
   std::printf("Go on? Type yes: ");
   std::fflush(stdout);
   std::string answer;

@@ -73,7 +73,7 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
                                         : doctor_text(pipeline.name, checks, flags.all);
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
-    if (count(checks).fail > 0) code = kExitChecksFailed;
+    if (count(checks, Verdict::fail) > 0) code = kExitChecksFailed;
   }
   return code;
 }

@@ -6,7 +6,6 @@
 #include "commands/doctor/doctor_input.h"
 #include "commands/match_faults.h"
 #include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
 
 namespace outrider {
 namespace {

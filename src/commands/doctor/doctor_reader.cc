@@ -1,13 +1,14 @@
 #include "commands/doctor/doctor_reader.h"
 
 #include <algorithm>
-#include <csignal>
 #include <filesystem>
 #include <memory>
 #include <utility>
 
+#include "commands/admin_session.h"
 #include "commands/doctor/doctor_polling.h"
 #include "commands/forget_command.h"
+#include "commands/init_targets.h"
 #include "commands/match_faults.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
@@ -30,27 +31,11 @@ namespace {
 
 constexpr char kName[] = "outrider_doctor";
 
-/// The sessions' loops keep the signals to themselves; what follows should end by them.
-void unblock_signals() {
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGINT);
-  sigaddset(&signals, SIGTERM);
-  static_cast<void>(sigprocmask(SIG_UNBLOCK, &signals, nullptr));
-}
-
 /// Where this user may not look, the relay's user may: that counts as there.
 bool has_folder(const std::filesystem::path& file) {
   std::error_code ignored;
   const auto folder = std::filesystem::status(file.parent_path(), ignored);
   return !std::filesystem::status_known(folder) || std::filesystem::is_directory(folder);
-}
-
-/// A conninfo of these parameters.
-std::string conninfo_of(const std::map<std::string, std::string>& parameters) {
-  return join(parameters, " ", [](const auto& each) {
-    return each.first + "=" + quote_escaping(each.second, '\'');
-  });
 }
 
 SqlSession::Options as_the_relay(const PipelineConfig& pipeline, bool replication) {
@@ -256,7 +241,7 @@ void Reader::standbys(const std::map<std::string, std::string>& parameters) {
     for (const auto& [name, items] : lists) one[name] = items[std::min(i, items.size() - 1)];
     StandbyFacts facts{one[lists.contains("host") ? "host" : "hostaddr"]};
     if (lists.contains("port")) facts.address += ":" + one["port"];
-    Result<bool> is_standby = read_standby(conninfo_of(one), facts);
+    Result<bool> is_standby = read_standby(conninfo_text(one), facts);
     if (!is_standby) facts.unreachable = is_standby.error();
     if (is_standby.value_or(true)) in_.standbys.push_back(std::move(facts));
   }

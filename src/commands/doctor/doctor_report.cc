@@ -83,9 +83,7 @@ std::string fix_text(const Fix& fix) {
 }
 
 std::string check_text(const Check& check) {
-  const std::string number = std::to_string(check.number);
-  const std::string head = std::string("  ") + label(check.outcome.verdict) + "  " +
-                           (number.size() < 2 ? " " : "") + number + "  ";
+  const std::string head = fmt::format("  {}  {:>2}  ", label(check.outcome.verdict), check.number);
   std::string line = head + padded(check.name, kNameWidth);
   line += wrapped(check.outcome.found, line.size()) + "\n";
   return line + fix_text(check.outcome.fix);
@@ -93,25 +91,9 @@ std::string check_text(const Check& check) {
 
 }  // namespace
 
-DoctorCounts count(const std::vector<Check>& checks) {
-  DoctorCounts counts;
-  for (const Check& check : checks) {
-    switch (check.outcome.verdict) {
-      case Verdict::pass:
-        ++counts.pass;
-        break;
-      case Verdict::warn:
-        ++counts.warn;
-        break;
-      case Verdict::fail:
-        ++counts.fail;
-        break;
-      case Verdict::not_applicable:
-        ++counts.not_applicable;
-        break;
-    }
-  }
-  return counts;
+std::uint64_t count(const std::vector<Check>& checks, Verdict verdict) {
+  const auto has_it = [verdict](const Check& check) { return check.outcome.verdict == verdict; };
+  return static_cast<std::uint64_t>(std::ranges::count_if(checks, has_it));
 }
 
 std::string doctor_text(const std::string& pipeline, const std::vector<Check>& checks, bool all) {
@@ -133,9 +115,9 @@ std::string doctor_text(const std::string& pipeline, const std::vector<Check>& c
     }
     text += check_text(check);
   }
-  const DoctorCounts counts = count(checks);
-  text += fmt::format("\n{} pass, {} warn, {} fail, {} not applicable{}\n", counts.pass,
-                      counts.warn, counts.fail, counts.not_applicable,
+  text += fmt::format("\n{} pass, {} warn, {} fail, {} not applicable{}\n",
+                      count(checks, Verdict::pass), count(checks, Verdict::warn),
+                      count(checks, Verdict::fail), count(checks, Verdict::not_applicable),
                       all ? "" : " (--all lists every check)");
   return failures.empty() ? text : text + wrapped(failures, 0) + "\n";
 }
@@ -155,20 +137,17 @@ std::string doctor_json(const std::string& pipeline, const std::vector<Check>& c
     json.close_object();
   }
   json.close_array();
-  const DoctorCounts counts = count(checks);
-  json.name("pass").number(std::uint64_t{counts.pass});
-  json.name("warn").number(std::uint64_t{counts.warn});
-  json.name("fail").number(std::uint64_t{counts.fail});
-  json.name("not_applicable").number(std::uint64_t{counts.not_applicable});
+  json.name("pass").number(count(checks, Verdict::pass));
+  json.name("warn").number(count(checks, Verdict::warn));
+  json.name("fail").number(count(checks, Verdict::fail));
+  json.name("not_applicable").number(count(checks, Verdict::not_applicable));
   return json.close_object().json() + "\n";
 }
 
 std::string doctor_list() {
   std::string text;
   for (const Check& row : all_checks()) {
-    const std::string number = std::to_string(row.number);
-    text += (number.size() < 2 ? " " : "") + number + "  " + padded(row.group, 20) + "  " +
-            row.name + "\n";
+    text += fmt::format("{:>2}  {:<20}  {}\n", row.number, row.group, row.name);
   }
   return text;
 }

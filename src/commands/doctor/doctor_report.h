@@ -12,14 +12,7 @@
 
 namespace outrider {
 
-struct DoctorCounts {
-  std::size_t pass = 0;
-  std::size_t warn = 0;
-  std::size_t fail = 0;
-  std::size_t not_applicable = 0;
-};
-
-DoctorCounts count(const std::vector<Check>& checks);
+std::uint64_t count(const std::vector<Check>& checks, Verdict verdict);
 
 /// The warnings and failures with their repairs, or `all` checks; then a summary.
 std::string doctor_text(const std::string& pipeline, const std::vector<Check>& checks,

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <utility>
 
 #include "commands/init_targets.h"
 #include "commands/sharing/pipeline_traces.h"

@@ -5,7 +5,6 @@
 
 #include "commands/match_faults.h"
 #include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
 #include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {

@@ -3,8 +3,6 @@
 #include <map>
 #include <optional>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <utility>
 
 #include "commands/control_client.h"
 #include "outrider/base/parse_number.h"

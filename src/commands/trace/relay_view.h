@@ -4,7 +4,6 @@
 // ask_about_event() blocks, and fails if no relay answers or the relay rejects the request.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 

@@ -8,7 +8,6 @@
 #include <functional>
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "commands/verify/table_scan.h"
 #include "commands/verify/topic_scan.h"

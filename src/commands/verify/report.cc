@@ -116,9 +116,7 @@ std::string text_finding(const Finding& finding) {
 }
 
 std::string count_line(std::uint64_t count, const std::string& label) {
-  constexpr std::size_t kWidth = 12;
-  const std::string digits = std::to_string(count);
-  return "\n" + std::string(kWidth - std::min(kWidth, digits.size()), ' ') + digits + " " + label;
+  return fmt::format("\n{:>12} {}", count, label);
 }
 
 std::string text_repair(const RepairCounts& repair) {
