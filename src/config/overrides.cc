@@ -84,8 +84,7 @@ bool holds_secrets(const Option& option) {
 }
 
 bool names_pipeline_by_number(const Override& each) {
-  return each.segments.size() >= 2 && each.segments[0] == "pipelines" &&
-         is_number(each.segments[1]);
+  return names_pipeline(each.segments) && is_number(each.segments[1]);
 }
 
 // Kubernetes gives every pod variables for the services beside it; a service named "outrider" or
@@ -260,8 +259,7 @@ class OverrideLayer {
 
   void unknown(const Override& each) {
     // Candidates carry the pipeline that was written, so that only the rest is compared.
-    bool in_pipeline = each.segments.size() >= 2 && each.segments[0] == "pipelines";
-    std::string pipeline = in_pipeline ? each.segments[1] : "0";
+    std::string pipeline = names_pipeline(each.segments) ? each.segments[1] : "0";
     std::vector<std::string> candidates;
     for (const Option& option : options()) {
       if (option.rule.file_only) {

@@ -134,10 +134,11 @@ Fault take(const Option& option, std::uint8_t& word, const Node& node) {
   return mismatch(option, node, false, near.empty() ? "" : "did you mean \"" + near + "\"?");
 }
 
-Fault take_list(const Option& option, const Node& node, std::vector<std::string>& texts) {
+Fault take(const Option& option, std::vector<std::string>& field, const Node& node) {
   if (node.kind != Node::Kind::list || (node.items.empty() && !option.rule.may_be_empty)) {
     return mismatch(option, node, false);
   }
+  std::vector<std::string> texts;
   for (const Node& item : node.items) {
     if (item.kind != Node::Kind::scalar || item.text.empty()) {
       return mismatch(option, item, false);
@@ -150,21 +151,13 @@ Fault take_list(const Option& option, const Node& node, std::vector<std::string>
     }
     texts.push_back(item.text);
   }
-  return {};
-}
-
-Fault take(const Option& option, std::vector<std::string>& field, const Node& node) {
-  std::vector<std::string> texts;
-  if (Fault fault = take_list(option, node, texts)) {
-    return fault;
-  }
   field = std::move(texts);
   return {};
 }
 
 Fault take(const Option& option, std::vector<HeaderColumn>& field, const Node& node) {
   std::vector<std::string> texts;
-  if (Fault fault = take_list(option, node, texts)) {
+  if (Fault fault = take(option, texts, node)) {
     return fault;
   }
   std::vector<HeaderColumn> headers;
@@ -181,28 +174,18 @@ Fault take(const Option& option, std::vector<HeaderColumn>& field, const Node& n
   return {};
 }
 
-Fault take_entry(const Option&, std::map<std::string, std::string>& field, const std::string& key,
-                 const Node& node) {
+template <typename Value>
+Fault take_entry(std::map<std::string, Value>& field, const std::string& key, const Node& node) {
+  constexpr bool kIsSecret = std::is_same_v<Value, SecretText>;
   if (node.kind != Node::Kind::scalar || node.text.find('\0') != std::string::npos) {
     return ValueFault{node.line, node.column, key,
-                      found_text(node, false) + "; allowed: a text, number or boolean"};
+                      found_text(node, kIsSecret) + "; allowed: a text, number or boolean"};
   }
-  field[key] = node.text;
-  return {};
-}
-
-Fault take_entry(const Option&, std::map<std::string, SecretText>& field, const std::string& key,
-                 const Node& node) {
-  if (node.kind != Node::Kind::scalar || node.text.find('\0') != std::string::npos) {
-    return ValueFault{node.line, node.column, key,
-                      found_text(node, true) + "; allowed: a text, number or boolean"};
-  }
-  SecretText value{node.text};
-  if (Result<void> checked = check_references(value); !checked) {
+  if (const Result<> checked = kIsSecret ? check_references({node.text}) : Result<>(); !checked) {
     return ValueFault{node.line, node.column, key,
                       checked.error().message + "; " + checked.error().hint};
   }
-  field[key] = std::move(value);
+  field[key] = Value{node.text};
   return {};
 }
 
@@ -218,7 +201,7 @@ Fault take(const Option& option, std::map<std::string, Value>& field, const Node
       return ValueFault{
           key.line, key.column, {}, "a key here must be a name; found " + kind_text(key)};
     }
-    if (Fault fault = take_entry(option, entries, key.text, node.items[i])) {
+    if (Fault fault = take_entry(entries, key.text, node.items[i])) {
       return fault;
     }
   }
@@ -307,9 +290,9 @@ std::optional<ValueFault> assign_entry(const Option& option, const Field& field,
     if (Fault fault = to_usual_form(option, field, map)) {
       return fault;
     }
-    return take_entry(option, **texts, key, map.items.front());
+    return take_entry(**texts, key, map.items.front());
   }
-  return take_entry(option, **std::get_if<std::map<std::string, SecretText>*>(&field), key, node);
+  return take_entry(**std::get_if<std::map<std::string, SecretText>*>(&field), key, node);
 }
 
 std::string_view type_name(const Field& field) {

@@ -55,10 +55,7 @@ Error in_words_of(Error error, std::string_view pattern, std::string_view replac
       {"route.pattern", pattern}, {"route.replacement", replacement}};
   for (std::string* text : {&error.message, &error.hint}) {
     for (const auto& [ours, theirs] : names) {
-      for (std::size_t at = text->find(ours); at != std::string::npos;
-           at = text->find(ours, at + theirs.size())) {
-        text->replace(at, ours.size(), theirs);
-      }
+      *text = replace_all(*text, ours, theirs);
     }
   }
   return error;

@@ -1,5 +1,7 @@
 #include "debezium/postgres_text.h"
 
+#include <fmt/format.h>
+
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
@@ -94,12 +96,6 @@ std::optional<std::int64_t> scan_offset(Scanner& in) {
     }
   }
   return west ? -seconds : seconds;
-}
-
-std::string padded(std::int64_t value, int width) {
-  std::string digits = std::to_string(value);
-  const auto wanted = static_cast<std::size_t>(width);
-  return digits.size() < wanted ? std::string(wanted - digits.size(), '0') + digits : digits;
 }
 
 template <typename Number>
@@ -305,16 +301,15 @@ std::optional<float> read_float(std::string_view text) { return read_number(text
 
 std::string iso_date(std::int64_t epoch_day) {
   const CivilDate date = civil_date(epoch_day);
-  const std::string year = padded(std::abs(date.year), 4);
-  return (date.year < 0 ? "-" : (date.year > 9'999 ? "+" : "")) + year + "-" +
-         padded(date.month, 2) + "-" + padded(date.day, 2);
+  const char* const sign = date.year < 0 ? "-" : (date.year > 9'999 ? "+" : "");
+  return fmt::format("{}{:04}-{:02}-{:02}", sign, std::abs(date.year), date.month, date.day);
 }
 
 std::string iso_time(std::int64_t micros_of_day, int digits) {
   const std::int64_t seconds = micros_of_day / kSecondMicros;
-  std::string text = padded(seconds / 3'600, 2) + ":" + padded(seconds / 60 % 60, 2) + ":" +
-                     padded(seconds % 60, 2);
-  std::string fraction = padded(micros_of_day % kSecondMicros, 6);
+  std::string text =
+      fmt::format("{:02}:{:02}:{:02}", seconds / 3'600, seconds / 60 % 60, seconds % 60);
+  std::string fraction = fmt::format("{:06}", micros_of_day % kSecondMicros);
   if (digits >= 0) {
     fraction.resize(static_cast<std::size_t>(digits), '0');
   } else {

@@ -27,27 +27,21 @@ class PipelineChecker {
   }
 
  private:
-  static Result<> map(const OutboxConfig& outbox, const RouteConfig& route) {
-    OUTRIDER_TRY(make_record_mapper(outbox, route));
-    return {};
+  template <typename T>
+  void add(Result<T> made) {
+    if (!made) check_.problems.push_back(std::move(made).error());
   }
 
   // Validates the `outbox` and `route` sections separately, so that an error in one does not hide
   // an error in the other, and then together.
   void rows() {
-    if (config_.route.router == RouterKind::debezium) {
-      if (auto made = make_mapper(config_, WallTime{}); !made) {
-        check_.problems.push_back(std::move(made).error());
-      }
-      return;
-    }
     const std::size_t before = check_.problems.size();
-    check_.add(map(config_.outbox, {}));
-    check_.add(map({}, config_.route));
+    if (config_.route.router == RouterKind::native) {
+      add(make_record_mapper(config_.outbox, {}));
+      add(make_record_mapper({}, config_.route));
+    }
     if (check_.problems.size() == before) {
-      if (auto made = make_mapper(config_, WallTime{}); !made) {
-        check_.problems.push_back(std::move(made).error());
-      }
+      add(make_mapper(config_, WallTime{}));
     }
   }
 
@@ -56,14 +50,11 @@ class PipelineChecker {
     if (registry.url.empty()) {
       return;
     }
-    const auto connected = connect_registry(registry, [&](const SecretText& secret) {
+    add(connect_registry(registry, [&](const SecretText& secret) {
       const char* stand_in = &secret == &registry.url ? "http://registry" : "";
       return Result<std::string>(
           check_.resolved(secret, resolve_secret(secret)).value_or(stand_in));
-    });
-    if (!connected) {
-      check_.problems.push_back(connected.error());
-    }
+    }));
   }
 
   void dsn(const SecretText& dsn, const char* name) {
@@ -79,9 +70,7 @@ class PipelineChecker {
     if (conninfo) {
       ConnectionOptions options;
       options.dsn_name = name;
-      if (auto parsed = connection_parameters(*conninfo, options, 0); !parsed) {
-        check_.problems.push_back(std::move(parsed).error());
-      }
+      add(connection_parameters(*conninfo, options, 0));
     }
   }
 

@@ -37,11 +37,8 @@ std::optional<std::size_t> find_role(std::span<const Column> columns, const std:
 }
 
 std::string joined(std::span<const Column> columns) {
-  std::string list;
-  for (const Column& column : columns) {
-    list += (list.empty() ? "\"" : ", \"") + column.name + "\"";
-  }
-  return list.empty() ? "none" : list;
+  const auto in_quotes = [](const Column& column) { return "\"" + column.name + "\""; };
+  return columns.empty() ? "none" : join(columns, ", ", in_quotes);
 }
 
 /// Collects what is missing, so that one start names it all.

@@ -1,7 +1,6 @@
 #include "debezium/connect/avro_converter.h"
 
 #include <optional>
-#include <utility>
 
 #include "debezium/connect/avro_schema.h"
 #include "debezium/connect/avro_value.h"

@@ -5,7 +5,6 @@
 // that a connector has registered. Pure. Errors: `poison`, for names that are invalid in Avro.
 #pragma once
 
-#include <cstdint>
 #include <string>
 
 #include "outrider/base/result.h"

@@ -1,5 +1,7 @@
 #include "debezium/java/java_date.h"
 
+#include <fmt/format.h>
+
 #include <array>
 #include <string_view>
 
@@ -23,16 +25,9 @@ CivilDate julian_date(std::int64_t epoch_days) {
           days - (march_month * 153 + 2) / 5 + 1};
 }
 
-std::string with_zeros(std::int64_t value, std::size_t width) {
-  std::string digits = std::to_string(value);
-  if (digits.size() < width) digits.insert(0, width - digits.size(), '0');
-  return digits;
-}
-
 std::string clock_text(std::int64_t ms_of_day) {
   const std::int64_t seconds = ms_of_day / 1000;
-  return with_zeros(seconds / 3600, 2) + ":" + with_zeros(seconds / 60 % 60, 2) + ":" +
-         with_zeros(seconds % 60, 2);
+  return fmt::format("{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
 }
 
 }  // namespace
@@ -44,21 +39,19 @@ std::string java_date_text(std::int64_t epoch_ms) {
       "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
   const std::int64_t days = floor_divide(epoch_ms, kDayMs);
   const CivilDate day = days < kGregorianSince ? julian_date(days) : civil_date(days);
-  std::string text(kWeekdays[static_cast<std::size_t>(days - floor_divide(days, 7) * 7)]);
-  text += ' ';
-  text += kMonths[static_cast<std::size_t>(day.month - 1)];
-  text += ' ' + with_zeros(day.day, 2) + ' ' + clock_text(epoch_ms - days * kDayMs) + " UTC ";
-  return text + std::to_string(day.year);
+  return fmt::format("{} {} {:02} {} UTC {}",
+                     kWeekdays[static_cast<std::size_t>(days - floor_divide(days, 7) * 7)],
+                     kMonths[static_cast<std::size_t>(day.month - 1)], day.day,
+                     clock_text(epoch_ms - days * kDayMs), day.year);
 }
 
 std::string java_header_date(std::int64_t epoch_ms) {
   const std::int64_t days = floor_divide(epoch_ms, kDayMs);
   const std::int64_t ms_of_day = epoch_ms - days * kDayMs;
-  const std::string clock = clock_text(ms_of_day) + "." + with_zeros(ms_of_day % 1000, 3) + "Z";
+  const std::string clock = fmt::format("{}.{:03}Z", clock_text(ms_of_day), ms_of_day % 1000);
   if (epoch_ms < kDayMs) return clock;
   const CivilDate day = civil_date(days);
-  const std::string date =
-      with_zeros(day.year, 4) + "-" + with_zeros(day.month, 2) + "-" + with_zeros(day.day, 2);
+  const std::string date = fmt::format("{:04}-{:02}-{:02}", day.year, day.month, day.day);
   return ms_of_day == 0 ? date : date + "T" + clock;
 }
 

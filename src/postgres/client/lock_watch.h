@@ -5,7 +5,6 @@
 // a Connection. Thread: loop. It has no errors: if its query fails, the wait goes unexplained.
 #pragma once
 
-#include <chrono>
 #include <optional>
 #include <string>
 

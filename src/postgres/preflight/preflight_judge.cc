@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "outrider/base/text.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/event_warnings.h"
@@ -166,8 +167,7 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
 std::string wal2json_name(const std::string& name) {
   std::string escaped;
   for (const char c : name) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       c == '_' || static_cast<unsigned char>(c) >= 0x80;
+    const bool plain = is_alnum(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
     if (!plain) {
       escaped += '\\';
     }

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <string_view>
 
 #include "outrider/base/murmur2.h"
+#include "outrider/base/parse_number.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/schema/message_schema.h"
@@ -26,10 +26,7 @@ bool flag(const QueryResult& rows, std::size_t row, std::string_view name) {
 
 template <typename T = std::int64_t>
 T number(const QueryResult& rows, std::size_t row, std::string_view name, T otherwise = 0) {
-  const std::string text = rows.text(row, name);
-  T value = otherwise;
-  std::from_chars(text.data(), text.data() + text.size(), value);
-  return value;
+  return parse_number<T>(rows.text(row, name)).value_or(otherwise);
 }
 
 /// The server formats all settings for each scan of pg_settings, so one scan serves a statement.

@@ -16,12 +16,6 @@ struct Token {
   bool quoted = false;
 };
 
-bool equal_without_case(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) {
-           return to_lower(x) == to_lower(y);
-         });
-}
-
 bool is_name_character(char c) {
   return is_alnum(c) || c == '_' || c == '$' || static_cast<unsigned char>(c) >= 0x80;
 }
@@ -81,7 +75,7 @@ bool counts_as_synchronous(const std::string& synchronous_standby_names,
     const bool is_punctuation =
         !token.quoted && (token.text == "," || token.text == "(" || token.text == ")");
     return !is_punctuation &&
-           (token.text == "*" || equal_without_case(token.text, application_name));
+           (token.text == "*" || to_lower(token.text) == to_lower(application_name));
   });
 }
 

@@ -1,8 +1,5 @@
 #include "postgres/replication/commit_gate.h"
 
-#include <string>
-#include <utility>
-
 namespace outrider {
 
 bool CommitGate::passes(const XLogData& data, MonoTime now) {

@@ -6,7 +6,6 @@
 #include <map>
 #include <optional>
 
-#include "outrider/base/clock.h"
 #include "outrider/config/config.h"
 #include "outrider/ports/position.h"
 #include "postgres/client/notes.h"

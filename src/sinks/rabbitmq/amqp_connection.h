@@ -6,9 +6,7 @@
 // EXTERNAL) if the password is empty or the broker does not offer PLAIN, and PLAIN otherwise.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>

@@ -1,7 +1,6 @@
 #include "sinks/sqs/sqs_target.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "outrider/aws/tokens.h"
 #include "outrider/base/text.h"

@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <utility>
-#include <vector>
 
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
