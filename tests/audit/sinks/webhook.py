@@ -53,15 +53,16 @@ def _statuses(*codes, headers=()):
 class Pause:
     """Asks for a pause at a moment when no request can be on its way.
 
-    It holds every answer for a second, until all of the relay's requests are open. The last of them
-    gets the Retry-After, and the others then succeed, which invites the relay to go on. Any request
-    before `until` has therefore started too early, and no allowance is made.
+    It holds answers in rounds of a second, until one has all of the relay's requests open. The last
+    of them gets the Retry-After, and the others then succeed, which invites the relay to go on. Any
+    request before `until` has therefore started too early, and no allowance is made.
     """
 
     def __init__(self, status, as_date):
         self._status = status
         self._as_date = as_date
-        self._held = collections.deque()
+        self._round_end = 0
+        self._held = 0
         self.until = None
         self.early = []
 
@@ -74,13 +75,14 @@ class Pause:
         return Answer(self._status, retry_after=math.ceil(self.early[-1]))
 
     def _hold(self, request):
+        if request.arrived >= self._round_end:
+            self._round_end, self._held = request.arrived + _HELD_S, 0
+        self._held += 1
         now = time.monotonic()
-        self._held.append(request.arrived)
+        left_s = self._round_end - now
         # The relay must get the Retry-After well before an answer that frees another request.
-        while self._held and now - self._held[0] > _HELD_S / 2:
-            self._held.popleft()
-        if len(self._held) < REQUESTS_MAX:
-            return Answer(200, delay_s=_HELD_S)
+        if self._held < REQUESTS_MAX or left_s < _HELD_S / 2:
+            return Answer(200, delay_s=max(left_s, _LATENCY_S))
         self.until = now + _PAUSE_S
         date = email.utils.formatdate(math.ceil(time.time()) + _PAUSE_S, usegmt=True)
         return Answer(self._status, retry_after=date if self._as_date else _PAUSE_S)
@@ -270,8 +272,10 @@ class Broker:
 
     def _ask_for_pause(self):
         pause = Pause(*next(self._pauses))
-        self._fault = pause.answer
+        # Polling may hold a batch of too few keys to open all requests, so that one goes first.
+        self._episode.catch_up()
         self._episode.load.large(_ROWS_A_FAULT)
+        self._fault = pause.answer
         self._episode.effect(lambda: pause.until)
         return pause
 
