@@ -46,11 +46,11 @@ std::string holder_sql(const std::string& slot, std::int64_t evict_after_ms) {
       "pg_catalog.pg_replication_slots s LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = "
       "s.active_pid LEFT JOIN pg_catalog.pg_stat_replication r ON r.pid = s.active_pid";
   if (evict_after_ms != 0) {
-    const std::string silent =
-        "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - r.reply_time) * 1000)::bigint";
-    columns += ", " + silent + " AS silent_ms, CASE WHEN " + silent +
-               " >= " + std::to_string(evict_after_ms) +
+    columns += ", h.silent_ms, CASE WHEN h.silent_ms >= " + std::to_string(evict_after_ms) +
                " THEN pg_catalog.pg_terminate_backend(s.active_pid) END AS evicted";
+    from +=
+        ", LATERAL (SELECT (EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - r.reply_time) * "
+        "1000)::bigint AS silent_ms) h";
   }
   return "SELECT " + columns + " FROM " + from + " WHERE s.slot_name = " + quote_literal(slot);
 }
