@@ -6,7 +6,7 @@
 readonly PACKAGES_BUILD="g++ cmake ninja-build pkgconf libpq-dev librdkafka-dev libspdlog-dev \
 libfmt-dev libyaml-cpp-dev libcli11-dev libexpected-dev prometheus-cpp-dev \
 libmicrohttpd-dev libpcre2-dev libmimalloc-dev rapidjson-dev libutfcpp-dev libcurl4-openssl-dev \
-libssl-dev librabbitmq-dev"
+libssl-dev librabbitmq-dev libnats-dev"
 readonly PACKAGES_BUILD_TESTS="$PACKAGES_BUILD git ccache libgtest-dev libgmock-dev \
 libbenchmark-dev"
 readonly PACKAGES_DEMO="$PACKAGES_BUILD postgresql-MAJOR postgresql-MAJOR-wal2json kcat"
@@ -14,7 +14,7 @@ readonly PACKAGES_TEST="$PACKAGES_DEMO $PACKAGES_BUILD_TESTS postgresql-MAJOR-re
 libpqxx-dev default-jre-headless maven python3 python3-psycopg2 python3-pytest \
 dpkg-dev file rpm shellcheck systemd strace time pgbouncer python3-yaml python3-jsonschema \
 python3-pytest-xdist python3-pika postgresql-MAJOR-decoderbufs python3-confluent-kafka \
-python3-sqlalchemy python3-venv"
+python3-sqlalchemy python3-venv nats-server"
 readonly PACKAGES_BROWSER="chromium-headless-shell"  # About 105 MB; the status page only.
 readonly PACKAGES_MICRO="libbenchmark-dev"
 readonly PACKAGES_PACKAGE="git ca-certificates cmake dpkg-dev file python3 rpm"

@@ -8,6 +8,7 @@
 
 #include "outrider/config/sink_info.h"
 #include "sinks/kafka/config/settings.h"
+#include "sinks/nats/config/settings.h"
 #include "sinks/rabbitmq/config/settings.h"
 #include "sinks/sqs/config/settings.h"
 #include "sinks/webhook/config/settings.h"
@@ -18,7 +19,8 @@ namespace outrider {
   SINK(kafka, KafkaConfig)       \
   SINK(rabbitmq, RabbitMqConfig) \
   SINK(sqs, SqsConfig)           \
-  SINK(webhook, WebhookConfig)
+  SINK(webhook, WebhookConfig)   \
+  SINK(nats, NatsConfig)
 
 #define OUTRIDER_SINK(name, Settings) name,
 enum class SinkKind : std::uint8_t { OUTRIDER_SINKS(OUTRIDER_SINK) };

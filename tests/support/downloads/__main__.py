@@ -10,6 +10,7 @@ _DOWNLOADS = {
     "elasticmq": "servers.elasticmq:fetch_libs",
     "kafka": "servers.kafka_broker:fetch_libs",
     "librdkafka": "downloads.shipped_librdkafka:fetch",
+    "nats": "downloads.nats_tools:fetch",
     "patroni": "servers.patroni:fetch",
     "postgres": "servers.postgres_majors:fetch",
     "promtool": "downloads.promtool:fetch",

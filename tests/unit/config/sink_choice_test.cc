@@ -50,7 +50,7 @@ TEST(SinkChoice, TwoAreRefusedWithBothPlaces) {
 TEST(SinkChoice, NoneIsRefusedWithAllThree) {
   EXPECT_THAT(problem_of(sinkless_file()),
               AllOf(HasSubstr("kafka.bootstrap_servers"), HasSubstr("names no sink"),
-                    HasSubstr("rabbitmq.hosts, sqs.queue_url or webhook.url")));
+                    HasSubstr("rabbitmq.hosts, sqs.queue_url, webhook.url or nats.servers")));
 }
 
 TEST(SinkChoice, AMistakeInASectionDoesNotAskForKafka) {

@@ -1,0 +1,20 @@
+set(OUTRIDER_NATS AUTO CACHE STRING "The NATS sink, through nats.c: ON, OFF or AUTO")
+if(OUTRIDER_NATS STREQUAL "AUTO")
+  pkg_check_modules(NATS QUIET IMPORTED_TARGET GLOBAL libnats>=3.4)
+elseif(OUTRIDER_NATS)
+  pkg_check_modules(NATS REQUIRED IMPORTED_TARGET GLOBAL libnats>=3.4)
+endif()
+if(NOT TARGET PkgConfig::NATS)
+  message(STATUS "NATS sink: left out, since it needs nats.c")
+  add_library(outrider_no_nats STATIC driver.cc)
+  target_link_libraries(outrider_no_nats PUBLIC outrider_keyed)
+  target_link_libraries(outrider_sinks INTERFACE outrider_no_nats)
+  return()
+endif()
+message(STATUS "NATS sink: nats.c ${NATS_VERSION}")
+
+find_package(OpenSSL 3 REQUIRED) # A static nats.c does not name it.
+
+outrider_sink(nats outrider_keyed)
+target_link_libraries(outrider_nats PRIVATE PkgConfig::NATS OpenSSL::SSL)
+target_compile_definitions(outrider_nats PUBLIC OUTRIDER_NATS_VERSION="${NATS_VERSION}")

@@ -1,0 +1,51 @@
+// The options of the section `nats`, in the order of the documentation.
+#include "config/sink_options.h"
+
+namespace outrider {
+namespace {
+
+constexpr Section kNatsSections[] = {{"pipelines[].nats", "See [NATS](../sinks/nats.md)."}};
+
+const Option kNatsOptions[] = {
+    {PIPELINE_OPTION(nats.servers),
+     "Servers, tried in turn: `host`, `nats://host:4222` or `tls://host`, with commas or as a "
+     "list.",
+     {.required = true, .commas = true}},
+    {PIPELINE_OPTION(nats.username), "User that the relay logs in as.", {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.password),
+     "That user's password.",
+     {.may_be_empty = true, .hidden = true}},
+    {PIPELINE_OPTION(nats.token), "Token to log in with.", {.may_be_empty = true, .hidden = true}},
+    {PIPELINE_OPTION(nats.nkey), "Public nkey to log in with, `U…`.", {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.jwt), "User JWT to log in with.", {.may_be_empty = true, .hidden = true}},
+    {PIPELINE_OPTION(nats.seed),
+     "Seed of nkey or jwt, `SU…`.",
+     {.may_be_empty = true, .hidden = true}},
+    {PIPELINE_OPTION(nats.credentials_file),
+     "A `.creds` file to log in with.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.ca_file),
+     "PEM file of further authorities to trust.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.certificate_file),
+     "PEM file of the client certificate.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.key_file),
+     "Its unencrypted key, if in another file.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.inbox_prefix), "Start of the subjects for acknowledgements.", {}},
+    {PIPELINE_OPTION(nats.key_header), "Header for the key. Empty: none.", {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.tombstones), "Send a record without a value as an empty message.", {}},
+    {PIPELINE_OPTION(nats.in_flight_max),
+     "Unacknowledged messages at once.",
+     {.min = 1, .max = 8'192}},
+    {PIPELINE_OPTION(nats.timeout_ms),
+     "Longest wait for a connection or an acknowledgement. It grows on a slow link.",
+     {.min = 100, .max = kHourMs}},
+};
+
+}  // namespace
+
+SinkOptions nats_options() { return {kNatsSections, kNatsOptions, nullptr}; }
+
+}  // namespace outrider

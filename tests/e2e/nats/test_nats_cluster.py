@@ -1,0 +1,39 @@
+"""What only a cluster of NATS does: elections, lame-duck mode, and ids that it has not stored."""
+
+import pytest
+
+from support.rigs.nats_rig import assert_each_once_in_order, start, until, wait_status
+from support.servers.nats import NatsCluster
+
+# Any fault that is taken for a missing stream then loses its place.
+TO_LETTERS = {"dead_letters": {"on_topic_error": "dead_letter"}}
+
+
+@pytest.mark.parametrize("end", [pytest.param("kill", marks=pytest.mark.full), "lame_duck"])
+def test_the_relay_finds_another_node_when_the_leader_goes(sink_rig, generation, end):
+    with NatsCluster(generation) as cluster:
+        r = sink_rig(cluster, over=TO_LETTERS)
+        leader = cluster.leader(r.topic, whole=True)
+        r.pipeline["nats"] = {"servers": f"127.0.0.1:{leader.port}", "timeout_ms": 2000}
+        r.relay.write_config()
+        start(r).numbers(1500, keys=3)
+        until(lambda: cluster.count(r.topic), "the first events")
+        getattr(leader, end)()
+        r.numbers(100, start=1501, keys=3)
+        r.wait_confirmed()
+        cluster.addresses.remove(f"127.0.0.1:{leader.port}")
+        cluster.disconnect()
+        assert_each_once_in_order(r, 1600, 3)
+
+
+@pytest.mark.full
+def test_a_duplicate_with_sequence_0_is_stored_in_the_end(sink_rig):
+    with NatsCluster("2.10") as cluster:
+        r = sink_rig(cluster, over=TO_LETTERS)
+        cluster.change(r.topic, max_msgs=2, duplicate_window=20 * 10**9)
+        start(r).numbers(5)
+        wait_status(r, "DUPLICATE_NOT_STORED")
+        cluster.change(r.topic, max_msgs=-1)
+        assert cluster.count(r.topic) == 2
+        wait_status(r, "duplicate_window")
+        assert_each_once_in_order(r, 5, 1)
