@@ -16,10 +16,12 @@
 #include "sim/sim_world.h"
 #include "sinks/kafka/producer.h"
 #include "sinks/keyed/keyed_sink.h"
+#include "sinks/nats/nats_transport.h"
 #include "sinks/sqs/sqs_transport.h"
 #include "sinks/stdout/ndjson_sink.h"
 #include "sinks/webhook/webhook_transport.h"
 #include "support/cpp/fake_checkpoints.h"
+#include "support/cpp/fake_nats.h"
 #include "support/cpp/fake_sqs.h"
 #include "support/cpp/fake_transport.h"
 #include "support/cpp/mock_broker.h"
@@ -343,6 +345,62 @@ class WebhookHarness final : public SinkHarness, private FakeHttp {
   std::optional<KeyedSink> sink_;
 };
 
+#ifdef OUTRIDER_TESTS_NATS
+/// The harness is the stream too. Stalled, it gives the two answers that only look final.
+class NatsHarness final : public SinkHarness, private FakeNats {
+ public:
+  NatsHarness() {
+    config_.servers.raw = address();
+    config_.timeout_ms = 120'000;
+    replace_process();
+  }
+
+  EventSink& sink() override { return *sink_; }
+  CheckpointStore& store() override { return sink_->checkpoints(); }
+  Now now() const override { return SystemClock().now(); }
+  void wait() override {
+    serve();
+    loop_->wait(earliest(now().mono + std::chrono::milliseconds(1), sink_->deadline()));
+  }
+  std::vector<SeenRecord> read() override { return seen_; }
+  bool asks_the_broker_first() const override { return false; }
+
+  void set_fault(SinkFault fault) override {
+    fault_ = fault;
+    table_.write_error = fault == SinkFault::stalled ? "53100" : "";
+  }
+
+  void replace_process() override {
+    sink_.emplace(
+        make_nats_transport(*loop_, config_).value(),
+        make_checkpoint_table(
+            *loop_, PipelineConfig{}, {}, [](const SourceNote&) {}, database_.connector()));
+  }
+
+ private:
+  std::string answer(const std::string& head, const std::string& body) override {
+    if (fault_ == SinkFault::stalled) {
+      return ++refusals_ % 2 == 0 ? "429" : R"({"stream":"S","seq":0,"duplicate":true})";
+    }
+    if (fault_ == SinkFault::too_large && body.size() >= 100) {
+      return R"({"error":{"err_code":10054}})";
+    }
+    const std::size_t key = head.find("\nkey: ") + 6;
+    seen_.push_back({head.substr(key, head.find('\r', key) - key), body});
+    return R"({"stream":"S","seq":1})";
+  }
+
+  NatsConfig config_;
+  SinkFault fault_ = SinkFault::none;
+  int refusals_ = 0;
+  std::vector<SeenRecord> seen_;
+  FakePostgres database_;
+  FakeCheckpointTable table_{database_};
+  std::unique_ptr<EventLoop> loop_ = EventLoop::create().value();
+  std::optional<KeyedSink> sink_;
+};
+#endif
+
 template <typename Harness, auto... arguments>
 std::unique_ptr<SinkHarness> make() {
   return std::make_unique<Harness>(arguments...);
@@ -381,6 +439,13 @@ INSTANTIATE_TEST_SUITE_P(Http, RejectingSinkContract, Values(kWebhook, kBatches)
                          PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Http, DurableSinkContract, Values(kWebhook, kBatches),
                          PrintToStringParamName());
+
+#ifdef OUTRIDER_TESTS_NATS
+constexpr SinkUnderTest kNats{"NATS", make<NatsHarness>};
+INSTANTIATE_TEST_SUITE_P(Nats, SinkContract, Values(kNats), PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Nats, RejectingSinkContract, Values(kNats), PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Nats, DurableSinkContract, Values(kNats), PrintToStringParamName());
+#endif
 
 #ifdef OUTRIDER_TESTS_RABBITMQ
 constexpr SinkUnderTest kRabbit{"RabbitMQ", make<RabbitHarness>};

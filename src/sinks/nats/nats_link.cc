@@ -2,7 +2,6 @@
 
 #include <nats/nats.h>
 #include <poll.h>
-#include <pthread.h>
 
 #include <cstdlib>
 #include <cstring>
@@ -260,8 +259,9 @@ Error nats_unreachable(const std::string& address, const std::string& how) {
 
 NatsLink::NatsLink(const NatsAccess& access, const NatsServer& server)
     : shared_(new Shared{access, server}) {
-  run_detached([shared = shared_, caller = pthread_self()]() mutable {
-    if (pthread_equal(caller, pthread_self()) != 0 || shared->requests.fd() < 0) {
+  thread_local char this_thread = 0;  // Without a new thread the work would run in the caller.
+  run_detached([shared = shared_, caller = &this_thread]() mutable {
+    if (caller == &this_thread || shared->requests.fd() < 0) {
       report_nats_end(shared->events.address(), NATS_SYS_ERROR, "no thread or descriptor is left");
       return;
     }

@@ -64,6 +64,10 @@ _TESTS = {
     "test_rabbitmq.py": [],
     "test_rabbitmq_logins.py": [],
     "test_sqs.py": [],
+    "test_webhook.py": [],
+    "test_nats.py": [],
+    "test_nats_logins.py": [],
+    "test_nats_cluster.py": [],
 }
 
 

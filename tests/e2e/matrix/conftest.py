@@ -4,7 +4,14 @@ import pytest
 
 from support.rigs.matrix_site import KafkaDestination, Site
 from support.servers.elasticmq import SqsDestination
+from support.servers.nats import NatsServer
 from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
+
+
+@pytest.fixture(scope="module")
+def nats():
+    with NatsServer() as server:
+        yield server
 
 
 @pytest.fixture
@@ -24,6 +31,7 @@ def site(request, postgres):
             "rabbitmq": lambda: request.getfixturevalue("rabbit"),
             "sqs": lambda: SqsDestination(request.getfixturevalue("elasticmq")),
             "webhook": lambda: WebhookDestination(request.getfixturevalue("endpoint")),
+            "nats": lambda: request.getfixturevalue("nats"),
         }[setup.sink]()
         made.append(Site(postgres, destination, setup))
         return made[-1]

@@ -13,7 +13,7 @@ DIMENSIONS = {
     "time": ("timestamptz", "timestamp"),
     "listing": ("name", "pattern"),
     "creator": ("init", "migration"),
-    "sink": ("kafka", "rabbitmq", "sqs", "webhook"),
+    "sink": ("kafka", "rabbitmq", "sqs", "webhook", "nats"),
     "guarantee": ("at_least_once", "exactly_once"),
     "cleanup": ("no_cleanup", "rows", "drop_partitions", "detach_partitions"),
     "on_poison": ("dead_letter", "park_key"),
@@ -55,7 +55,7 @@ class Setup(collections.namedtuple("Setup", DIMENSIONS)):
         if self.guarantee == "exactly_once" and self.polls:
             return ("delivery.guarantee", "exactly_once", "source.mode: polling")
         if self.guarantee == "exactly_once" and self.sink != "kafka":
-            sink = {"rabbitmq": "RabbitMQ", "sqs": "SQS", "webhook": "webhook"}[self.sink]
+            sink = {"rabbitmq": "RabbitMQ", "webhook": "webhook"}.get(self.sink, self.sink.upper())
             return ("delivery.guarantee", "exactly_once", sink)
         if self.ends_partitions and self.shape != "range":
             return ("cleanup.method", self.cleanup, "not partitioned by")

@@ -21,6 +21,7 @@ from support.process import OwnedProcess, start_server
 
 PATIENCE_S = 90
 _BATCH = 2_000
+_AT_ONCE = 200
 
 
 @dataclasses.dataclass(frozen=True)
@@ -138,6 +139,9 @@ class Streams:
         self._read.pop(topic, None)
         self.ask(f"STREAM.DELETE.{stream_of(topic)}")
 
+    def purge_taken(self, topic):
+        self.insist(f"STREAM.PURGE.{stream_of(topic)}", {"seq": self._read[topic] + 1})
+
     def take(self, topic):
         """The messages since the last call."""
         state = self.ask(f"STREAM.INFO.{stream_of(topic)}").get("state", {})
@@ -156,7 +160,6 @@ class Streams:
             ack_policy=api.AckPolicy.EXPLICIT,
             ack_wait=3_600,
             max_ack_pending=-1,
-            num_replicas=1,
             mem_storage=True,
             inactive_threshold=30,
         )
@@ -259,6 +262,22 @@ class NatsCluster(Streams):
         super().close()
         for node in self.nodes:
             node.kill()
+
+    async def _fetch(self, client, stream, first, last):
+        """Asks the leader for each message, since a consumer may be placed on a dead node."""
+        context = client.jetstream(timeout=PATIENCE_S)
+
+        async def get(sequence):
+            try:
+                raw = await context.get_msg(stream, sequence)
+            except self._nats.js.errors.NotFoundError:
+                return None
+            return Message(raw.subject, raw.headers or {}, raw.data or b"", raw.time.timestamp())
+
+        messages = []
+        for start in range(first, last + 1, _AT_ONCE):
+            messages += await asyncio.gather(*map(get, range(start, last + 1)[:_AT_ONCE]))
+        return [message for message in messages if message]
 
     def leader(self, topic, whole=False):
         """The node that leads the stream; with `whole`, once all replicas have caught up."""
