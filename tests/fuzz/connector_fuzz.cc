@@ -14,6 +14,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string text(reinterpret_cast<const char*>(data), size);
   // With brokers, the keys of other sinks would not be read.
   if (text.find("debezium.sink.rabbitmq") == std::string::npos &&
+      text.find("debezium.sink.nats") == std::string::npos &&
       text.find("debezium.sink.sqs") == std::string::npos &&
       text.find("debezium.sink.http") == std::string::npos) {
     request.bootstrap_servers = "127.0.0.1:1";

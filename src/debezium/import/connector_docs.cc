@@ -102,20 +102,21 @@ Debezium Server's files follow its own rules:
 
 ## Other sinks
 
-A file of Debezium Server with `debezium.sink.type` `rabbitmq`, `sqs` or `http` sends there:
+A file of Debezium Server with `debezium.sink.type` `rabbitmq`, `sqs`, `http` or `nats-jetstream`
+sends there:
 
 ```text
 outrider run --debezium application.properties
 ```
 
-With `--bootstrap-servers` it sends to Kafka instead, as does an `http` file that names Kafka's
+With `--bootstrap-servers` it sends to Kafka instead, as do the last two if they name Kafka's
 brokers. The relay creates its [checkpoint table](../concepts/checkpoints.md); if the role may not,
 run `sql/checkpoints.sql` first. Destination, headers and body stay as they were. What differs:
 
 | | Debezium Server | Outrider |
 |---|---|---|
-| Order, with RabbitMQ and HTTP | of all events | of each key |
-| [RabbitMQ](../sinks/rabbitmq.md): a message that no queue takes | is dropped | waits until a queue or an alternate exchange does |
+| Order, except on SQS | of all events | of each key |
+| [RabbitMQ](../sinks/rabbitmq.md): a message that no queue takes | is dropped | waits for one |
 | `message_id` | none | the event's id |
 | [SQS](../sinks/sqs.md): equal bodies | a FIFO queue drops repeats | all arrive: rows have ids |
 | Headers on SQS | dropped | message attributes |
@@ -123,6 +124,7 @@ run `sql/checkpoints.sql` first. Destination, headers and body stay as they were
 | [HTTP](../sinks/webhook.md): an outage | stops the Server | is waited out |
 | `webhook-id` | new after a restart | stays |
 | OAuth2's id and secret | sent as they are | form-encoded first, by RFC 6749 |
+| [NATS](../sinks/nats.md): `Nats-Msg-Id` | none | drops replays |
 
 The sink `rabbitmqstream` is not supported.
 

@@ -99,7 +99,8 @@ class Importer {
     }
     draft_.yaml.order({"name", "source.dsn", "outbox", "route.router", "debezium",
                        "schema_registry", "kafka.bootstrap_servers", "rabbitmq.hosts",
-                       "sqs.queue_url", "webhook.url", "delivery", "dead_letters", "limits"});
+                       "sqs.queue_url", "webhook.url", "nats.servers", "delivery", "dead_letters",
+                       "limits"});
     take_standards();
     OUTRIDER_TRY(database());
     for (const ConnectorSetting& setting : settings_) {

@@ -27,6 +27,8 @@ std::span<const KeySection> key_sections() {
        rabbitmq_keys()},
       {"Debezium Server's SQS sink", "With `debezium.sink.type=sqs`.", kSqsPrefix, sqs_keys()},
       {"Debezium Server's HTTP sink", "With `debezium.sink.type=http`.", kHttpPrefix, http_keys()},
+      {"Debezium Server's NATS sink", "With `debezium.sink.type=nats-jetstream`.", kNatsPrefix,
+       nats_keys()},
       {"Running", "", "", operation_keys()},
       {"Producer",
        "Into kafka.properties, by librdkafka's names. Keys that the file lacks get "

@@ -11,6 +11,7 @@ constexpr ServerSink kServerSinks[] = {
     {"rabbitmq", kRabbitMqPrefix, "", finish_rabbitmq},
     {"sqs", kSqsPrefix, "queue.url", finish_sqs},
     {"http", kHttpPrefix, "url", finish_http},
+    {"nats-jetstream", kNatsPrefix, "url", finish_nats},
 };
 
 }  // namespace
@@ -34,8 +35,8 @@ std::string choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for) {
   const ConnectorSetting* type = find_setting(settings, "debezium.sink.type");
   std::string sink = type == nullptr ? "" : to_lower(trimmed(type->value));
   // Release 0.2.0 sent the events of such a file to its brokers, and an upgrade must not move them.
-  const bool was_for_kafka =
-      sink == "http" && find_setting(settings, "bootstrap.servers") != nullptr;
+  const bool was_for_kafka = (sink == "http" || sink == "nats-jetstream") &&
+                             find_setting(settings, "bootstrap.servers") != nullptr;
   if (is_kafka_asked_for || was_for_kafka || find_server_sink(sink) == nullptr) sink = "kafka";
   for (ConnectorSetting& setting : settings) {
     const std::string_view own = sink_of_key(setting.key);
@@ -48,6 +49,11 @@ std::string choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for) {
 }
 
 std::string spelled_sink_key(const std::string& key) {
+  if (key.starts_with("debezium.sink.nats.jetstream.")) {
+    const std::string dashed = replace_all(key, "nats.jetstream", "nats-jetstream");
+    return replace_all(replace_all(dashed, "create.stream", "create-stream"), "stream.name",
+                       "stream-name");
+  }
   if (!key.starts_with(kRabbitMqPrefix)) return key;
   for (const KeyRule& rule : rabbitmq_keys()) {
     std::string spelled = std::string(kRabbitMqPrefix) + std::string(rule.key);

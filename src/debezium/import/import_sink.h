@@ -16,6 +16,7 @@ namespace outrider {
 inline constexpr std::string_view kRabbitMqPrefix = "debezium.sink.rabbitmq.";
 inline constexpr std::string_view kSqsPrefix = "debezium.sink.sqs.";
 inline constexpr std::string_view kHttpPrefix = "debezium.sink.http.";
+inline constexpr std::string_view kNatsPrefix = "debezium.sink.nats-jetstream.";
 
 /// A sink of Debezium Server, other than Kafka's, that the relay can stand in for.
 struct ServerSink {
@@ -34,6 +35,7 @@ std::string_view sink_of_key(std::string_view key);
 std::span<const KeyRule> rabbitmq_keys();
 std::span<const KeyRule> sqs_keys();
 std::span<const KeyRule> http_keys();
+std::span<const KeyRule> nats_keys();
 
 /// Returns the sink to use: "kafka" or a ServerSink's type. Flags the `settings` that belong to
 /// other sinks as ignored.
@@ -43,7 +45,7 @@ std::string choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for);
 void leave_out_unused_logins(ConnectorSettings& settings);
 
 /// Restores the camel case of a lower-cased sink key, such as "debezium.sink.rabbitmq.routingKey".
-/// Other keys are returned unchanged.
+/// Also restores the dash in NATS's keys. Other keys are returned unchanged.
 std::string spelled_sink_key(const std::string& key);
 
 /// Rejects a value with "${", which Debezium Server takes literally but the relay would expand.
@@ -54,5 +56,6 @@ KeyVerdict refuse_placeholders(ImportDraft& draft, const std::string& value);
 void finish_rabbitmq(ImportDraft& draft);
 void finish_sqs(ImportDraft& draft);
 void finish_http(ImportDraft& draft);
+void finish_nats(ImportDraft& draft);
 
 }  // namespace outrider

@@ -210,8 +210,8 @@ constexpr KeyRule kOperationKeys[] = {
     custom_key("driver.ssl*", kIgnored, "is not a TLS setting that libpq has", warn_of_key),
     ignored_key("driver.*", "is for Java's driver, unless database.* has a row of that name"),
     custom_key("debezium.sink.type", kHonoured,
-               "kafka, rabbitmq, sqs or http; with another sink, or with --bootstrap-servers, "
-               "events go to Kafka, with a warning",
+               "kafka, rabbitmq, sqs, http or nats-jetstream; with another sink, or with "
+               "--bootstrap-servers, events go to Kafka, with a warning",
                take_sink_type),
     ignored_key("debezium.*", "is for Debezium Server itself"),
     ignored_key("quarkus.*", "is for Debezium Server itself"),

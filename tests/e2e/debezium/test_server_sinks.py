@@ -8,9 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from support.cleanup import wait_until
 from support.debezium import debezium_server, http_cases
 from support.rigs.relay import EXIT_OK
 from support.servers.elasticmq import CREDENTIALS
+from support.servers.nats import NatsServer
 
 TIMEOUT_S = 120
 ID = "0de1d000-0000-4000-8000-00000000000{}"
@@ -22,12 +24,12 @@ TABLE = """CREATE TABLE outbox (id uuid PRIMARY KEY, aggregatetype text NOT NULL
 def run_file(postgres, database, relay_factory):
     """Starts a relay on the file, and writes a row of one key for each payload."""
 
-    def run(keys, *payloads):
+    def run(keys, *payloads, env=CREDENTIALS):
         postgres.query(TABLE, dbname=database)
         source = debezium_server.settings(
             postgres, dbname=database, slot=database, publication=database
         )
-        relay = relay_factory(connector={}, env=CREDENTIALS)
+        relay = relay_factory(connector={}, env=env)
         Path(relay.config_path).write_text(debezium_server.properties({**source, **keys}))
         relay.start(timeout_s=TIMEOUT_S)
         for number, payload in enumerate(payloads):
@@ -66,6 +68,26 @@ def test_a_file_for_sqs(elasticmq, run_file):
     assert [message.body for message in messages] == ['{"a": 1}', '{"a": 1}', '{"a": 2}']
     assert {message.group for message in messages} == {"cdc-group"}
     queue.delete()
+
+
+def test_a_file_for_nats(run_file):
+    subject = "outbox.event.order"
+    keys = {
+        **debezium_server.sink("nats-jetstream", {"create-stream": "true"}),
+        "debezium.format.schemas.enable": "false",
+        "debezium.transforms.outbox.route.tombstone.on.empty.payload": "true",
+    }
+    with NatsServer() as nats:
+        nats.declare(subject)
+        env = {"DEBEZIUM_SINK_NATS_JETSTREAM_URL": f"nats://{nats.addresses[0]}"}
+        relay = run_file(keys, '{"a": 1}', None, '{"a": 2}', env=env)
+        wait_until(lambda: nats.count(subject) >= 2, TIMEOUT_S, "two messages")
+        assert relay.stop(timeout_s=TIMEOUT_S) == EXIT_OK
+        first, second = nats.take(subject)
+    assert (first.value, second.value) == (rb'"{\"a\": 1}"', rb'"{\"a\": 2}"')
+    assert first.headers["id"] == json.dumps(ID.format(0))
+    assert "Nats-Msg-Id" in first.headers and "key" not in first.headers
+    assert "creates no stream" in relay.log_text()
 
 
 @pytest.mark.parametrize("name", [name for name in http_cases.CASES if name != "batches"])
