@@ -1,7 +1,7 @@
 # What builds the relay and runs its demo on any Linux: the environment of `./dev` where the
 # distribution's packages do not serve, and of the portable release. `./dev setup conda` makes it.
 # Tools for tests belong in another environment: they hold librdkafka back. conda-forge has no
-# rabbitmq-c; scripts/dev/rabbitmq_c.sh adds it.
+# rabbitmq-c or nats.c; scripts/dev/debian_sources.sh adds them.
 name: outrider
 channels:
   - conda-forge

@@ -78,11 +78,11 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_DEBIAN_RELAY_PACKAGE_NAME outrider)
 set(CPACK_DEBIAN_RELAY_PACKAGE_SECTION database)
-set(CPACK_DEBIAN_RELAY_DESCRIPTION "relay of a PostgreSQL outbox table to Kafka, RabbitMQ, SQS or webhooks
+set(CPACK_DEBIAN_RELAY_DESCRIPTION "relay of a PostgreSQL outbox table to Kafka, other brokers or webhooks
 Outrider reads PostgreSQL's write-ahead log through a logical replication slot
-and sends each committed row of an outbox table to Kafka, RabbitMQ, Amazon SQS
-or a webhook, in commit order for each key, at least once or, to Kafka, exactly
-once.
+and sends each committed row of an outbox table to Kafka, RabbitMQ, NATS,
+Amazon SQS or a webhook, in commit order for each key, at least once or, to
+Kafka, exactly once.
 A systemd unit runs one relay for each configuration in /etc/outrider.")
 if(OUTRIDER_BUNDLE_KIND STREQUAL "portable")
   # Said here, since the machine that packs need not have dpkg.

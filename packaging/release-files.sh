@@ -52,9 +52,11 @@ cp "$WORK/bundle/outrider.spdx.json" "$WORK/bundle/THIRD-PARTY-NOTICES.txt" "$OU
 echo "release-files.sh: in $OUTPUT:"
 cat "$OUTPUT/SHA256SUMS"
 quietly "$WORK/bundle/bin/outrider" --version
-grep -q '^rabbitmq-c [0-9]' "$WORK/log" ||
-  echo "release-files.sh: these packages lack the RabbitMQ sink;" \
-    "see docs/guides/installation.md" >&2
+for library in rabbitmq-c:RabbitMQ nats.c:NATS; do
+  grep -q "^${library%:*} [0-9]" "$WORK/log" ||
+    echo "release-files.sh: these packages lack the ${library#*:} sink;" \
+      "see docs/guides/installation.md" >&2
+done
 if [[ $KIND != portable ]]; then
   echo "release-files.sh: these packages need this system's libraries; for portable ones with a" \
     "current librdkafka, run ./dev package with micromamba or conda on the PATH" >&2

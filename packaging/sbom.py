@@ -81,15 +81,19 @@ def conda_package(package, how):
 
 
 def built_from_source(prefix):
-    """rabbitmq-c, if scripts/dev/rabbitmq_c.sh has put it into the environment."""
-    record = prefix / "share" / "librabbitmq"
-    if not (record / "version").exists():
-        return []
-    version = read(record / "version")
-    return [{"name": "librabbitmq", "version": version, "how": "STATIC_LINK",
-             "homepage": "https://github.com/alanxz/rabbitmq-c", "supplier": "Debian",
-             "licence": "MIT", "notice": read(record / "copyright"),
-             "purl": f"pkg:deb/debian/librabbitmq@{version.replace('+', '%2B')}?arch=source"}]
+    """Those that scripts/dev/debian_sources.sh has put into the environment."""
+    found = []
+    for name, project, licence in (("librabbitmq", "alanxz/rabbitmq-c", "MIT"),
+                                   ("nats.c", "nats-io/nats.c", "Apache-2.0")):
+        record = prefix / "share" / name
+        if not (record / "version").exists():
+            continue
+        version = read(record / "version")
+        found.append({"name": name, "version": version, "how": "STATIC_LINK",
+                      "homepage": f"https://github.com/{project}", "supplier": "Debian",
+                      "licence": licence, "notice": read(record / "copyright"),
+                      "purl": f"pkg:deb/debian/{name}@{version.replace('+', '%2B')}?arch=source"})
+    return found
 
 
 def packages(binary):

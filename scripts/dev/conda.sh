@@ -31,7 +31,8 @@ conda_environment() {
 has_conda() { command -v micromamba >/dev/null || command -v conda >/dev/null; }
 need_conda() {
   conda_environment environment.yml "$CONDA_ENV" build/conda build/conda-debug
-  need_rabbitmq_c
+  need_source librabbitmq RabbitMQ
+  need_source nats.c NATS
 }
 need_conda_test_tools() { conda_environment tests/environment.yml "$CONDA_TEST_ENV"; }
 

@@ -5,4 +5,4 @@ type: application
 # The release number of the whole project: cmake/version.cmake reads it here.
 version: 0.2.0
 appVersion: "0.2.0"
-keywords: [outbox, postgresql, kafka, rabbitmq, sqs, webhook, cdc]
+keywords: [outbox, postgresql, kafka, rabbitmq, sqs, nats, webhook, cdc]

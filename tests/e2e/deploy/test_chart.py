@@ -148,6 +148,9 @@ def test_the_relay_reads_from_the_values_what_it_would_read_from_a_file():
   - name: hooks
     source: {dsn: host=db, slot: hooks}
     webhook: {url: "http://127.0.0.1:1/${topic}?a=b", dead_letter_statuses: [400, 409]}
+  - name: streams
+    source: {dsn: host=db, slot: streams}
+    nats: {servers: ["nats://127.0.0.1:1", "127.0.0.1:2"], key_header: ""}
 """ % ("long  text " * 20)
 
     def effective(text):

@@ -134,6 +134,7 @@ def _check_libraries(prefix, programs):
     assert listed.get("librabbitmq", "").startswith(versions["rabbitmq-c"] + "-"), (
         "no RabbitMQ sink"
     )
+    assert listed.get("nats.c", "").startswith(versions["nats.c"] + "-"), "no NATS sink"
     notices = (documents / "THIRD-PARTY-NOTICES.txt").read_text()
     assert all(f"\n{p['name']} {p['versionInfo']}\n" in notices for p in others)
     assert "Alan Antonuk" in notices, "rabbitmq-c's copyright is missing"

@@ -45,6 +45,7 @@ def test_version_names_the_libraries_and_keeps_its_one_line():
     assert re.fullmatch(r"\d\.\d+\.\d+", libraries["OpenSSL"])
     assert "aws-c-auth" in libraries
     assert re.fullmatch(r"\d\.\d+\.\d+", libraries["rabbitmq-c"])
+    assert re.fullmatch(r"\d\.\d+\.\d+", libraries["nats.c"])
 
 
 def test_version_names_the_library_that_is_loaded_not_the_one_built_against():

@@ -11,6 +11,7 @@ from support.proofs import say, stop_cleanly
 from support.rigs.sink_rig import SinkRig
 from support.servers.certificates import Authority
 from support.servers.elasticmq import CREDENTIALS, ElasticMq, SqsDestination
+from support.servers.nats import NatsServer
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.rabbitmq import RabbitNode
 from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
@@ -51,6 +52,7 @@ def _relay_to_each(program_for, tls):
         RabbitNode(tls=tls) as rabbit,
         ElasticMq() as sqs,
         WebhookReceiver(tls=context) as endpoint,
+        NatsServer() as nats,
     ):
         secure = {}
         if tls:
@@ -59,6 +61,7 @@ def _relay_to_each(program_for, tls):
         for name, destination, over in (
             ("RabbitMQ" + " over TLS" * tls, rabbit, secure),
             ("SQS", SqsDestination(sqs), {}),
+            ("NATS", nats, {}),
             ("a webhook" + " over TLS" * tls, WebhookDestination(endpoint, **trust), {}),
         ):
             with contextlib.closing(SinkRig(postgres, destination, over=over)) as rig:
