@@ -20,7 +20,7 @@ PAGES = ["README.md"] + sorted(
 pytestmark = pytest.mark.smoke
 
 SECTIONS = ("log", "http", "control", "source", "outbox", "route", "kafka", "delivery",
-            "dead_letters", "limits", "rabbitmq", "sqs", "webhook")
+            "dead_letters", "limits", "rabbitmq", "sqs", "webhook", "nats")
 
 
 def read(path):
