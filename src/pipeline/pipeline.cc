@@ -19,11 +19,15 @@ namespace {
 using std::chrono::milliseconds;
 
 /// A refused row stays in its table and comes again by itself, so nothing limits how many there
-/// are.
-void poll(const PipelineConfig& config, RelayOptions& options) {
+/// are. But a receiver that refuses every row would use up their attempts, so a sink that names its
+/// refusals is held back while it delivers none.
+void poll(const PipelineConfig& config, EventSink& sink, RelayOptions& options) {
   options.confirm_interval = milliseconds(0);
   options.dead_letters.automatic_retry = AutomaticRetry::off;
-  options.dead_letters.burst = std::numeric_limits<std::int32_t>::max();
+  options.limits_only_streaks = sink.refusals() != nullptr;
+  if (!options.limits_only_streaks) {
+    options.dead_letters.burst = std::numeric_limits<std::int32_t>::max();
+  }
   options.dead_letters.parked_keys_max = std::numeric_limits<std::int32_t>::max();
   if (options.dead_letters.on_poison != OnPoison::stop) {
     options.dead_letters.on_poison = config.source.polling.ordering == PollingOrder::per_key
@@ -32,7 +36,7 @@ void poll(const PipelineConfig& config, RelayOptions& options) {
   }
 }
 
-RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
+RelayOptions relay_options(const PipelineConfig& config, EventSink& sink, bool dry_run) {
   RelayOptions options;
   options.in_flight_records_max = static_cast<std::uint64_t>(config.limits.in_flight_records_max);
   options.in_flight_bytes_max = static_cast<std::uint64_t>(config.limits.in_flight_bytes_max);
@@ -50,7 +54,7 @@ RelayOptions relay_options(const PipelineConfig& config, bool dry_run) {
       config.sink(), uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty()};
   options.dead_letters = config.dead_letters;
   if (polls(config)) {
-    poll(config, options);
+    poll(config, sink, options);
   }
   if (dry_run) {
     options.dead_letters.on_poison = OnPoison::stop;
@@ -144,7 +148,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   } else if (pipeline->polling_) {
     pipeline->attach_polling(ports);
   }
-  RelayOptions options = relay_options(pipeline->config_, dry_run_out != nullptr);
+  RelayOptions options = relay_options(pipeline->config_, ports.sink, dry_run_out != nullptr);
   options.proven = start.proven;
   pipeline->relay_ = std::make_unique<Relay>(options, ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {

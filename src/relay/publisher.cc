@@ -84,6 +84,7 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
       answers_(ports.sink.refusals()),
       letter_topic_(options.dead_letters.topic),
       sink_kind_(options.slot.sink),
+      limits_only_streaks_(options.limits_only_streaks),
       tracker_(tracker),
       recovery_(recovery),
       counters_(counters),
@@ -447,6 +448,7 @@ void Publisher::delivered(const Delivered& report, Now now) {
     return;
   }
   tracker_.acknowledge(sequence);
+  if (limits_only_streaks_) policy_.forget_dead_letters();
   const bool letter = producer_.isolator.delivered(sequence);
   ++(letter ? counters_.letters_acknowledged : counters_.acknowledged);
 }

@@ -54,6 +54,7 @@ class FailurePolicy {
                            MonoTime now);
   /// Counts a dead letter against the rate limit.
   void dead_lettered() { breaker_.take(); }
+  void forget_dead_letters() { breaker_.fill(); }
 
   /// Caches an error of the record's topic or route. With on_topic_error: dead_letter, the entry's
   /// lifetime counts from the broker's rejection (`refused_at`), not from `now`, so that a

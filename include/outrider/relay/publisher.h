@@ -144,6 +144,7 @@ class Publisher {
   Refusals* const answers_;
   const std::string letter_topic_;
   const SinkKind sink_kind_;
+  const bool limits_only_streaks_;
   AckTracker& tracker_;
   const Recovery& recovery_;
   RelayCounters& counters_;

@@ -75,6 +75,7 @@ class Breaker {
     return tokens_ >= 1.0;
   }
   void take() { tokens_ -= 1.0; }
+  void fill() { tokens_ = burst_; }
 
   /// When allows() becomes true, at the earliest.
   MonoTime next(MonoTime now) {

@@ -55,6 +55,8 @@ struct RelayOptions {
   /// assumed to have been suspended.
   std::chrono::milliseconds frozen_after{5'000};
   SlotPolicy slot;
+  /// The rate limit counts only dead letters that have no delivery between them.
+  bool limits_only_streaks = false;
   DeadLetterConfig dead_letters;
 };
 

@@ -177,17 +177,17 @@ void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now)
 }
 
 void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now) {
-  using Verdict = FailureJudge::Verdict;
-  const Verdict verdict =
-      queued.refused_before ? Verdict::at_fault : judge_.failed(queued, outcome.ticket, now.mono);
-  if (verdict == Verdict::unknown || verdict == Verdict::suspect) {
+  using Blame = FailureJudge::Verdict;
+  const Blame verdict =
+      queued.refused_before ? Blame::at_fault : judge_.failed(queued, outcome.ticket, now.mono);
+  if (verdict == Blame::unknown || verdict == Blame::suspect) {
     queued.batch_max = 1;
     run_.retries.put_off(std::move(queued), outcome.error, now.mono, outcome.pause,
-                         verdict == Verdict::suspect);
+                         verdict == Blame::suspect);
     return;
   }
   outcome.error.kind = ErrorKind::poison;
-  take_refusal(std::move(queued), std::move(outcome.error), verdict == Verdict::repeated, now);
+  take_refusal(std::move(queued), std::move(outcome.error), verdict == Blame::repeated, now);
 }
 
 void KeyedSink::take_refusal(QueuedMessage queued, Rejection error, bool repeats, Now now) {

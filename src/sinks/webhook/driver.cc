@@ -38,7 +38,10 @@ class WebhookDriver final : public KeyedDriver {
   }
 
   Result<std::unique_ptr<Transport>> make_transport(const SinkContext& context) const override {
-    return make_webhook_transport(context.loop, context.config.webhook, resolve_secret);
+    WebhookConfig config = context.config.webhook;
+    // A polled row that fails holds up its whole batch, and is retried from the table anyway.
+    if (context.config.source.mode == SourceMode::polling) config.patience_ms = 0;
+    return make_webhook_transport(context.loop, config, resolve_secret);
   }
 };
 

@@ -77,7 +77,7 @@ SendOutcome judge_webhook_reply(const HttpReply& reply, const WebhookAccess& acc
   }
   SendOutcome outcome{0, Kind::failed, {answered(reply, "the webhook", access.origin)}};
   Rejection& error = outcome.error;
-  error.hint = "see the receiver's log; a dead letter has the start of its answer";
+  error.hint = "see the receiver's log; the start of its answer is kept only in a dead letter";
   error.answer = start_of(reply.body);
   if (std::ranges::count(access.config.dead_letter_statuses, std::to_string(reply.status)) > 0) {
     outcome.kind = Kind::refused;

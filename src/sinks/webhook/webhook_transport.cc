@@ -104,9 +104,8 @@ class WebhookTransport final : public PacedTransport {
   }
 
   bool deduplicates() const override { return true; }
-  Lanes lanes() const override {
-    return access_.per_topic ? Lanes::by_topic_and_key : Lanes::by_key;
-  }
+  /// One receiver may serve all topics, so a key keeps its order across them.
+  Lanes lanes() const override { return Lanes::by_key; }
   BatchLimits batch_limits() const override {
     return {static_cast<std::size_t>(access_.config.batch_events_max),
             static_cast<std::size_t>(access_.config.batch_bytes_max), !access_.per_topic};

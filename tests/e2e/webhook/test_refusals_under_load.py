@@ -83,3 +83,47 @@ def test_the_default_rate_limit_holds_back_an_endpoint_that_refuses_everything(s
     assert rig.relay.stop() == 0
     rig.start(timeout_s=PATIENCE_S).wait_confirmed()
     assert sorted({*accepted(endpoint), *dead_letters(rig)}) == list(range(1, ROWS + 1))
+
+
+@pytest.fixture
+def polled(postgres):
+    """A relay that polls."""
+    polling = {"mode": "polling", "polling": {"interval_ms": 50, "hold_max_ms": 2_000}}
+    over = {"source": polling, "dead_letters": {"burst": 10, "retry_first_ms": 100}}
+    with WebhookReceiver() as endpoint:
+        destination = WebhookDestination(endpoint)
+        with contextlib.closing(SinkRig(postgres, destination, table=None, over=over)) as rig:
+            run_file(postgres, rig.dbname, "outbox_table.sql", polling="on")
+            yield rig.start(timeout_s=PATIENCE_S), endpoint
+
+
+def write_keys(rig, first, last):
+    rig.sql(
+        "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)"
+        " SELECT 'order', n, 'made', to_jsonb(n) FROM generate_series(%s, %s) n",
+        (first, last),
+    )
+
+
+def test_a_poller_is_held_back_by_an_endpoint_that_refuses_everything(polled):
+    rig, endpoint = polled
+    endpoint.script = lambda _request: 400
+    write_keys(rig, 1, 50)
+    wait_until(lambda: "HELD_TOO_LONG" in rig.relay.log_text(), PATIENCE_S, "the batch to be held")
+    wait_until(lambda: not rig.relay.ready(), PATIENCE_S, "the relay to hold back")
+    assert rig.sql("SELECT sum(attempts) FROM outbox")[0][0] < 25
+
+    endpoint.script = lambda _request: 200
+    wait_until(lambda: set(accepted(endpoint)) == set(range(1, 51)), PATIENCE_S, "all events")
+
+
+def test_a_polled_row_that_fails_alone_lets_later_rows_pass(polled):
+    rig, endpoint = polled
+    endpoint.script = lambda request: 500 if int(request.body) == 1 else 200
+    write_keys(rig, 1, 1)
+    wait_until(lambda: len(endpoint.requests) > 3, PATIENCE_S, "the first attempts")
+    assert rig.sql("SELECT attempts FROM outbox") == [(0,)]
+    write_keys(rig, 2, 5)
+    failed = "SELECT 1 FROM outbox WHERE aggregate_id = '1' AND last_error LIKE '%500%'"
+    wait_until(lambda: rig.sql(failed), PATIENCE_S, "the row to be refused")
+    assert set(accepted(endpoint)) == {2, 3, 4, 5}

@@ -140,6 +140,18 @@ def test_events_arrive_signed_in_order_and_in_parallel_over_kept_connections(hoo
     assert len(receiver.requests) == 400
 
 
+def test_a_key_keeps_its_order_across_the_paths_of_its_topics(hook, receiver):
+    r = start(hook(over={"route": BY_TYPE}))
+    receiver.script = lambda _request: 503 if len(receiver.requests) < 4 else 200
+    r.sql(
+        "INSERT INTO outbox (event_type, aggregate_id, payload)"
+        " VALUES ('placed', '17', '1'), ('paid', '17', '2')"
+    )
+    until(lambda: len(receiver.accepted()) == 2, "both events")
+    assert [request.body for request in receiver.requests].count(b"2") == 1
+    assert [event.topic for event in receiver.accepted()] == ["placed", "paid"]
+
+
 def test_a_row_is_only_data(hook, receiver):
     with WebhookReceiver() as elsewhere:
         r = hook(
