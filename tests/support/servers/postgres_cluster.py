@@ -236,6 +236,9 @@ class PostgresCluster:
             with connection.cursor() as cursor:
                 cursor.execute(sql, parameters)
                 rows = [] if cursor.description is None else cursor.fetchall()
+                # psycopg2 describes no result for "SELECT FROM", although it has rows.
+                if cursor.description is None and re.match(r"\s*SELECT\s+FROM\b", sql):
+                    rows = [()] * cursor.rowcount
         except BaseException:
             connection.close()
             raise
