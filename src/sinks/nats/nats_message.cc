@@ -23,7 +23,8 @@ std::string nats_header_name(std::string_view name) {
   std::string sent;
   for (const char c : name) {
     const bool plain = is_alnum(c) || c == '_' || c == '.' || (c == '-' && !sent.ends_with("Nats"));
-    sent += plain ? std::string(1, c) : "%" + to_hex({&c, 1});
+    sent += plain ? c : '%';
+    if (!plain) sent += to_hex({&c, 1});
   }
   return sent;
 }
