@@ -11,7 +11,8 @@ _SHOWN = ("faults", "cluster faults", "kills", "rows committed", "lost", "invers
           "inversions of first appearances", "duplicates",
           "duplicates per SIGKILL under steady load", "refused events",
           "dead letters of sound events", "requests that standardwebhooks rejects",
-          "pauses by Retry-After", "requests within a Retry-After")
+          "pauses by Retry-After", "requests within a Retry-After",
+          "duplicates within the window")
 
 
 def summary(rows):

@@ -21,6 +21,7 @@ FEATURES = {
     "RabbitMQ": ("test_rabbitmq.py",),
     "SQS": ("test_sqs.py",),
     "webhooks": ("test_webhook.py", "test_webhook_receiver.py"),
+    "NATS": ("test_nats.py",),
     "dead letters": ("test_refused_rows.py",),
     "backpressure": (
         "test_faults_kafka.py::test_small_local_queue_means_waiting_not_dropping",
@@ -103,6 +104,7 @@ REPETITIONS = {
     "prove_inbox.py": ("test_inbox.py",),
     "prove_isolation.py": ("test_isolation.py",),
     "prove_messages.py": ("test_messages.py",),
+    "prove_nats_audit.py": ("test_nats.py", "test_nats_cluster.py"),
     "prove_partitions.py": ("test_schema_changes.py", "prove_ddl_sequences.py"),
     "prove_poison.py": ("test_refused_rows.py",),
     "prove_polling.py": ("test_polling.py",),

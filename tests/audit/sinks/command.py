@@ -1,9 +1,11 @@
 """./dev audit --sink: faults from a seed, then every committed row against every message."""
 
 import argparse
+import os
 
 from audit import docs, report
 from audit.sinks import plan, tables
+from support.downloads.nats_tools import GENERATIONS
 from support.rigs.relay import binary
 
 SINKS = tuple(plan.KINDS)
@@ -26,6 +28,7 @@ def parse(words):
     add("--seed", type=int, default=1)
     add("--plugin", choices=[*plan.MODES, "all"], default="all")
     add("--only", default="", metavar="KIND,…", help="only these kinds of fault")
+    add("--nats", choices=GENERATIONS, default="2.9", help="the server of --sink nats")
     add("--binary", metavar="PATH", help="the outrider binary (default: OUTRIDER_BIN or the build)")
     add("--write-docs", action="store_true", help="write docs/evidence/audit.md")
     asked = parser.parse_args(words)
@@ -35,11 +38,15 @@ def parse(words):
             parser.error(f'no kind of fault "{name}" for {asked.sink}; --help lists them')
     if asked.faults < 1:
         parser.error("--faults must be at least 1")
+    if asked.sink == "nats":
+        os.environ["TEST_NATS"] = asked.nats
     return asked
 
 
 def _command_of(asked):
     words = f"./dev audit --sink {asked.sink} --seed {asked.seed} --faults {asked.faults}"
+    if asked.sink == "nats":
+        words += f" --nats {asked.nats}"
     if asked.plugin != "all":
         words += f" --plugin {asked.plugin}"
     return words + (f" --only {','.join(asked.only)}" if asked.only else "")
@@ -66,6 +73,7 @@ def print_report(asked, results):
         parts = [f"```sh\n{_command_of(asked)}\n```", f"{versions}; {report.machine()}."]
         parts.append(docs.summary(both[0]))
         parts.append(f"Does not hold:\n{listed}" if failures else "Everything holds.")
-        docs.replace_results(asked.sink, "\n\n".join(parts) + "\n")
+        mark = f"nats {asked.nats}" if asked.sink == "nats" else asked.sink
+        docs.replace_results(mark, "\n\n".join(parts) + "\n")
         print(f"{docs.PATH} is written")
     return failures, []

@@ -64,6 +64,14 @@ KINDS = {
         "broken_answers": Kind(3, "answers that are cut off or endless", "answers"),
         "down": Kind(2, "the endpoint stops listening", "connections dropped"),
     },
+    "nats": {
+        **_COMMON,
+        "leader_kill": Kind(4, "SIGKILL of the stream's leader", "new leaders"),
+        "leader_steps_down": Kind(1, "the leader steps down", "new leaders"),
+        "stream_full": Kind(3, "the stream is full and refuses", "messages refused"),
+        "link_cut": Kind(2, "the connection is reset", "new connections"),
+        "link_half_open": Kind(1, "the connection goes silent", "new connections"),
+    },
 }
 
 

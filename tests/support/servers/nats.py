@@ -139,8 +139,10 @@ class Streams:
         self._read.pop(topic, None)
         self.ask(f"STREAM.DELETE.{stream_of(topic)}")
 
-    def purge_taken(self, topic):
-        self.insist(f"STREAM.PURGE.{stream_of(topic)}", {"seq": self._read[topic] + 1})
+    def purge_taken(self, topic, kept):
+        self.insist(
+            f"STREAM.PURGE.{stream_of(topic)}", {"seq": max(2, self._read[topic] + 1 - kept)}
+        )
 
     def take(self, topic):
         """The messages since the last call."""
