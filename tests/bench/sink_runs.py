@@ -4,8 +4,10 @@ A rate is read off the destination's count, from its first tenth on, so nobody's
 """
 
 import dataclasses
+import re
 import time
 
+from bench.stage import KEYS
 from support.debezium import debezium_server
 from support.process import cpu_seconds, memory_kb
 
@@ -56,6 +58,31 @@ def watch(sender, broker, rows):
     return Figures(
         events / seconds, peak_kb * 1024 / 1e6, own / events * 1e6, brokers / events * 1e6
     )
+
+
+def audit(bodies, rows):
+    """Each of the events 1 to `rows` once, and those of a key in their order."""
+    last = {}
+    count = 0
+    for body in bodies:
+        number = int(re.search(rb'"n": (\d+)', body).group(1))
+        expected = last.get(number % KEYS, (number - 1) % KEYS + 1 - KEYS) + KEYS
+        if number != expected:
+            raise RuntimeError(f"the audit found event {number} in place of {expected}")
+        last[number % KEYS] = number
+        count += 1
+    if count != rows or max(last.values()) != rows:
+        raise RuntimeError(f"the audit found {count:,} events of {rows:,}")
+
+
+def measure(title, broker, rows, start, audited=True):
+    with broker.fresh_queue():
+        with start() as sender:
+            figures = watch(sender, broker, rows)
+        if audited:
+            audit(broker.bodies(), rows)
+    print(f"  {title}: {figures.rate:,.0f} events/s, {figures.peak_mb:.0f} MB", flush=True)
+    return figures
 
 
 def all_hold(lines):

@@ -7,15 +7,14 @@ not, 2 it could not be measured.
 import argparse
 import contextlib
 import functools
-import re
 import statistics
 import sys
 import time
 from pathlib import Path
 
 from audit.report import machine, markdown, today
-from bench import webhook_contest
-from bench.sink_runs import BARE, DEBEZIUM, OUTRIDER, PEAK_MB_MAX, all_hold, watch
+from bench import nats_contest, webhook_contest
+from bench.sink_runs import BARE, DEBEZIUM, OUTRIDER, PEAK_MB_MAX, all_hold, measure
 from bench.sink_stage import RabbitBroker, SinkStage, SqsBroker
 from bench.stage import KEYS
 from support.debezium import debezium_server
@@ -23,31 +22,6 @@ from support.rigs.relay import binary
 
 OF_BARE_MIN = 0.8
 OF_DEBEZIUM_MIN = 2
-
-
-def audit(bodies, rows):
-    """Each of the events 1 to `rows` once, and those of a key in their order."""
-    last = {}
-    count = 0
-    for body in bodies:
-        number = int(re.search(rb'"n": (\d+)', body).group(1))
-        expected = last.get(number % KEYS, (number - 1) % KEYS + 1 - KEYS) + KEYS
-        if number != expected:
-            raise RuntimeError(f"the audit found event {number} in place of {expected}")
-        last[number % KEYS] = number
-        count += 1
-    if count != rows or max(last.values()) != rows:
-        raise RuntimeError(f"the audit found {count:,} events of {rows:,}")
-
-
-def measure(title, broker, rows, start, audited=True):
-    with broker.fresh_queue():
-        with start() as sender:
-            figures = watch(sender, broker, rows)
-        if audited:
-            audit(broker.bodies(), rows)
-    print(f"  {title}: {figures.rate:,.0f} events/s, {figures.peak_mb:.0f} MB", flush=True)
-    return figures
 
 
 def contest(stage, broker, rows, rounds):
@@ -119,6 +93,7 @@ SINKS = {
     "rabbitmq": (RabbitBroker.rows, functools.partial(compare, RabbitBroker)),
     "sqs": (SqsBroker.rows, functools.partial(compare, SqsBroker)),
     "webhook": (webhook_contest.ROWS, webhook_contest.compare),
+    "nats": (nats_contest.ROWS, nats_contest.compare),
 }
 
 
@@ -130,7 +105,9 @@ def main():
     parser.add_argument("--rounds", type=int, default=3, metavar="N")
     parser.add_argument("--programs", type=Path, help="folder of the bare clients")
     parser.add_argument(
-        "--write-docs", action="store_true", help="put the webhook's figures into performance.md"
+        "--write-docs",
+        action="store_true",
+        help="put the webhook's and NATS's figures into performance.md",
     )
     arguments = parser.parse_args()
     if arguments.write_docs and arguments.rows:
