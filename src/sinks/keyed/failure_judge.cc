@@ -11,16 +11,12 @@ constexpr double kShareSmoothing = 16;
 
 std::size_t text_hash(std::string_view text) { return std::hash<std::string_view>{}(text); }
 
-std::size_t key_hash(std::string_view topic, std::string_view key) {
-  return text_hash(topic) * 31 + text_hash(key);
-}
-
-/// An event without a key is a key of its own.
-std::size_t key_hash(const Message& message) {
-  return key_hash(message.record.topic, message.record.key.value_or(message.row.event.event_id));
-}
-
 }  // namespace
+
+/// A record without a key is a lane of its own, which `otherwise` names.
+std::size_t FailureJudge::lane_of(const Record& record, std::string_view otherwise) const {
+  return (by_topic_ ? text_hash(record.topic) * 31 : 0) + text_hash(record.key.value_or(otherwise));
+}
 
 void FailureJudge::count(bool failure) {
   failing_share_ += ((failure ? 1.0 : 0.0) - failing_share_) / kShareSmoothing;
@@ -29,7 +25,8 @@ void FailureJudge::count(bool failure) {
 void FailureJudge::delivered(const QueuedMessage& queued, std::uint64_t ticket) {
   newest_ticket_ = std::max(newest_ticket_, ticket);
   if (!queued.refused_before) newest_sequence_ = std::max(newest_sequence_, queued.sequence);
-  if (!failures_.empty()) failures_.erase(key_hash(*queued.message));
+  if (failures_.empty()) return;
+  failures_.erase(lane_of(queued.message->record, queued.message->row.event.event_id));
 }
 
 FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, std::uint64_t ticket,
@@ -37,18 +34,20 @@ FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, std::uin
   const Message& message = *queued.message;
   if (failures_.size() >= sweep_at_) forget_old(now);
   const std::size_t event = text_hash(message.row.event.event_id);
-  const auto [entry, is_new] = failures_.try_emplace(key_hash(message));
+  const auto [entry, is_new] =
+      failures_.try_emplace(lane_of(message.record, message.row.event.event_id));
   Failure& failure = entry->second;
-  const bool repeats = failure.at_fault && failure.event != event && now - failure.last < patience_;
+  const bool repeats = failure.at_fault && failure.event != event &&
+                       now - failure.last < patience_ && newest_ticket_ > failure.first_ticket;
   if (is_new || (failure.event != event && !repeats)) {
     failure = {event, ticket, now};
     count(true);
   }
   failure.event = event;
   failure.last = now;
-  if (failing_share_ > kFailingShareMax || newest_ticket_ < failure.first_ticket) {
-    return Verdict::unknown;
-  }
+  const bool others_pass =
+      newest_ticket_ > failure.first_ticket || (!reading_ && newest_sequence_ > queued.sequence);
+  if (!others_pass || failing_share_ > kFailingShareMax) return Verdict::unknown;
   if (repeats) return Verdict::repeated;
   const bool patience_ended =
       now - failure.since >= patience_ || newest_sequence_ >= queued.sequence + kOvertakenMax;
@@ -57,8 +56,7 @@ FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, std::uin
 }
 
 bool FailureJudge::is_failing(const Record& record) const {
-  return !failures_.empty() && record.key &&
-         failures_.contains(key_hash(record.topic, *record.key));
+  return !failures_.empty() && record.key && failures_.contains(lane_of(record, {}));
 }
 
 // Forgetting a key that still fails only delays its verdict.

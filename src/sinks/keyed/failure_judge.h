@@ -9,7 +9,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
+#include <string_view>
 #include <unordered_map>
 
 #include "sinks/keyed/lane_queues.h"
@@ -34,7 +34,12 @@ class FailureJudge {
     repeated,  ///< As at_fault, and so was the previous message of its key.
   };
 
-  explicit FailureJudge(std::chrono::milliseconds patience) : patience_(patience) {}
+  FailureJudge(std::chrono::milliseconds patience, Lanes lanes)
+      : patience_(patience), by_topic_(lanes == Lanes::by_topic_and_key) {}
+
+  /// While the relay reads no rows, no further message can show that the receiver works. It then
+  /// suffices that a newer one was delivered before.
+  void set_reading(bool on) { reading_ = on; }
 
   /// Counts the outcome of a first attempt, except those that go to failed().
   void count(bool failure);
@@ -53,10 +58,13 @@ class FailureJudge {
     bool at_fault = false;
   };
 
+  std::size_t lane_of(const Record& record, std::string_view otherwise) const;
   void forget_old(MonoTime now);
 
   const std::chrono::milliseconds patience_;
-  std::unordered_map<std::size_t, Failure> failures_;  ///< By a hash of topic and key.
+  const bool by_topic_;
+  bool reading_ = true;
+  std::unordered_map<std::size_t, Failure> failures_;  ///< By a hash of the lane's name.
   std::size_t sweep_at_ = kKeysKept;
   /// The highest ticket and sequence number that were delivered.
   std::uint64_t newest_ticket_ = 0;

@@ -43,7 +43,7 @@ KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
       lanes_(lanes_of(*transport_, parks_keys)),
       batch_limits_(transport_->batch_limits()),
       lane_time_max_(std::max(shutdown_timeout / 4, kLaneTimeMin)),
-      judge_(transport_->patience()),
+      judge_(transport_->patience(), lanes_),
       run_(lanes_) {
   if (transport_->deduplicates()) identities_.emplace();
 }

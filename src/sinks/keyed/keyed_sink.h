@@ -50,6 +50,7 @@ class KeyedSink final : public EventSink, private Refusals {
   Trouble stall_reason() const override;
   SinkPath path() const override { return transport_->path(); }
   Refusals* refusals() override { return this; }
+  void set_reading(bool on) override { judge_.set_reading(on); }
 
   CheckpointStore& checkpoints();
   std::optional<MonoTime> checkpoint_pending_since() const;

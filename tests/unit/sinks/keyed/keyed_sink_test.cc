@@ -355,6 +355,30 @@ TEST_F(KeyedSinkTest, AFailingMessageIsGivenUpBeforeItHoldsBackTheOthers) {
   EXPECT_THAT(reports_, Contains("dropped 1"));
 }
 
+TEST_F(KeyedSinkTest, AVerdictAgainstAKeyHoldsForAllTopicsOfItsLane) {
+  drops_ = true;
+  broker_.lanes = Lanes::by_key;
+  only_key("bad", Fate::crash);
+  ASSERT_TRUE(offer("bad") && offer("good") && offer("bad", "u"));
+  run_for(12s);
+  EXPECT_THAT(reports_, ElementsAre("2", "dropped 1", "dropped 3"));
+}
+
+TEST_F(KeyedSinkTest, AFailingMessageThatLetsNoOtherBeReadIsJudgedByThoseThatPassedIt) {
+  drops_ = true;
+  only_key("slow", Fate::put_off);
+  ASSERT_TRUE(offer("slow") && offer("slow") && offer("good"));
+  run_for(1s);
+  broker_.fate = [](const Message& message) {
+    return message.record.value == "2" ? Fate::crash : Fate::store;
+  };
+  run_for(1min);
+  EXPECT_THAT(reports_, ElementsAre("3", "1"));
+  sink().set_reading(false);
+  run_for(1min);
+  EXPECT_THAT(reports_, ElementsAre("3", "1", "dropped 2"));
+}
+
 TEST_F(KeyedSinkTest, AVerdictIsReachedOverRestarts) {
   drops_ = true;
   broker_.fate = [](const Message& message) {
