@@ -5,7 +5,7 @@ outrider_compile_unit(outrider_app main ${OUTRIDER_CLI11})
 # Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
 add_executable(outrider)
 foreach(module decode relay route postgres kafka keyed debezium base loop stdout rabbitmq sqs
-               webhook net registry checkpoint pipeline observe)
+               webhook nats net registry checkpoint pipeline observe)
   if(TARGET outrider_${module})
     target_sources(outrider PRIVATE
                    $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)

@@ -13,6 +13,9 @@ namespace outrider {
 
 struct IdentityMaker::Digest {
   std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context{EVP_MD_CTX_new(), EVP_MD_CTX_free};
+  /// OpenSSL would look the algorithm up for each id, which costs as much as the hash.
+  std::unique_ptr<EVP_MD, void (*)(EVP_MD*)> sha256{EVP_MD_fetch(nullptr, "SHA256", nullptr),
+                                                    EVP_MD_free};
 };
 
 IdentityMaker::IdentityMaker() : digest_(std::make_unique<Digest>()) {}
@@ -22,7 +25,8 @@ std::string IdentityMaker::make(std::string_view topic, const RecordOrigin* orig
   constexpr std::size_t kBytes = 32;
   if (origin == nullptr) return random_hex(kBytes);
   EVP_MD_CTX* const context = digest_->context.get();
-  bool sound = context != nullptr && EVP_DigestInit_ex(context, EVP_sha256(), nullptr) == 1;
+  bool sound =
+      context != nullptr && EVP_DigestInit_ex(context, digest_->sha256.get(), nullptr) == 1;
   // Prefix each hashed field with its length, so that different fields never give the same input.
   const auto add = [context, &sound](std::string_view part) {
     const std::uint64_t size = htobe64(part.size());
