@@ -123,7 +123,7 @@ struct CommandLine {
   InitFlags init;
   std::string sql_file;
   ForgetFlags forget;
-  CleanupFlags cleanup;
+  std::string cleanup_pipeline;
   ChangeOverFlags change_over;
   TakeOverFlags take_over;
   DoctorFlags doctor;
@@ -363,12 +363,13 @@ void add_cleanup(CLI::App& app, CommandLine& line) {
   CLI::App* cleanup = app.add_subcommand(
       "cleanup", "show which rows and partitions cleanup.retention_ms would remove");
   add_source_flags(*cleanup, line.flags);
-  cleanup->add_option("--pipeline", line.cleanup.pipeline, "the pipeline, if the file has several");
+  cleanup->add_option("--pipeline", line.cleanup_pipeline, "the pipeline, if the file has several");
   cleanup->add_flag("--dry-run")
       ->description("only report; rows are removed by the running relay")
       ->required();
-  cleanup->callback(
-      [&line] { line.code = reported(cleanup_command(request_of(line.flags), line.cleanup)); });
+  cleanup->callback([&line] {
+    line.code = reported(cleanup_command(request_of(line.flags), line.cleanup_pipeline));
+  });
 }
 
 void add_change_over(CLI::App& app, CommandLine& line) {

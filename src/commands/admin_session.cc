@@ -15,7 +15,7 @@
 #include "commands/init_targets.h"
 #include "outrider/base/text.h"
 #include "outrider/base/unique_fd.h"
-#include "postgres/client/sql_session.h"
+#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {
@@ -84,6 +84,23 @@ Result<std::string> add_typed_password(const std::string& conninfo, const std::s
 }
 
 }  // namespace
+
+Result<std::unique_ptr<SqlSession>> open_dsn(const SecretText& dsn,
+                                             const SqlSession::Options& options) {
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(dsn));
+  return SqlSession::open(conninfo, options);
+}
+
+Result<ServerFacts> read_server(SqlSession& session, const std::string& application_name,
+                                const std::string& slot) {
+  ServerFacts facts;
+  OUTRIDER_TRY(QueryResult rows, session.query(server_statement(application_name)));
+  take_server(rows, facts);
+  if (slot.empty()) return facts;
+  OUTRIDER_TRY(rows, session.query(slot_statement(facts.version_num, slot)));
+  take_slot(rows, facts);
+  return facts;
+}
 
 Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& conninfo,
                                                        const std::string& application_name,

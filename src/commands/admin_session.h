@@ -1,18 +1,26 @@
-// An administrator's connection, for the commands that take --dsn.
+// The database sessions of commands, and an administrator's for those that take --dsn.
 //
-// If the server wants a password and libpq has none, it is asked for on the terminal, once for each
-// server and user. Without a terminal the error says how to supply it. The password stays in
-// memory. Blocks; for the main thread only.
+// An administrator's password that libpq lacks is asked for on the terminal, once for each server
+// and user. Without a terminal the error says how to supply it. The password stays in memory.
+// Blocks; for the main thread only.
 #pragma once
 
 #include <memory>
 #include <string>
 
-#include "outrider/base/result.h"
+#include "outrider/config/secret_text.h"
+#include "postgres/client/sql_session.h"
+#include "postgres/preflight/server_facts.h"
 
 namespace outrider {
 
-class SqlSession;
+/// Resolves the secrets of `dsn`, and connects.
+Result<std::unique_ptr<SqlSession>> open_dsn(const SecretText& dsn,
+                                             const SqlSession::Options& options);
+
+/// Reads the facts of the server, and of `slot` unless that is empty.
+Result<ServerFacts> read_server(SqlSession& session, const std::string& application_name,
+                                const std::string& slot = {});
 
 /// Connects, and prompts for a password if one is needed. `dsn_name` is the flag or option that
 /// `conninfo` came from, for error hints.

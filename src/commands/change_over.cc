@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <cstdio>
 #include <memory>
-#include <utility>
 #include <vector>
 
+#include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
 #include "commands/rows_to_mark.h"
@@ -18,12 +18,10 @@
 #include "outrider/route/outbox_layout.h"
 #include "outrider/route/table_rule.h"
 #include "pipeline/pipeline.h"
-#include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/preflight/preflight.h"
-#include "postgres/preflight/server_facts.h"
 
 namespace outrider {
 namespace {
@@ -86,12 +84,15 @@ class ChangeOver {
                   "keep source.mode: wal, or remove the filter first");
     }
     OUTRIDER_TRY(open());
-    OUTRIDER_TRY(const bool there, slot_exists());
-    if (!there) {
+    OUTRIDER_TRY(const QueryResult slot, find_slot());
+    if (slot.rows.empty()) {
       tell("slot \"" + source().slot + "\" is gone already: nothing reads the log");
       return kExitOk;
     }
-    OUTRIDER_TRY(check_slot());
+    if (slot.text(0, "active") == "t") {
+      return fail(ErrorKind::configuration, "slot \"" + source().slot + "\" is in use",
+                  "stop every relay with source.mode: wal, then run the command again", "55006");
+    }
     if (session_->pooled()) {
       // The temporary table needs a session of its own, and no pooler shares a walsender.
       OUTRIDER_TRY(session_,
@@ -155,9 +156,9 @@ class ChangeOver {
       return {};
     }
     const bool own_dsn = !pipeline.dead_letters.dsn.empty();
-    OUTRIDER_TRY(const std::string conninfo,
-                 resolve_conninfo(own_dsn ? pipeline.dead_letters.dsn : pipeline.source.dsn));
-    OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+    OUTRIDER_TRY(const auto session,
+                 open_dsn(own_dsn ? pipeline.dead_letters.dsn : pipeline.source.dsn,
+                          {.application_name = kName}));
     OUTRIDER_TRY(const QueryResult facts, session->query(dead_letter_facts_sql()));
     Result<> judged = judge_dead_letter_facts(facts, own_dsn);
     if (!judged) {
@@ -175,37 +176,27 @@ class ChangeOver {
     return judged;
   }
 
-  Result<bool> slot_exists() {
-    OUTRIDER_TRY(const QueryResult rows,
-                 session_->query("SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
-                                 quote_literal(source().slot)));
-    return !rows.rows.empty();
+  /// Has one row if the slot exists.
+  Result<QueryResult> find_slot() {
+    return session_->query("SELECT active FROM pg_catalog.pg_replication_slots WHERE slot_name = " +
+                           quote_literal(source().slot));
   }
 
-  Result<> check_slot() {
-    OUTRIDER_TRY(const QueryResult rows,
-                 session_->query("SELECT active FROM pg_catalog.pg_replication_slots WHERE "
-                                 "slot_name = " +
-                                 quote_literal(source().slot)));
-    if (!rows.rows.empty() && rows.text(0, "active") == "t") {
-      return fail(ErrorKind::configuration, "slot \"" + source().slot + "\" is in use",
-                  "stop every relay with source.mode: wal, then run the command again", "55006");
-    }
-    return {};
+  Result<bool> slot_exists() {
+    OUTRIDER_TRY(const QueryResult slot, find_slot());
+    return !slot.rows.empty();
   }
 
   /// The rows that were committed before the point that is returned.
   Result<Lsn> remember_rows(RowsToMark& to_mark) {
     OUTRIDER_TRY(const auto sender,
                  SqlSession::open(conninfo_, {.application_name = kName, .replication = true}));
-    OUTRIDER_TRY(QueryResult rows, session_->query(server_statement(kName)));
-    ServerFacts facts;
-    take_server(rows, facts);
+    OUTRIDER_TRY(const ServerFacts facts, read_server(*session_, kName));
     StartPlan plan;
     plan.plugin = Plugin::pgoutput;
     plan.server_version_num = facts.version_num;
     // The names of slots are shared by all databases of a server.
-    OUTRIDER_TRY(rows, sender->query("SELECT pg_catalog.pg_backend_pid() AS pid"));
+    OUTRIDER_TRY(QueryResult rows, sender->query("SELECT pg_catalog.pg_backend_pid() AS pid"));
     const std::string slot = fmt::format("{}_{}", kName, rows.text(0, "pid"));
     OUTRIDER_TRY(rows, sender->query(create_slot_sql(slot, plan, true, true)));
     const std::optional<Lsn> point = Lsn::parse(rows.text(0, "consistent_point"));
@@ -299,8 +290,7 @@ class ChangeOver {
 
 /// Reading another pipeline's slot for this one's tables would skip its events.
 Result<> check_slot_owner(const PipelineConfig& pipeline) {
-  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
-  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+  OUTRIDER_TRY(const auto session, open_dsn(pipeline.source.dsn, {.application_name = kName}));
   OUTRIDER_TRY(const SlotOwner owner, find_slot_owner(*session, pipeline));
   // An interrupted change-over to wal2json leaves a slot of unknown owner, and must be resumable.
   if (owner.kind != SlotOwner::Kind::another) return {};

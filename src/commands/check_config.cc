@@ -62,12 +62,15 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
   std::size_t count = report->problem_count;
   std::size_t missing = 0;
   std::optional<Error> only;
+  const auto add_problem = [&](const Error& error) {
+    ++count;
+    only = error;
+    lines.push_back(error.message + (error.hint.empty() ? "" : "\n    hint: " + error.hint));
+  };
   for (const PipelineConfig& pipeline : report->loaded.config.pipelines) {
     const PipelineCheck check = check_pipeline(pipeline);
     for (const Error& error : check.problems) {
-      ++count;
-      only = Error{error.kind, named(pipeline, error.message), error.hint, error.code};
-      lines.push_back(only->message + (error.hint.empty() ? "" : "\n    hint: " + error.hint));
+      add_problem({error.kind, named(pipeline, error.message), error.hint, error.code});
     }
     missing += check.missing_secrets.size();
     for (const Error& error : check.missing_secrets) {
@@ -75,9 +78,7 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
     }
   }
   if (const Result<> apart = check_polled_tables_apart(report->loaded.config); !apart) {
-    ++count;
-    only = apart.error();
-    lines.push_back(only->message + "\n    hint: " + only->hint);
+    add_problem(apart.error());
   }
   if (const Result<std::string> token = http_token(report->loaded.config.http); !token) {
     const bool missing_only = !resolve_secret(report->loaded.config.http.token);
@@ -85,9 +86,7 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
       ++missing;
       warn_missing(token.error());
     } else {
-      ++count;
-      only = token.error();
-      lines.push_back(only->message + "\n    hint: " + only->hint);
+      add_problem(token.error());
     }
   }
   if (count == 1 && only) {

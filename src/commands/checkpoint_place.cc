@@ -3,19 +3,17 @@
 #include <string>
 #include <utility>
 
-#include "outrider/config/secrets.h"
+#include "commands/admin_session.h"
 #include "pipeline/pipeline_sink.h"
 #include "postgres/checkpoints/checkpoint_commands.h"
 #include "postgres/checkpoints/checkpoint_table.h"
-#include "postgres/client/sql_session.h"
 
 namespace outrider {
 namespace {
 
 Result<std::unique_ptr<SqlSession>> open_checkpoint_session(const PipelineConfig& config) {
-  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(checkpoint_dsn(config)));
-  return SqlSession::open(conninfo, {.application_name = "outrider_checkpoints",
-                                     .dsn_name = checkpoint_dsn_name(config)});
+  return open_dsn(checkpoint_dsn(config), {.application_name = "outrider_checkpoints",
+                                           .dsn_name = checkpoint_dsn_name(config)});
 }
 
 class CheckpointTablePlace final : public CheckpointPlace {

@@ -1,5 +1,6 @@
 #include "commands/cleanup_command.h"
 
+#include <fmt/core.h>
 #include <fmt/format.h>
 
 #include <chrono>
@@ -9,9 +10,9 @@
 #include <optional>
 #include <utility>
 
+#include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
-#include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
@@ -19,9 +20,7 @@
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/cleanup/other_slots.h"
-#include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/preflight/server_facts.h"
 #include "postgres/snapshot/table_parts.h"
 
 namespace outrider {
@@ -48,13 +47,8 @@ std::string duration_text(std::int64_t ms) {
 /// CatalogWatch::seen(), as the relay last stored it.
 Result<std::string> stored_catalog(const PipelineConfig& config, SqlSession& session) {
   OUTRIDER_TRY(const auto place, checkpoint_place_of(config));
-  OUTRIDER_TRY(const QueryResult rows, session.query(server_statement(kName)));
-  ServerFacts facts;
-  take_server(rows, facts);
-  SlotIdentity identity;
-  identity.system_id = system_identifier_of(session);
-  identity.database = facts.database;
-  identity.slot = config.source.slot;
+  OUTRIDER_TRY(const ServerFacts facts, read_server(session, kName));
+  const SlotIdentity identity{system_identifier_of(session), facts.database, config.source.slot, 0};
   OUTRIDER_TRY(const auto found, place->read(identity));
   return found ? found->catalog : std::string();
 }
@@ -64,8 +58,7 @@ class DryRun {
   DryRun(const PipelineConfig& config, CleanupSql sql) : config_(config), sql_(std::move(sql)) {}
 
   Result<> run() {
-    OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(config_.source.dsn));
-    OUTRIDER_TRY(session_, SqlSession::open(conninfo, {.application_name = kName}));
+    OUTRIDER_TRY(session_, open_dsn(config_.source.dsn, {.application_name = kName}));
     OUTRIDER_TRY(const QueryResult rows, session_->query(sql_.facts()));
     OUTRIDER_TRY(facts_, sql_.take_facts(rows));
     if (facts_.missing) {
@@ -134,11 +127,7 @@ class DryRun {
 
   /// Why a relay that started now would hold the clean-up back; empty if it would not.
   Result<std::string> doubt_since(const std::string& stored) {
-    ServerFacts server;
-    OUTRIDER_TRY(QueryResult rows, session_->query(server_statement(kName)));
-    take_server(rows, server);
-    OUTRIDER_TRY(rows, session_->query(slot_statement(server.version_num, config_.source.slot)));
-    take_slot(rows, server);
+    OUTRIDER_TRY(const ServerFacts server, read_server(*session_, kName, config_.source.slot));
     if (!server.slot || stored.empty()) {
       return std::string();
     }
@@ -148,7 +137,7 @@ class DryRun {
     watch.remember(stored, false, {});
     CatalogReport report;
     do {
-      OUTRIDER_TRY(rows, session_->query(watch.statement()));
+      OUTRIDER_TRY(const QueryResult rows, session_->query(watch.statement()));
       report = watch.take(rows);
     } while (report.kind == CatalogReport::Kind::repeat);
     if (report.kind == CatalogReport::Kind::drift) {
@@ -291,9 +280,9 @@ class DryRun {
 
 }  // namespace
 
-Result<> cleanup_command(const LoadRequest& request, const CleanupFlags& flags) {
+Result<> cleanup_command(const LoadRequest& request, const std::string& name) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
-  OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
+  OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, name));
   if (pipeline->cleanup.retention_ms == 0) {
     return fail(ErrorKind::configuration, "cleanup.retention_ms is 0: no row is ever removed",
                 "set it, in the file or with --set pipelines.0.cleanup.retention_ms=604800000 for "

@@ -12,10 +12,7 @@
 
 namespace outrider {
 
-struct CleanupFlags {
-  std::string pipeline;  ///< Needed if the configuration has several.
-};
-
-Result<> cleanup_command(const LoadRequest& request, const CleanupFlags& flags);
+/// The pipeline's `name` is needed if the configuration has several.
+Result<> cleanup_command(const LoadRequest& request, const std::string& name);
 
 }  // namespace outrider

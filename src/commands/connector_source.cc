@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <map>
 
+#include "commands/admin_session.h"
 #include "commands/check_config.h"
 #include "commands/start_check.h"
 #include "config/options.h"
@@ -17,7 +18,6 @@
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/column_values.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/publish_matches.h"
 
@@ -69,8 +69,7 @@ std::vector<std::string> warnings_of(const ConnectorImport& import) {
 }
 
 Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
-  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(search.dsn));
-  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+  OUTRIDER_TRY(const auto session, open_dsn(search.dsn, {.application_name = kName}));
   OUTRIDER_TRY(const QueryResult rows,
                session->query("SET LOCAL jit = off; " + search_statement(search)));
   std::vector<FoundTable> tables;
@@ -202,7 +201,7 @@ int import_command(const ConnectorFlags& flags) {
   LoadRequest request;
   source.add_to(request);
   const Result<LoadedConfig> loaded = load_config(request);
-  std::fputs(source.shown_yaml().c_str(), stdout);
+  std::fputs(source.last().shown_yaml.c_str(), stdout);
   for (const std::string& warning : warnings_of(source.last())) {
     std::fprintf(stderr, "outrider: warning: %s\n", warning.c_str());
   }

@@ -44,8 +44,6 @@ class ConnectorSource {
   void log_keys(Log& log) const;
   std::vector<std::string> warnings() const;
   const ConnectorImport& last() const { return last_; }
-  /// The configuration for people, without a secret; empty before an import.
-  const std::string& shown_yaml() const { return last_.shown_yaml; }
 
  private:
   Result<std::string> translate(const std::string& text);

@@ -55,7 +55,9 @@ class Line {
  public:
   explicit Line(int fd) : fd_(fd) {}
 
-  static Result<Line> connect(const std::string& path) {
+  /// Connects, and sends the request.
+  static Result<Line> ask(const std::string& path, std::string_view command,
+                          const ControlArguments& arguments) {
     if (path.empty() || path.size() > kControlPathBytesMax) {
       return no_relay(path, ENAMETOOLONG);
     }
@@ -67,6 +69,7 @@ class Line {
                                         sizeof(address)) != 0) {
       return no_relay(path, errno);
     }
+    line.send_all(control_request_line(command, arguments) + "\n");
     return line;
   }
 
@@ -123,8 +126,9 @@ class Line {
   std::string buffer_;
 };
 
-Result<Line> connect_or_explain(const std::string& path, const CommandFlags& flags) {
-  Result<Line> line = Line::connect(path);
+Result<Line> ask_or_explain(const std::string& path, const CommandFlags& flags,
+                            const ControlArguments& arguments) {
+  Result<Line> line = Line::ask(path, flags.command, arguments);
   if (line || flags.command != "status") return line;
   if (const std::optional<JsonDom> note = read_exit_note(path)) {
     std::fputs(exit_note_text(*note).c_str(), flags.json ? stderr : stdout);
@@ -137,8 +141,7 @@ Result<Line> connect_or_explain(const std::string& path, const CommandFlags& fla
 Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
   OUTRIDER_TRY(const ControlArguments arguments, control_arguments(flags));
   OUTRIDER_TRY(const std::string path, control_socket_path(request, flags));
-  OUTRIDER_TRY(Line line, connect_or_explain(path, flags));
-  line.send_all(control_request_line(flags.command, arguments) + "\n");
+  OUTRIDER_TRY(Line line, ask_or_explain(path, flags, arguments));
   const char* file_option = request.translate ? "--debezium " : "-c ";
   ControlText text(flags, request.path ? file_option + shell_word(*request.path) : "");
   while (true) {
@@ -158,6 +161,10 @@ void put(ControlArguments& arguments, const char* name, const std::string& value
   if (!value.empty()) {
     arguments[name] = {value};
   }
+}
+
+void put(ControlArguments& arguments, const char* name, const std::vector<std::string>& values) {
+  if (!values.empty()) arguments[name] = values;
 }
 
 Result<> put_time_range(ControlArguments& arguments, const CommandFlags& flags) {
@@ -249,8 +256,7 @@ Result<std::string> control_socket_path(const LoadRequest& request, const Comman
 Result<RelayReply> query_relay(const std::string& socket, std::string_view command,
                                const ControlArguments& arguments, MonoTime deadline,
                                std::size_t rows_max) {
-  OUTRIDER_TRY(Line line, Line::connect(socket));
-  line.send_all(control_request_line(command, arguments) + "\n");
+  OUTRIDER_TRY(Line line, Line::ask(socket, command, arguments));
   RelayReply reply;
   while (true) {
     OUTRIDER_TRY(const std::optional<std::string> text, line.next());
@@ -279,16 +285,12 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   ControlArguments arguments;
   put(arguments, "pipeline", flags.pipeline);
   put(arguments, "level", flags.level);
-  if (!flags.restart.empty()) {
-    arguments["restart"] = flags.restart;
-  }
+  put(arguments, "restart", flags.restart);
   put(arguments, "where", flags.republish.where);
   OUTRIDER_TRY(put_time_range(arguments, flags));
   put(arguments, "time_column", flags.republish.time_column);
   put(arguments, "table", flags.republish.table);
-  if (!flags.republish.ids.empty()) {
-    arguments["id"] = flags.republish.ids;
-  }
+  put(arguments, "id", flags.republish.ids);
   put(arguments, "type", letters.type);
   put(arguments, "aggregate_id", letters.aggregate_id);
   put(arguments, "key", letters.key);
@@ -317,12 +319,8 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
                       " --id " + id);
     }
   }
-  if (!letters.numbers.empty()) {
-    arguments["number"] = letters.numbers;
-  }
-  if (!letters.ids.empty()) {
-    arguments["id"] = letters.ids;
-  }
+  put(arguments, "number", letters.numbers);
+  put(arguments, "id", letters.ids);
   return arguments;
 }
 
@@ -355,10 +353,9 @@ int watch(const LoadRequest& request, const CommandFlags& flags) {
 }  // namespace
 
 Result<std::optional<JsonDom>> relay_status(const std::string& socket) {
-  Result<Line> line = Line::connect(socket);
+  Result<Line> line = Line::ask(socket, "status", {});
   if (!line && line.error().kind == ErrorKind::configuration) return fail(line.error());
   if (!line) return std::optional<JsonDom>();
-  line->send_all(control_request_line("status", {}) + "\n");
   while (true) {
     OUTRIDER_TRY(const std::optional<std::string> text, line->next());
     if (!text) return std::optional<JsonDom>();  // It has just exited.

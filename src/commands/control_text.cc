@@ -198,11 +198,7 @@ std::string letter_text(const JsonDom& letter, bool full) {
 }
 
 ControlText::ControlText(const CommandFlags& flags, std::string file_flag)
-    : flags_(flags),
-      file_flag_(std::move(file_flag)),
-      command_(flags.command),
-      json_(flags.json),
-      dry_run_(flags.letters.dry_run) {}
+    : flags_(flags), file_flag_(std::move(file_flag)) {}
 
 Result<std::optional<int>> ControlText::show(const std::string& line) {
   const auto members = JsonDom::parse(line).value_or(JsonDom()).members();
@@ -218,7 +214,7 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
   progress_.clear();
   if (kind == "error") {
     // A refused configuration has a line for each problem.
-    const auto shown = command_ == "reload" ? shown_lines : shown_text;
+    const auto shown = flags_.command == "reload" ? shown_lines : shown_text;
     return fail(kind_of(content["kind"].text()), shown(content["message"].text()),
                 shown_text(content["hint"].text()), content["code"].text());
   }
@@ -226,11 +222,12 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
   const std::size_t colon = line.find(':');
   const std::string inner = line.substr(colon + 1, line.size() - colon - 2);
   if (kind == "row") {
-    json_ ? static_cast<void>(std::puts(inner.c_str())) : row(content);
+    flags_.json ? static_cast<void>(std::puts(inner.c_str())) : row(content);
     return std::optional<int>();
   }
-  const bool has_rows = command_ == "dead-letters.list" || command_ == "dead-letters.show";
-  if (json_ && !has_rows) {
+  const bool has_rows =
+      flags_.command == "dead-letters.list" || flags_.command == "dead-letters.show";
+  if (flags_.json && !has_rows) {
     std::puts(inner.c_str());
   }
   const int code = result(content);
@@ -239,20 +236,20 @@ Result<std::optional<int>> ControlText::show(const std::string& line) {
 }
 
 Result<> ControlText::progress(const JsonDom& tree) {
-  const std::string counts = counts_text(command_, tree);
+  const std::string counts = counts_text(flags_.command, tree);
   const std::string reason = shown_text(tree["waiting"].text());
   const auto now = std::chrono::steady_clock::now();
   if (std::exchange(counts_, counts) != counts) waiting_since_.reset();
-  if (!json_) {
+  if (!flags_.json) {
     progress_.show(reason.empty() ? counts : counts + ", waiting: " + reason,
                    !reason.empty() && !std::exchange(reason_shown_, true));
   }
-  if (reason.empty() || command_ == "reload") return {};  // The relay limits a reload itself.
+  if (reason.empty() || flags_.command == "reload") return {};  // The relay limits a reload itself.
   waiting_since_ = waiting_since_.value_or(now);
   const std::chrono::seconds limit(flags_.timeout_seconds);
   if (limit.count() == 0 || now - *waiting_since_ < limit) return {};
   // A record that the producer has taken cannot be called back, so a retry outlives its command.
-  const bool continues = command_.starts_with("dead-letters.") && tree.has("sent");
+  const bool continues = flags_.command.starts_with("dead-letters.") && tree.has("sent");
   return fail(ErrorKind::transient,
               fmt::format("no progress for {} s ({}): {}", limit.count(), counts, reason),
               continues ? "nothing is lost: the running relay finishes this retry when it can, and "
@@ -263,7 +260,7 @@ Result<> ControlText::progress(const JsonDom& tree) {
 }
 
 void ControlText::row(const JsonDom& tree) {
-  if (command_ == "dead-letters.show") {
+  if (flags_.command == "dead-letters.show") {
     std::fputs(letter_text(tree, flags_.letters.full).c_str(), stdout);
     return;
   }
@@ -282,27 +279,27 @@ void ControlText::row(const JsonDom& tree) {
 }
 
 int ControlText::result(const JsonDom& tree) {
-  if (command_.starts_with("dead-letters.")) {
+  if (flags_.command.starts_with("dead-letters.")) {
     return letters_result(tree);
   }
-  if (command_ == "republish") {
+  if (flags_.command == "republish") {
     return republish_result(tree);
   }
-  if (command_ == "restart") {
+  if (flags_.command == "restart") {
     return restart_result(tree);
   }
-  if (command_ == "reload") {
-    std::fputs(json_ ? "" : reload_text(tree).c_str(), stdout);
+  if (flags_.command == "reload") {
+    std::fputs(flags_.json ? "" : reload_text(tree).c_str(), stdout);
     return parse_number<int>(tree["exit_code"].text()).value_or(kExitFatal);
   }
-  if (json_) {
+  if (flags_.json) {
     return kExitOk;
   }
-  if (command_ == "status") {
+  if (flags_.command == "status") {
     std::fputs(status_text(tree, file_flag_).c_str(), stdout);
     return kExitOk;
   }
-  if (command_ == "log-level") {
+  if (flags_.command == "log-level") {
     std::printf("the log level is %s\n", tree["level"].text().c_str());
     return kExitOk;
   }
@@ -327,23 +324,23 @@ int ControlText::restart_result(const JsonDom& tree) const {
       code = parse_number<int>(pipeline["exit_code"].text()).value_or(kExitFatal);
     }
   }
-  std::fputs(json_ ? "" : out.c_str(), stdout);
+  std::fputs(flags_.json ? "" : out.c_str(), stdout);
   return code;
 }
 
 int ControlText::republish_result(const JsonDom& tree) const {
   const bool known = !tree["matched"].text().empty();
   const std::string rows = known ? counted(tree["matched"], "row", "rows") : "";
-  if (!json_ && dry_run_) {
+  if (!flags_.json && flags_.letters.dry_run) {
     std::printf("%s\n", known ? (rows + " would be sent (--dry-run)").c_str()
                               : "too many rows to be counted in a few seconds (--dry-run)");
   }
-  if (dry_run_) return kExitOk;
+  if (flags_.letters.dry_run) return kExitOk;
   const std::string refused = tree["refused"].text();
-  if (!json_) {
+  if (!flags_.json) {
     std::printf("republished %s\n", counted(tree["delivered"], "event", "events").c_str());
   }
-  if (!json_ && refused != "0") {
+  if (!flags_.json && refused != "0") {
     std::printf("%s could not be sent; the relay's log has their ids and the reasons\n",
                 refused.c_str());
   }
@@ -366,21 +363,21 @@ int ControlText::republish_result(const JsonDom& tree) const {
 int ControlText::letters_result(const JsonDom& tree) const {
   const bool none = tree["matched"].text() == "0";
   const int code = tree.has("refused") && tree["refused"].text() != "0" ? kExitPoison : kExitOk;
-  if (command_ == "dead-letters.show") {
+  if (flags_.command == "dead-letters.show") {
     if (none) {
       std::fputs("outrider: there is no such dead letter; see outrider dead-letters list\n",
                  stderr);
     }
     return none ? kExitUsage : kExitOk;
   }
-  if (json_) {
+  if (flags_.json) {
     return code;
   }
   if (none && !tree.has("sent")) {
     std::fputs("no dead letters found\n", stdout);
-  } else if (dry_run_ || command_ == "dead-letters.list") {
+  } else if (flags_.letters.dry_run || flags_.command == "dead-letters.list") {
     std::printf("%s%s\n", letters_counted(tree["matched"]).c_str(),
-                dry_run_ ? ", nothing was changed (--dry-run)" : "");
+                flags_.letters.dry_run ? ", nothing was changed (--dry-run)" : "");
   } else if (tree.has("queued")) {
     std::printf("%s queued for the next poll, with the attempts reset\n",
                 letters_counted(tree["queued"]).c_str());

@@ -35,9 +35,6 @@ class ControlText {
 
   const CommandFlags flags_;
   const std::string file_flag_;
-  std::string command_;
-  bool json_;
-  bool dry_run_;
   bool head_shown_ = false;
   bool reason_shown_ = false;
   ProgressLine progress_;

@@ -2,14 +2,12 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <utility>
 
+#include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "outrider/config/secrets.h"
 #include "postgres/client/conninfo.h"
-#include "postgres/client/sql_session.h"
-#include "postgres/preflight/server_facts.h"
 
 namespace outrider {
 namespace {
@@ -65,10 +63,7 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool forc
   SlotOwner owner;
   const auto look = [&]() -> Result<> {
     OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
-    OUTRIDER_TRY(QueryResult rows, session->query(server_statement(kName)));
-    take_server(rows, facts);
-    OUTRIDER_TRY(rows, session->query(slot_statement(facts.version_num, pipeline.source.slot)));
-    take_slot(rows, facts);
+    OUTRIDER_TRY(facts, read_server(*session, kName, pipeline.source.slot));
     system_id = system_identifier_of(*session);
     OUTRIDER_TRY(owner, find_slot_owner(*session, pipeline));
     return {};

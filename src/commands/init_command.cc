@@ -63,16 +63,14 @@ Error with_administrator_hint(Error error, const InitFlags& flags) {
   return error;
 }
 
-Error with_hint_if_denied(Error error, const InitFlags& flags) {
-  return error.code == "42501" ? with_administrator_hint(std::move(error), flags) : error;
-}
-
 struct Step {
   InitStatement statement;
   bool is_there = false;
 };
 
-Result<std::vector<Step>> look(SqlSession& session, std::vector<InitStatement> statements) {
+Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& pipeline,
+                                     const InitOptions& options) {
+  OUTRIDER_TRY(std::vector<InitStatement> statements, init_statements(pipeline, options));
   std::vector<Step> steps;
   for (InitStatement& statement : statements) {
     QueryResult rows;
@@ -166,42 +164,32 @@ class StepRunner {
 };
 
 /// What run would decide about the slot. Tables that are missing get a layout that suits both
-/// plugins.
-class SlotChoice {
- public:
-  SlotChoice(const PipelineConfig& pipeline, const ServerFacts& facts)
-      : pipeline_(pipeline), facts_(facts) {}
+/// plugins. `plan` names a plugin even where that cannot be used.
+Result<> plan_slot(const PipelineConfig& pipeline, const ServerFacts& facts, StartPlan& plan,
+                   std::optional<Plugin> instead = std::nullopt) {
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
+  return choose_plugin(known, usable_tables(known), instead, plan);
+}
 
-  /// `plan` names a plugin even where that cannot be used.
-  Result<> choose(StartPlan& plan, std::optional<Plugin> instead = std::nullopt) const {
-    const Case known{facts_, pipeline_.source, pipeline_.outbox, pipeline_.route};
-    return choose_plugin(known, usable_tables(known), instead, plan);
-  }
+/// A script cannot fall back, so it names wal2json only where the server is known to allow it.
+Plugin plugin_for_script(const PipelineConfig& pipeline, const ServerFacts& facts) {
+  StartPlan plan;
+  static_cast<void>(plan_slot(pipeline, facts, plan));
+  StartPlan safe;
+  const bool unsure = plan.fallback_plugin && !facts.output_plugin_libraries;
+  return unsure && plan_slot(pipeline, facts, safe, plan.fallback_plugin) ? safe.plugin
+                                                                          : plan.plugin;
+}
 
-  /// A script cannot fall back, so it names wal2json only where the server is known to allow it.
-  Plugin for_script() const {
-    StartPlan plan;
-    static_cast<void>(choose(plan));
-    StartPlan safe;
-    const bool unsure = plan.fallback_plugin && !facts_.output_plugin_libraries;
-    return unsure && choose(safe, plan.fallback_plugin) ? safe.plugin : plan.plugin;
-  }
-
-  /// Whether a failover slot, if that is asked for, is there or can be created.
-  Result<> check_failover() const {
-    if (!pipeline_.source.failover_slot || pipeline_.source.mode == SourceMode::polling) return {};
-    OUTRIDER_TRY(check_new_failover_slot(facts_));
-    if (!facts_.slot || facts_.slot->failover) return {};
-    return fail(
-        ErrorKind::configuration,
-        "slot \"" + pipeline_.source.slot + "\" exists and is no failover slot",
-        "stop the relay and run " + make_failover_slot_command(facts_, pipeline_.source.slot));
-  }
-
- private:
-  const PipelineConfig& pipeline_;
-  const ServerFacts& facts_;
-};
+/// Whether a failover slot, if that is asked for, is there or can be created.
+Result<> check_failover_wish(const SourceConfig& source, const ServerFacts& facts) {
+  if (!source.failover_slot || source.mode == SourceMode::polling) return {};
+  OUTRIDER_TRY(check_new_failover_slot(facts));
+  if (!facts.slot || facts.slot->failover) return {};
+  return fail(ErrorKind::configuration,
+              "slot \"" + source.slot + "\" exists and is no failover slot",
+              "stop the relay and run " + make_failover_slot_command(facts, source.slot));
+}
 
 /// Each line begins with `prefix`, which makes it a comment in a script.
 std::string patroni_advice(const char* prefix, const PipelineConfig& pipeline,
@@ -291,12 +279,6 @@ void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& f
               file.c_str());
 }
 
-Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& pipeline,
-                                     const InitOptions& options) {
-  OUTRIDER_TRY(std::vector<InitStatement> statements, init_statements(pipeline, options));
-  return look(session, std::move(statements));
-}
-
 Result<Neighbours> survey(SqlSession& session, const ServerFacts& facts,
                           const PipelineConfig& pipeline,
                           const std::vector<InitStatement>& planned) {
@@ -349,9 +331,9 @@ Result<> check_existing_tables(PipelineConfig pipeline, const ServerFacts& facts
 
 /// Returns advice to print after all the rest.
 Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
-                     const ServerFacts& facts, const SlotChoice& choice, const InitFlags& flags) {
+                          const ServerFacts& facts, const InitFlags& flags) {
   StartPlan plan;
-  const Result<> usable = choice.choose(plan);
+  const Result<> usable = plan_slot(pipeline, facts, plan);
   options.plugin = plan.plugin;
   OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
   for (const Step& step : steps) {
@@ -391,7 +373,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
   if (!slot && plan.fallback_plugin &&
       is_plugin_unavailable(slot.error().code, slot.error().message, plan.plugin)) {
     std::printf("the server does not have or allow wal2json: the slot is made with pgoutput\n");
-    OUTRIDER_TRY(choice.choose(plan, plan.fallback_plugin));
+    OUTRIDER_TRY(plan_slot(pipeline, facts, plan, plan.fallback_plugin));
     options.plugin = plan.plugin;
     OUTRIDER_TRY(steps, plan_steps(session, pipeline, options));
     slot = runner.run(steps.back(), steps.size());
@@ -434,7 +416,7 @@ Result<std::optional<int>> schema_version(SqlSession& session) {
   OUTRIDER_TRY(const QueryResult there, session.query(schema_present_sql()));
   if (there.text(0, "has_table") != "t") return std::optional<int>();
   if (there.text(0, "has_version") != "t") return std::optional<int>(0);
-  OUTRIDER_TRY(const QueryResult rows, session.query(schema_version_sql()));
+  OUTRIDER_TRY(const QueryResult rows, session.query(dead_letter_version_sql()));
   OUTRIDER_TRY(const int version,
                parse_schema_version(rows.rows.empty() ? std::nullopt : rows.rows.front().front()));
   return std::optional<int>(version);
@@ -463,7 +445,8 @@ Result<> upgrade(SqlSession& session, const InitFlags& flags) {
   }
   // Statements that are sent together are one transaction (manual, "Simple Query").
   if (auto done = session.query(sql); !done) {
-    return fail(with_hint_if_denied(done.error(), flags));
+    const Error& error = done.error();
+    return fail(error.code == "42501" ? with_administrator_hint(error, flags) : error);
   }
   std::printf("%s is upgraded from version %d to %d\n", where.c_str(), *version,
               kDeadLetterSchemaVersion);
@@ -525,9 +508,8 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   options.all_tables = options.all_tables || has_all_tables_publication(facts);
   // The plugin is chosen as the relay would choose it once the publication is there.
   if (options.all_tables) facts.publication = PublicationFacts{.all_tables = true};
-  const SlotChoice choice(pipeline, facts);
   if (options.helpers_only) {
-    if (flags.apply) return apply(*session, pipeline, options, facts, choice, flags);
+    if (flags.apply) return apply(*session, pipeline, options, facts, flags);
     OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
     return std::string();
   }
@@ -544,7 +526,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
                                facts.slot->plugin),
                    kTakeOverHint);
   }
-  OUTRIDER_TRY(choice.check_failover());
+  OUTRIDER_TRY(check_failover_wish(pipeline.source, facts));
   OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
   if (polled) {
@@ -552,13 +534,13 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   }
-  if (flags.apply) return apply(*session, pipeline, options, facts, choice, flags);
+  if (flags.apply) return apply(*session, pipeline, options, facts, flags);
   if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
     std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
                 setting_hint(facts, {"wal_level", "logical"}).text().c_str());
     std::printf("-- Or %s\n", kPollingOffer);
   }
-  options.plugin = choice.for_script();
+  options.plugin = plugin_for_script(pipeline, facts);
   OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
   return slot_advice("-- ", pipeline, facts, options.plugin);
 }

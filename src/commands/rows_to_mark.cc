@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/config/secrets.h"
+#include "commands/admin_session.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "postgres/cleanup/cleanup_sql.h"
@@ -65,10 +65,8 @@ Result<std::int64_t> RowsToMark::copy_letters() {
       session_.query("CREATE TEMPORARY TABLE outrider_letters (name bytea, id bytea, xid bigint)"));
   if (!needs_dead_letter_table(config_)) return 0;
   const SecretText& own_dsn = config_.dead_letters.dsn;
-  OUTRIDER_TRY(const std::string conninfo,
-               resolve_conninfo(own_dsn.empty() ? config_.source.dsn : own_dsn));
-  OUTRIDER_TRY(const auto letters,
-               SqlSession::open(conninfo, {.application_name = "outrider_change_over"}));
+  OUTRIDER_TRY(const auto letters, open_dsn(own_dsn.empty() ? config_.source.dsn : own_dsn,
+                                            {.application_name = "outrider_change_over"}));
   std::int64_t copied = 0;
   for (std::string after = "0";;) {
     OUTRIDER_TRY(const QueryResult page,

@@ -3,11 +3,10 @@
 #include <memory>
 #include <utility>
 
+#include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
-#include "commands/doctor/doctor_polling.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/match_faults.h"
-#include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "pipeline/pipeline.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
@@ -18,13 +17,7 @@
 namespace outrider {
 namespace {
 
-Result<std::unique_ptr<SqlSession>> open_for_check(const SecretText& dsn, bool replication,
-                                                   const char* name = "source.dsn") {
-  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(dsn));
-  return SqlSession::open(
-      conninfo,
-      {.application_name = "outrider_check", .replication = replication, .dsn_name = name});
-}
+constexpr char kName[] = "outrider_check";
 
 /// Fails if the slot has a backlog but the publication is missing. The relay would create it and
 /// then stop, because pgoutput fails on a change to any table that predates the publication.
@@ -60,7 +53,7 @@ Result<> check_cleanup_suits_tables(SqlSession& session, const PipelineConfig& c
 
 Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
   const PipelineConfig pipeline = with_native_columns(config);
-  auto opened = open_for_check(pipeline.source.dsn, false);
+  auto opened = open_dsn(pipeline.source.dsn, {.application_name = kName});
   if (!opened) {
     opened.error().message.insert(0, "the outbox tables were not checked: ");
     return fail(std::move(opened).error());
@@ -82,7 +75,7 @@ Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
     OUTRIDER_TRY(const QueryResult rows, session->query(paged_tables_sql(wanted)));
     OUTRIDER_TRY(take_paged_tables(rows, wanted));
   }
-  OUTRIDER_TRY(open_for_check(pipeline.source.dsn, true));
+  OUTRIDER_TRY(open_dsn(pipeline.source.dsn, {.application_name = kName, .replication = true}));
   return match_fault_lines(match_faults(pipeline, facts, plan.plugin));
 }
 
@@ -90,8 +83,9 @@ Result<> check_dead_letter_table(const PipelineConfig& config) {
   if (!needs_dead_letter_table(config)) return {};
   const bool own_dsn = !config.dead_letters.dsn.empty();
   OUTRIDER_TRY(const auto session,
-               own_dsn ? open_for_check(config.dead_letters.dsn, false, "dead_letters.dsn")
-                       : open_for_check(config.source.dsn, false));
+               open_dsn(own_dsn ? config.dead_letters.dsn : config.source.dsn,
+                        {.application_name = kName,
+                         .dsn_name = own_dsn ? "dead_letters.dsn" : "source.dsn"}));
   OUTRIDER_TRY(const QueryResult facts, session->query(dead_letter_facts_sql()));
   OUTRIDER_TRY(judge_dead_letter_facts(facts, own_dsn, /*read_only_passes=*/true));
   OUTRIDER_TRY(const QueryResult version, session->query(dead_letter_version_sql()));

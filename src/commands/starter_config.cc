@@ -131,7 +131,6 @@ bool was_given(const LoadedConfig& loaded, const std::string& path) {
 /// Returns YAML for the explicitly set options of `pipeline`, or of the process if it is null.
 Result<std::string> given_options_yaml(LoadedConfig& loaded, PipelineConfig* pipeline) {
   const std::size_t margin = pipeline == nullptr ? 0 : 4;
-  std::int64_t version = 1;
   std::string text;
   std::vector<std::string_view> open_sections;
   for (const Option& option : options()) {
@@ -149,7 +148,7 @@ Result<std::string> given_options_yaml(LoadedConfig& loaded, PipelineConfig* pip
     if (const std::string_view comment = starter_comment(option.path); !comment.empty()) {
       text.append(indent, ' ').append("# ").append(comment).append("\n");
     }
-    const Field field = option.field({&loaded.config, pipeline, &version});
+    const Field field = option.field({&loaded.config, pipeline});
     OUTRIDER_TRY(const std::string value, starter_value(option, field, indent));
     text.append(indent, ' ').append(option.key()).append(":" + value + "\n");
   }

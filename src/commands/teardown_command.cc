@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <memory>
 #include <utility>
 #include <vector>
 
@@ -17,10 +16,8 @@
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
-#include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/doctor_facts.h"
-#include "postgres/preflight/server_facts.h"
 #include "postgres/schema/event_trigger.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/message_schema.h"
@@ -51,11 +48,13 @@ struct Found {
   std::vector<std::string> spared;  ///< What stays for others' sake, and why.
 };
 
-Error left_behind(Error error, const std::string& slot) {
-  error.hint += "; while slot \"" + slot +
-                "\" is there the server keeps WAL for it until the disk "
-                "is full";
-  return error;
+/// Refuses the teardown, and warns of what the slot that stays will do.
+tl::unexpected<Error> left_behind(const PipelineConfig& pipeline, std::string message,
+                                  const std::string& hint, std::string code = {}) {
+  return fail(ErrorKind::configuration, std::move(message),
+              hint + "; while slot \"" + pipeline.source.slot +
+                  "\" is there the server keeps WAL for it until the disk is full",
+              std::move(code));
 }
 
 Result<bool> only_own_checkpoints(SqlSession& session, const PipelineConfig& pipeline) {
@@ -71,12 +70,8 @@ Result<bool> only_own_checkpoints(SqlSession& session, const PipelineConfig& pip
 
 Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tables) {
   Found found;
-  OUTRIDER_TRY(QueryResult rows, session.query(server_statement(kName)));
-  take_server(rows, found.server);
-  const int version = found.server.version_num;
-  OUTRIDER_TRY(rows, session.query(slot_statement(version, pipeline.source.slot)));
-  take_slot(rows, found.server);
-  OUTRIDER_TRY(rows, session.query(doctor_slot_statement(pipeline.source.slot)));
+  OUTRIDER_TRY(found.server, read_server(session, kName, pipeline.source.slot));
+  OUTRIDER_TRY(QueryResult rows, session.query(doctor_slot_statement(pipeline.source.slot)));
   take_doctor_slot(rows, found.more);
   OUTRIDER_TRY(rows, session.query(publication_statement(pipeline.source.publication)));
   found.has_publication = !rows.rows.empty();
@@ -114,12 +109,10 @@ Result<> check_slot(const Found& found, const PipelineConfig& pipeline) {
                 "name the slot of this pipeline with --slot, or another database with --dsn");
   }
   if (slot.active) {
-    return fail(
-        left_behind(Error{ErrorKind::configuration,
-                          name + " is in use (process " + std::to_string(slot.active_pid) +
-                              "): nothing was dropped",
-                          "stop every relay of this slot, then run the command again", "55006"},
-                    pipeline.source.slot));
+    return left_behind(
+        pipeline,
+        name + " is in use (process " + std::to_string(slot.active_pid) + "): nothing was dropped",
+        "stop every relay of this slot, then run the command again", "55006");
   }
   return {};
 }
@@ -197,11 +190,9 @@ Result<> check_owner(SqlSession& session, const Found& found, const PipelineConf
   if (rows.rows.empty()) return {};
   const std::string all =
       join(rows.rows, ", ", [](const auto& row) { return row[0].value_or(""); });
-  return fail(left_behind(
-      Error{ErrorKind::configuration,
-            "role \"" + found.server.role + "\" does not own " + all + ": nothing was dropped",
-            "give --dsn with an administrator's connection", "42501"},
-      pipeline.source.slot));
+  return left_behind(
+      pipeline, "role \"" + found.server.role + "\" does not own " + all + ": nothing was dropped",
+      "give --dsn with an administrator's connection", "42501");
 }
 
 /// What applications use there, sql/emit.sql and sql/inbox.sql, is not ours to drop.
@@ -305,13 +296,11 @@ bool agreed() {
 Result<> confirm(const PipelineConfig& pipeline) {
   const bool can_ask = isatty(STDIN_FILENO) != 0;
   if (can_ask && agreed()) return {};
-  return fail(left_behind(
-      Error{ErrorKind::configuration,
-            can_ask ? "nothing was dropped"
-                    : "nothing was dropped: there is no terminal to ask for confirmation",
-            can_ask ? "run the command again and type yes" : "add --yes to skip the confirmation",
-            {}},
-      pipeline.source.slot));
+  return left_behind(
+      pipeline,
+      can_ask ? "nothing was dropped"
+              : "nothing was dropped: there is no terminal to ask for confirmation",
+      can_ask ? "run the command again and type yes" : "add --yes to skip the confirmation");
 }
 
 Result<> run(SqlSession& session, const std::vector<Step>& steps) {
@@ -370,11 +359,8 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
   // The answer may have taken long enough for another pipeline to start.
   OUTRIDER_TRY(const Found now, survey());
   if (!std::ranges::equal(steps, plan(now, pipeline), {}, &Step::sql, &Step::sql)) {
-    return fail(left_behind(Error{ErrorKind::configuration,
-                                  "nothing was dropped: the database has changed meanwhile",
-                                  "run the command again",
-                                  {}},
-                            pipeline.source.slot));
+    return left_behind(pipeline, "nothing was dropped: the database has changed meanwhile",
+                       "run the command again");
   }
   return run(*session, steps);
 }

@@ -1,8 +1,6 @@
 #include "outrider/config/changes.h"
 
 #include <algorithm>
-#include <cstdint>
-#include <utility>
 #include <variant>
 
 #include "config/options.h"
@@ -26,8 +24,6 @@ PipelineConfig* named(Config& config, const std::string& name) {
 
 /// The rows of the process that differ, or those of a pipeline if the scopes have one.
 std::vector<const Option*> differing_options(Scope before, Scope after) {
-  std::int64_t version = 1;
-  before.version = after.version = &version;
   std::vector<const Option*> found;
   for (const Option& option : options()) {
     if (option.in_pipeline() == (after.pipeline != nullptr) &&

@@ -141,15 +141,13 @@ std::string default_text(const Option& option) {
   if (option.rule.required) {
     return "required";
   }
-  DefaultScope defaults;
-  std::string text = value_text(option, option.field(defaults.scope()));
+  std::string text = value_text(option, option.default_field());
   return text == "\"\"" ? "empty" : text;
 }
 
 // The type's name and, where it says more, what is allowed.
 std::string type_text(const Option& option) {
-  DefaultScope defaults;
-  Field field = option.field(defaults.scope());
+  Field field = option.default_field();
   if (std::holds_alternative<std::int64_t*>(field) && option.rule.min < option.rule.max) {
     return "integer, " + std::to_string(option.rule.min) + " to " +
            std::to_string(option.rule.max) + (option.rule.automatic ? ", or auto" : "");
@@ -163,23 +161,22 @@ std::string code_unless_word(const std::string& text) {
   return text == "required" || text == "empty" ? text : "`" + cell(text) + "`";
 }
 
-std::string wrapped(std::string_view text, std::string_view indent) {
-  std::string out;
-  std::string row(indent);
-  while (!text.empty()) {
-    std::size_t space = text.find(' ');
-    std::string_view word = text.substr(0, space);
-    if (row.size() + 1 + word.size() > kHelpColumns && row.size() > indent.size()) {
-      out += row + "\n";
-      row = indent;
-    }
-    row += (row.size() > indent.size() ? " " : "") + std::string(word);
-    text = space == std::string_view::npos ? std::string_view{} : text.substr(space + 1);
-  }
-  return out + row + "\n";
-}
-
 }  // namespace
+
+std::string wrap_words(std::string_view text, std::size_t column, std::size_t indent,
+                       std::size_t width) {
+  std::string out;
+  for (const std::string_view word : split_at(text, ' ')) {
+    if (column + word.size() > width && column > indent && !text.empty()) {
+      if (out.ends_with(' ')) out.pop_back();
+      out.append("\n").append(indent, ' ');
+      column = indent;
+    }
+    out.append(word).append(" ");
+    column += word.size() + 1;
+  }
+  return out.substr(0, out.size() - 1);
+}
 
 std::string configuration_markdown() {
   std::string out = kIntro;
@@ -203,7 +200,7 @@ std::string options_help() {
     std::string standing = default_text(option);
     out += std::string(option.path) + "  (" + type_text(option) +
            (option.rule.required ? ", required)\n" : ", default " + standing + ")\n");
-    out += wrapped(option.help, "    ");
+    out += "    " + wrap_words(option.help, 4, 4, kHelpColumns) + "\n";
   }
   return out;
 }

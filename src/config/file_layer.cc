@@ -96,7 +96,7 @@ class FileLayer {
     if (root.kind == Node::Kind::map) {
       version(root);
     }
-    section(root, "", "", {&loaded_.config, nullptr, &version_});
+    section(root, "", "", {&loaded_.config});
   }
 
  private:
@@ -221,8 +221,7 @@ class FileLayer {
     for (std::size_t i = 0; i < node.items.size(); ++i) {
       std::string item = path + "[" + std::to_string(i) + "]";
       loaded_.origins[item] = origin(node.items[i]);
-      section(node.items[i], pattern, item,
-              {&loaded_.config, &loaded_.config.pipelines[i], &version_});
+      section(node.items[i], pattern, item, {&loaded_.config, &loaded_.config.pipelines[i]});
     }
   }
 
@@ -250,7 +249,6 @@ class FileLayer {
   const std::string& name_;
   LoadedConfig& loaded_;
   Problems& problems_;
-  std::int64_t version_ = 1;
 };
 
 }  // namespace

@@ -20,29 +20,24 @@ namespace {
 constexpr char kNoFile[] = "flags and environment";
 constexpr char kConfigNamePlaceholder[] = "${config_name}";
 
-struct CloseFile {
-  void operator()(std::FILE* file) const { std::fclose(file); }
-};
-
 Result<std::string> read_config_file(const std::string& path, bool may_wait) {
-  const char* hint = "give the file's path with -c, or see that the relay's user may read it";
+  const auto cannot_read = [&path] {
+    return fail(ErrorKind::configuration,
+                "cannot read the configuration \"" + path + "\": " + std::strerror(errno),
+                "give the file's path with -c, or see that the relay's user may read it");
+  };
   struct stat info {};
   if (!may_wait && ::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode)) {
     return fail(ErrorKind::configuration,
                 "cannot read the configuration \"" + path + "\" again: it is not a regular file",
                 "restart the relay to change its configuration");
   }
-  std::unique_ptr<std::FILE, CloseFile> file(std::fopen(path.c_str(), "rbe"));
-  if (!file) {
-    return fail(ErrorKind::configuration,
-                "cannot read the configuration \"" + path + "\": " + std::strerror(errno), hint);
-  }
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rbe"),
+                                                             std::fclose);
+  if (!file) return cannot_read();
   std::string text(kConfigBytesMax + 1, '\0');
   text.resize(std::fread(text.data(), 1, text.size(), file.get()));
-  if (std::ferror(file.get()) != 0) {
-    return fail(ErrorKind::configuration,
-                "cannot read the configuration \"" + path + "\": " + std::strerror(errno), hint);
-  }
+  if (std::ferror(file.get()) != 0) return cannot_read();
   return text;
 }
 

@@ -8,9 +8,12 @@ namespace {
 constexpr std::string_view kOneTopic = "pipelines[].route.topic";
 constexpr std::string_view kLetterTopic = "pipelines[].dead_letters.topic";
 
+/// Never written: the file layer accepts only this version, and no override may name it.
+std::int64_t format_version = 1;
+
 const std::vector<Option> kOptions = {
     {"version",
-     [](Scope s) -> Field { return s.version; },
+     [](Scope) -> Field { return &format_version; },
      "Version of this file's format, the first thing to write. This release reads "
      "version 1.",
      {.min = 1, .max = 1, .required = true, .file_only = true}},

@@ -6,6 +6,17 @@
 
 namespace outrider {
 
+Field Option::default_field() const {
+  static Config config;
+  static PipelineConfig pipeline;
+  return field({&config, &pipeline});
+}
+
+bool Option::is_excluded(Scope scope) const {
+  return !rule.excluded_by.empty() &&
+         !std::get<std::string*>(find_option(rule.excluded_by)->field(scope))->empty();
+}
+
 std::string_view Option::section() const {
   std::size_t dot = path.rfind('.');
   return dot == std::string_view::npos ? std::string_view{} : path.substr(0, dot);

@@ -28,7 +28,6 @@ inline constexpr std::int64_t kGiB = 1024LL * 1024 * 1024;
 struct Scope {
   Config* config = nullptr;
   PipelineConfig* pipeline = nullptr;
-  std::int64_t* version = nullptr;
 };
 
 using Field = std::variant<std::string*, SecretText*, std::int64_t*, bool*, std::uint8_t*,
@@ -80,6 +79,10 @@ struct Option {
   std::string_view help;  ///< One or two sentences.
   OptionRule rule;
 
+  /// Its field in a configuration of defaults, which all callers share and none may write.
+  Field default_field() const;
+  /// Whether the option that `rule.excluded_by` names is set.
+  bool is_excluded(Scope scope) const;
   /// "pipelines[].source"; empty for the top level.
   std::string_view section() const;
   /// "slot"
@@ -91,6 +94,12 @@ struct Option {
   bool in_pipeline() const { return path.starts_with("pipelines[]."); }
   /// "pipelines[2].source.slot"
   std::string concrete_path(std::size_t pipeline) const;
+};
+
+/// What is wrong with an option's value.
+struct OptionFault {
+  std::string path;
+  std::string what;
 };
 
 struct Section {
@@ -105,17 +114,5 @@ const std::vector<Section>& sections();
 
 bool is_list(const Field& field);
 bool is_map(const Field& field);
-
-/// A default-constructed Config with one default pipeline; rows are asked for defaults here.
-class DefaultScope {
- public:
-  DefaultScope() : config_{}, pipeline_{} {}
-  Scope scope() { return {&config_, &pipeline_, &version_}; }
-
- private:
-  Config config_;
-  PipelineConfig pipeline_;
-  std::int64_t version_ = 1;
-};
 
 }  // namespace outrider

@@ -1,6 +1,7 @@
+#include <fmt/format.h>
 #include <algorithm>
+
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -45,11 +46,7 @@ std::vector<std::string> split(std::string_view text, std::string_view separator
 }
 
 std::string join_segments(const std::vector<std::string>& parts, std::string_view separator) {
-  std::string out;
-  for (std::size_t i = 0; i < parts.size(); ++i) {
-    out += (i > 0 ? std::string(separator) : "") + parts[i];
-  }
-  return out;
+  return fmt::to_string(fmt::join(parts, separator));
 }
 
 bool is_number(std::string_view text) {
@@ -78,8 +75,7 @@ std::string table_path(std::vector<std::string> segments) {
 
 // Any map counts, since its keys are somebody else's: Debezium's converters have passwords too.
 bool holds_secrets(const Option& option) {
-  DefaultScope defaults;
-  const Field field = option.field(defaults.scope());
+  const Field field = option.default_field();
   return std::holds_alternative<SecretText*>(field) || is_map(field);
 }
 
@@ -184,11 +180,10 @@ class OverrideLayer {
     const std::string path = table_path(each.segments);
     Target target;
     for (const Option& option : options()) {
-      DefaultScope defaults;
       if (option.path == path) {
         target.option = &option;
       } else if (path.starts_with(std::string(option.path) + ".") &&
-                 is_map(option.field(defaults.scope()))) {
+                 is_map(option.default_field())) {
         target.option = &option;
         std::string key = path.substr(option.path.size() + 1);
         // A variable's name has no dots: SASL_PASSWORD stands for sasl.password.
@@ -219,7 +214,7 @@ class OverrideLayer {
     auto& config = loaded_.config;
     PipelineConfig* pipeline =
         target.option->in_pipeline() ? &config.pipelines[target.pipeline] : nullptr;
-    Field field = target.option->field({&config, pipeline, nullptr});
+    Field field = target.option->field({&config, pipeline});
     std::string path = target.option->concrete_path(target.pipeline);
     std::optional<ValueFault> fault;
     Node node = Node::scalar(each.value);
@@ -240,21 +235,14 @@ class OverrideLayer {
       return;
     }
     if (is_map(field) && target.map_key.empty()) {
-      forget_entries(path);
+      const std::string prefix = path + ".";
+      std::erase_if(loaded_.origins,
+                    [&](const auto& entry) { return entry.first.starts_with(prefix); });
       for (const Node& key : node.keys) {
         loaded_.origins[path + "." + key.text] = each.origin;
       }
     }
     loaded_.origins[path] = each.origin;
-  }
-
-  void forget_entries(const std::string& path) {
-    std::string prefix = path + ".";
-    auto& origins = loaded_.origins;
-    for (auto it = origins.lower_bound(prefix);
-         it != origins.end() && it->first.starts_with(prefix);) {
-      it = origins.erase(it);
-    }
   }
 
   void unknown(const Override& each) {
@@ -352,9 +340,7 @@ bool override_may_be_secret(std::string_view path) {
 
 bool is_secret_key(std::string_view key) {
   return std::ranges::any_of(options(), [key](const Option& option) {
-    DefaultScope defaults;
-    return option.key() == key &&
-           std::holds_alternative<SecretText*>(option.field(defaults.scope()));
+    return option.key() == key && std::holds_alternative<SecretText*>(option.default_field());
   });
 }
 

@@ -31,9 +31,8 @@ std::string entry_value(const Option& option, const std::string& key, const Secr
 }
 
 std::string shown_value(const Option& option, const Field& field, const Origin& origin) {
-  if (DefaultScope defaults;
-      origin.kind == OriginKind::by_default &&
-      value_text(option, field) == value_text(option, option.field(defaults.scope()))) {
+  if (origin.kind == OriginKind::by_default &&
+      value_text(option, field) == value_text(option, option.default_field())) {
     return value_text(option, field);  // A default is no secret.
   }
   auto* const* secret = std::get_if<SecretText*>(&field);
@@ -82,11 +81,12 @@ class Printer {
         now.erase(now.begin());
       }
       headings(section, now, indent, out);
-      Scope scope{&config_, pipeline, &version_};
+      Scope scope{&config_, pipeline};
       std::string shown;
       leaf(option, option.field(scope), option.concrete_path(index), indent + 2 * now.size(),
            shown);
-      if (is_excluded(option, scope)) {
+      // Written out it would contradict the option that leaves it without effect.
+      if (option.is_excluded(scope)) {
         shown.insert(shown.find_first_not_of(' '), "# unused: ");
       }
       out += shown;
@@ -95,22 +95,10 @@ class Printer {
     return out;
   }
 
-  // Written out it would contradict the option that leaves it without effect.
-  static bool is_excluded(const Option& option, const Scope& scope) {
-    if (option.rule.excluded_by.empty()) {
-      return false;
-    }
-    Field other = find_option(option.rule.excluded_by)->field(scope);
-    return !(*std::get_if<std::string*>(&other))->empty();
-  }
-
   static void headings(const Texts& before, const Texts& now, std::size_t indent,
                        std::string& out) {
-    std::size_t common = 0;
-    while (common < std::min(before.size(), now.size()) && before[common] == now[common]) {
-      ++common;
-    }
-    for (; common < now.size(); ++common) {
+    const auto shared = std::ranges::mismatch(now, before).in1 - now.begin();
+    for (auto common = static_cast<std::size_t>(shared); common < now.size(); ++common) {
       out += std::string(indent + 2 * common, ' ') + std::string(now[common]) + ":\n";
     }
   }
@@ -155,7 +143,6 @@ class Printer {
 
   const LoadedConfig& loaded_;
   Config config_;  // The table's rows want something they could write to.
-  std::int64_t version_ = 1;
 };
 
 }  // namespace

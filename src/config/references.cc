@@ -16,16 +16,13 @@ bool is_variable_name(std::string_view name) {
 
 // The reference whose inside (between the braces) is `inside`; kind none if it is malformed.
 Glyph reference_of(std::string_view inside, std::size_t at) {
-  Glyph glyph;
-  glyph.at = at;
   if (inside.starts_with("env:") && is_variable_name(inside.substr(4))) {
-    glyph.kind = ReferenceKind::env;
-    glyph.name = inside.substr(4);
-  } else if (inside.starts_with("file:") && inside.size() > 5) {
-    glyph.kind = ReferenceKind::file;
-    glyph.name = inside.substr(5);
+    return {ReferenceKind::env, 0, inside.substr(4), at};
   }
-  return glyph;
+  if (inside.starts_with("file:") && inside.size() > 5) {
+    return {ReferenceKind::file, 0, inside.substr(5), at};
+  }
+  return {};
 }
 
 // Returns whether all references were well-formed; the others are taken as text.
@@ -33,12 +30,7 @@ bool split(std::string_view text, Glyphs& glyphs) {
   bool well_formed = true;
   std::size_t i = 0;
   std::size_t close = 0;  // The next "}", which many "${" may share.
-  auto literal = [&](std::size_t at) {
-    Glyph glyph;
-    glyph.literal = text[at];
-    glyph.at = at;
-    glyphs.push_back(glyph);
-  };
+  auto literal = [&](std::size_t at) { glyphs.push_back({ReferenceKind::none, text[at], {}, at}); };
   while (i < text.size()) {
     if (text.substr(i).starts_with("$${")) {
       literal(i);

@@ -54,7 +54,7 @@ class PairedNumber {
       : option_(find_option(fmt::format("pipelines[].{}", name))) {
     OUTRIDER_CHECK(option_ != nullptr, "a pair names options of the table");
     value_ = std::get<std::int64_t*>(
-        option_->field({&loaded.config, &loaded.config.pipelines[pipeline], nullptr}));
+        option_->field({&loaded.config, &loaded.config.pipelines[pipeline]}));
     path_ = option_->concrete_path(pipeline);
     written_ = loaded.origins.contains(path_);
   }
@@ -79,7 +79,8 @@ bool in_order(std::int64_t low, Order order, std::int64_t high) {
   return order == Order::below ? low < high : low <= high;
 }
 
-OrderFault order_fault(const OrderedPair& pair, const PairedNumber& low, const PairedNumber& high) {
+OptionFault order_fault(const OrderedPair& pair, const PairedNumber& low,
+                        const PairedNumber& high) {
   if (pair.order == Order::at_most_half) {
     return {high.path(), fmt::format("found \"{}\"; allowed: 0, or at least twice {} ({}){}",
                                      high.value(), pair.low, 2 * low.value(), pair.otherwise)};
@@ -92,7 +93,7 @@ OrderFault order_fault(const OrderedPair& pair, const PairedNumber& low, const P
 
 }  // namespace
 
-std::vector<OrderFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline) {
+std::vector<OptionFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline) {
   // The first pass lowers defaults that are too high and the second raises those that are too low,
   // so that a default bounded by two explicit values satisfies both.
   for (auto pair = kOrderedPairs.rbegin(); pair != kOrderedPairs.rend(); ++pair) {
@@ -102,7 +103,7 @@ std::vector<OrderFault> fit_related_options(LoadedConfig& loaded, std::size_t pi
       low.give_way(pair->order == Order::at_most ? high : high / 2);
     }
   }
-  std::vector<OrderFault> faults;
+  std::vector<OptionFault> faults;
   for (const OrderedPair& pair : kOrderedPairs) {
     const PairedNumber low(loaded, pipeline, pair.low);
     PairedNumber high(loaded, pipeline, pair.high);

@@ -6,19 +6,14 @@
 #pragma once
 
 #include <cstddef>
-#include <string>
 #include <vector>
 
+#include "config/options.h"
 #include "outrider/config/load.h"
 
 namespace outrider {
 
-struct OrderFault {
-  std::string path;  ///< The offending option, such as "pipelines[0].source.reconnect_first_ms".
-  std::string what;
-};
-
 /// Adjusts the pipeline's defaults to its explicit values, and returns the remaining conflicts.
-std::vector<OrderFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline);
+std::vector<OptionFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline);
 
 }  // namespace outrider

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -107,12 +108,8 @@ Result<std::string> resolve_glyphs(const Glyphs& glyphs, bool is_conninfo) {
 }
 
 bool all_references(const Glyphs& glyphs, std::size_t begin, std::size_t end) {
-  for (std::size_t i = begin; i < end; ++i) {
-    if (glyphs[i].kind == ReferenceKind::none) {
-      return false;
-    }
-  }
-  return begin < end;
+  return begin < end && std::ranges::count(std::span(glyphs).subspan(begin, end - begin),
+                                           ReferenceKind::none, &Glyph::kind) == 0;
 }
 
 bool is_secret_parameter(std::string_view key) {
@@ -212,9 +209,7 @@ Result<std::string> read_secret_file(const std::string& path) {
     return unreadable(path, "larger than " + std::to_string(kSecretBytesMax) + " bytes");
   }
   content = without_byte_order_mark(std::string_view(content).substr(0, size));
-  while (!content.empty() && (content.back() == '\n' || content.back() == '\r')) {
-    content.pop_back();
-  }
+  content.erase(content.find_last_not_of("\r\n") + 1);
   if (content.find('\0') != std::string::npos) {
     return unreadable(path, "it holds a zero byte");
   }

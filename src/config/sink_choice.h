@@ -5,23 +5,18 @@
 #pragma once
 
 #include <cstddef>
-#include <string>
 #include <vector>
 
+#include "config/options.h"
 #include "config/problems.h"
 #include "outrider/config/load.h"
 
 namespace outrider {
 
 struct SinkChoice {
-  struct Fault {
-    std::string path;  ///< The path of the offending option.
-    std::string what;
-  };
-
   SinkKind sink = kDefaultSink;
   bool named = false;  ///< Whether the configuration names a sink; if not, Kafka is assumed.
-  std::vector<Fault> faults;
+  std::vector<OptionFault> faults;
 };
 
 /// Determines the pipeline's sink. An option with an invalid value (in `problems`) still selects

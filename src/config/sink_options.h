@@ -12,16 +12,11 @@
 
 namespace outrider {
 
-struct OptionFault {
-  /// The invalid option's path within its pipeline, such as "rabbitmq.ca_file".
-  std::string option;
-  std::string what;
-};
-
 struct SinkOptions {
   std::span<const Section> sections;
   std::span<const Option> rows;
   /// Validates what the per-option rules cannot express, without resolving secrets. May be null.
+  /// A fault's path is within its pipeline, such as "rabbitmq.ca_file".
   std::vector<OptionFault> (*validate)(const PipelineConfig&) = nullptr;
 };
 

@@ -2,15 +2,12 @@
 
 #include <algorithm>
 #include <array>
+#include <numeric>
 
 namespace outrider {
 namespace {
 
 constexpr std::size_t kPrefixBytesMin = 5;
-
-std::size_t least(const std::vector<std::size_t>& row) {
-  return *std::min_element(row.begin(), row.end());
-}
 
 // Never more than the edit distance, and far cheaper: the letters that only one of the two has.
 std::size_t letters_apart(std::string_view from, std::string_view to) {
@@ -40,9 +37,7 @@ std::size_t edit_distance(std::string_view from, std::string_view to, std::size_
   std::vector<std::size_t> before(to.size() + 1);
   std::vector<std::size_t> last(to.size() + 1);
   std::vector<std::size_t> row(to.size() + 1);
-  for (std::size_t j = 0; j <= to.size(); ++j) {
-    last[j] = j;
-  }
+  std::iota(last.begin(), last.end(), std::size_t{0});
   std::size_t least_before = 0;
   for (std::size_t i = 1; i <= from.size(); ++i) {
     row[0] = i;
@@ -56,7 +51,7 @@ std::size_t edit_distance(std::string_view from, std::string_view to, std::size_
     std::swap(before, last);
     std::swap(last, row);
     // The next row comes from these two, and no step makes it less.
-    const std::size_t least_last = least(last);
+    const std::size_t least_last = std::ranges::min(last);
     if (std::min(least_before, least_last) >= limit) {
       return limit;
     }

@@ -3,7 +3,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <variant>
 
 #include "config/layers.h"
@@ -23,18 +22,14 @@ constexpr std::size_t kTopicBytesMax = 249;
 constexpr std::size_t kPrefixBytesMax = 100;
 constexpr std::size_t kSocketPathBytesMax = 107;  // sockaddr_un, unix(7).
 
-bool is_lower_or_digit(char c) { return is_lower(c) || is_digit(c); }
-
 bool is_pipeline_name(std::string_view name) {
-  return std::all_of(name.begin(), name.end(),
-                     [](char c) { return is_lower_or_digit(c) || c == '_' || c == '-'; });
+  return is_alnum_or(name, "_-") && to_lower(name) == name;
 }
 
 // ReplicationSlotValidateName in PostgreSQL; NAMEDATALEN is 64.
 bool is_slot_name(std::string_view name) {
-  return !name.empty() && name.size() <= kSlotBytesMax &&
-         std::all_of(name.begin(), name.end(),
-                     [](char c) { return is_lower_or_digit(c) || c == '_'; });
+  return !name.empty() && name.size() <= kSlotBytesMax && is_alnum_or(name, "_") &&
+         to_lower(name) == name;
 }
 
 bool is_port(std::string_view text, int least) {
@@ -57,12 +52,8 @@ bool is_listen_address(std::string_view text) {
 
 /// The value may be a secret somebody put into the wrong line, so it is not shown.
 bool is_broker(std::string_view text) {
-  std::size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos || !is_listen_address(text)) {
-    return false;
-  }
-  return text.find_first_of("/@ \t") == std::string_view::npos &&
-         is_port(text.substr(colon + 1), 1);
+  return is_listen_address(text) && text.find_first_of("/@ \t") == std::string_view::npos &&
+         is_port(text.substr(text.rfind(':') + 1), 1);
 }
 
 /// As the broker takes it (Topic.validate in Apache Kafka).
@@ -130,7 +121,7 @@ class Validator {
   void pipeline(std::size_t index, PipelineConfig& config) {
     const SinkChoice choice = choose_sink(loaded_, index, problems_);
     config.route.sink = choice.sink;
-    for (const SinkChoice::Fault& fault : choice.faults) {
+    for (const OptionFault& fault : choice.faults) {
       problem(fault.path, fault.what);
     }
     if (complete_ && !problems_.has(at_)) {
@@ -140,7 +131,7 @@ class Validator {
     messages(config);
     exclusions(index, config);
     router(index, config);
-    for (const OrderFault& fault : fit_related_options(loaded_, index)) {
+    for (const OptionFault& fault : fit_related_options(loaded_, index)) {
       problem(fault.path, fault.what);
     }
     sink_sections(config);
@@ -272,7 +263,7 @@ class Validator {
       const SinkOptions section = options_of(sink);
       if (section.validate == nullptr) continue;
       for (const OptionFault& fault : section.validate(config)) {
-        problem(at_ + "." + fault.option, fault.what);
+        problem(at_ + "." + fault.path, fault.what);
       }
     }
   }
@@ -362,7 +353,7 @@ class Validator {
       if (!option.rule.required || !option.in_pipeline() || !option.applies_to(config.sink())) {
         continue;
       }
-      Field field = option.field({&loaded_.config, &config, nullptr});
+      Field field = option.field({&loaded_.config, &config});
       auto* text = std::get_if<std::string*>(&field);
       auto* secret = std::get_if<SecretText*>(&field);
       if ((text != nullptr && (*text)->empty()) || (secret != nullptr && (*secret)->empty())) {
@@ -408,12 +399,9 @@ class Validator {
 
   void exclusions(std::size_t index, PipelineConfig& config) {
     for (const Option& option : options()) {
-      if (option.rule.excluded_by.empty() || !is_written(option.concrete_path(index))) {
-        continue;
-      }
-      const Option* other = find_option(option.rule.excluded_by);
-      Field field = other->field({&loaded_.config, &config, nullptr});
-      if (!(*std::get_if<std::string*>(&field))->empty()) {
+      if (option.is_excluded({&loaded_.config, &config}) &&
+          is_written(option.concrete_path(index))) {
+        const Option* other = find_option(option.rule.excluded_by);
         problem(option.concrete_path(index),
                 "has no effect beside " + std::string(other->key()) + " (" +
                     loaded_.origin_of(other->concrete_path(index)).place() +

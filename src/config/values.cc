@@ -56,10 +56,7 @@ ValueFault mismatch(const Option& option, const Node& node, bool secret,
 using Fault = std::optional<ValueFault>;
 
 Fault check_text(const Option& option, const Node& node, bool secret) {
-  if (node.kind != Node::Kind::scalar) {
-    return mismatch(option, node, secret);
-  }
-  if (node.text.empty() && !option.rule.may_be_empty) {
+  if (node.kind != Node::Kind::scalar || (node.text.empty() && !option.rule.may_be_empty)) {
     return mismatch(option, node, secret);
   }
   if (node.text.find('\0') != std::string::npos) {
@@ -304,8 +301,7 @@ std::string_view type_name(const Field& field) {
 }
 
 std::string allowed_text(const Option& option) {
-  DefaultScope defaults;
-  Field field = option.field(defaults.scope());
+  Field field = option.default_field();
   const OptionRule& rule = option.rule;
   if (std::holds_alternative<std::int64_t*>(field)) {
     if (rule.min == rule.max) {

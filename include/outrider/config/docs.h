@@ -3,7 +3,9 @@
 // Pure functions of the table: no file is read, nothing can fail.
 #pragma once
 
+#include <cstddef>
 #include <string>
+#include <string_view>
 
 namespace outrider {
 
@@ -12,5 +14,10 @@ std::string configuration_markdown();
 
 /// Every option with type, default and help for a terminal of 100 columns.
 std::string options_help();
+
+/// Breaks `text`, which begins at `column`, between words into lines of at most `width` bytes. All
+/// but the first are indented by `indent`.
+std::string wrap_words(std::string_view text, std::size_t column, std::size_t indent,
+                       std::size_t width);
 
 }  // namespace outrider

@@ -79,9 +79,7 @@ Outcome check_cleanup(const DoctorInput& in) {
   if (!misfits.empty()) return failed(misfits, "");
   const auto foreign = std::ranges::find(in.access, false, &OutboxAccess::manages_partitions);
   if (in.other_slots && (!ends_partitions(in.pipeline) || foreign == in.access.end())) {
-    Outcome outcome = failed(*in.other_slots);
-    outcome.verdict = Verdict::warn;
-    return outcome;
+    return as_warning(failed(*in.other_slots));
   }
   if (!ends_partitions(in.pipeline)) return passed("each table has the time column");
   if (foreign == in.access.end()) return passed("the role may end and create daily partitions");

@@ -67,13 +67,21 @@ std::vector<Check> judge_all(const DoctorInput& input) {
 }
 
 Outcome failed(const Error& error) {
-  Outcome outcome{Verdict::fail, error.message};
-  const std::string& sql = error.fix;
-  if (!sql.empty()) {
-    outcome.fix = {FixKind::sql, sql, error.hint == Advice::run(sql).text() ? "" : error.hint};
-  } else {
-    outcome.fix.note = error.hint;
-  }
+  if (error.fix.empty()) return failed_with_hint(error);
+  const bool says_more = error.hint != Advice::run(error.fix).text();
+  return {Verdict::fail, error.message, {FixKind::sql, error.fix, says_more ? error.hint : ""}};
+}
+
+Outcome failed(std::string found, std::string advice) {
+  return {Verdict::fail, std::move(found), {FixKind::none, {}, std::move(advice)}};
+}
+
+Outcome warned(std::string found, std::string advice) {
+  return as_warning(failed(std::move(found), std::move(advice)));
+}
+
+Outcome as_warning(Outcome outcome) {
+  outcome.verdict = Verdict::warn;
   return outcome;
 }
 

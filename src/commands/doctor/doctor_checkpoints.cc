@@ -2,8 +2,8 @@
 #include <array>
 #include <utility>
 
+#include "commands/admin_session.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/config/secrets.h"
 #include "outrider/relay/slot_judge.h"
 #include "postgres/checkpoints/checkpoint_commands.h"
 
@@ -15,10 +15,9 @@ SlotIdentity doctors_slot(const DoctorInput& in) {
 }
 
 Result<std::optional<StoredPosition>> ask_checkpoint_table(const DoctorInput& in) {
-  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(checkpoint_dsn(in.pipeline)));
-  OUTRIDER_TRY(const auto session,
-               SqlSession::open(conninfo, {.application_name = "outrider_doctor",
-                                           .dsn_name = checkpoint_dsn_name(in.pipeline)}));
+  OUTRIDER_TRY(const auto session, open_dsn(checkpoint_dsn(in.pipeline),
+                                            {.application_name = "outrider_doctor",
+                                             .dsn_name = checkpoint_dsn_name(in.pipeline)}));
   OUTRIDER_TRY(check_checkpoint_table(*session));
   return read_checkpoint(*session, doctors_slot(in), in.pipeline.source.name);
 }
@@ -29,9 +28,8 @@ Result<std::optional<StoredPosition>> ask_checkpoint_table(const DoctorInput& in
 Outcome compare_with_slot(const DoctorInput& in, const StoredPosition& stored) {
   const bool recreates = in.pipeline.delivery.on_slot_lost == OnSlotLost::recreate;
   const auto lost = [&](std::string found, std::string note) {
-    return Outcome{recreates ? Verdict::warn : Verdict::fail,
-                   std::move(found),
-                   {FixKind::none, "", std::move(note)}};
+    return recreates ? warned(std::move(found), std::move(note))
+                     : failed(std::move(found), std::move(note));
   };
   if (!in.system_id.empty()) {
     if (auto same = check_same_cluster(doctors_slot(in), stored, in.pipeline.sink()); !same) {

@@ -4,7 +4,6 @@
 // PostgreSQL synchronises failover slots, and Patroni copies the ordinary slots listed in its
 // configuration. SQL cannot read that configuration, so the checks look for the copies themselves.
 #include <algorithm>
-#include <utility>
 
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
@@ -36,17 +35,14 @@ Outcome check_copies(const DoctorInput& in, CopyCheck check) {
   for (const StandbyFacts& standby : in.standbys) {
     if (standby.unreachable) {
       outcomes.push_back(
-          {Verdict::warn,
-           the_copy(standby, in) + " could not be read: " + standby.unreachable->message,
-           {FixKind::none, {}, "run outrider doctor again when that host is back"}});
+          warned(the_copy(standby, in) + " could not be read: " + standby.unreachable->message,
+                 "run outrider doctor again when that host is back"));
     } else {
       outcomes.push_back(check(standby, in));
     }
   }
   for (const Verdict verdict : {Verdict::fail, Verdict::warn}) {
-    const auto found =
-        std::find_if(outcomes.begin(), outcomes.end(),
-                     [verdict](const Outcome& each) { return each.verdict == verdict; });
+    const auto found = std::ranges::find(outcomes, verdict, &Outcome::verdict);
     if (found != outcomes.end()) return *found;
   }
   return passed(join(outcomes, "; ", &Outcome::found));
@@ -57,36 +53,29 @@ Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
   const std::string drop =
       "SELECT pg_drop_replication_slot(" + quote_literal(in.pipeline.source.slot) + ")";
   if (!standby.slot) {
-    Fix fix{FixKind::none,
-            {},
-            "on the standby set sync_replication_slots = on, hot_standby_feedback = on, "
-            "primary_slot_name, and a dbname in primary_conninfo"};
+    Outcome missing =
+        failed(copy + " does not exist: a failover loses it",
+               "on the standby set sync_replication_slots = on, hot_standby_feedback = on, "
+               "primary_slot_name, and a dbname in primary_conninfo");
     if (in.server.platform == Platform::patroni) {
-      fix = {FixKind::shell, patroni_sync_slots_command(in.server), {}};
+      missing.fix = {FixKind::shell, patroni_sync_slots_command(in.server), {}};
     }
-    return {Verdict::fail, copy + " does not exist: a failover loses it", std::move(fix)};
+    return missing;
   }
   if (!standby.slot->synced) {
-    return {Verdict::fail,
-            copy + " is a slot of its own and no copy of the primary's",
-            {FixKind::none,
-             {},
-             "if nothing reads it on the standby (the primary's slot keeps this pipeline's "
-             "events), drop it there: " +
-                 drop}};
+    return failed(copy + " is a slot of its own and no copy of the primary's",
+                  "if nothing reads it on the standby (the primary's slot keeps this pipeline's "
+                  "events), drop it there: " +
+                      drop);
   }
   if (standby.slot->temporary) {
-    return {Verdict::fail,
-            copy + " is synced but still temporary: a failover loses it",
-            {FixKind::none,
-             {},
-             "wait until the slot on the primary has moved past the copy's position: write an "
-             "event, let the relay confirm it, then run outrider doctor again"}};
+    return failed(copy + " is synced but still temporary: a failover loses it",
+                  "wait until the slot on the primary has moved past the copy's position: write an "
+                  "event, let the relay confirm it, then run outrider doctor again");
   }
   if (is_invalidated(*standby.slot)) {
-    return {Verdict::fail,
-            copy + " is invalidated",
-            {FixKind::none, {}, "on the standby drop it, so that it is copied again: " + drop}};
+    return failed(copy + " is invalidated",
+                  "on the standby drop it, so that it is copied again: " + drop);
   }
   return passed(copy + " is synced and not temporary");
 }
@@ -106,9 +95,7 @@ Outcome patroni_copy(const StandbyFacts& standby, const DoctorInput& in) {
             keep_slot(in, "Patroni then restarts each replica once, to copy the slot")};
   }
   if (is_invalidated(*standby.slot)) {
-    return {Verdict::warn,
-            copy + " is invalidated",
-            {FixKind::none, {}, "Patroni copies it again; see its log on that standby"}};
+    return warned(copy + " is invalidated", "Patroni copies it again; see its log on that standby");
   }
   return passed(copy + " is at " + standby.slot->confirmed_flush_lsn.to_string());
 }
@@ -132,9 +119,8 @@ Outcome check_failover_slot(const DoctorInput& in) {
   }
   if (in.server.slot->failover) {
     if (!in.standbys.empty()) return check_copies(in, synced_copy);
-    return {Verdict::warn,
-            the_slot(in) + " is a failover slot, and source.dsn names no standby to check",
-            {FixKind::none, {}, kNameAllHosts}};
+    return warned(the_slot(in) + " is a failover slot, and source.dsn names no standby to check",
+                  kNameAllHosts);
   }
   if (!wanted && in.server.platform == Platform::patroni) {
     return skipped("an ordinary slot, which is for Patroni to copy (check 36)");

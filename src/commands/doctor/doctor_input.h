@@ -95,6 +95,11 @@ Outcome failed(const Error& error);
 /// The first few of several, with one fix for those. `for_the_rest` is a note if there are more.
 Outcome failed(const std::vector<Error>& faults, const std::string& for_the_rest);
 
+/// These two have advice, and no command that repairs it.
+Outcome failed(std::string found, std::string advice);
+Outcome warned(std::string found, std::string advice);
+Outcome as_warning(Outcome outcome);
+
 /// Checks 34, 36 and 38: whether the slot survives a failover (doctor_failover.cc).
 Outcome check_failover_slot(const DoctorInput& in);
 Outcome check_patroni(const DoctorInput& in);

@@ -52,19 +52,15 @@ Outcome check_matches(const DoctorInput& in) {
   std::vector<Error> faults = match_faults(in.pipeline, facts, plugin);
   add_unreadable_matches(in, faults);
   if (!in.near_matches.empty() && faults.empty()) {
-    Outcome outcome = failed(in.near_matches, "");
-    outcome.verdict = Verdict::warn;
-    return outcome;
+    return as_warning(failed(in.near_matches, ""));
   }
   faults.insert(faults.begin(), in.near_matches.begin(), in.near_matches.end());
   if (!faults.empty()) return faulty_matches(faults);
   if (const std::vector<std::string> idle = patterns_without_match(in); !idle.empty()) {
-    return {Verdict::warn,
-            fmt::format("no table of database \"{}\" matches {}", facts.database, join(idle, ", ")),
-            {FixKind::none,
-             {},
-             "the relay waits for the first one; if there should be one already, check "
-             "outbox.tables and outbox.exclude_tables"}};
+    return warned(
+        fmt::format("no table of database \"{}\" matches {}", facts.database, join(idle, ", ")),
+        "the relay waits for the first one; if there should be one already, check "
+        "outbox.tables and outbox.exclude_tables");
   }
   const bool is_polled = in.pipeline.source.mode == SourceMode::polling;
   return passed(fmt::format("{} found; {}", facts.wanted.size() - facts.rule.names().size(),

@@ -1,5 +1,4 @@
 // Checks 30 to 51: the slot, its plugin, publication, outbox tables and the place of dead letters.
-#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -178,9 +177,7 @@ Outcome outbox_tables(const DoctorInput& in) {
                   "identity does not matter: only inserts are read)");
   }
   if (faults.empty()) {
-    return {Verdict::fail,
-            "no outbox table is configured",
-            {FixKind::none, {}, "set outbox.tables to at least one table"}};
+    return failed("no outbox table is configured", "set outbox.tables to at least one table");
   }
   Outcome outcome = failed(faults.front());
   for (std::size_t i = 1; i < faults.size(); ++i) {
@@ -210,7 +207,7 @@ Outcome publication(const DoctorInput& in) {
   if (!in.server.publication)
     return passed(name + " does not exist yet; the relay creates it when it starts");
   if (!checked.warnings.empty()) {
-    return {Verdict::warn, checked.warnings.front(), {FixKind::none, {}, "not urgent"}};
+    return warned(checked.warnings.front(), "not urgent");
   }
   if (has_patterns)
     return passed(name + " publishes inserts; for the matching tables see check 47");
@@ -225,9 +222,7 @@ Outcome polled_table(const DoctorInput& in) {
   if (in.polling_warnings.empty()) {
     return passed("it has the columns and indexes that polling needs, and the role may mark rows");
   }
-  Outcome outcome = failed(in.polling_warnings.front());
-  outcome.verdict = Verdict::warn;
-  return outcome;
+  return as_warning(failed(in.polling_warnings.front()));
 }
 
 Outcome ddl_recorded(const DoctorInput& in) {
@@ -253,13 +248,10 @@ Outcome ddl_recorded(const DoctorInput& in) {
       "that is undone, and ATTACH PARTITION of a table with rows, cannot be told from harmless "
       "DDL, so they hold back the clean-up";
   if (in.server.in_recovery) {
-    return {Verdict::warn,
-            "a standby cannot read the event trigger's log" + without,
-            {FixKind::none,
-             {},
-             capabilities_of(in.pipeline.sink()).verifiable
-                 ? "run outrider verify after DDL on the outbox"
-                 : "compare the outbox with what the consumers have after DDL on it"}};
+    return warned("a standby cannot read the event trigger's log" + without,
+                  capabilities_of(in.pipeline.sink()).verifiable
+                      ? "run outrider verify after DDL on the outbox"
+                      : "compare the outbox with what the consumers have after DDL on it");
   }
   return {Verdict::warn,
           "the event trigger is missing, disabled or does not watch every outbox table" + without,
@@ -319,9 +311,7 @@ Outcome events_arrive(const DoctorInput& in) {
   if (warnings.empty()) {
     return passed("no message of outrider.emit_message() is skipped, no payload is a large object");
   }
-  Outcome outcome = failed(warnings, "");
-  outcome.verdict = Verdict::warn;
-  return outcome;
+  return as_warning(failed(warnings, ""));
 }
 
 Outcome old_rows(const DoctorInput& in) {
@@ -390,11 +380,9 @@ Outcome letter_table(const DoctorInput& in) {
     if (!judged) return failed(judged.error());
   }
   if (!in.letters->columns.missing.empty()) {
-    return {Verdict::fail,
-            where + " lacks columns: " + join(in.letters->columns.missing, ", "),
-            {FixKind::none,
-             {},
-             "something else made or changed it: move it away, then make it with outrider init"}};
+    return failed(
+        where + " lacks columns: " + join(in.letters->columns.missing, ", "),
+        "something else made or changed it: move it away, then make it with outrider init");
   }
   return passed(where + " in database \"" + in.letters->facts.text(0, "database") + "\", version " +
                 std::to_string(kDeadLetterSchemaVersion) + ", with the grants of role \"" +

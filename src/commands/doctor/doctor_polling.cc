@@ -1,4 +1,4 @@
-#include "commands/doctor/doctor_polling.h"
+// Checks whether the outbox tables can be polled, using the same queries and rules as the relay.
 
 #include <fmt/core.h>
 
@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "commands/doctor/doctor_reader.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "postgres/polling/polled_table.h"

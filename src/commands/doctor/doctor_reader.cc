@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "commands/admin_session.h"
-#include "commands/doctor/doctor_polling.h"
 #include "commands/forget_command.h"
 #include "commands/init_targets.h"
 #include "commands/match_faults.h"
@@ -48,26 +47,26 @@ class Reader {
  public:
   Reader(DoctorInput& input, const DoctorFlags& flags) : in_(input), flags_(flags) {}
 
-  void postgres();
+  Result<> postgres();
   void sink();
 
  private:
   using Take = void (*)(const QueryResult&, DoctorFacts&);
 
   std::vector<std::string> event_topics() const;
+  Result<> source_facts(SqlSession& session);
   Result<> clock(SqlSession& session);
-  Result<> ids(SqlSession& session);
   Result<> access(SqlSession& session);
-  Result<> near_matches(SqlSession& session);
   Result<> trigger(SqlSession& session);
   Result<> more(SqlSession& session, const std::string& statement, Take take);
-  void walsender(const std::string& conninfo);
+  Result<> walsender(const std::string& conninfo);
   void standbys(const std::map<std::string, std::string>& parameters);
   Result<bool> read_standby(const std::string& conninfo, StandbyFacts& facts) const;
   void neighbours(SqlSession& session, const InitOptions& plan);
   void neighbours_elsewhere(const SecretText& dsn, const char* helper);
   void letters(SqlSession* of_source);
-  Result<> read_letters(SqlSession& session, LetterFacts& facts) const;
+  Result<> read_letters(SqlSession* of_source, LetterFacts& facts) const;
+  bool reads_wal() const { return !polls(in_.pipeline) && in_.server.wal_level == "logical"; }
 
   DoctorInput& in_;
   const DoctorFlags& flags_;
@@ -83,12 +82,6 @@ Result<> Reader::clock(SqlSession& session) {
   const auto middle = before.wall.time_since_epoch() + (after.mono - before.mono) / 2;
   in_.clock_ahead_ms =
       in_.more.clock_ms - std::chrono::duration_cast<std::chrono::milliseconds>(middle).count();
-  return {};
-}
-
-Result<> Reader::ids(SqlSession& session) {
-  OUTRIDER_TRY(const QueryResult rows, session.query(numeric_columns_statement(in_)));
-  in_.numbered = numbered_outboxes(in_, rows);
   return {};
 }
 
@@ -115,12 +108,6 @@ Result<> Reader::access(SqlSession& session) {
   return {};
 }
 
-Result<> Reader::near_matches(SqlSession& session) {
-  OUTRIDER_TRY(const QueryResult rows, session.query(near_matches_sql(in_.server.rule)));
-  in_.near_matches = take_near_matches(rows, in_.server.rule);
-  return {};
-}
-
 Result<> Reader::trigger(SqlSession& session) {
   const SourceConfig& source = in_.pipeline.source;
   OUTRIDER_TRY(in_.more.trigger, session.query(event_trigger_state_sql(source, in_.server.rule)));
@@ -137,62 +124,64 @@ Result<> Reader::more(SqlSession& session, const std::string& statement, Take ta
   return {};
 }
 
-void Reader::postgres() {
-  auto conninfo = resolve_conninfo(in_.pipeline.source.dsn);
-  if (!conninfo) {
-    in_.server_fault = std::move(conninfo).error();
-    return;
-  }
-  auto parameters = connection_parameters(*conninfo, {}, 0);
-  if (!parameters) {
-    in_.server_fault = std::move(parameters).error();
-    return;
-  }
-  in_.connection = *parameters;
-  for (const char* secret : {"password", "sslpassword"}) in_.connection.erase(secret);
-  auto session = SqlSession::open(*conninfo, as_the_relay(in_.pipeline, false));
-  if (!session) {
-    in_.server_fault = std::move(session).error();
-    if (!in_.pipeline.dead_letters.dsn.empty()) letters(nullptr);
-    return;
-  }
-  auto read = read_catalogue(**session, in_.pipeline, in_.server);
-  if (read) read = clock(**session);
-  if (read) in_.system_id = system_identifier_of(**session);
-  const bool reads_wal = !polls(in_.pipeline) && in_.server.wal_level == "logical";
-  if (read && reads_wal && in_.server.version_num >= kHasSlotStatistics) {
+Result<> Reader::source_facts(SqlSession& session) {
+  const ServerFacts& server = in_.server;
+  OUTRIDER_TRY(read_catalogue(session, in_.pipeline, in_.server));
+  OUTRIDER_TRY(clock(session));
+  in_.system_id = system_identifier_of(session);
+  if (reads_wal() && server.version_num >= kHasSlotStatistics) {
     // Only adds an estimate to one check, so a server may refuse it.
-    static_cast<void>(more(**session, doctor_wal_rate_statement(), take_doctor_wal_rate));
-    read = more(**session, doctor_slot_statement(in_.pipeline.source.slot), take_doctor_slot);
+    static_cast<void>(more(session, doctor_wal_rate_statement(), take_doctor_wal_rate));
+    OUTRIDER_TRY(more(session, doctor_slot_statement(in_.pipeline.source.slot), take_doctor_slot));
   }
-  if (read && !in_.server.wanted.empty()) {
-    read = more(**session, doctor_tables_statement(in_.server.rule), take_doctor_tables);
-    if (read) read = access(**session);
+  if (!server.wanted.empty()) {
+    OUTRIDER_TRY(more(session, doctor_tables_statement(server.rule), take_doctor_tables));
+    OUTRIDER_TRY(access(session));
   }
-  if (read && reads_wal && in_.server.version_num >= kHasFailoverSlots) {
-    read = more(**session, doctor_awaited_slots_statement(), take_doctor_awaited_slots);
+  if (reads_wal() && server.version_num >= kHasFailoverSlots) {
+    OUTRIDER_TRY(more(session, doctor_awaited_slots_statement(), take_doctor_awaited_slots));
   }
-  if (read && in_.server.rule.has_patterns()) read = near_matches(**session);
-  if (read && !in_.server.rule.empty() && !polls(in_.pipeline)) {
-    read = more(**session, doctor_moving_keys_statement(in_.server.rule), take_doctor_moving_keys);
-    if (read) read = trigger(**session);
+  if (server.rule.has_patterns()) {
+    OUTRIDER_TRY(const QueryResult rows, session.query(near_matches_sql(server.rule)));
+    in_.near_matches = take_near_matches(rows, server.rule);
   }
-  if (read && polls(in_.pipeline)) read = read_polled_tables(**session, in_);
-  if (read) read = ids(**session);
-  if (!read) in_.server_fault = std::move(read).error();
+  if (polls(in_.pipeline)) {
+    OUTRIDER_TRY(read_polled_tables(session, in_));
+  } else if (!server.rule.empty()) {
+    OUTRIDER_TRY(more(session, doctor_moving_keys_statement(server.rule), take_doctor_moving_keys));
+    OUTRIDER_TRY(trigger(session));
+  }
+  OUTRIDER_TRY(const QueryResult columns, session.query(numeric_columns_statement(in_)));
+  in_.numbered = numbered_outboxes(in_, columns);
+  return {};
+}
+
+Result<> Reader::postgres() {
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(in_.pipeline.source.dsn));
+  OUTRIDER_TRY(const auto parameters, connection_parameters(conninfo, {}, 0));
+  in_.connection = parameters;
+  for (const char* secret : {"password", "sslpassword"}) in_.connection.erase(secret);
+  const auto session = SqlSession::open(conninfo, as_the_relay(in_.pipeline, false));
+  if (!session) {
+    if (!in_.pipeline.dead_letters.dsn.empty()) letters(nullptr);
+    return fail(session.error());
+  }
+  Result<> read = source_facts(**session);
   letters(session->get());
-  if (!in_.server_fault) {
-    neighbours(**session, {.role = ""});
-    if (needs_dead_letter_table(in_.pipeline)) {
-      neighbours_elsewhere(in_.pipeline.dead_letters.dsn, "dead_letters");
-    }
-    if (keeps_checkpoints_elsewhere(in_.pipeline)) {
-      neighbours_elsewhere(in_.pipeline.delivery.checkpoint_dsn, "checkpoints");
-    }
+  if (!read) return read;
+  neighbours(**session, {.role = ""});
+  if (needs_dead_letter_table(in_.pipeline)) {
+    neighbours_elsewhere(in_.pipeline.dead_letters.dsn, "dead_letters");
   }
-  if (in_.server_fault || !reads_wal) return;
-  if (in_.server.may_replicate) walsender(*conninfo);
-  if (!in_.server.in_recovery) standbys(*parameters);
+  if (keeps_checkpoints_elsewhere(in_.pipeline)) {
+    neighbours_elsewhere(in_.pipeline.delivery.checkpoint_dsn, "checkpoints");
+  }
+  if (!reads_wal()) return {};
+  if (in_.server.may_replicate) {
+    if (const Result<> opened = walsender(conninfo); !opened) in_.walsender_fault = opened.error();
+  }
+  if (!in_.server.in_recovery) standbys(parameters);
+  return {};
 }
 
 // With the tables that init or the relay is yet to create. Other checks report what fails here.
@@ -206,23 +195,17 @@ void Reader::neighbours(SqlSession& session, const InitOptions& plan) {
 }
 
 void Reader::neighbours_elsewhere(const SecretText& dsn, const char* helper) {
-  const auto conninfo = resolve_conninfo(dsn);
-  if (dsn.empty() || !conninfo) return;
-  if (const auto session = SqlSession::open(*conninfo, {.application_name = kName})) {
+  if (dsn.empty()) return;
+  if (const auto session = open_dsn(dsn, {.application_name = kName})) {
     neighbours(**session, {.role = "", .helpers = {helper}, .helpers_only = true});
   }
 }
 
-void Reader::walsender(const std::string& conninfo) {
+Result<> Reader::walsender(const std::string& conninfo) {
   in_.walsender_asked = true;
-  auto session = SqlSession::open(conninfo, as_the_relay(in_.pipeline, true));
-  if (!session) {
-    in_.walsender_fault = std::move(session).error();
-    return;
-  }
-  if (auto answer = (*session)->query("IDENTIFY_SYSTEM"); !answer) {
-    in_.walsender_fault = std::move(answer).error();
-  }
+  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, as_the_relay(in_.pipeline, true)));
+  OUTRIDER_TRY(session->query("IDENTIFY_SYSTEM"));
+  return {};
 }
 
 // libpq pairs the lists of host, hostaddr and port by position; a single port counts for all.
@@ -249,41 +232,23 @@ void Reader::standbys(const std::map<std::string, std::string>& parameters) {
 
 Result<bool> Reader::read_standby(const std::string& conninfo, StandbyFacts& facts) const {
   OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, as_the_relay(in_.pipeline, false)));
-  ServerFacts server;
-  OUTRIDER_TRY(const QueryResult rows, session->query(server_statement(kName)));
-  take_server(rows, server);
-  OUTRIDER_TRY(const QueryResult slot,
-               session->query(slot_statement(server.version_num, in_.pipeline.source.slot)));
-  take_slot(slot, server);
+  OUTRIDER_TRY(const ServerFacts server, read_server(*session, kName, in_.pipeline.source.slot));
   facts.slot = server.slot;
   return server.in_recovery;
 }
 
 void Reader::letters(SqlSession* of_source) {
   if (!needs_dead_letter_table(in_.pipeline)) return;
-  LetterFacts facts;
-  std::unique_ptr<SqlSession> own;
-  Result<> read;
-  if (!in_.pipeline.dead_letters.dsn.empty()) {
-    auto conninfo = resolve_conninfo(in_.pipeline.dead_letters.dsn);
-    auto opened = conninfo ? SqlSession::open(*conninfo, {.application_name = kName,
-                                                          .dsn_name = "dead_letters.dsn"})
-                           : fail(std::move(conninfo).error());
-    if (!opened) {
-      facts.unreachable = std::move(opened).error();
-      in_.letters = std::move(facts);
-      return;
-    }
-    own = std::move(*opened);
-    of_source = own.get();
-  }
-  if (auto done = read_letters(*of_source, facts); !done) {
-    facts.unreachable = std::move(done).error();
-  }
-  in_.letters = std::move(facts);
+  LetterFacts& facts = in_.letters.emplace();
+  if (const Result<> read = read_letters(of_source, facts); !read) facts.unreachable = read.error();
 }
 
-Result<> Reader::read_letters(SqlSession& session, LetterFacts& facts) const {
+Result<> Reader::read_letters(SqlSession* of_source, LetterFacts& facts) const {
+  std::unique_ptr<SqlSession> own;
+  if (const SecretText& dsn = in_.pipeline.dead_letters.dsn; !dsn.empty()) {
+    OUTRIDER_TRY(own, open_dsn(dsn, {.application_name = kName, .dsn_name = "dead_letters.dsn"}));
+  }
+  SqlSession& session = own ? *own : *of_source;
   OUTRIDER_TRY(facts.facts, session.query(dead_letter_facts_sql()));
   OUTRIDER_TRY(const QueryResult columns, session.query(dead_letter_columns_statement()));
   facts.columns = read_dead_letter_columns(columns);
@@ -347,7 +312,7 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
   input.http_listen = config.http.listen;
   input.config_problems = std::move(problems);
   Reader reader(input, flags);
-  reader.postgres();
+  if (const Result<> read = reader.postgres(); !read) input.server_fault = read.error();
   read_checkpoint_table(input);
   unblock_signals();
   reader.sink();

@@ -7,6 +7,7 @@
 
 #include "outrider/base/json.h"
 #include "outrider/base/text.h"
+#include "outrider/config/docs.h"
 
 namespace outrider {
 namespace {
@@ -46,26 +47,8 @@ const char* place(FixKind kind) {
   return "";
 }
 
-/// Words on lines of kWidth, all but the first indented.
 std::string wrapped(const std::string& text, std::size_t column) {
-  std::string out;
-  std::size_t at = 0;
-  while (at < text.size()) {
-    const std::size_t end = std::min(text.find(' ', at), text.size());
-    if (column + (end - at) > kWidth && column > kIndent) {
-      if (!out.empty() && out.back() == ' ') out.pop_back();
-      out += "\n" + std::string(kIndent, ' ');
-      column = kIndent;
-    }
-    out += text.substr(at, end - at);
-    column += end - at;
-    if (end < text.size()) {
-      out += ' ';
-      ++column;
-    }
-    at = end + 1;
-  }
-  return out;
+  return wrap_words(text, column, kIndent, kWidth);
 }
 
 /// A command is never broken up, so that it can be copied as it stands.

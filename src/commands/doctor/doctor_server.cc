@@ -1,8 +1,9 @@
 // Checks 1 to 22: the configuration, the PostgreSQL server and its settings.
+#include <fmt/core.h>
 #include <algorithm>
+
 #include <array>
 #include <cmath>
-#include <cstdio>
 #include <cstdlib>
 
 #include "commands/doctor/doctor_check.h"
@@ -144,14 +145,13 @@ Outcome version(const DoctorInput& in) {
   const int major = in.server.version_num / 10000;
   const int oldest = in.pipeline.source.mode == SourceMode::polling ? 12 : 14;
   if (major < oldest) {
-    return {Verdict::fail,
-            "PostgreSQL " + std::to_string(major) + " is too old",
-            {FixKind::none, {}, "use PostgreSQL " + std::to_string(oldest) + " or later"}};
+    return failed("PostgreSQL " + std::to_string(major) + " is too old",
+                  "use PostgreSQL " + std::to_string(oldest) + " or later");
   }
   if (major > 18) {
-    return {Verdict::warn,
-            "PostgreSQL " + std::to_string(major) + " is newer than what Outrider was tested with",
-            {FixKind::none, {}, "try it with a database of your own first"}};
+    return warned(
+        "PostgreSQL " + std::to_string(major) + " is newer than what Outrider was tested with",
+        "try it with a database of your own first");
   }
   return passed("PostgreSQL " + std::to_string(major));
 }
@@ -171,9 +171,8 @@ Outcome role(const DoctorInput& in) {
             {FixKind::sql, grant_replication_sql(in.server), {}}};
   }
   if (in.server.is_superuser) {
-    return {Verdict::warn,
-            name + " is a superuser: the relay needs LOGIN and REPLICATION, nothing else",
-            {FixKind::none, {}, "make a role with outrider init, and name it in source.dsn"}};
+    return warned(name + " is a superuser: the relay needs LOGIN and REPLICATION, nothing else",
+                  "make a role with outrider init, and name it in source.dsn");
   }
   return passed(name + " may log in and replicate");
 }
@@ -225,37 +224,30 @@ Outcome synchronous(const DoctorInput& in) {
 
 Outcome database(const DoctorInput& in) {
   if (in.server.encoding == "SQL_ASCII") {
-    return {Verdict::fail,
-            "database \"" + in.server.database +
-                "\" has encoding SQL_ASCII, its text may be of any encoding",
-            {FixKind::none,
-             {},
-             "move the outbox to a database made with ENCODING 'UTF8' TEMPLATE template0"}};
+    return failed("database \"" + in.server.database +
+                      "\" has encoding SQL_ASCII, its text may be of any encoding",
+                  "move the outbox to a database made with ENCODING 'UTF8' TEMPLATE template0");
   }
   if (in.server.in_recovery) {
     if (in.server.version_num < 160000) {
-      return {Verdict::fail,
-              "the server is a standby, PostgreSQL before 16 cannot decode there",
-              {FixKind::none,
-               {},
-               "point source.dsn at the primary: list all hosts, with "
-               "target_session_attrs=read-write"}};
+      return failed("the server is a standby, PostgreSQL before 16 cannot decode there",
+                    "point source.dsn at the primary: list all hosts, with "
+                    "target_session_attrs=read-write");
     }
-    return {Verdict::warn,
-            "the server is a standby: the slot is lost when it conflicts with recovery",
-            {FixKind::none, {}, "set hot_standby_feedback = on and primary_slot_name there"}};
+    return warned("the server is a standby: the slot is lost when it conflicts with recovery",
+                  "set hot_standby_feedback = on and primary_slot_name there");
   }
   return passed("encoding " + in.server.encoding + ", a primary");
 }
 
 Outcome clock_difference(const DoctorInput& in) {
   const std::int64_t ahead = in.clock_ahead_ms;
-  std::array<char, 96> text{};
-  std::snprintf(text.data(), text.size(), "the server's clock is %.1f s %s this machine's",
-                static_cast<double>(std::abs(ahead)) / 1000, ahead >= 0 ? "ahead of" : "behind");
-  if (std::abs(ahead) <= kClockToleranceMs) return passed(text.data());
+  const std::string text =
+      fmt::format("the server's clock is {:.1f} s {} this machine's",
+                  static_cast<double>(std::abs(ahead)) / 1000, ahead >= 0 ? "ahead of" : "behind");
+  if (std::abs(ahead) <= kClockToleranceMs) return passed(text);
   return {Verdict::warn,
-          std::string(text.data()) + ": ages, latencies and record times are wrong by that much",
+          text + ": ages, latencies and record times are wrong by that much",
           {FixKind::shell, "timedatectl set-ntp true", "on both machines"}};
 }
 
@@ -267,11 +259,8 @@ std::string lasting(const DoctorInput& in, std::int64_t keep_bytes) {
   if (in.more.wal_seconds < kKnownSeconds || in.more.wal_bytes <= 0) return {};
   const double hourly =
       static_cast<double>(in.more.wal_bytes) * 3600 / static_cast<double>(in.more.wal_seconds);
-  std::array<char, 96> text{};
-  std::snprintf(text.data(), text.size(), "; at %s an hour, the average so far, that is %.1f hours",
-                bytes_words(std::llround(hourly)).c_str(),
-                static_cast<double>(keep_bytes) / hourly);
-  return text.data();
+  return fmt::format("; at {} an hour, the average so far, that is {:.1f} hours",
+                     bytes_words(std::llround(hourly)), static_cast<double>(keep_bytes) / hourly);
 }
 
 Outcome keep_size(const DoctorInput& in) {

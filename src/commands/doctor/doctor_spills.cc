@@ -28,17 +28,16 @@ Outcome check_spills(const DoctorInput& in) {
   if (facts.spilled_transactions == 0) {
     return passed("none was spilled to disk; logical_decoding_work_mem is " + memory);
   }
-  return {Verdict::warn,
-          fmt::format("the server has spilled {} to disk for {} transaction{} beyond "
-                      "logical_decoding_work_mem ({}); events waited meanwhile, and none was lost",
-                      bytes_words(facts.spilled_bytes), facts.spilled_transactions,
-                      facts.spilled_transactions == 1 ? "" : "s", memory),
-          {FixKind::none, "",
-           fmt::format("{}; or commit bulk jobs in parts, or raise logical_decoding_work_mem for "
-                       "role {} (docs/operations/large-transactions.md). SELECT "
-                       "pg_stat_reset_replication_slot({}) resets the count",
-                       streaming_remedy(in), quote_identifier(in.server.role),
-                       quote_literal(in.pipeline.source.slot))}};
+  return warned(
+      fmt::format("the server has spilled {} to disk for {} transaction{} beyond "
+                  "logical_decoding_work_mem ({}); events waited meanwhile, and none was lost",
+                  bytes_words(facts.spilled_bytes), facts.spilled_transactions,
+                  facts.spilled_transactions == 1 ? "" : "s", memory),
+      fmt::format("{}; or commit bulk jobs in parts, or raise logical_decoding_work_mem for "
+                  "role {} (docs/operations/large-transactions.md). SELECT "
+                  "pg_stat_reset_replication_slot({}) resets the count",
+                  streaming_remedy(in), quote_identifier(in.server.role),
+                  quote_literal(in.pipeline.source.slot)));
 }
 
 }  // namespace outrider

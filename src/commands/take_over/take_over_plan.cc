@@ -1,6 +1,5 @@
 #include "commands/take_over/take_over_plan.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "commands/match_faults.h"

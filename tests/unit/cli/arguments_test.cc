@@ -29,8 +29,7 @@ TEST(Arguments, HideWhatMayBeSecret) {
 
 TEST(Arguments, HideEverySecretOfTheOptionTable) {
   for (const Option& option : options()) {
-    DefaultScope defaults;
-    const Field field = option.field(defaults.scope());
+    const Field field = option.default_field();
     const bool secret = std::holds_alternative<SecretText*>(field) || is_map(field);
     EXPECT_TRUE(secret || !(option.rule.hidden || option.rule.conninfo)) << option.path;
     for (const char* pipeline : {".0", "[0]", ".orders"}) {

@@ -22,8 +22,7 @@ using ::testing::Not;
 
 // A value other than the default, as --set takes it.
 std::string other_value(const Option& option) {
-  DefaultScope defaults;
-  Field field = option.field(defaults.scope());
+  Field field = option.default_field();
   if (auto* number = std::get_if<std::int64_t*>(&field)) {
     // One above -1 is zero, no number of replicas.
     return std::to_string(std::max(**number, option.rule.min) + 2);
@@ -102,19 +101,17 @@ TEST(Options, HavePathHelpAndSection) {
 }
 
 TEST(Options, ReachFieldsOfTheirOwn) {
-  DefaultScope defaults;
   std::set<const void*> fields;
   for (const Option& option : options()) {
-    const void* address = std::visit([](auto* field) -> const void* { return field; },
-                                     option.field(defaults.scope()));
+    const void* address =
+        std::visit([](auto* field) -> const void* { return field; }, option.default_field());
     EXPECT_TRUE(fields.insert(address).second) << option.path;
   }
 }
 
 TEST(Options, TakeTheirOwnDefaults) {
   for (const Option& option : options()) {
-    DefaultScope defaults;
-    Field field = option.field(defaults.scope());
+    Field field = option.default_field();
     if (auto* number = std::get_if<std::int64_t*>(&field)) {
       const bool automatic = option.rule.automatic && **number == kAutomatic;
       EXPECT_TRUE(automatic || **number >= option.rule.min) << option.path;
@@ -163,9 +160,8 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
     Result<LoadedConfig> second = load_config_text("p.yaml", text);
     ASSERT_TRUE(second) << second.error().message << "\n" << text;
     for (const Option& each : options()) {
-      std::int64_t version = 1;
       auto text_of = [&](LoadedConfig& loaded) {
-        Field field = each.field({&loaded.config, &loaded.config.pipelines[0], &version});
+        Field field = each.field({&loaded.config, &loaded.config.pipelines[0]});
         std::string value = value_text(each, field);
         if (auto* texts = std::get_if<std::map<std::string, std::string>*>(&field)) {
           for (const auto& [key, entry] : **texts) {
