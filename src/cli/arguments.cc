@@ -52,15 +52,9 @@ std::vector<std::string> take_arguments(int argc, char** argv) {
 }
 
 void open_standard_descriptors() {
-  while (true) {
-    const int fd = open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (fd < 0 || fd > STDERR_FILENO) {
-      if (fd >= 0) {
-        (void)close(fd);
-      }
-      return;
-    }
-  }
+  int fd = 0;
+  while (fd >= 0 && fd <= STDERR_FILENO) fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+  if (fd >= 0) (void)close(fd);
 }
 
 }  // namespace outrider

@@ -14,16 +14,12 @@ struct Place {
   const CommandTree* command = nullptr;
 };
 
-void collect(const CommandTree& command, const std::string& path, std::vector<Place>& places) {
-  places.push_back({path, &command});
+std::vector<Place> places_of(const CommandTree& command, const std::string& path = {}) {
+  std::vector<Place> places = {{path, &command}};
   for (const CommandTree& each : command.commands) {
-    collect(each, path.empty() ? each.name : path + " " + each.name, places);
+    const auto below = places_of(each, path.empty() ? each.name : path + " " + each.name);
+    places.insert(places.end(), below.begin(), below.end());
   }
-}
-
-std::vector<Place> places_of(const CommandTree& tree) {
-  std::vector<Place> places;
-  collect(tree, {}, places);
   return places;
 }
 
@@ -51,16 +47,8 @@ std::string value_flags(const CommandTree& tree, bool paths) {
 
 /// Text within single quotes, and without what _arguments and _describe read as their own.
 std::string zsh_text(const std::string& text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '\'') {
-      out += "'\\''";
-    } else if (c == ':' || c == '[' || c == ']') {
-      out += std::string("\\") + c;
-    } else {
-      out += c;
-    }
-  }
+  std::string out = replace_all(text, "'", "'\\''");
+  for (const std::string mark : {":", "[", "]"}) out = replace_all(out, mark, "\\" + mark);
   return out;
 }
 

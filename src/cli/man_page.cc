@@ -7,20 +7,10 @@ namespace {
 
 /// As text that troff prints as it stands.
 std::string escaped(const std::string& text) {
-  std::string out;
-  bool at_line_start = true;
-  for (const char c : text) {
-    if (at_line_start && (c == '.' || c == '\'')) out += "\\&";
-    if (c == '\\') {
-      out += "\\e";
-    } else if (c == '-') {
-      out += "\\-";
-    } else {
-      out += c;
-    }
-    at_line_start = c == '\n';
-  }
-  return out;
+  // The added line break lets the first line be treated like the others.
+  std::string out = replace_all(replace_all("\n" + text, "\\", "\\e"), "-", "\\-");
+  out = replace_all(replace_all(out, "\n.", "\n\\&."), "\n'", "\n\\&'");
+  return out.substr(1);
 }
 
 std::string value_name(const CommandOption& option) { return option.is_path ? "PATH" : "VALUE"; }
