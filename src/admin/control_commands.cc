@@ -48,105 +48,50 @@ Result<std::int64_t> whole_number(const std::string& name, const std::string& te
   return number;
 }
 
-/// Writes each argument into its place in the order.
-class OrderReader {
- public:
-  OrderReader(LetterOrder& order, const ControlArguments& arguments)
-      : order_(order), arguments_(arguments) {}
-
-  Result<> read() {
-    for (const auto& [name, values] : arguments_) {
-      if (values.empty() || values.size() > kValuesMax) {
-        return refused("argument \"" + name + "\" needs 1 to " + std::to_string(kValuesMax) +
-                       " values");
-      }
-      OUTRIDER_TRY(argument(name, values));
-    }
-    return {};
+Result<> take_text(std::string& place, const std::string& name,
+                   const std::vector<std::string>& values) {
+  if (values.size() != 1 || values.front().empty()) {
+    return refused("argument \"" + name + "\" needs one text");
   }
-  bool all() const { return all_; }
-  bool filtered() const { return filtered_; }
+  place = values.front();
+  return {};
+}
 
- private:
-  Result<> argument(const std::string& name, const std::vector<std::string>& values) {
-    DeadLetterFilter& filter = order_.filter;
-    if (name == "pipeline") {
-      return {};  // Was judged first.
-    }
-    if (name == "all" || name == "dry_run") {
-      return flag(name == "all" ? all_ : order_.dry_run, name, values);
-    }
-    if (name == "topic") {
-      return one(order_.topic, name, values);
-    }
-    filtered_ = true;
-    if (name == "number") {
-      for (const std::string& text : values) {
-        OUTRIDER_TRY(filter.numbers.emplace_back(),
-                     whole_number("dead-letter number", text, INT64_MAX));
-      }
-      return {};
-    }
-    if (name == "id") {
-      filter.event_ids = values;
-      return {};
-    }
-    if (name == "older_than_s") {
-      OUTRIDER_TRY(const std::int64_t seconds,
-                   whole_number("number of seconds", values.front(), kSecondsMax));
-      filter.older_than = std::chrono::seconds(seconds);
-      return {};
-    }
-    if (name == "since_ms" || name == "until_ms") {
-      OUTRIDER_TRY(const std::int64_t ms, whole_number("time", values.front(), kFilterTimeMsMax));
-      (name == "since_ms" ? filter.since_ms : filter.until_ms) = ms;
-      return {};
-    }
-    if (name == "reason") {
-      filter.reason = parse_dead_letter_reason(values.front());
-      return filter.reason ? Result<>()
-                           : Result<>(refused("\"" + values.front() + "\" is not a reason"));
-    }
-    return text_filter(name, values);
+Result<> take_flag(bool& place, const std::string& name, const std::vector<std::string>& values) {
+  if (values.size() != 1 || (values.front() != "true" && values.front() != "false")) {
+    return refused("argument \"" + name + "\" is true or false");
   }
+  place = values.front() == "true";
+  return {};
+}
 
-  Result<> text_filter(const std::string& name, const std::vector<std::string>& values) {
-    DeadLetterFilter& filter = order_.filter;
-    if (name == "type") {
-      return one(filter.event_type, name, values);
+Result<> take_filter(DeadLetterFilter& filter, const std::string& name,
+                     const std::vector<std::string>& values) {
+  if (name == "type") return take_text(filter.event_type, name, values);
+  if (name == "aggregate_id") return take_text(filter.aggregate_id, name, values);
+  if (name == "key") return take_text(filter.parked_key, name, values);
+  if (name == "number") {
+    for (const std::string& text : values) {
+      OUTRIDER_TRY(filter.numbers.emplace_back(),
+                   whole_number("dead-letter number", text, INT64_MAX));
     }
-    if (name == "aggregate_id") {
-      return one(filter.aggregate_id, name, values);
-    }
-    if (name == "key") {
-      return one(filter.parked_key, name, values);
-    }
+  } else if (name == "id") {
+    filter.event_ids = values;
+  } else if (name == "older_than_s") {
+    OUTRIDER_TRY(const std::int64_t seconds,
+                 whole_number("number of seconds", values.front(), kSecondsMax));
+    filter.older_than = std::chrono::seconds(seconds);
+  } else if (name == "since_ms" || name == "until_ms") {
+    OUTRIDER_TRY(const std::int64_t ms, whole_number("time", values.front(), kFilterTimeMsMax));
+    (name == "since_ms" ? filter.since_ms : filter.until_ms) = ms;
+  } else if (name == "reason") {
+    filter.reason = parse_dead_letter_reason(values.front());
+    if (!filter.reason) return refused("\"" + values.front() + "\" is not a reason");
+  } else {
     return refused("argument \"" + name + "\" is unknown");
   }
-
-  static Result<> one(std::string& place, const std::string& name,
-                      const std::vector<std::string>& values) {
-    if (values.size() != 1 || values.front().empty()) {
-      return refused("argument \"" + name + "\" needs one text");
-    }
-    place = values.front();
-    return {};
-  }
-
-  static Result<> flag(bool& place, const std::string& name,
-                       const std::vector<std::string>& values) {
-    if (values.size() != 1 || (values.front() != "true" && values.front() != "false")) {
-      return refused("argument \"" + name + "\" is true or false");
-    }
-    place = values.front() == "true";
-    return {};
-  }
-
-  LetterOrder& order_;
-  const ControlArguments& arguments_;
-  bool all_ = false;
-  bool filtered_ = false;
-};
+  return {};
+}
 
 }  // namespace
 
@@ -170,14 +115,28 @@ Result<LogLevel> log_level_of(const ControlArguments& arguments) {
 Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArguments& arguments) {
   LetterOrder order;
   order.command = command;
-  OrderReader reader(order, arguments);
-  OUTRIDER_TRY(reader.read());
+  bool all = false;
+  bool filtered = false;
+  for (const auto& [name, values] : arguments) {
+    if (values.empty() || values.size() > kValuesMax) {
+      return refused("argument \"" + name + "\" needs 1 to " + std::to_string(kValuesMax) +
+                     " values");
+    }
+    if (name == "all" || name == "dry_run") {
+      OUTRIDER_TRY(take_flag(name == "all" ? all : order.dry_run, name, values));
+    } else if (name == "topic") {
+      OUTRIDER_TRY(take_text(order.topic, name, values));
+    } else if (name != "pipeline") {  // That was judged first.
+      filtered = true;
+      OUTRIDER_TRY(take_filter(order.filter, name, values));
+    }
+  }
   const bool changes = command == LetterCommand::retry || command == LetterCommand::discard;
-  if (changes && !reader.filtered() && !reader.all()) {
+  if (changes && !filtered && !all) {
     return fail(ErrorKind::configuration, "no dead letters are selected",
                 "give their numbers, a filter such as --id or --reason, or --all");
   }
-  if (changes && reader.filtered() && reader.all()) {
+  if (changes && filtered && all) {
     return fail(ErrorKind::configuration, "--all and a filter contradict each other",
                 "give one of the two");
   }
@@ -327,13 +286,11 @@ bool ControlCommands::answer_status(const AskedStatus& asked, Now now) {
 
 Result<> ControlCommands::answer_about_events(const ControlRequest& request) {
   OUTRIDER_TRY(const std::vector<ControlTarget*> targets, targets_of(request));
-  const Result<std::string> result =
-      request.command == "tail" ? tail_json(*events_, request.arguments)
-                                : trace_json({targets.begin(), targets.end()}, request.arguments);
-  if (!result) {
-    return fail(result.error());
-  }
-  server_.finish(request.session, "{\"result\":" + *result + "}");
+  const std::vector<const ControlTarget*> asked(targets.begin(), targets.end());
+  OUTRIDER_TRY(const std::string result, request.command == "tail"
+                                             ? tail_json(*events_, request.arguments)
+                                             : trace_json(asked, request.arguments));
+  server_.finish(request.session, "{\"result\":" + result + "}");
   return {};
 }
 
@@ -428,9 +385,7 @@ Result<> ControlCommands::begin_letters(const ControlRequest& request, LetterCom
 Result<> ControlCommands::begin_republish(const ControlRequest& request, Now now) {
   OUTRIDER_TRY(const RepublishOrder order, republish_order_of(request.arguments));
   OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
-  const bool running = std::any_of(running_.begin(), running_.end(),
-                                   [](const Running& each) { return each.republishes; });
-  if (running) {
+  if (std::ranges::any_of(running_, &Running::republishes)) {
     return fail(ErrorKind::transient, "another republish is running", "wait until that is done");
   }
   OUTRIDER_TRY(auto republish, target->republish(order));
@@ -459,11 +414,8 @@ Result<std::vector<ControlTarget*>> ControlCommands::targets_of(
   if (wanted->second.size() != 1) {
     return refused("argument \"pipeline\" needs one name");
   }
-  for (ControlTarget* target : targets_) {
-    if (target->name() == wanted->second.front()) {
-      return std::vector<ControlTarget*>{target};
-    }
-  }
+  const auto found = std::ranges::find(targets_, wanted->second.front(), &ControlTarget::name);
+  if (found != targets_.end()) return std::vector{*found};
   return fail(ErrorKind::configuration,
               "there is no pipeline named \"" + wanted->second.front() + "\"",
               "this relay has: " + names());

@@ -60,11 +60,8 @@ void append_process_status(JsonWriter& json, MonoTime started,
           std::chrono::duration_cast<std::chrono::seconds>(now.mono - started).count()});
   json.name("control_socket");
   access.control_socket.empty() ? json.null() : json.text(access.control_socket);
-  json.name("config_args").open_array();
-  for (const std::string& word : access.config_args) {
-    json.text(word);
-  }
-  json.close_array().name("config_file");
+  append_texts(json, "config_args", access.config_args);
+  json.name("config_file");
   append_file_status(json, config != nullptr ? config->file_status() : std::nullopt, now);
   json.name("pipelines").open_array();
   for (const ControlTarget* target : targets) {

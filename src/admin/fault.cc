@@ -2,10 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <chrono>
-#include <string_view>
-#include <utility>
-
 #include "admin/health_words.h"
 #include "admin/letter_jobs.h"
 #include "outrider/base/exit_code.h"

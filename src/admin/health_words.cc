@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 
 #include "outrider/base/text.h"
 
@@ -102,9 +103,7 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
         "healthy: in use, and the server keeps " + bytes_words(health->retained_bytes()) +
             " of WAL for it");
   }
-  std::stable_sort(
-      verdicts.begin(), verdicts.end(),
-      [](const HealthVerdict& a, const HealthVerdict& b) { return a.concern > b.concern; });
+  std::ranges::stable_sort(verdicts, std::greater(), &HealthVerdict::concern);
   return verdicts;
 }
 

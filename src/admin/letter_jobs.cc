@@ -18,7 +18,6 @@ constexpr std::uint32_t kBatch = 200;
 constexpr std::size_t kUnresolvedMax = 1'000;
 /// Letters that are counted before a retry; more are "more than".
 constexpr std::uint64_t kCountMax = 10'000;
-constexpr std::chrono::seconds kProgressInterval{1};
 /// How long a retry waits for another one to end before it is refused.
 constexpr std::chrono::seconds kStartPatience{3};
 constexpr char kRetryRunningHint[] =
@@ -78,11 +77,10 @@ class BaseJob : public LetterJob {
  public:
   BaseJob(ControlServer& server, std::uint64_t session, ControlTarget& target, LetterOrder order,
           Now now)
-      : LetterJob(server, session),
+      : LetterJob(server, session, now),
         target_(target),
         order_(std::move(order)),
-        cursor_(*target.letters(), order_.filter),
-        progress_at_(now.mono + kProgressInterval) {}
+        cursor_(*target.letters(), order_.filter) {}
 
   bool step(bool at_place, Now now) final {
     if (!server_.is_open(session_)) {
@@ -92,10 +90,7 @@ class BaseJob : public LetterJob {
     if (at_place) {
       advance(now);
     }
-    if (server_.is_open(session_) && now.mono >= progress_at_ && server_.has_room(session_)) {
-      progress_at_ = now.mono + kProgressInterval;
-      JsonWriter json;
-      json.open_object().name("progress").open_object();
+    tell_progress(now, [&](JsonWriter& json) {
       progress(json);
       std::string reason = at_place ? wait_reason() : BaseJob::wait_reason();
       if (!at_place && reason.empty()) {
@@ -104,13 +99,11 @@ class BaseJob : public LetterJob {
       if (!reason.empty()) {
         json.name("waiting").text(reason);
       }
-      server_.write_line(session_, json.close_object().close_object().json());
-    }
+    });
     return !server_.is_open(session_) && !cursor_.reading();
   }
 
   bool reads() const override { return true; }
-  MonoTime deadline() const final { return progress_at_; }
 
  protected:
   virtual void advance(Now now) = 0;
@@ -127,7 +120,6 @@ class BaseJob : public LetterJob {
   ControlTarget& target_;
   const LetterOrder order_;
   LetterCursor cursor_;
-  MonoTime progress_at_;
 };
 
 /// list, show, and --dry-run of the others.
@@ -341,7 +333,7 @@ std::string time_text(WallTime time) {
 namespace {
 
 /// {"text": …} or {"hex": …}, or null.
-void append_bytes(JsonWriter& json, const std::optional<std::string>& bytes) {
+void append_bytes(JsonWriter& json, std::optional<std::string_view> bytes) {
   if (!bytes) {
     json.null();
   } else if (is_utf8(*bytes)) {
@@ -349,6 +341,12 @@ void append_bytes(JsonWriter& json, const std::optional<std::string>& bytes) {
   } else {
     json.open_object().name("hex").text(to_hex(*bytes)).close_object();
   }
+}
+
+void append_pair(JsonWriter& json, std::string_view name, std::optional<std::string_view> value) {
+  json.open_array().text(name);
+  append_bytes(json, value);
+  json.close_array();
 }
 
 /// A row's columns, or a message's prefix and content; null for bytes that were never decoded.
@@ -359,25 +357,21 @@ void append_columns(JsonWriter& json, const std::string& raw_row) {
     json.null();
     return;
   }
-  const auto add = [&json](std::string_view name, std::optional<std::string_view> value) {
-    json.open_array().text(name);
-    append_bytes(json, value ? std::optional<std::string>(*value) : std::nullopt);
-    json.close_array();
-  };
   RawRow& row = **decoded;
   json.open_array();
   if (const std::optional<LogicalMessage>& message = row.message()) {
-    add("prefix", message->prefix);
-    add("content", message->content);
+    append_pair(json, "prefix", message->prefix);
+    append_pair(json, "content", message->content);
   }
   const std::span<const ColumnValue> values = row.insert(0).values;
   for (std::size_t i = 0; i < values.size(); ++i) {
     const bool null = values[i].state != ColumnValue::State::text;
-    add(row.relation().columns[i].name, null ? std::nullopt : std::optional(values[i].text));
+    append_pair(json, row.relation().columns[i].name,
+                null ? std::nullopt : std::optional(values[i].text));
   }
   json.close_array().name("headers").open_array();
   for (const RecordHeader& header : row.annotations()) {
-    add(header.name, header.value);
+    append_pair(json, header.name, header.value);
   }
   json.close_array();
 }
@@ -399,9 +393,7 @@ void append_content(JsonWriter& json, const StoredLetter& letter) {
   append_bytes(json, letter.value);
   json.name("headers").open_array();
   for (const auto& [name, value] : letter.headers) {
-    json.open_array().text(name);
-    append_bytes(json, value);
-    json.close_array();
+    append_pair(json, name, value);
   }
   json.close_array();
 }

@@ -27,7 +27,8 @@ struct LetterOrder {
 
 class LetterJob {
  public:
-  LetterJob(ControlServer& server, std::uint64_t session) : server_(server), session_(session) {}
+  LetterJob(ControlServer& server, std::uint64_t session, Now now)
+      : server_(server), session_(session), progress_at_(now.mono + kProgressInterval) {}
   virtual ~LetterJob() = default;
   /// Go on; true when there is nothing left to do, also for a client that is gone. `at_place`:
   /// false while another job reads.
@@ -37,7 +38,7 @@ class LetterJob {
   /// The pipeline is about to be removed from the process.
   virtual void forget(const ControlTarget& /*target*/) {}
   /// When step() is due although no descriptor wakes the loop.
-  virtual MonoTime deadline() const = 0;
+  virtual MonoTime deadline() const { return progress_at_; }
 
  protected:
   void fail_with(const Error& error) { server_.finish(session_, control_error_line(error)); }
@@ -51,8 +52,23 @@ class LetterJob {
     server_.finish(session_, json.close_object().close_object().json());
   }
 
+  /// Once a second, if the client has room. `fill` writes the members of the progress.
+  template <typename Fill>
+  void tell_progress(Now now, Fill&& fill) {
+    if (now.mono < progress_at_) return;
+    progress_at_ = now.mono + kProgressInterval;
+    if (!server_.has_room(session_)) return;
+    JsonWriter json;
+    fill(json.open_object().name("progress").open_object());
+    server_.write_line(session_, json.close_object().close_object().json());
+  }
+
   ControlServer& server_;
   const std::uint64_t session_;
+
+ private:
+  static constexpr std::chrono::seconds kProgressInterval{1};
+  MonoTime progress_at_;
 };
 
 std::unique_ptr<LetterJob> make_letter_job(ControlServer& server, std::uint64_t session,

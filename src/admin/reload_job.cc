@@ -8,21 +8,11 @@
 namespace outrider {
 namespace {
 
-constexpr std::chrono::seconds kReloadProgressInterval{1};
-
 // The JSON names of change kinds, pipeline states and file states, in enumerator order.
 constexpr std::array kChangeWords = {"unchanged", "adjusted", "restarted", "added", "removed"};
 constexpr std::array kReloadedWords = {"removed", "ready",     "standby", "paused",
                                        "ended",   "not_ready", "failed"};
 constexpr std::array kFileWords = {"same", "differs", "invalid", "reloading"};
-
-void append_texts(JsonWriter& json, const char* name, const std::vector<std::string>& texts) {
-  json.name(name).open_array();
-  for (const std::string& text : texts) {
-    json.text(text);
-  }
-  json.close_array();
-}
 
 void append_pipeline_change(JsonWriter& json, const PipelineChange& change) {
   json.name("name").text(change.name);
@@ -62,9 +52,7 @@ class ReloadJob final : public LetterJob {
  public:
   ReloadJob(ControlServer& server, std::uint64_t session,
             std::shared_ptr<const ReloadReport> report, Now now)
-      : LetterJob(server, session),
-        report_(std::move(report)),
-        tell_at_(now.mono + kReloadProgressInterval) {}
+      : LetterJob(server, session, now), report_(std::move(report)) {}
 
   bool step(bool /*at_place*/, Now now) override {
     if (!server_.is_open(session_)) {
@@ -75,26 +63,12 @@ class ReloadJob final : public LetterJob {
       server_.finish(session_, error ? control_error_line(*error) : reload_result_line(*report_));
       return true;
     }
-    if (now.mono >= tell_at_) {
-      tell_at_ = now.mono + kReloadProgressInterval;
-      tell_progress();
-    }
+    tell_progress(now, [this](JsonWriter& json) { json.name("waiting").text(report_->waiting); });
     return false;
   }
 
-  MonoTime deadline() const override { return tell_at_; }
-
  private:
-  void tell_progress() {
-    if (server_.has_room(session_)) {
-      JsonWriter json;
-      json.open_object().name("progress").open_object().name("waiting").text(report_->waiting);
-      server_.write_line(session_, json.close_object().close_object().json());
-    }
-  }
-
   const std::shared_ptr<const ReloadReport> report_;
-  MonoTime tell_at_;
 };
 
 }  // namespace

@@ -1,23 +1,19 @@
 #include "admin/republish_job.h"
 
 #include <algorithm>
-#include <chrono>
+#include <map>
 #include <utility>
 
 namespace outrider {
 namespace {
 
-constexpr std::chrono::seconds kProgressInterval{1};
 constexpr std::size_t kIdsMax = 1'000;
 
 class RepublishJob final : public LetterJob {
  public:
   RepublishJob(ControlServer& server, std::uint64_t session, std::unique_ptr<Republish> republish,
                bool dry_run, Now now)
-      : LetterJob(server, session),
-        republish_(std::move(republish)),
-        dry_run_(dry_run),
-        progress_at_(now.mono + kProgressInterval) {}
+      : LetterJob(server, session, now), republish_(std::move(republish)), dry_run_(dry_run) {}
 
   bool step(bool, Now now) override {
     if (!server_.is_open(session_)) {
@@ -29,21 +25,17 @@ class RepublishJob final : public LetterJob {
       finish(progress);
       return true;
     }
-    if (now.mono >= progress_at_ && server_.has_room(session_)) {
-      progress_at_ = now.mono + kProgressInterval;
-      JsonWriter json;
-      json.open_object().name("progress").open_object();
+    tell_progress(now, [&](JsonWriter& json) {
       fill(json, progress);
       if (progress.waiting) {
         json.name("waiting").text(in_plain_words(*progress.waiting));
       }
-      server_.write_line(session_, json.close_object().close_object().json());
-    }
+    });
     return false;
   }
 
   MonoTime deadline() const override {
-    return std::min(republish_->deadline().value_or(progress_at_), progress_at_);
+    return std::min(republish_->deadline().value_or(MonoTime::max()), LetterJob::deadline());
   }
 
  private:
@@ -79,7 +71,6 @@ class RepublishJob final : public LetterJob {
 
   const std::unique_ptr<Republish> republish_;
   const bool dry_run_;
-  MonoTime progress_at_;
 };
 
 tl::unexpected<Error> refused(std::string what) {
@@ -90,6 +81,11 @@ tl::unexpected<Error> refused(std::string what) {
 
 Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
   RepublishOrder order;
+  const std::map<std::string_view, std::string*> texts = {{"where", &order.where},
+                                                          {"since", &order.since},
+                                                          {"until", &order.until},
+                                                          {"time_column", &order.time_column},
+                                                          {"table", &order.table}};
   for (const auto& [name, values] : arguments) {
     if (name == "pipeline") {
       continue;  // Was judged first.
@@ -104,16 +100,8 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
     if (values.size() != 1 || values.front().empty()) {
       return refused("argument \"" + name + "\" needs one value");
     }
-    if (name == "where") {
-      order.where = values.front();
-    } else if (name == "since") {
-      order.since = values.front();
-    } else if (name == "until") {
-      order.until = values.front();
-    } else if (name == "time_column") {
-      order.time_column = values.front();
-    } else if (name == "table") {
-      order.table = values.front();
+    if (const auto text = texts.find(name); text != texts.end()) {
+      *text->second = values.front();
     } else if (name == "dry_run") {
       order.dry_run = values.front() == "true";
     } else {

@@ -12,7 +12,7 @@ class RestartJob final : public LetterJob {
  public:
   RestartJob(ControlServer& server, std::uint64_t session, std::vector<ControlTarget*> targets,
              Now now)
-      : LetterJob(server, session),
+      : LetterJob(server, session, now),
         targets_(std::move(targets)),
         answer_at_(now.mono + kRestartWait) {}
 

@@ -94,17 +94,19 @@ Result<ControlRequest> parse_control_request(std::span<char> line) {
   return RequestReader().read({line.data(), line.size()});
 }
 
+void append_texts(JsonWriter& json, std::string_view name, const std::vector<std::string>& texts) {
+  json.name(name).open_array();
+  for (const std::string& text : texts) {
+    json.text(text);
+  }
+  json.close_array();
+}
+
 std::string control_request_line(std::string_view command, const ControlArguments& arguments) {
   JsonWriter json;
   json.open_object().name("v").number(std::int64_t{kControlVersion});
   json.name("command").text(command).name("arguments").open_object();
-  for (const auto& [name, texts] : arguments) {
-    json.name(name).open_array();
-    for (const std::string& text : texts) {
-      json.text(text);
-    }
-    json.close_array();
-  }
+  for (const auto& [name, texts] : arguments) append_texts(json, name, texts);
   return json.close_object().close_object().json();
 }
 

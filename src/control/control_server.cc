@@ -27,6 +27,10 @@ bool is_hung_up(int fd) {
   return poll(&look, 1, 0) > 0 && (look.revents & (POLLHUP | POLLERR)) != 0;
 }
 
+Error client_fault(std::string message, std::string hint) {
+  return {ErrorKind::configuration, std::move(message), std::move(hint), {}};
+}
+
 bool may_talk(const ucred& peer) { return peer.uid == geteuid() || peer.uid == 0; }
 
 }  // namespace
@@ -135,15 +139,13 @@ bool ControlServer::accept_one(Now now) {
   session->watch = loop_.watch(fd, true, false);
   if (!known || !may_talk(peer)) {
     refuse(*session,
-           {ErrorKind::configuration,
-            "user " + std::to_string(peer.uid) + " may not send commands to this relay",
-            "run the command as the relay's user (uid " + std::to_string(geteuid()) + ") or root",
-            {}});
+           client_fault("user " + std::to_string(peer.uid) + " may not send commands to this relay",
+                        "run the command as the relay's user (uid " + std::to_string(geteuid()) +
+                            ") or root"));
   } else if (sessions_.size() >= kControlClientsMax) {
-    refuse(*session, {ErrorKind::transient,
-                      "too many commands at once, at most " + std::to_string(kControlClientsMax),
-                      "wait until one of the others is done",
-                      {}});
+    refuse(*session,
+           transient("too many commands at once, at most " + std::to_string(kControlClientsMax),
+                     "wait until one of the others is done"));
   }
   read_from(*session);  // Most have sent their request before they are accepted.
   sessions_.emplace(session->number, std::move(session));
@@ -168,21 +170,16 @@ void ControlServer::read_from(Session& session) {
       continue;  // Nobody listens any more.
     }
     if (session.asked) {
-      refuse(session, {ErrorKind::configuration,
-                       "bytes follow the request",
-                       "send one request a connection",
-                       {}});
+      refuse(session, client_fault("bytes follow the request", "send one request a connection"));
       continue;
     }
     session.input.append(bytes.data(), static_cast<std::size_t>(count));
     if (const std::size_t end = session.input.find('\n'); end != std::string::npos) {
       take_line(session, end);
     } else if (session.input.size() > kControlRequestBytesMax) {
-      refuse(session,
-             {ErrorKind::configuration,
-              "the request is longer than " + std::to_string(kControlRequestBytesMax) + " bytes",
-              "name fewer dead letters at once",
-              {}});
+      refuse(session, client_fault("the request is longer than " +
+                                       std::to_string(kControlRequestBytesMax) + " bytes",
+                                   "name fewer dead letters at once"));
     }
   }
   if (session.input_end && !session.gone) {
@@ -197,11 +194,10 @@ void ControlServer::take_line(Session& session, std::size_t end) {
   session.asked = true;
   const bool only = end + 1 >= session.input.size();
   if (!only || end > kControlRequestBytesMax) {
-    refuse(session, {ErrorKind::configuration,
-                     only ? "the request is too long" : "bytes follow the request",
-                     "send one request of at most " + std::to_string(kControlRequestBytesMax) +
-                         " bytes a connection",
-                     {}});
+    refuse(session,
+           client_fault(only ? "the request is too long" : "bytes follow the request",
+                        "send one request of at most " + std::to_string(kControlRequestBytesMax) +
+                            " bytes a connection"));
     return;
   }
   Result<ControlRequest> request = parse_control_request({session.input.data(), end});

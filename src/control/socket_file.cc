@@ -46,11 +46,7 @@ tl::unexpected<Error> refused(const std::string& path, int error) {
 }
 
 std::string folder_of(const std::string& path) {
-  const std::size_t slash = path.rfind('/');
-  if (slash == std::string::npos) {
-    return ".";
-  }
-  return slash == 0 ? "/" : path.substr(0, slash);
+  return path.find('/') == std::string::npos ? "." : path.substr(0, path.rfind('/') + 1);
 }
 
 sockaddr_un address_of(const std::string& path) {

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "outrider/base/json.h"
 #include "outrider/base/result.h"
 
 namespace outrider {
@@ -44,5 +45,7 @@ std::string control_request_line(std::string_view command, const ControlArgument
 
 /// The line that ends a request without success.
 std::string control_error_line(const Error& error);
+
+void append_texts(JsonWriter& json, std::string_view name, const std::vector<std::string>& texts);
 
 }  // namespace outrider
