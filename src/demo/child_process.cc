@@ -62,6 +62,15 @@ void close_between(unsigned first, unsigned last) {
   for (rlim_t fd = first; fd < end; ++fd) close(static_cast<int>(fd));
 }
 
+/// Forks a child that leads a process group. Returns 0 in the child.
+Result<pid_t> fork_group() {
+  std::fflush(nullptr);
+  const pid_t pid = fork();
+  if (pid < 0) return fail(ErrorKind::fatal, std::string("cannot fork: ") + std::strerror(errno));
+  setpgid(pid, pid);  // In both: a signal to the group may come before the child's own call.
+  return pid;
+}
+
 void become(const UserId& user) {
   if (setgroups(0, nullptr) != 0 || setgid(user.gid) != 0 || setuid(user.uid) != 0) {
     _exit(kCannotRun);
@@ -73,11 +82,9 @@ void become(const UserId& user) {
 Result<ChildProcess> ChildProcess::start(const ChildCommand& command) {
   const std::vector<char*> arguments = pointers_to(command.arguments);
   const std::vector<char*> environment = pointers_to(command.environment);
-  std::fflush(nullptr);
   const pid_t parent = getpid();
-  const pid_t pid = fork();
+  OUTRIDER_TRY(const pid_t pid, fork_group());
   if (pid == 0) {
-    setpgid(0, 0);
     redirect(command.output.c_str());
     if (chdir(command.directory.c_str()) != 0) _exit(kCannotRun);
     if (command.user) become(*command.user);
@@ -87,19 +94,13 @@ Result<ChildProcess> ChildProcess::start(const ChildCommand& command) {
     execve(arguments[0], arguments.data(), environment.data());
     _exit(kCannotRun);
   }
-  if (pid < 0) {
-    return fail(ErrorKind::fatal, std::string("cannot fork: ") + std::strerror(errno));
-  }
-  setpgid(pid, pid);  // Here as well: a signal to the group may come before the child's own call.
   return ChildProcess(pid);
 }
 
 Result<ChildProcess> ChildProcess::fork_body(int keep_fd, const std::function<int()>& body) {
-  std::fflush(nullptr);
   const pid_t parent = getpid();
-  const pid_t pid = fork();
+  OUTRIDER_TRY(const pid_t pid, fork_group());
   if (pid == 0) {
-    setpgid(0, 0);
     reset_signals();
     die_with(parent, SIGKILL);
     const auto keep = static_cast<unsigned>(keep_fd);
@@ -107,10 +108,6 @@ Result<ChildProcess> ChildProcess::fork_body(int keep_fd, const std::function<in
     close_between(keep + 1, ~0U);
     _exit(body());
   }
-  if (pid < 0) {
-    return fail(ErrorKind::fatal, std::string("cannot fork: ") + std::strerror(errno));
-  }
-  setpgid(pid, pid);
   return ChildProcess(pid);
 }
 

@@ -2,9 +2,6 @@
 
 #include <librdkafka/rdkafka.h>
 
-#include <cstring>
-#include <utility>
-
 #include "demo/interrupt.h"
 #include "demo/kafka_client.h"
 

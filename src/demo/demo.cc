@@ -7,15 +7,13 @@
 #include "demo/report.h"
 #include "demo/stage.h"
 #include "demo/story.h"
+#include "outrider/base/exit_code.h"
 
 namespace outrider {
 namespace demo {
 namespace {
 
 using namespace std::chrono_literals;
-
-constexpr int kExitFailed = 1;
-constexpr int kExitInterrupted = 130;
 
 /// Everything stays until a signal comes.
 Result<> keep(Stage& stage, Report& report) {
@@ -65,9 +63,9 @@ int run_demo(const DemoFlags& flags) {
     if (demo::interrupted()) std::fputs("\noutrider demo: ending and removing it all\n", stderr);
     stage.close();
   }
-  if (!report.failures().empty()) return demo::kExitFailed;
+  if (!report.failures().empty()) return kExitChecksFailed;
   if (played) return 0;
-  return demo::interrupted() ? demo::kExitInterrupted : demo::kExitFailed;
+  return demo::interrupted() ? kExitInterrupted : kExitChecksFailed;
 }
 
 }  // namespace outrider

@@ -1,7 +1,7 @@
 #include "demo/interrupt.h"
 
 #include <signal.h>
-#include <time.h>
+#include <unistd.h>
 
 namespace outrider::demo {
 namespace {
@@ -26,12 +26,7 @@ void interrupt() { g_interrupted = 1; }
 Error interrupted_error() { return Error{ErrorKind::transient, "interrupted", "", ""}; }
 
 Result<> sleep_for(std::chrono::microseconds time) {
-  if (time.count() > 0) {
-    timespec pause = {};
-    pause.tv_sec = static_cast<time_t>(time.count() / 1'000'000);
-    pause.tv_nsec = static_cast<long>(time.count() % 1'000'000 * 1'000);
-    nanosleep(&pause, nullptr);
-  }
+  if (time.count() > 0) usleep(static_cast<useconds_t>(time.count()));
   if (interrupted()) return fail(interrupted_error());
   return {};
 }

@@ -73,13 +73,11 @@ Result<MockKafka> MockKafka::start(const std::vector<std::string>& topics, int p
     return fail(ErrorKind::fatal, "no socket pair");
   }
   UniqueFd ours(ends[0]);
-  auto process =
+  auto forked =
       ChildProcess::fork_body(ends[1], [&] { return serve(ends[1], topics, partitions); });
   close(ends[1]);
-  if (!process) {
-    return fail(process.error());
-  }
-  MockKafka kafka(std::move(*process), std::move(ours));
+  OUTRIDER_TRY(ChildProcess process, std::move(forked));
+  MockKafka kafka(std::move(process), std::move(ours));
   OUTRIDER_TRY(kafka.bootstrap_servers_, read_line(ends[0]));
   return kafka;
 }

@@ -24,6 +24,11 @@ std::string megabytes(std::int64_t kib) {
   return one_decimal(static_cast<double>(kib) * 1024 / 1e6) + " MB";
 }
 
+double milliseconds_since(MonoTime began) {
+  return std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - began)
+      .count();
+}
+
 void Report::line(const std::string& text) {
   if (std::printf("%s\n", text.c_str()) < 0 || std::fflush(stdout) != 0) interrupt();
 }

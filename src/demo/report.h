@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "outrider/base/clock.h"
+
 namespace outrider::demo {
 
 /// 1234567 → "1,234,567".
@@ -17,6 +19,8 @@ std::string one_decimal(double number);
 
 /// KiB → "12.3 MB", in units of 1,000,000 bytes.
 std::string megabytes(std::int64_t kib);
+
+double milliseconds_since(MonoTime began);
 
 class Report {
  public:

@@ -15,10 +15,6 @@ using namespace std::chrono_literals;
 constexpr int kPartitions = 6;
 constexpr const char* kOwnName = "outrider_demo";
 
-double seconds_since(std::chrono::steady_clock::time_point began) {
-  return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count();
-}
-
 void complain(const std::string& what, const Error& error) {
   std::fprintf(stderr, "outrider demo: %s: %s\n", what.c_str(), describe(error).c_str());
 }
@@ -77,7 +73,7 @@ Result<> Stage::start_postgres(Report& report) {
     relay_settings_.dsn = postgres_->conninfo();
     relay_settings_.name = "outrider";
     OUTRIDER_TRY(database_, Database::connect(relay_settings_.dsn));
-    report.line("   ready after " + one_decimal(seconds_since(began)) + " s");
+    report.line("   ready after " + one_decimal(milliseconds_since(began) / 1e3) + " s");
   } else {
     relay_settings_.dsn = flags_.dsn;
     relay_settings_.dsn_is_secret = true;
@@ -105,7 +101,7 @@ Result<> Stage::start_relay(Report& report) {
   OUTRIDER_TRY(relay_settings_.http_port, free_port());
   OUTRIDER_TRY(relay_.start(directory_, relay_settings_));
   OUTRIDER_TRY(wait_for_relay());
-  report.line("   relay streaming after " + one_decimal(seconds_since(began) * 1e3) + " ms");
+  report.line("   relay streaming after " + one_decimal(milliseconds_since(began)) + " ms");
   return {};
 }
 

@@ -47,7 +47,8 @@ class Story {
   Result<> load(std::size_t count, double per_second,
                 const std::function<Result<bool>(std::size_t)>& placed);
   /// Read for so long, or until `done`; true if it was.
-  Result<bool> read_until(const std::function<bool()>& done, std::chrono::milliseconds limit);
+  Result<bool> read_until(const std::function<Result<bool>()>& done,
+                          std::chrono::milliseconds limit);
   /// Wait for all that is committed.
   Result<bool> catch_up(std::chrono::milliseconds limit);
   void read_what_is_there(std::chrono::milliseconds wait);
@@ -58,7 +59,5 @@ class Story {
   Shop shop_;
   std::vector<std::string> timed_ids_;
 };
-
-double milliseconds_since(MonoTime began);
 
 }  // namespace outrider::demo

@@ -116,19 +116,11 @@ Result<> Story::summary() {
       "SELECT confirmed_flush_lsn, confirmed_flush_lsn >= '" + last_commit +
       "' FROM pg_replication_slots WHERE slot_name = '" + stage_.slot() + "'";
   Rows confirmed;
-  Result<> asked;
-  OUTRIDER_TRY(read_until(
-      [&] {
-        auto rows = stage_.database().run(confirmed_sql);
-        if (!rows) {
-          asked = fail(rows.error());
-          return true;
-        }
-        confirmed = *rows;
-        return !confirmed.empty() && confirmed[0][1] == "t";
-      },
-      5s));
-  OUTRIDER_TRY(std::move(asked));
+  const auto is_confirmed = [&]() -> Result<bool> {
+    OUTRIDER_TRY(confirmed, stage_.database().run(confirmed_sql));
+    return !confirmed.empty() && confirmed[0][1] == "t";
+  };
+  OUTRIDER_TRY(const bool reached, read_until(is_confirmed, 5s));
   std::vector<double> latencies;
   for (const std::string& id : timed_ids_) {
     if (auto ms = ledger_.latency_ms(id)) latencies.push_back(*ms);
@@ -149,9 +141,8 @@ Result<> Story::summary() {
   const std::int64_t peak_kb = stage_.relay().peak_kb();
   report_.check(peak_kb > 0, "peak memory of the relay " + megabytes(peak_kb));
   const bool has_slot = !confirmed.empty();
-  report_.check(has_slot && confirmed[0][1] == "t",
-                "confirmed LSN " + (has_slot ? confirmed[0][0] : std::string("none")) +
-                    " >= the last commit's " + last_commit);
+  report_.check(reached, "confirmed LSN " + (has_slot ? confirmed[0][0] : std::string("none")) +
+                             " >= the last commit's " + last_commit);
   return {};
 }
 

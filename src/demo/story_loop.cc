@@ -1,4 +1,3 @@
-#include <algorithm>
 
 #include "demo/interrupt.h"
 #include "demo/story.h"
@@ -6,11 +5,6 @@
 namespace outrider::demo {
 
 using namespace std::chrono_literals;
-
-double milliseconds_since(MonoTime began) {
-  return std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - began)
-      .count();
-}
 
 void Story::read_what_is_there(std::chrono::milliseconds wait) {
   while (auto record = stage_.consumer().next(wait)) {
@@ -35,14 +29,16 @@ Result<> Story::load(std::size_t count, double per_second,
   return {};
 }
 
-Result<bool> Story::read_until(const std::function<bool()>& done, std::chrono::milliseconds limit) {
+Result<bool> Story::read_until(const std::function<Result<bool>()>& done,
+                               std::chrono::milliseconds limit) {
   const MonoTime end = std::chrono::steady_clock::now() + limit;
-  while (!done()) {
+  while (true) {
+    OUTRIDER_TRY(const bool is_done, done());
+    if (is_done) return true;
     OUTRIDER_TRY(stage_.check_running());
     if (std::chrono::steady_clock::now() > end) return false;
     read_what_is_there(5ms);
   }
-  return true;
 }
 
 Result<bool> Story::catch_up(std::chrono::milliseconds limit) {

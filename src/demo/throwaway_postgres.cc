@@ -1,6 +1,5 @@
 #include "demo/throwaway_postgres.h"
 
-#include <dirent.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,6 +7,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -30,14 +30,12 @@ bool has_server(const std::string& directory) {
 
 PostgresBinaries newest_under(const std::string& root) {
   PostgresBinaries newest;
-  DIR* list = opendir(root.c_str());
-  if (list == nullptr) return newest;
-  while (const dirent* entry = readdir(list)) {
-    const int major = static_cast<int>(std::strtol(entry->d_name, nullptr, 10));
-    const std::string directory = root + "/" + entry->d_name + "/bin";
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(root, ignored)) {
+    const int major = static_cast<int>(std::strtol(entry.path().filename().c_str(), nullptr, 10));
+    const std::string directory = entry.path() / "bin";
     if (major > newest.major && has_server(directory)) newest = {directory, major};
   }
-  closedir(list);
   return newest;
 }
 
@@ -218,7 +216,5 @@ Result<ThrowawayPostgres> ThrowawayPostgres::start(const PostgresBinaries& binar
 std::string ThrowawayPostgres::conninfo() const {
   return "host=" + socket_directory_ + " port=5432 user=postgres dbname=postgres";
 }
-
-void ThrowawayPostgres::stop() { server_.end(SIGQUIT, 8s); }
 
 }  // namespace outrider::demo

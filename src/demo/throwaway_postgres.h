@@ -36,16 +36,14 @@ class ThrowawayPostgres {
                                          const ScratchDirectory& directory,
                                          const std::optional<UserId>& user);
 
-  ~ThrowawayPostgres() { stop(); }
+  /// Stops the server at once: nobody needs the data any more.
+  ~ThrowawayPostgres() { server_.end(SIGQUIT, std::chrono::seconds(8)); }
   ThrowawayPostgres(ThrowawayPostgres&&) noexcept = default;
   ThrowawayPostgres& operator=(ThrowawayPostgres&&) = delete;
 
   std::string conninfo() const;
   pid_t pid() const { return server_.pid(); }
   bool running() { return server_.running(); }
-
-  /// Immediate: nobody needs the data any more.
-  void stop();
 
  private:
   ThrowawayPostgres(std::string socket_directory, ChildProcess server)
