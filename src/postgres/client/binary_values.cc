@@ -1,5 +1,6 @@
 #include "postgres/client/binary_values.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 
@@ -55,10 +56,7 @@ std::string binary_timestamptz(WallTime time) {
 }
 
 std::string binary_bytea_array(const std::vector<std::optional<std::string_view>>& items) {
-  bool has_null = false;
-  for (const auto& item : items) {
-    has_null = has_null || !item;
-  }
+  const bool has_null = std::ranges::any_of(items, [](const auto& item) { return !item; });
   std::string out = array_head(kByteaOid, items.size(), has_null);
   for (const auto& item : items) {
     if (!item) {

@@ -90,7 +90,7 @@ void Connection::close() {
     conn_ = nullptr;
   }
   state_ = State::closed;
-  pinning_ = pooled_ = settings_first_ = polled_once_ = copy_both_seen_ = large_values_ = false;
+  pinning_ = pooled_ = settings_first_ = copy_both_seen_ = large_values_ = false;
   deadline_.reset();
   answer_.reset();
   pending_ = Answer{};
@@ -287,6 +287,11 @@ bool Connection::needs_local_settings() const {
 /// one transaction, up to its synchronisation point.
 template <typename Send>
 bool Connection::send_with_settings(Send send) {
+  OUTRIDER_CHECK(state_ == State::idle, "one statement at a time");
+  answer_.reset();
+  pending_ = Answer{};
+  copy_both_seen_ = false;
+  state_ = State::querying;
   if (!needs_local_settings()) return send() != 0;
   const std::string sql = local_settings_sql(options_, server_version(), {});
   settings_first_ = true;
@@ -333,7 +338,6 @@ Result<> Connection::send(const std::string& sql, Now now, std::chrono::millisec
 
 Result<> Connection::send(const std::string& sql, const std::vector<SqlParameter>& parameters,
                           Now now, std::chrono::milliseconds timeout) {
-  OUTRIDER_CHECK(state_ == State::idle, "one statement at a time");
   constexpr int kBinary = 1;
   std::vector<Oid> types;
   std::vector<const char*> values;
@@ -347,10 +351,6 @@ Result<> Connection::send(const std::string& sql, const std::vector<SqlParameter
     large_values_ = large_values_ || is_large(parameter.bytes.value_or(""));
   }
   const std::vector<int> formats(parameters.size(), kBinary);
-  answer_.reset();
-  pending_ = Answer{};
-  copy_both_seen_ = false;
-  state_ = State::querying;
   const bool sent = send_with_settings([&] {
     return heap_.run([&] {
       return PQsendQueryParams(conn_, sql.c_str(), static_cast<int>(parameters.size()),
@@ -363,12 +363,7 @@ Result<> Connection::send(const std::string& sql, const std::vector<SqlParameter
 
 Result<> Connection::send_single(const std::string& sql, Now now,
                                  std::chrono::milliseconds timeout) {
-  OUTRIDER_CHECK(state_ == State::idle, "one statement at a time");
   constexpr int kText = 0;
-  answer_.reset();
-  pending_ = Answer{};
-  copy_both_seen_ = false;
-  state_ = State::querying;
   const bool sent = send_with_settings([&] {
     return PQsendQueryParams(conn_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, kText);
   });
@@ -557,9 +552,7 @@ Error Connection::lost(std::string_view what) {
 }
 
 std::optional<MonoTime> Connection::deadline() const {
-  const std::optional<MonoTime> look = lock_watch_ ? lock_watch_->deadline() : std::nullopt;
-  if (look && deadline_) return std::min(*look, *deadline_);
-  return look ? look : deadline_;
+  return lock_watch_ ? earliest(lock_watch_->deadline(), deadline_) : deadline_;
 }
 
 int Connection::backend_pid() const { return conn_ == nullptr ? 0 : PQbackendPID(conn_); }

@@ -70,6 +70,9 @@ struct ConnectionOptions {
 /// pipeline that the wait goes on.
 OnLockWait noted_lock_waits(std::string who, NoteSink note);
 
+/// With the timeouts of the source's options.
+ConnectionOptions source_connection(const SourceConfig& source, const DsnProvider& dsn,
+                                    std::string application_name);
 /// For a session that may lead through a transaction pooler.
 ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
                                     std::string application_name);
@@ -220,7 +223,6 @@ class Connection final : public SqlConnection {
   bool pinning_ = false;
   bool pooled_ = false;
   bool settings_first_ = false;  ///< The next result is that of the settings, not the statement's.
-  bool polled_once_ = false;
   bool copy_both_seen_ = false;
   bool large_values_ = false;  ///< The statement has enlarged libpq's buffers.
   bool publication_skipped_ = false;

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/base/text.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {
@@ -47,7 +48,7 @@ std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
 
 }  // namespace
 
-ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
+ConnectionOptions source_connection(const SourceConfig& source, const DsnProvider& dsn,
                                     std::string application_name) {
   using std::chrono::milliseconds;
   ConnectionOptions options;
@@ -56,6 +57,12 @@ ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvide
   options.connect_timeout = milliseconds(source.connect_timeout_ms);
   options.dead_after = milliseconds(2 * source.silence_probe_ms);
   options.lock_timeout = milliseconds(source.lock_timeout_ms);
+  return options;
+}
+
+ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
+                                    std::string application_name) {
+  ConnectionOptions options = source_connection(source, dsn, std::move(application_name));
   options.pin_settings = false;
   return options;
 }
@@ -68,11 +75,9 @@ std::string pin_settings_sql(const ConnectionOptions& options, std::optional<int
     settings.push_back({"wal_sender_timeout", std::to_string(options.wal_sender_timeout.count())});
   }
   std::string sql = "SELECT pg_catalog.set_config(s.name, v.value, false) FROM (VALUES ";
-  const char* separator = "";
-  for (const SessionSetting& setting : settings) {
-    sql += separator + ("('" + std::string(setting.name)) + "', '" + setting.value + "')";
-    separator = ", ";
-  }
+  sql += join(settings, ", ", [](const SessionSetting& setting) {
+    return fmt::format("('{}', '{}')", setting.name, setting.value);
+  });
   sql +=
       ") AS v(name, value) JOIN pg_catalog.pg_settings s "
       "ON pg_catalog.lower(s.name) = v.name WHERE s.context = 'user'";
@@ -89,17 +94,14 @@ std::string pin_settings_sql(const ConnectionOptions& options, std::optional<int
 // Comes with each transaction, so it does without the join.
 std::string local_settings_sql(const ConnectionOptions& options, int server_version,
                                std::chrono::milliseconds idle_timeout) {
-  std::string sql = "SELECT ";
-  const char* separator = "";
+  std::vector<std::string> calls;
   for (const SessionSetting& setting : settings_of(options, idle_timeout)) {
-    if (server_version < setting.since) {
-      continue;
+    if (server_version >= setting.since) {
+      calls.push_back(
+          fmt::format("pg_catalog.set_config('{}', '{}', true)", setting.name, setting.value));
     }
-    sql += separator + ("pg_catalog.set_config('" + std::string(setting.name)) + "', '" +
-           setting.value + "', true)";
-    separator = ", ";
   }
-  return sql;
+  return "SELECT " + join(calls, ", ");
 }
 
 std::string set_local_sql(const ConnectionOptions& options, int server_version) {

@@ -84,21 +84,14 @@ std::size_t find_sqlstate(std::string_view text) {
 
 /// On one line, without the server's source location.
 std::string one_line(std::string_view text) {
-  std::string line;
-  while (!text.empty()) {
-    std::size_t end = text.find('\n');
-    std::string_view part = text.substr(0, end);
-    text = end == std::string_view::npos ? std::string_view() : text.substr(end + 1);
-    while (!part.empty() && (part.front() == ' ' || part.front() == '\t')) {
-      part.remove_prefix(1);
+  std::vector<std::string_view> parts;
+  for (std::string_view part : split_at(text, '\n')) {
+    part.remove_prefix(std::min(part.find_first_not_of(" \t"), part.size()));
+    if (!part.empty() && !part.starts_with("LOCATION:")) {
+      parts.push_back(part);
     }
-    if (part.empty() || part.starts_with("LOCATION:")) {
-      continue;
-    }
-    line += (line.empty() ? "" : "; ");
-    line += part;
   }
-  return line;
+  return join(parts, "; ");
 }
 
 /// Refusals of libpq or of TLS that will be the same next time. A broken connection says
@@ -176,6 +169,10 @@ const SqlstateRow* find_row(std::string_view sqlstate) {
 }  // namespace
 
 std::span<const SqlstateRow> sqlstate_table() { return kTable; }
+
+bool is_in_class(std::string_view sqlstate, std::initializer_list<std::string_view> prefixes) {
+  return std::ranges::any_of(prefixes, [&](auto prefix) { return sqlstate.starts_with(prefix); });
+}
 
 bool is_sqlstate(std::string_view code) {
   return code.size() == 5 &&

@@ -5,6 +5,7 @@
 // again is judged by WalSource.
 #pragma once
 
+#include <initializer_list>
 #include <span>
 #include <string>
 #include <string_view>
@@ -31,6 +32,7 @@ std::span<const SqlstateRow> sqlstate_table();
 
 /// Whether the code has the form of a SQLSTATE.
 bool is_sqlstate(std::string_view code);
+bool is_in_class(std::string_view sqlstate, std::initializer_list<std::string_view> prefixes);
 
 /// Which server an error is about, for its message and hint.
 struct ServerNames {

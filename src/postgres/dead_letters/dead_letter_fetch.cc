@@ -69,15 +69,9 @@ std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
   return sql;
 }
 
-/// The bytes of a value that is never NULL in the table.
-std::string_view bytes_of(const QueryResult& rows, std::size_t row, std::string_view name) {
-  const std::optional<std::string>& value = rows.value(row, name);
-  return value ? std::string_view(*value) : std::string_view();
-}
-
 std::optional<RowPlace> read_place(const QueryResult& rows, std::size_t row) {
-  const auto lsn = read_int8(bytes_of(rows, row, "commit_lsn"));
-  const auto index = read_int8(bytes_of(rows, row, "index_in_transaction"));
+  const auto lsn = read_int8(rows.text(row, "commit_lsn"));
+  const auto index = read_int8(rows.text(row, "index_in_transaction"));
   if (!lsn || !index) {
     return std::nullopt;
   }
@@ -86,14 +80,14 @@ std::optional<RowPlace> read_place(const QueryResult& rows, std::size_t row) {
 }
 
 std::optional<StoredLetter> read_letter(const QueryResult& rows, std::size_t row) {
-  const auto number = [&](std::string_view name) { return read_int8(bytes_of(rows, row, name)); };
+  const auto number = [&](std::string_view name) { return read_int8(rows.text(row, name)); };
   const auto place = read_place(rows, row);
-  const auto commit_time = read_timestamptz(bytes_of(rows, row, "commit_time"));
+  const auto commit_time = read_timestamptz(rows.text(row, "commit_time"));
   const auto timestamp_ms = number("timestamp_ms");
-  const auto attempts = read_int4(bytes_of(rows, row, "attempts"));
+  const auto attempts = read_int4(rows.text(row, "attempts"));
   const auto letter_number = number("number");
-  auto names = read_bytea_array(bytes_of(rows, row, "header_names"));
-  auto values = read_bytea_array(bytes_of(rows, row, "header_values"));
+  auto names = read_bytea_array(rows.text(row, "header_names"));
+  auto values = read_bytea_array(rows.text(row, "header_values"));
   if (!letter_number || !place || !commit_time || !timestamp_ms || !attempts || !names || !values ||
       names->size() != values->size()) {
     return std::nullopt;
@@ -106,9 +100,9 @@ std::optional<StoredLetter> read_letter(const QueryResult& rows, std::size_t row
   letter.event_id = rows.text(row, "event_id");
   letter.event_type = rows.text(row, "event_type");
   letter.aggregate_id = rows.text(row, "aggregate_id");
-  letter.mapped = bytes_of(rows, row, "mapped") == std::string_view("\1", 1);
+  letter.mapped = rows.text(row, "mapped") == std::string_view("\1", 1);
   letter.topic = rows.text(row, "topic");
-  letter.partition = read_int4(bytes_of(rows, row, "partition"));
+  letter.partition = read_int4(rows.text(row, "partition"));
   letter.key = rows.value(row, "key");
   letter.value = rows.value(row, "payload");
   for (std::size_t i = 0; i < names->size(); ++i) {
@@ -118,13 +112,13 @@ std::optional<StoredLetter> read_letter(const QueryResult& rows, std::size_t row
   letter.raw_row = rows.text(row, "raw_row");
   // A word of a later release means no less than "refused".
   letter.reason =
-      parse_dead_letter_reason(bytes_of(rows, row, "reason")).value_or(DeadLetterReason::refused);
+      parse_dead_letter_reason(rows.text(row, "reason")).value_or(DeadLetterReason::refused);
   letter.parked_key = rows.value(row, "parked_key");
   letter.attempts = static_cast<std::uint32_t>(std::max(*attempts, 0));
   letter.code = rows.text(row, "code");
   letter.message = rows.text(row, "message");
-  letter.failed_at = read_timestamptz(bytes_of(rows, row, "last_failure"));
-  letter.retry_after = read_timestamptz(bytes_of(rows, row, "retry_after"));
+  letter.failed_at = read_timestamptz(rows.text(row, "last_failure"));
+  letter.retry_after = read_timestamptz(rows.text(row, "retry_after"));
   return letter;
 }
 
@@ -170,7 +164,7 @@ Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows) {
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     std::optional<StoredLetter> letter = read_letter(rows, row);
     if (!letter) {
-      const auto number = read_int8(bytes_of(rows, row, "number"));
+      const auto number = read_int8(rows.text(row, "number"));
       return fail(ErrorKind::configuration,
                   "dead letter " + std::to_string(number.value_or(0)) + " was changed by hand",
                   "correct its header arrays (as many values as names), or delete the row from "

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "outrider/base/large_buffers.h"
+#include "outrider/base/text.h"
 #include "outrider/model/change.h"
 #include "postgres/client/binary_values.h"
 
@@ -159,10 +160,7 @@ EncodedLetter encode_letter(const DeadLetter& letter) {
 Statement insert_statement(const SlotIdentity& identity, const std::vector<LetterToInsert>& letters,
                            std::chrono::milliseconds retry_first) {
   Statement statement;
-  std::string names = "system_id, slot";
-  for (const LetterColumn& column : kLetterColumns) {
-    names += ", " + std::string(column.name);
-  }
+  const std::string names = "system_id, slot, " + join(kLetterColumns, ", ", &LetterColumn::name);
   const std::string system_id = statement.own(kTextOid, identity.system_id);
   const std::string slot = statement.own(kTextOid, identity.slot);
   const std::string retry = statement.own(kTextOid, interval_text(retry_first));
@@ -211,8 +209,7 @@ std::optional<std::uint64_t> read_letters_count(const QueryResult& rows) {
   if (rows.rows.empty()) {
     return std::nullopt;
   }
-  const std::optional<std::string>& count = rows.value(0, "letters");
-  const std::int64_t number = count ? read_int8(*count).value_or(-1) : -1;
+  const std::int64_t number = read_int8(rows.text(0, "letters")).value_or(-1);
   return number < 0 ? std::nullopt : std::optional(static_cast<std::uint64_t>(number));
 }
 
@@ -274,10 +271,8 @@ std::optional<LetterSummary> read_summary(const QueryResult& rows) {
   LetterSummary summary;
   for (std::size_t i = 0; i < rows.rows.size(); ++i) {
     const std::optional<std::string>& reason = rows.value(i, "reason");
-    const std::optional<std::string>& letters = rows.value(i, "letters");
-    const std::optional<std::string>& oldest = rows.value(i, "oldest");
-    const std::int64_t count = letters ? read_int8(*letters).value_or(-1) : -1;
-    const std::optional<WallTime> since = oldest ? read_timestamptz(*oldest) : std::nullopt;
+    const std::int64_t count = read_int8(rows.text(i, "letters")).value_or(-1);
+    const std::optional<WallTime> since = read_timestamptz(rows.text(i, "oldest"));
     if (!reason || count < 0) {
       return std::nullopt;
     }

@@ -56,12 +56,7 @@ std::uint64_t bytes_of(const QueryResult& rows) {
 /// A refusal that the same statement would meet again: our table is not as it was made, or a value
 /// does not fit it. Everything is done so that it cannot happen.
 bool blames_the_table(const std::string& sqlstate) {
-  for (const char* prefix : {"21", "22", "23", "3F", "42"}) {
-    if (sqlstate.starts_with(prefix)) {
-      return true;
-    }
-  }
-  return false;
+  return is_in_class(sqlstate, {"21", "22", "23", "3F", "42"});
 }
 
 }  // namespace

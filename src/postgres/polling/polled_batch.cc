@@ -78,8 +78,7 @@ void PolledBatch::abandon_unsettled(const IsSettled& is_settled) {
 }
 
 void PolledBatch::refuse(Lsn position, std::string why, bool follows) {
-  const auto row = std::find_if(rows_.begin(), rows_.end(),
-                                [position](const Row& each) { return each.position == position; });
+  const auto row = std::ranges::find(rows_, position, &Row::position);
   if (row != rows_.end()) {
     row->refused = true;
     row->follows = follows;

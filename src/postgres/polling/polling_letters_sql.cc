@@ -15,14 +15,6 @@ std::string last_error_of(const Bookkeeping& book) {
   return book.notes_refusals() ? book.error_text("o.") : "o.last_error";
 }
 
-std::string list_of(const std::vector<std::string>& texts) {
-  std::vector<std::string> quoted;
-  for (const std::string& text : texts) {
-    quoted.push_back(quote_literal(text));
-  }
-  return "(" + join(quoted, ", ") + ")";
-}
-
 }  // namespace
 
 std::string PollingSql::number() const {
@@ -43,9 +35,6 @@ std::string PollingSql::number() const {
 /// Of the refused row `o`, each with " AND " before it.
 std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   std::string sql;
-  const auto column = [this](std::size_t at) {
-    return "o." + quote_always(table_.table.columns[at].name) + "::text";
-  };
   if (filter.reason && (table_.book.last_error || !table_.book.notes_refusals())) {
     sql += " AND " + last_error_of(table_.book) + " LIKE " +
            quote_literal(std::string(to_string(*filter.reason)) + ":%");
@@ -60,14 +49,11 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
     }
   }
   if (!filter.numbers.empty()) {
-    std::vector<std::string> numbers;
-    for (const std::int64_t each : filter.numbers) {
-      numbers.push_back(std::to_string(each));
-    }
-    sql += " AND " + number() + " IN (" + join(numbers, ", ") + ")";
+    const auto text = [](std::int64_t each) { return std::to_string(each); };
+    sql += " AND " + number() + " IN (" + join(filter.numbers, ", ", text) + ")";
   }
   if (!filter.event_ids.empty()) {
-    sql += " AND " + column(table_.id) + " IN " + list_of(filter.event_ids);
+    sql += " AND o." + id_ + "::text IN (" + join(filter.event_ids, ", ", quote_literal) + ")";
   }
   // A row of unknown age matches no time, or a discard of the old rows would take all of them.
   if (!table_.created_at && (filter.older_than || filter.since_ms || filter.until_ms)) {
@@ -88,16 +74,13 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
 
 std::string PollingSql::refused(const DeadLetterFilter& filter, std::int64_t after,
                                 std::uint32_t count) const {
-  const auto column = [this](std::size_t at) {
-    return "o." + quote_always(table_.table.columns[at].name) + "::text";
-  };
   const auto microseconds = [](const std::string& time) {
     return "CASE WHEN pg_catalog.isfinite(" + time + ") THEN (EXTRACT(EPOCH FROM " + time +
            ") * 1000000)::bigint END";
   };
   // The payload only where one row is looked at.
   const bool whole = filter.numbers.size() == 1;
-  return "SELECT " + number() + " AS number, " + column(table_.id) + " AS event_id, " +
+  return "SELECT " + number() + " AS number, o." + id_ + "::text AS event_id, " +
          text_of("o", table_.event_type, table_.event_type_members) + " AS event_type, " +
          key_of("o") + " AS aggregate_id, " + (whole ? "pg_catalog.row_to_json(o)::text" : "''") +
          " AS raw_row, o.attempts::bigint AS attempts, " +

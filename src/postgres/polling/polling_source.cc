@@ -24,7 +24,6 @@ constexpr char kNoSuchColumn[] = "42703";
 /// A division by zero: PollingSql::marks().
 constexpr char kNotMarked[] = "22012";
 
-constexpr char kLockTimedOut[] = "55P03";
 /// One of several tables is waited for only briefly, since the others wait meanwhile. It also ends
 /// long before a deadlock with a migration of several tables could be detected.
 constexpr milliseconds kSharedLockPatience{25};
@@ -35,17 +34,13 @@ constexpr milliseconds kSharedLockPatience{25};
 constexpr milliseconds kLocateAfter{50};
 constexpr milliseconds kSlotExaminedEvery{1'000};
 
-bool is_in_class(const std::string& sqlstate, std::initializer_list<std::string_view> classes) {
-  return std::ranges::any_of(classes, [&](auto prefix) { return sqlstate.starts_with(prefix); });
-}
-
 /// The connection, a read-only server, its resources or its operator: no table is at fault.
 bool concerns_the_server(const std::string& sqlstate) {
   return sqlstate.empty() || is_in_class(sqlstate, {"08", "25", "53", "57"});
 }
 
 bool is_lock_conflict(const std::string& sqlstate) {
-  return is_in_class(sqlstate, {"40", kLockTimedOut});
+  return is_in_class(sqlstate, {"40", kLockNotAvailable});
 }
 
 std::string local_lock_timeout(milliseconds timeout) {
@@ -130,7 +125,7 @@ void PollingSource::note(LogLevel level, std::string message, std::string hint) 
 
 // ---- the link ----------------------------------------------------------------------------------
 
-void PollingSource::open(std::optional<Lsn> resume_from, Now now) {
+void PollingSource::open(std::optional<Lsn> resume_from, Now) {
   claim_.announce();
   open_ = true;
   started_ = finishing_ = false;
@@ -149,7 +144,6 @@ void PollingSource::open(std::optional<Lsn> resume_from, Now now) {
     batch_.flush(*resume_from);
     batch_.rewind();
   }
-  static_cast<void>(now);
 }
 
 void PollingSource::close() {
@@ -276,7 +270,7 @@ Result<> PollingSource::on_survey_refused(const ServerError&, Now) {
 Result<> PollingSource::on_table_refused(const ServerError& refusal, Now now) {
   const std::string name = quote_table_name(tables_.current().name);
   Error error = classify_server_error(fmt::format("cannot poll outbox table {}", name), refusal);
-  if (refusal.sqlstate != kLockTimedOut) {
+  if (refusal.sqlstate != kLockNotAvailable) {
     return on_unfit(std::move(error), now);
   }
   error.hint = "its rows wait until the transaction that has locked the table ends; see pg_locks";

@@ -50,7 +50,7 @@ class PlannedReconnect {
       step_ = Step::ending;
       until_ = now.mono + kEndTimeout;
       // A failure to end the COPY surfaces at the next read.
-      static_cast<void>(connection_.finish());
+      connection_.finish();
     }
     if (step_ != Step::ending) return;
     const auto pulled = connection_.pull(now);

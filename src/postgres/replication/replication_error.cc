@@ -122,20 +122,6 @@ Error explain_missing_file(const Refusal& refusal) {
                                 refusal.recreate_slot_hint()));
 }
 
-Error explain_limit(const Refusal& refusal) {
-  if (refusal.sqlstate == "53400") {
-    return refusal.error(ErrorKind::transient, "all replication slots are in use",
-                         "raise max_replication_slots and restart PostgreSQL");
-  }
-  return refusal.error(ErrorKind::transient, "all walsenders or connections are in use",
-                       "wait, or raise max_wal_senders (max_connections) and restart PostgreSQL");
-}
-
-Error explain_other(const Refusal& refusal) {
-  return classify_server_error("cannot start " + refusal.slot(),
-                               {refusal.sqlstate, refusal.message, {}, refusal.server_hint});
-}
-
 }  // namespace
 
 bool is_plugin_unavailable(const std::string& sqlstate, const std::string& message, Plugin plugin) {
@@ -162,8 +148,13 @@ Error explain_replication_error(const std::string& sqlstate, const std::string& 
                          refusal.slot() + " was just created by another process",
                          "nothing to do: the relay retries by itself");
   }
-  if (sqlstate == "53400" || sqlstate == "53300") {
-    return explain_limit(refusal);
+  if (sqlstate == "53400") {
+    return refusal.error(ErrorKind::transient, "all replication slots are in use",
+                         "raise max_replication_slots and restart PostgreSQL");
+  }
+  if (sqlstate == "53300") {
+    return refusal.error(ErrorKind::transient, "all walsenders or connections are in use",
+                         "wait, or raise max_wal_senders (max_connections) and restart PostgreSQL");
   }
   if (sqlstate == "55000") {
     return explain_state(refusal);
@@ -182,7 +173,8 @@ Error explain_replication_error(const std::string& sqlstate, const std::string& 
   if (sqlstate == "58P01") {
     return explain_missing_file(refusal);
   }
-  return explain_other(refusal);
+  return classify_server_error("cannot start " + refusal.slot(),
+                               {sqlstate, message, {}, server_hint});
 }
 
 Error unfinished_snapshot() {

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "outrider/base/byte_reader.h"
+#include "postgres/client/binary_values.h"
 
 namespace outrider {
 namespace {
@@ -52,13 +53,6 @@ Result<ServerMessage> parse_keepalive(std::span<char> message) {
   return ServerMessage(keepalive);
 }
 
-char* put_u64(char* at, std::uint64_t value) {
-  for (int shift = 56; shift >= 0; shift -= 8) {
-    *at++ = static_cast<char>(static_cast<unsigned char>(value >> shift));
-  }
-  return at;
-}
-
 }  // namespace
 
 Result<ServerMessage> parse_server_message(std::span<char> message) {
@@ -78,17 +72,12 @@ Result<ServerMessage> parse_server_message(std::span<char> message) {
 }
 
 // Standby status: 'r' | u64 written | u64 flushed | u64 applied | i64 clock | u8 replyRequested.
-std::array<char, kStandbyStatusBytes> encode_standby_status(Lsn received_lsn, Lsn flushed_lsn,
-                                                            WallTime now, bool reply_requested) {
-  std::array<char, kStandbyStatusBytes> bytes{};
-  char* at = bytes.data();
-  *at++ = 'r';
-  at = put_u64(at, received_lsn.to_wire());
-  at = put_u64(at, flushed_lsn.to_wire());
-  at = put_u64(at, flushed_lsn.to_wire());
-  at = put_u64(at, static_cast<std::uint64_t>((now.time_since_epoch() - kPostgresEpoch).count()));
-  *at = reply_requested ? '\1' : '\0';
-  return bytes;
+std::string encode_standby_status(Lsn received_lsn, Lsn flushed_lsn, WallTime now,
+                                  bool reply_requested) {
+  const std::string received = binary_int8(static_cast<std::int64_t>(received_lsn.to_wire()));
+  const std::string flushed = binary_int8(static_cast<std::int64_t>(flushed_lsn.to_wire()));
+  return "r" + received + flushed + flushed + binary_timestamptz(now) +
+         binary_bool(reply_requested);
 }
 
 }  // namespace outrider

@@ -1,5 +1,6 @@
 // Commands of the replication connection, what is asked about it, and the name our walsender
 // carries.
+#include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight.h"
 
@@ -13,14 +14,11 @@ constexpr int kOptionListServer = 150000;
 }  // namespace
 
 std::string start_replication_sql(const std::string& slot, Lsn from, const StartPlan& plan) {
-  std::string sql =
-      "START_REPLICATION SLOT " + quote_always(slot) + " LOGICAL " + from.to_string() + " (";
-  bool first = true;
-  for (const auto& [name, value] : plan.plugin_options) {
-    sql += (first ? "" : ", ") + quote_always(name) + " " + quote_replication_literal(value);
-    first = false;
-  }
-  return sql + ")";
+  const auto text = [](const auto& option) {
+    return quote_always(option.first) + " " + quote_replication_literal(option.second);
+  };
+  return "START_REPLICATION SLOT " + quote_always(slot) + " LOGICAL " + from.to_string() + " (" +
+         join(plan.plugin_options, ", ", text) + ")";
 }
 
 std::string create_slot_sql(const std::string& slot, const StartPlan& plan, bool temporary,

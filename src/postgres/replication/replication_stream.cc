@@ -30,8 +30,6 @@ ReplicationStream::ReplicationStream(EventLoop& loop, ConnectionOptions options,
                                      std::chrono::microseconds pause)
     : connection_(loop, std::move(options)), pacer_(pause) {}
 
-ReplicationStream::~ReplicationStream() = default;
-
 void ReplicationStream::begin(Now now) {
   OUTRIDER_CHECK(connection_.state() == Connection::State::copy_both, "the copy has begun");
   last_heard_ = now.mono;
@@ -96,34 +94,31 @@ Result<> ReplicationStream::drive(Now) {
     }
   }
   if (unflushed_ || pending_status_ || (finish_wanted_ && !copy_done_sent_)) {
-    OUTRIDER_TRY(flush());
-    OUTRIDER_TRY(put_pending());
+    flush();
+    put_pending();
   }
   update_interest();
   return {};
 }
 
-Result<> ReplicationStream::flush() {
+void ReplicationStream::flush() {
   int left = PQflush(connection_.raw());
+  unflushed_ = left > 0;
   if (left < 0) {
     broken_ = true;  // The reason may wait among what was received.
-    unflushed_ = false;
     buffered_ = true;
-    return {};
   }
-  unflushed_ = left > 0;
-  return {};
 }
 
-Result<> ReplicationStream::put_pending() {
+void ReplicationStream::put_pending() {
   if (broken_) {
-    return {};
+    return;
   }
   if (pending_status_) {
     int put = PQputCopyData(connection_.raw(), pending_status_->data(),
                             static_cast<int>(pending_status_->size()));
     if (put == 0) {
-      return {};
+      return;
     }
     pending_status_.reset();
     broken_ = put < 0;
@@ -134,36 +129,29 @@ Result<> ReplicationStream::put_pending() {
     broken_ = put < 0;
   }
   buffered_ = buffered_ || broken_;
-  return broken_ ? Result<>() : flush();
+  if (!broken_) flush();
 }
 
-Result<> ReplicationStream::send_status(const StandbyStatus& status, bool reply_requested,
-                                        Now now) {
+void ReplicationStream::send_status(const StandbyStatus& status, bool reply_requested, Now now) {
   OUTRIDER_CHECK(!finish_wanted_, "no status after CopyDone");
-  auto bytes =
-      encode_standby_status(status.received_lsn, status.flushed_lsn, now.wall, reply_requested);
   bool reply_waits = pending_status_ && pending_status_->back() != '\0';
-  pending_status_ = std::string(bytes.data(), bytes.size());
-  if (reply_waits) {
-    pending_status_->back() = '\1';
-  }
+  pending_status_ = encode_standby_status(status.received_lsn, status.flushed_lsn, now.wall,
+                                          reply_requested || reply_waits);
   if (ending_ || broken_) {
-    return {};
+    return;
   }
-  OUTRIDER_TRY(put_pending());
+  put_pending();
   update_interest();
-  return {};
 }
 
-Result<> ReplicationStream::finish() {
+void ReplicationStream::finish() {
   finish_wanted_ = true;
   if (ending_ || broken_) {
-    return {};
+    return;
   }
   pacer_.reset();
-  OUTRIDER_TRY(put_pending());
+  put_pending();
   update_interest();
-  return {};
 }
 
 bool ReplicationStream::may_read(Now now) const {

@@ -26,7 +26,6 @@ namespace outrider {
 class ReplicationStream {
  public:
   ReplicationStream(EventLoop& loop, ConnectionOptions options, std::chrono::microseconds pause);
-  ~ReplicationStream();
 
   /// For everything before the copy: open, create the slot, START_REPLICATION.
   Connection& connection() { return connection_; }
@@ -55,10 +54,10 @@ class ReplicationStream {
   }
 
   /// Queue a status. When the socket is full the newest one replaces the one that waits.
-  Result<> send_status(const StandbyStatus& status, bool reply_requested, Now now);
+  void send_status(const StandbyStatus& status, bool reply_requested, Now now);
 
   /// CopyDone after all queued statuses; data is thrown away until the server's CopyDone.
-  Result<> finish();
+  void finish();
 
   void close();
 
@@ -74,8 +73,8 @@ class ReplicationStream {
   bool may_read(Now now) const;
   void read(Now now);
   Result<Pulled> resolve_end(Now now);
-  Result<> flush();
-  Result<> put_pending();
+  void flush();
+  void put_pending();
   void update_interest();
   tl::unexpected<Error> lost();
 

@@ -21,9 +21,7 @@ class SlotSource : public ChangeSource, public SlotRecovery {
   /// is on offer. Only where source.snapshot asks for one.
   virtual const std::string* exported_snapshot() const = 0;
   /// The stream goes on although it is not joined; `stored` tells what its catalogue was like.
-  virtual void watch_catalog(const std::optional<StoredPosition>& stored) {
-    static_cast<void>(stored);
-  }
+  virtual void watch_catalog(const std::optional<StoredPosition>& /*stored*/) {}
   /// Another connection has taken the snapshot over: the stream may start, which ends the export.
   virtual void snapshot_taken() = 0;
 

@@ -158,9 +158,7 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
   std::string names = rows.text(0, "names");
   if ((!sync_state.empty() && sync_state != "async") ||
       counts_as_synchronous(names, stream_.application_name)) {
-    Error error = synchronous_error(stream_.application_name, names, sink_);
-    error.kind = ErrorKind::transient;  // A cluster manager sets this while a replica is away.
-    return leave(std::move(error), now);
+    return leave(synchronous_error(stream_.application_name, names, sink_), now);
   }
   const std::string timeline = rows.text(0, "timeline");
   std::from_chars(timeline.data(), timeline.data() + timeline.size(), stream_.timeline, 16);

@@ -12,36 +12,23 @@ namespace {
 
 using std::chrono::milliseconds;
 
-ConnectionOptions connection_options(const SourceConfig& source, const DsnProvider& dsn,
-                                     bool replication) {
-  ConnectionOptions options;
-  options.dsn = dsn;
-  options.replication = replication;
-  options.application_name =
-      replication ? walsender_application_name(source.slot) : "outrider_control";
-  options.connect_timeout = milliseconds(source.connect_timeout_ms);
-  options.dead_after = milliseconds(2 * source.silence_probe_ms);
-  options.lock_timeout = milliseconds(source.lock_timeout_ms);
+ConnectionOptions walsender_options(const SourceConfig& source, const DsnProvider& dsn) {
+  ConnectionOptions options =
+      source_connection(source, dsn, walsender_application_name(source.slot));
+  options.replication = true;
   options.wal_sender_timeout = milliseconds(source.wal_sender_timeout_ms);
   return options;
 }
 
 ConnectionOptions control_options(const WalSettings& settings, const DsnProvider& dsn) {
-  ConnectionOptions options = connection_options(settings.source, dsn, false);
+  ConnectionOptions options = source_connection(settings.source, dsn, "outrider_control");
   options.on_lock_wait = noted_lock_waits("the control connection", settings.note);
-  return options;
-}
-
-ConnectionOptions claim_options(const SourceConfig& source, const DsnProvider& dsn) {
-  ConnectionOptions options = connection_options(source, dsn, false);
-  options.application_name = "outrider_reconnect";
   return options;
 }
 
 /// Passes when the server is up again or has room, however often it comes.
 bool passes_by_itself(std::string_view code) {
-  return code.starts_with("57") || code.starts_with("08") || code.starts_with("53") ||
-         code.starts_with("55") || code.starts_with("40") || code == "58030";
+  return is_in_class(code, {"57", "08", "53", "55", "40", "58030"});
 }
 
 }  // namespace
@@ -66,10 +53,10 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
                      PartitionMap partitions)
     : settings_(std::move(settings)),
       control_(libpq_connector(loop, control_options(settings_, dsn))),
-      replication_(loop, connection_options(settings_.source, dsn, true),
+      replication_(loop, walsender_options(settings_.source, dsn),
                    std::chrono::microseconds(settings_.source.read_pause_us)),
-      claim_(libpq_connector(loop, claim_options(settings_.source, dsn)), settings_.source.slot,
-             settings_.note),
+      claim_(libpq_connector(loop, source_connection(settings_.source, dsn, "outrider_reconnect")),
+             settings_.source.slot, settings_.note),
       catalog_(settings_.source, settings_.outbox, settings_.route.sink),
       doubts_(loop, settings_, dsn, catalog_),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
@@ -218,7 +205,7 @@ Result<> WalSource::drive_streaming(Now now) {
   OUTRIDER_TRY(stream_->drive(now));
   const bool ends_soon = bound_.lsn || bound_.time;
   OUTRIDER_TRY(ends_soon ? doubts_.give_up() : doubts_.drive(stream_->confirmed(), now));
-  if (progress(now.mono).work_ahead) OUTRIDER_TRY(stream_->ask_position(now));
+  if (progress(now.mono).work_ahead) stream_->ask_position(now);
   // A stream from a standby outlives its promotion.
   if (watch_.timeline() > slot_.identity.timeline) {
     settings_.note({LogLevel::warn,
@@ -356,9 +343,7 @@ void WalSource::set_reading(bool on) {
 Result<> WalSource::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(state() == SourceState::streaming, "a status needs a stream");
   told_flushed_lsn_ = std::max(told_flushed_lsn_, status.flushed_lsn);
-  if (Result<> sent = stream_->send_status(status, now); !sent) {
-    return close_with(std::move(sent).error(), now);
-  }
+  stream_->send_status(status, now);
   return {};
 }
 

@@ -74,7 +74,8 @@ Result<> WalStream::check_silence(Now now) {
     case SilenceJudge::Verdict::fine:
       return {};
     case SilenceJudge::Verdict::probe:
-      return connection_.send_status(last_status_, true, now);
+      connection_.send_status(last_status_, true, now);
+      return {};
     case SilenceJudge::Verdict::ask:
       watch_.ask_now(now);
       return {};
@@ -87,15 +88,15 @@ Result<> WalStream::check_silence(Now now) {
 }
 
 // A walsender that waits for a standby logs a warning each time it is woken, so it is not asked.
-Result<> WalStream::ask_position(Now now) {
+void WalStream::ask_position(Now now) {
   const std::chrono::milliseconds interval(source_.watch_interval_ms);
   if (!listens() || finishing_ || owes_answer() ||
       now.mono - connection_.last_heard() < interval / 2 ||
       watch_.walsender().activity == WalsenderActivity::blocked) {
-    return {};
+    return;
   }
   asked_at_ = now.mono;
-  return connection_.send_status(last_status_, true, now);
+  connection_.send_status(last_status_, true, now);
 }
 
 Result<bool> WalStream::next(Change& change, Now now) {
@@ -287,12 +288,12 @@ bool WalStream::listens() const {
 
 void WalStream::apply_reading() { connection_.set_reading(listens() && !progress_.bound_reached); }
 
-Result<> WalStream::send_status(const StandbyStatus& status, Now now) {
+void WalStream::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(status.flushed_lsn >= last_status_.flushed_lsn, "a status never goes back");
   // Skip the update if a planned reconnect has ended the COPY; the next connection sends it.
-  if (reconnect_ && !reconnect_->takes_status()) return {};
+  if (reconnect_ && !reconnect_->takes_status()) return;
   last_status_ = status;
-  return connection_.send_status(status, false, now);
+  connection_.send_status(status, false, now);
 }
 
 void WalStream::finish() {
@@ -302,7 +303,7 @@ void WalStream::finish() {
   if (reconnect_ && !reconnect_->takes_status()) return;
   reconnect_.reset();
   if (std::exchange(paused_, false)) apply_reading();
-  (void)connection_.finish();  // A failure to end the COPY surfaces at the next read.
+  connection_.finish();  // A failure to end the COPY surfaces at the next read.
 }
 
 bool WalStream::has_buffered() const {

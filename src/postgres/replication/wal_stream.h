@@ -67,7 +67,7 @@ class WalStream {
   std::string_view refused_bytes() const { return refused_bytes_; }
   void release_change();
   void set_reading(bool on);
-  Result<> send_status(const StandbyStatus& status, Now now);
+  void send_status(const StandbyStatus& status, Now now);
   void finish();
   bool has_buffered() const;
   std::optional<MonoTime> deadline() const;
@@ -75,7 +75,7 @@ class WalStream {
   /// Whether a change waits for a query of the catalog.
   bool awaits_catalog() const { return resolver_.holding() || paused_; }
   /// Asks the server where it is, unless it has just said so or owes an answer.
-  Result<> ask_position(Now now);
+  void ask_position(Now now);
 
   /// What the server was last told is published.
   Lsn confirmed() const { return last_status_.flushed_lsn; }

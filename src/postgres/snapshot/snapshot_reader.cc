@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <string_view>
 #include <utility>
 
@@ -31,11 +30,8 @@ constexpr std::string_view kCanceled = "57014";  ///< By statement_timeout.
 constexpr std::string_view kSyntaxError = "42601";
 
 /// SQLSTATEs that say nothing about the statement itself: it may succeed the next time.
-constexpr std::array<std::string_view, 7> kPassing = {"08", "40", "53", "55P03", "57", "58", "XX"};
-
 bool is_passing(std::string_view sqlstate) {
-  return std::any_of(kPassing.begin(), kPassing.end(),
-                     [sqlstate](std::string_view prefix) { return sqlstate.starts_with(prefix); });
+  return is_in_class(sqlstate, {"08", "40", "53", "55P03", "57", "58", "XX"});
 }
 
 /// Of a table, a column or a schema.
@@ -46,22 +42,14 @@ bool is_unknown_name(std::string_view sqlstate) {
 Relation relation_of(const PagedTable& table) { return Relation{0, table.name, table.columns}; }
 
 std::string key_text(const PagedTable& table) {
-  std::vector<std::string> columns;
-  for (const std::size_t column : table.key) {
-    columns.push_back(table.columns[column].name + " " +
-                      std::to_string(table.columns[column].type_oid));
-  }
-  return join(columns, ", ");
+  return join(table.key, ", ", [&table](std::size_t column) {
+    return fmt::format("{} {}", table.columns[column].name, table.columns[column].type_oid);
+  });
 }
 
 ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& dsn,
                                  NoteSink note) {
-  ConnectionOptions options;
-  options.dsn = dsn;
-  options.application_name = "outrider_snapshot";
-  options.connect_timeout = std::chrono::milliseconds(source.connect_timeout_ms);
-  options.dead_after = std::chrono::milliseconds(2 * source.silence_probe_ms);
-  options.lock_timeout = std::chrono::milliseconds(source.lock_timeout_ms);
+  ConnectionOptions options = source_connection(source, dsn, "outrider_snapshot");
   options.on_lock_wait = noted_lock_waits("reading the outbox", std::move(note));
   return options;
 }

@@ -166,9 +166,7 @@ bool SnapshotSource::has_buffered() const {
 }
 
 std::optional<MonoTime> SnapshotSource::deadline() const {
-  const std::optional<MonoTime> a = inner_.deadline();
-  const std::optional<MonoTime> b = rows_.reader().deadline();
-  return a && b ? std::min(*a, *b) : (a ? a : b);
+  return earliest(inner_.deadline(), rows_.reader().deadline());
 }
 
 // ---- where it goes on --------------------------------------------------------------------------
