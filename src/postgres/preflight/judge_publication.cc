@@ -162,8 +162,7 @@ Advice add_again(const Case& known, const std::string& table) {
 Result<> check_columns(const Case& known, const OutboxTable& table, const std::string& name,
                        const PublishedTable& published, StartPlan& plan) {
   const auto is_published = [&](const std::string& column) {
-    return std::find(published.columns.begin(), published.columns.end(), column) !=
-           published.columns.end();
+    return std::ranges::count(published.columns, column) > 0;
   };
   for (const Column& column : table.used_columns) {
     plan.used_columns.insert(column.name);
@@ -241,12 +240,8 @@ Result<> check_match_published(const Case& known, const OutboxTable& table) {
 std::string create_publication_sql(const std::string& publication,
                                    const std::vector<QualifiedName>& tables,
                                    bool generated_columns) {
-  std::vector<std::string> names;
-  for (const QualifiedName& table : tables) {
-    names.push_back(quote_table_name(table));
-  }
   return "CREATE PUBLICATION " + quote_identifier(publication) +
-         (names.empty() ? "" : " FOR TABLE " + join(names, ", ")) +
+         (tables.empty() ? "" : " FOR TABLE " + join(tables, ", ", quote_table_name)) +
          " WITH (publish = 'insert', publish_via_partition_root = true" +
          (generated_columns ? ", publish_generated_columns = stored" : "") + ")";
 }

@@ -39,11 +39,8 @@ Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
                 std::string(kTakeOverHint) +
                     "; if it is somebody else's, choose another source.slot");
   }
-  const bool wants_other =
-      (known.source.plugin == PluginChoice::wal2json && slot.plugin != "wal2json") ||
-      (known.source.plugin == PluginChoice::pgoutput && slot.plugin != "pgoutput");
-  if (wants_other) {
-    const char* wanted = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
+  const char* wanted = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
+  if (known.source.plugin != PluginChoice::automatic && slot.plugin != wanted) {
     return fail(ErrorKind::configuration,
                 name + " was made with output plugin \"" + slot.plugin + "\", source.plugin is \"" +
                     wanted + "\"",
@@ -147,10 +144,7 @@ void add_failover_warnings(const Case& known, StartPlan& plan) {
 /// Every shipped layout may have processed_at; the two others come only with polling.
 bool may_be_polled(const Case& known) {
   const auto polled = [](const OutboxFacts& table) {
-    const auto has = [&table](std::string_view name) {
-      return std::any_of(table.columns.begin(), table.columns.end(),
-                         [name](const Column& column) { return column.name == name; });
-    };
+    const auto has = [&table](const char* name) { return find_column(table.columns, name); };
     return has("processed_at") && (has("number") || has("retry_after"));
   };
   return std::any_of(known.facts.tables.begin(), known.facts.tables.end(), polled);

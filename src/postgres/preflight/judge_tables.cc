@@ -10,16 +10,13 @@ namespace outrider {
 namespace {
 
 Error missing_table(const Case& known, const QualifiedName& name) {
-  std::vector<std::string> near;
-  for (const QualifiedName& table : known.facts.near_names) {
-    near.push_back(quote_table_name(table));
-  }
+  const std::string near = join(known.facts.near_names, ", ", quote_table_name);
   const std::string create = "create it with outrider init or sql/outbox_table.sql";
   return {ErrorKind::configuration,
           "outbox table " + quote_table_name(name) + " does not exist in database \"" +
               known.facts.database + "\"",
           near.empty() ? "correct outbox.tables if the table was renamed, or " + create
-                       : "set outbox.tables to one that exists (" + join(near, ", ") +
+                       : "set outbox.tables to one that exists (" + near +
                              "; names with capitals need double quotes), or " + create,
           {}};
 }

@@ -1,6 +1,7 @@
 #include "postgres/preflight/preflight.h"
 
 #include <deque>
+#include <functional>
 #include <utility>
 
 #include "outrider/base/check.h"
@@ -36,17 +37,16 @@ std::vector<std::string> oids_of_kind(const ServerFacts& facts, std::string_view
 
 /// The questions come in stages, because a later one is worded by the answers to the earlier ones.
 struct Preflight::Facts {
-  enum class Stage : std::uint8_t { server, objects, tables, members, done };
+  using Stage = void (Facts::*)(const SourceConfig&);
 
   ServerFacts server;
-  Stage stage = Stage::server;
+  std::deque<Stage> stages = {&Facts::ask_objects, &Facts::ask_tables, &Facts::ask_members};
   std::deque<Question> questions;
   std::optional<Take> pending;
 
   void ask_objects(const SourceConfig& source);
-  void ask_tables();
+  void ask_tables(const SourceConfig& source);
   void ask_members(const SourceConfig& source);
-  void next_stage(const SourceConfig& source);
 };
 
 void Preflight::Facts::ask_objects(const SourceConfig& source) {
@@ -67,7 +67,7 @@ void Preflight::Facts::ask_objects(const SourceConfig& source) {
 }
 
 // From here on tables are named by OID, so that one which is created meanwhile is in no answer.
-void Preflight::Facts::ask_tables() {
+void Preflight::Facts::ask_tables(const SourceConfig& /*source*/) {
   if (const auto oids = oids_of_kind(server, "rp"); !oids.empty()) {
     questions.push_back({columns_statement(oids), take_columns});
     questions.push_back({partitions_statement(oids), take_partitions});
@@ -93,27 +93,6 @@ void Preflight::Facts::ask_members(const SourceConfig& source) {
   }
 }
 
-void Preflight::Facts::next_stage(const SourceConfig& source) {
-  switch (stage) {
-    case Stage::server:
-      ask_objects(source);
-      stage = Stage::objects;
-      break;
-    case Stage::objects:
-      ask_tables();
-      stage = Stage::tables;
-      break;
-    case Stage::tables:
-      ask_members(source);
-      stage = Stage::members;
-      break;
-    case Stage::members:
-    case Stage::done:
-      stage = Stage::done;
-      break;
-  }
-}
-
 Preflight::Preflight(const SourceConfig& source, const OutboxConfig& outbox,
                      const RouteConfig& route)
     : facts_(std::make_unique<Facts>()), source_(source), outbox_(outbox), route_(route) {
@@ -128,8 +107,9 @@ Preflight::~Preflight() = default;
 
 std::optional<std::string> Preflight::next_statement() {
   OUTRIDER_CHECK(!facts_->pending, "the rows of the last statement are taken before the next one");
-  while (facts_->questions.empty() && facts_->stage != Facts::Stage::done) {
-    facts_->next_stage(source_);
+  while (facts_->questions.empty() && !facts_->stages.empty()) {
+    std::invoke(facts_->stages.front(), *facts_, source_);
+    facts_->stages.pop_front();
   }
   if (facts_->questions.empty()) {
     return std::nullopt;
@@ -148,7 +128,8 @@ void Preflight::take(const QueryResult& rows) {
 const ServerFacts& Preflight::facts() const { return facts_->server; }
 
 Result<StartPlan> Preflight::judge(std::optional<Plugin> instead) const {
-  OUTRIDER_CHECK(facts_->stage == Facts::Stage::done, "all facts are in before they are judged");
+  OUTRIDER_CHECK(facts_->stages.empty() && facts_->questions.empty() && !facts_->pending,
+                 "all facts are in before they are judged");
   return judge_case({facts_->server, source_, outbox_, route_}, instead);
 }
 

@@ -13,10 +13,6 @@ namespace {
 
 bool is_partitioned(const OutboxTable& table) { return table.facts->kind == 'p'; }
 
-bool any_partitioned(const std::vector<OutboxTable>& tables) {
-  return std::any_of(tables.begin(), tables.end(), is_partitioned);
-}
-
 bool lists(const std::string& setting, const char* library) {
   const std::vector<std::string> names = split_setting_list(setting);
   return std::find(names.begin(), names.end(), library) != names.end();
@@ -27,7 +23,7 @@ void choose_automatically(const Case& known, const std::vector<OutboxTable>& tab
                           StartPlan& plan) {
   const auto& libraries = known.facts.output_plugin_libraries;
   plan.plugin = Plugin::pgoutput;
-  if (any_partitioned(tables)) {
+  if (std::ranges::any_of(tables, is_partitioned)) {
     plan.plugin_reason = "an outbox table is partitioned";
   } else if (known.facts.rule.has_patterns() && known.facts.publication &&
              known.facts.publication->all_tables) {
@@ -65,11 +61,9 @@ std::string wal2json_tables(const std::vector<QualifiedName>& names) {
   const auto part = [](const std::string& text) {
     return text.empty() ? "*" : wal2json_name(text);
   };
-  std::vector<std::string> items;
-  for (const QualifiedName& name : names) {
-    items.push_back(part(name.schema) + "." + part(name.table));
-  }
-  return join(items, ",");
+  return join(names, ",", [&part](const QualifiedName& name) {
+    return part(name.schema) + "." + part(name.table);
+  });
 }
 
 /// Tables the server need not send although it sends all others.
@@ -185,10 +179,7 @@ std::string allow_plugin_sql(const std::optional<std::string>& output_plugin_lib
   if (std::find(names.begin(), names.end(), library) == names.end()) {
     names.push_back(library);
   }
-  for (std::string& name : names) {
-    name = quote_literal(name);
-  }
-  return "ALTER SYSTEM SET output_plugin_libraries = " + join(names, ", ") +
+  return "ALTER SYSTEM SET output_plugin_libraries = " + join(names, ", ", quote_literal) +
          "; SELECT pg_reload_conf()";
 }
 

@@ -3,6 +3,7 @@
 // A name is an identifier, a number, "quoted" with doubled quotes, or *.
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
 #include "outrider/base/text.h"
 #include "postgres/preflight/preflight.h"
@@ -10,11 +11,6 @@
 namespace outrider {
 
 namespace {
-
-struct Token {
-  std::string text;
-  bool quoted = false;
-};
 
 bool is_name_character(char c) {
   return is_alnum(c) || c == '_' || c == '$' || static_cast<unsigned char>(c) >= 0x80;
@@ -35,47 +31,36 @@ std::string take_quoted(std::string_view text, std::size_t& at) {
   return name;
 }
 
-std::vector<Token> tokens_of(std::string_view text) {
-  std::vector<Token> tokens;
+std::vector<std::string> standby_names_in(std::string_view text) {
+  std::vector<std::string> names;
+  bool in_list = false;
   std::size_t at = 0;
   while (at < text.size()) {
     const char c = text[at];
     if (c == '"') {
-      tokens.push_back({take_quoted(text, at), true});
+      names.push_back(take_quoted(text, at));
     } else if (is_name_character(c)) {
       const std::size_t begin = at;
       while (at < text.size() && is_name_character(text[at])) {
         ++at;
       }
-      tokens.push_back({std::string(text.substr(begin, at - begin)), false});
+      names.emplace_back(text.substr(begin, at - begin));
     } else {
       ++at;
-      if (c == '*' || c == '(' || c == ')' || c == ',') {
-        tokens.push_back({std::string(1, c), false});
-      }
+      if (c == '*') names.emplace_back("*");
+      // What stands before an opening parenthesis is the method and the number, not a name.
+      if (c == '(' && !std::exchange(in_list, true)) names.clear();
     }
   }
-  return tokens;
+  return names;
 }
 
 }  // namespace
 
 bool counts_as_synchronous(const std::string& synchronous_standby_names,
                            const std::string& application_name) {
-  const std::vector<Token> tokens = tokens_of(synchronous_standby_names);
-  // What stands before an opening parenthesis is the method and the number, not a name.
-  auto begin = tokens.begin();
-  const auto open = std::find_if(tokens.begin(), tokens.end(), [](const Token& token) {
-    return !token.quoted && token.text == "(";
-  });
-  if (open != tokens.end()) {
-    begin = open + 1;
-  }
-  return std::any_of(begin, tokens.end(), [&](const Token& token) {
-    const bool is_punctuation =
-        !token.quoted && (token.text == "," || token.text == "(" || token.text == ")");
-    return !is_punctuation &&
-           (token.text == "*" || to_lower(token.text) == to_lower(application_name));
+  return std::ranges::any_of(standby_names_in(synchronous_standby_names), [&](const auto& name) {
+    return name == "*" || to_lower(name) == to_lower(application_name);
   });
 }
 
