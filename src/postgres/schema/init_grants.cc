@@ -6,7 +6,6 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/publish_matches.h"
-#include "postgres/schema/init_matches.h"
 #include "postgres/schema/outbox_access.h"
 
 namespace outrider {
@@ -27,6 +26,14 @@ std::string from_outbox_classes(const TableRule& rule) {
                      kClassOfOutboxTableSql);
 }
 
+/// Returns the condition that the role has all `privileges` on the pg_class row `c`.
+std::string holds_privileges(const std::string& role, const std::vector<std::string>& privileges) {
+  return join(privileges, " AND ", [&role](const std::string& privilege) {
+    return fmt::format("pg_catalog.has_table_privilege({}, c.oid, '{}')", quote_literal(role),
+                       privilege);
+  });
+}
+
 InitStatement grant_on_table(InitPart part, const QualifiedName& table, const std::string& role,
                              const std::vector<std::string>& privileges) {
   const std::string name = quote_table_name(table);
@@ -41,19 +48,42 @@ InitStatement grant_on_table(InitPart part, const QualifiedName& table, const st
                              "THEN\n    {};\n  END IF;\n",
                              quote_literal(role), usage));
   }
-  const auto holds = [&role](const std::string& privilege) {
-    return fmt::format("pg_catalog.has_table_privilege({}, c.oid, '{}')", quote_literal(role),
-                       privilege);
-  };
   const std::string granted = fmt::format(
       "EXISTS (SELECT FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "
       "c.relnamespace WHERE n.nspname = {} AND c.relname = {} AND "
       "pg_catalog.has_schema_privilege({}, n.oid, 'USAGE') AND {})",
       quote_literal(table.schema), quote_literal(table.table), quote_literal(role),
-      join(privileges, " AND ", holds));
+      holds_privileges(role, privileges));
   return {part, fmt::format("role {} has {} on {}", grantee, list, name),
           fmt::format("{};\nGRANT {} ON {} TO {}", usage, list, name, grantee),
           holds_for_role(role, granted)};
+}
+
+/// Grants `privileges` on the pattern-matched tables, and USAGE on their schemas, where the role
+/// lacks them.
+InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::string& role,
+                               const std::vector<std::string>& privileges) {
+  const std::string matches = fmt::format("FROM ({}) o, {} c WHERE NOT o.listed",
+                                          outbox_tables_sql(rule), kClassOfOutboxTableSql);
+  const std::string uses_schema = fmt::format(
+      "pg_catalog.has_schema_privilege({}, c.relnamespace, 'USAGE')", quote_literal(role));
+  const std::string closed = fmt::format("{} AND NOT ({} AND {})", matches, uses_schema,
+                                         holds_privileges(role, privileges));
+  const std::string list = join(privileges, ", ");
+  const std::string to = " TO " + quote_identifier(role);
+  // Lock the tables first. GRANT locks nothing, so a concurrent DROP would fail at the changed
+  // catalog row, or deadlock with init. The lock makes the DROP wait, and holds up no writer.
+  const std::string statements = fmt::format(
+      "SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') || ' IN ACCESS "
+      "SHARE MODE; ' || coalesce('GRANT USAGE ON SCHEMA ' || pg_catalog.string_agg(DISTINCT "
+      "pg_catalog.quote_ident(o.schema_name), ', ') FILTER (WHERE NOT {}) || {}, '') || 'GRANT {} "
+      "ON ' || pg_catalog.string_agg(c.oid::pg_catalog.regclass::text, ', ') {}",
+      uses_schema, quote_literal(to + "; "), list, closed);
+  return {part,
+          fmt::format("role {} has {} on the tables that match a pattern", quote_identifier(role),
+                      list),
+          do_block(run_on_present_plpgsql("LOCK TABLE ", statements, to)),
+          holds_for_role(role, fmt::format("NOT EXISTS (SELECT {})", closed))};
 }
 
 void add_table_grants(InitPart part, const TableRule& rule, const std::string& role,

@@ -4,10 +4,8 @@
 
 #include <algorithm>
 
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/client/sql_text.h"
-#include "postgres/preflight/outbox_tables.h"
-#include "postgres/preflight/publish_matches.h"
 #include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/outbox_access.h"
@@ -34,38 +32,6 @@ std::string migration_grant(const std::string& schema, const std::string& table,
 }
 
 }  // namespace
-
-InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::string& role,
-                               const std::vector<std::string>& privileges) {
-  const std::string name = quote_literal(role);
-  const std::string matches = fmt::format("FROM ({}) o, {} c WHERE NOT o.listed",
-                                          outbox_tables_sql(rule), kClassOfOutboxTableSql);
-  const std::string uses_schema =
-      fmt::format("pg_catalog.has_schema_privilege({}, c.relnamespace, 'USAGE')", name);
-  const auto holds = [&name](const std::string& privilege) {
-    return fmt::format("pg_catalog.has_table_privilege({}, c.oid, '{}')", name, privilege);
-  };
-  const std::string closed =
-      fmt::format("{} AND NOT ({} AND {})", matches, uses_schema, join(privileges, " AND ", holds));
-  const std::string list = join(privileges, ", ");
-  const std::string to = " TO " + quote_identifier(role);
-  // Lock the tables first. GRANT locks nothing, so a concurrent DROP would fail at the changed
-  // catalog row, or deadlock with init. The lock makes the DROP wait, and holds up no writer.
-  const std::string statements = fmt::format(
-      "SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') || ' IN ACCESS "
-      "SHARE MODE; ' || coalesce('GRANT USAGE ON SCHEMA ' || pg_catalog.string_agg(DISTINCT "
-      "pg_catalog.quote_ident(o.schema_name), ', ') FILTER (WHERE NOT {}) || {}, '') || 'GRANT {} "
-      "ON ' || pg_catalog.string_agg(c.oid::pg_catalog.regclass::text, ', ') {}",
-      uses_schema, quote_literal(to + "; "), list, closed);
-  return {part,
-          fmt::format("role {} has {} on the tables that match a pattern", quote_identifier(role),
-                      list),
-          do_block(run_on_present_plpgsql("LOCK TABLE ", statements, to)),
-          // Check that the role exists first, since the privilege functions fail otherwise.
-          fmt::format("SET LOCAL jit = off; SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM "
-                      "pg_catalog.pg_roles WHERE rolname = {}) THEN NOT EXISTS (SELECT {}) END",
-                      name, closed)};
-}
 
 std::string tenant_migration_text(std::string_view prefix, const PipelineConfig& pipeline,
                                   const InitOptions& options) {

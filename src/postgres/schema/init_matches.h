@@ -1,7 +1,7 @@
 // The part of `outrider init` that handles tables matching a pattern in outbox.tables.
 //
-// Init does not create such tables. It grants privileges on those that exist when its statements
-// run, and prints the SQL that a tenant's migration must run for later ones. Pure.
+// Init does not create such tables. It grants privileges on those that exist (init_grants.h), and
+// prints the SQL that a tenant's migration must run for later ones. Pure.
 #pragma once
 
 #include <string>
@@ -12,11 +12,6 @@
 #include "postgres/schema/init_sql.h"
 
 namespace outrider {
-
-/// Grants `privileges` on the pattern-matched tables, and USAGE on their schemas, where the role
-/// lacks them.
-InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::string& role,
-                               const std::vector<std::string>& privileges);
 
 /// Returns the SQL that a migration must run for a new tenant's outbox table, with `prefix` before
 /// each line. It is empty if outbox.tables has no pattern.

@@ -158,8 +158,7 @@ void add_router_columns(const OutboxConfig& outbox, ColumnList& list) {
   list.add(outbox.columns.id, kId);
   for (const RouterColumn& each : outbox.router_columns) {
     const std::string type = router_column_type(each, outbox);
-    const bool is_there = std::find(std::begin(kAlwaysThere), std::end(kAlwaysThere),
-                                    each.property) != std::end(kAlwaysThere);
+    const bool is_there = std::ranges::count(kAlwaysThere, each.property) > 0;
     if (type != "text" || !is_our_own(each.column)) {
       list.add(each.column, type + (is_there ? " NOT NULL" : ""));
     }
@@ -369,8 +368,7 @@ InitStatement create_slot(const SourceConfig& source, const InitOptions& options
 
 bool needs_message_functions(const PipelineConfig& pipeline) {
   const WantedMessages wanted = wanted_messages(pipeline.outbox, pipeline.route);
-  return std::find(wanted.prefixes.begin(), wanted.prefixes.end(), kHelperPrefix) !=
-         wanted.prefixes.end();
+  return std::ranges::count(wanted.prefixes, std::string_view(kHelperPrefix)) > 0;
 }
 
 bool keeps_dead_letters_here(const PipelineConfig& pipeline) {

@@ -303,8 +303,8 @@ NeighbourAdvice backup_advice(const Neighbours& neighbours, bool with_new) {
     append_once(advice.sql, fmt::format("GRANT USAGE ON SCHEMA {} TO {}",
                                         quote_identifier(each.schema), owner));
   }
-  const auto name = [](const QualifiedName& each) { return quote_table_name(each); };
-  advice.sql.push_back(fmt::format("GRANT SELECT ON {} TO {}", join(relations, ", ", name), owner));
+  advice.sql.push_back(
+      fmt::format("GRANT SELECT ON {} TO {}", join(relations, ", ", quote_table_name), owner));
   if (neighbours.unreadable_partitions) {
     advice.note += ". Each new partition needs the same, unless the role is in pg_read_all_data";
   }

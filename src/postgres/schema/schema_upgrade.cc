@@ -34,8 +34,6 @@ std::string schema_present_sql() {
          "WHERE n.nspname = 'outrider' AND c.relname IN ('dead_letters', 'schema_version')";
 }
 
-std::string schema_version_sql() { return dead_letter_version_sql(); }
-
 Result<int> parse_schema_version(const std::optional<std::string>& text) {
   if (!text) return 0;
   const int version = parse_number<int>(*text).value_or(-1);
@@ -54,7 +52,6 @@ Result<std::string> schema_upgrade_sql(int found) {
                     " and this release knows " + std::to_string(kDeadLetterSchemaVersion),
                 "a newer release made it: run that release");
   }
-  if (found == kDeadLetterSchemaVersion) return std::string();
   std::string sql;
   for (int from = found; from < kDeadLetterSchemaVersion; ++from) {
     const std::string to = std::to_string(from + 1);

@@ -14,7 +14,6 @@ namespace outrider {
 
 /// A row with the version, if the table of versions and the dead-letter table are there.
 std::string schema_present_sql();
-std::string schema_version_sql();
 
 /// The statements that lead from `found` to this release's version, as one transaction; empty if
 /// it is there already.
