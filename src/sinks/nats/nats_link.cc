@@ -254,7 +254,9 @@ Error nats_unreachable(const std::string& address, const std::string& how) {
   return unreachable(
       "NATS", address, how,
       transient("no connection to NATS at \"" + address + "\": " + how,
-                "events wait; check nats.servers, and that the server runs", "CONNECTION"));
+                "events wait; check nats.servers, that the server runs, and whether it wants a "
+                "client certificate",
+                "CONNECTION"));
 }
 
 NatsLink::NatsLink(const NatsAccess& access, const NatsServer& server)
