@@ -194,7 +194,11 @@ def test_a_frozen_walsender(site):
 
 
 def test_no_relay_is_a_ready_standby_behind_a_frozen_walsender(site):
-    timeouts = {"wal_sender_timeout_ms": 2_000, "status_interval_ms": 500, "silence_probe_ms": 1_000}
+    timeouts = {
+        "wal_sender_timeout_ms": 2_000,
+        "status_interval_ms": 500,
+        "silence_probe_ms": 1_000,
+    }
     rig = flowing(site().configure({"source": timeouts}))
     walsender = rig.slot_state()["active_pid"]
     with frozen(walsender):
