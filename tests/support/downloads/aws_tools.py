@@ -60,6 +60,7 @@ def build_driver():
             *(f"-I{CHECKOUT}/include", f"-I{CHECKOUT}/src", "-isystem", library / "include"),
             *(f"-L{library}/lib", f"-Wl,-rpath,{library}/lib"),
             *(f"-laws-c-{part}" for part in ("auth", "http", "io", "sdkutils", "common")),
+            "-lfmt",
         )
 
     return fetched("aws/token-driver", digest.hexdigest(), compile_in) / "driver"
