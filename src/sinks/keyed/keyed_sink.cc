@@ -143,7 +143,7 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
     first.suspect = true;
     run_.lanes.put_back(std::move(first));
   } else {
-    take_refusal(std::move(first), std::move(outcome.error), false, now);
+    take_refusal(std::move(first), outcome.error, false, now);
   }
 }
 
@@ -187,10 +187,10 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
     return;
   }
   outcome.error.kind = ErrorKind::poison;
-  take_refusal(std::move(queued), std::move(outcome.error), verdict == Blame::repeated, now);
+  take_refusal(std::move(queued), outcome.error, verdict == Blame::repeated, now);
 }
 
-void KeyedSink::take_refusal(QueuedMessage queued, Rejection error, bool repeats, Now now) {
+void KeyedSink::take_refusal(QueuedMessage queued, const Rejection& error, bool repeats, Now now) {
   if (queued.parts && is_too_large(error) && queued.parts->halve()) {
     run_.retries.finished(queued, now.mono);
     run_.lanes.put_back(std::move(queued));
@@ -202,7 +202,7 @@ void KeyedSink::take_refusal(QueuedMessage queued, Rejection error, bool repeats
   if (!divisible) {
     run_.other_reports.emplace_back(TurnedDown{sequence, error, queued.message, repeats});
   }
-  run_.turned_down.try_emplace(sequence, std::move(queued), std::move(error));
+  run_.turned_down.try_emplace(sequence, std::move(queued), error);
   if (divisible) halt(sequence);
 }
 

@@ -106,7 +106,7 @@ class KeyedSink final : public EventSink, private Refusals {
   void take(SendOutcome& outcome, Now now);
   void take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now);
   void take_failure(QueuedMessage queued, SendOutcome& outcome, Now now);
-  void take_refusal(QueuedMessage queued, Rejection error, bool repeats, Now now);
+  void take_refusal(QueuedMessage queued, const Rejection& error, bool repeats, Now now);
   void retry_batch(Flight& flight, const SendOutcome& outcome, Now now);
   void count_delivery(const Record& record, MonoTime taken_at, Now now);
   void count_failure(const Error& error);
