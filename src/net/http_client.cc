@@ -1,6 +1,7 @@
 #include "outrider/net/http_client.h"
 
 #include <curl/curl.h>
+#include <poll.h>
 
 #include <chrono>
 #include <utility>
@@ -37,6 +38,32 @@ void HttpClient::flush() {
   curl_multi_socket_action(multi_, CURL_SOCKET_TIMEOUT, 0, &unfinished);
   ask_timer();
   if (std::cmp_less(unfinished, running_.size())) timer_ = MonoTime{};
+  watch_sockets();
+}
+
+HttpClient::ReadySockets HttpClient::poll_unwatched() const {
+  std::vector<pollfd> polled;
+  for (const auto& [socket, what] : unwatched_) {
+    const int events =
+        ((what & CURL_POLL_IN) != 0 ? POLLIN : 0) | ((what & CURL_POLL_OUT) != 0 ? POLLOUT : 0);
+    polled.push_back({socket, static_cast<short>(events), 0});
+  }
+  ReadySockets ready;
+  if (polled.empty() || poll(polled.data(), polled.size(), 0) <= 0) return ready;
+  for (const pollfd& each : polled) {
+    const int events = ((each.revents & ~POLLOUT) != 0 ? CURL_CSELECT_IN : 0) |
+                       ((each.revents & POLLOUT) != 0 ? CURL_CSELECT_OUT : 0);
+    if (events != 0) ready.emplace_back(each.fd, events);
+  }
+  return ready;
+}
+
+// A watch costs two system calls for each request, so there is none while answers come at once.
+void HttpClient::watch_sockets() {
+  if (!poll_unwatched().empty()) return;
+  for (const auto& [socket, what] : std::exchange(unwatched_, {})) {
+    watches_[socket] = loop_.watch(socket, (what & CURL_POLL_IN) != 0, (what & CURL_POLL_OUT) != 0);
+  }
 }
 
 // libcurl skips its timer callback if the deadline is unchanged.
@@ -49,7 +76,7 @@ void HttpClient::ask_timer() {
 std::vector<HttpClient::Ended> HttpClient::drive() {
   // Collect the ready sockets first, because libcurl's callbacks may add and remove watched
   // sockets.
-  std::vector<std::pair<int, int>> ready;
+  ReadySockets ready = poll_unwatched();
   for (const auto& [socket, watch] : watches_) {
     const int events =
         (watch->readable() ? CURL_CSELECT_IN : 0) | (watch->writable() ? CURL_CSELECT_OUT : 0);
@@ -73,6 +100,7 @@ std::vector<HttpClient::Ended> HttpClient::drive() {
     curl_multi_remove_handle(multi_, ended.call->handle());
   }
   if (timer_ || !running_.empty()) ask_timer();
+  watch_sockets();
   return replies;
 }
 
@@ -90,16 +118,14 @@ void HttpClient::drop_all() {
 
 int HttpClient::on_socket(void* /*easy*/, int socket, int what, void* self, void* /*unused*/) {
   auto& connections = *static_cast<HttpClient*>(self);
+  const auto watch = connections.watches_.find(socket);
   if (what == CURL_POLL_REMOVE) {
     connections.watches_.erase(socket);
-    return 0;
-  }
-  const bool reads = (what & CURL_POLL_IN) != 0;
-  const bool writes = (what & CURL_POLL_OUT) != 0;
-  if (std::unique_ptr<FdWatch>& watch = connections.watches_[socket]) {
-    watch->set_interest(reads, writes);
+    connections.unwatched_.erase(socket);
+  } else if (watch != connections.watches_.end()) {
+    watch->second->set_interest((what & CURL_POLL_IN) != 0, (what & CURL_POLL_OUT) != 0);
   } else {
-    watch = connections.loop_.watch(socket, reads, writes);
+    connections.unwatched_[socket] = what;
   }
   return 0;
 }

@@ -33,13 +33,14 @@ std::optional<HttpUrl> split_http_url(std::string_view url) {
 
 void append_percent_encoded(std::string& out, std::string_view text, std::string_view kept) {
   constexpr std::string_view kDigits = "0123456789ABCDEF";
-  for (const char c : text) {
-    if (is_alnum(c) || kept.find(c) != kept.npos) {
-      out += c;
-    } else {
-      const auto byte = static_cast<unsigned char>(c);
-      out.append({'%', kDigits[byte >> 4U], kDigits[byte & 15U]});
-    }
+  const auto is_kept = [kept](char c) { return is_alnum(c) || kept.find(c) != kept.npos; };
+  for (auto begin = text.begin();; ++begin) {
+    const auto end = std::find_if_not(begin, text.end(), is_kept);
+    out.append(begin, end);
+    if (end == text.end()) return;
+    const auto byte = static_cast<unsigned char>(*end);
+    out.append({'%', kDigits[byte >> 4U], kDigits[byte & 15U]});
+    begin = end;
   }
 }
 

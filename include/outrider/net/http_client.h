@@ -42,10 +42,13 @@ class HttpClient {
   void drop(std::uint64_t number);
   void drop_all();
 
-  std::optional<MonoTime> deadline() const { return timer_; }
+  std::optional<MonoTime> deadline() const { return unwatched_.empty() ? timer_ : MonoTime{}; }
 
  private:
   void ask_timer();
+  using ReadySockets = std::vector<std::pair<int, int>>;  ///< With libcurl's events for each.
+  ReadySockets poll_unwatched() const;
+  void watch_sockets();
   static int on_socket(void* easy, int socket, int what, void* self, void* unused);
   static int on_timer(void* multi, long milliseconds, void* self);
 
@@ -53,6 +56,7 @@ class HttpClient {
   void* multi_;
   std::map<void*, Ended> running_;  ///< The calls in flight, keyed by libcurl handle.
   std::map<int, std::unique_ptr<FdWatch>> watches_;
+  std::map<int, int> unwatched_;  ///< What libcurl waits for on each other socket.
   std::optional<MonoTime> timer_;
 };
 

@@ -145,16 +145,20 @@ struct WebhookComposer::Mac {
     OUTRIDER_CHECK(ready, "OpenSSL has HMAC-SHA256");
   }
 
-  std::string sign(std::string_view key, std::string_view start, std::string_view body) const {
+  std::string sign(std::string_view key, std::string_view start, std::string_view body) {
     const auto bytes = [](std::string_view text) {
       return reinterpret_cast<const unsigned char*>(text.data());
     };
     Sha256 sum{};
     std::size_t size = 0;
-    const bool made = EVP_MAC_init(context.get(), bytes(key), key.size(), nullptr) == 1 &&
-                      EVP_MAC_update(context.get(), bytes(start), start.size()) == 1 &&
-                      EVP_MAC_update(context.get(), bytes(body), body.size()) == 1 &&
-                      EVP_MAC_final(context.get(), sum.data(), &size, sum.size()) == 1;
+    // Without a key OpenSSL reuses the last one, whose set-up is half of a short signature's cost.
+    const bool known = key == last_key;
+    if (!known) last_key = key;
+    const bool made =
+        EVP_MAC_init(context.get(), known ? nullptr : bytes(key), key.size(), nullptr) == 1 &&
+        EVP_MAC_update(context.get(), bytes(start), start.size()) == 1 &&
+        EVP_MAC_update(context.get(), bytes(body), body.size()) == 1 &&
+        EVP_MAC_final(context.get(), sum.data(), &size, sum.size()) == 1;
     OUTRIDER_CHECK(made, "OpenSSL computes HMAC-SHA256");
     return base64(as_text(sum), Base64::standard);
   }
@@ -163,6 +167,7 @@ struct WebhookComposer::Mac {
                                                     EVP_MAC_free};
   std::unique_ptr<EVP_MAC_CTX, void (*)(EVP_MAC_CTX*)> context{
       hmac ? EVP_MAC_CTX_new(hmac.get()) : nullptr, EVP_MAC_CTX_free};
+  std::string last_key;
 };
 
 WebhookComposer::WebhookComposer() : mac_(std::make_unique<Mac>()) {}
