@@ -116,7 +116,12 @@ def test_a_missing_slot_holds_it_back_and_a_later_one_does_not_cover_older_rows(
     finally:
         r.sql("SELECT pg_drop_replication_slot(%s)", (r.slot_of("foreign"),))
     make_slot(r, "foreign")
-    r.wait_held("has not reached")
+
+    def lags():
+        r.sql("SELECT txid_current()")  # A new slot is behind only once some WAL follows it.
+        return "has not reached" in r.obstacles().get("other_slot", "")
+
+    wait_until(lags, 40, "the new slot to hold it back", 0.2)
     r.emit("OrderLate")
 
     def passed():
