@@ -6,6 +6,8 @@
 #include <string>
 
 #include "outrider/base/calendar.h"
+#include "outrider/base/text.h"
+#include "outrider/base/text_scanner.h"
 
 namespace outrider {
 namespace {
@@ -16,27 +18,16 @@ constexpr std::int64_t kSecondsPerDay = 86'400;
 constexpr std::size_t kYearDigitsMax = 6;
 
 /// Walks over the text; after the first mismatch every step fails.
-class Scanner {
+class Scanner : public TextScanner {
  public:
-  explicit Scanner(std::string_view text) : text_(text) {}
-
-  bool literal(std::string_view expected) {
-    if (!text_.starts_with(expected)) {
-      return false;
-    }
-    text_.remove_prefix(expected.size());
-    return true;
-  }
+  using TextScanner::TextScanner;
 
   /// Between `least` and `most` digits, as many as there are; `digits` tells how many.
   bool number(std::size_t least, std::size_t most, std::int64_t& value, std::size_t& digits) {
     value = 0;
-    digits = 0;
-    while (digits < most && digits < text_.size() && text_[digits] >= '0' && text_[digits] <= '9') {
-      value = value * 10 + (text_[digits] - '0');
-      ++digits;
+    for (digits = 0; digits < most && is_digit(peek()); ++digits) {
+      value = value * 10 + (next() - '0');
     }
-    text_.remove_prefix(digits);
     return digits >= least;
   }
 
@@ -44,11 +35,6 @@ class Scanner {
     std::size_t digits = 0;
     return number(2, 2, value, digits) && value <= most;
   }
-
-  bool at_end() const { return text_.empty(); }
-
- private:
-  std::string_view text_;
 };
 
 bool is_leap(std::int64_t year) { return year % 4 == 0 && (year % 100 != 0 || year % 400 == 0); }
@@ -60,7 +46,7 @@ std::int64_t days_of_month(std::int64_t year, std::int64_t month) {
 
 bool scan_fraction(Scanner& scanner, std::int64_t& microseconds) {
   microseconds = 0;
-  if (!scanner.literal(".")) {
+  if (!scanner.take(".")) {
     return true;
   }
   std::size_t digits = 0;
@@ -75,8 +61,8 @@ bool scan_fraction(Scanner& scanner, std::int64_t& microseconds) {
 
 /// Seconds east of UTC.
 bool scan_zone(Scanner& scanner, std::int64_t& offset) {
-  bool west = scanner.literal("-");
-  if (!west && !scanner.literal("+")) {
+  bool west = scanner.take("-");
+  if (!west && !scanner.take("+")) {
     return false;
   }
   std::int64_t hours = 0;
@@ -85,10 +71,10 @@ bool scan_zone(Scanner& scanner, std::int64_t& offset) {
   if (!scanner.two_digits(15, hours)) {
     return false;
   }
-  if (scanner.literal(":") && !scanner.two_digits(59, minutes)) {
+  if (scanner.take(":") && !scanner.two_digits(59, minutes)) {
     return false;
   }
-  if (scanner.literal(":") && !scanner.two_digits(59, seconds)) {
+  if (scanner.take(":") && !scanner.two_digits(59, seconds)) {
     return false;
   }
   offset = hours * 3600 + minutes * 60 + seconds;
@@ -107,16 +93,16 @@ std::optional<WallTime> parse(std::string_view text, bool has_zone) {
   std::int64_t fraction = 0;
   std::int64_t zone = 0;
   std::size_t digits = 0;
-  bool matches =
-      scanner.number(4, kYearDigitsMax, year, digits) && scanner.literal("-") &&
-      scanner.two_digits(12, month) && scanner.literal("-") && scanner.two_digits(31, day) &&
-      scanner.literal(" ") && scanner.two_digits(23, hour) && scanner.literal(":") &&
-      scanner.two_digits(59, minute) && scanner.literal(":") && scanner.two_digits(59, second) &&
-      scan_fraction(scanner, fraction) && (!has_zone || scan_zone(scanner, zone));
+  bool matches = scanner.number(4, kYearDigitsMax, year, digits) && scanner.take("-") &&
+                 scanner.two_digits(12, month) && scanner.take("-") &&
+                 scanner.two_digits(31, day) && scanner.take(" ") && scanner.two_digits(23, hour) &&
+                 scanner.take(":") && scanner.two_digits(59, minute) && scanner.take(":") &&
+                 scanner.two_digits(59, second) && scan_fraction(scanner, fraction) &&
+                 (!has_zone || scan_zone(scanner, zone));
   if (!matches || year == 0) {
     return std::nullopt;
   }
-  if (scanner.literal(" BC")) {
+  if (scanner.take(" BC")) {
     year = 1 - year;
   }
   if (!scanner.at_end() || month == 0 || day == 0 || day > days_of_month(year, month)) {

@@ -41,28 +41,9 @@ std::string joined(std::span<const Column> columns) {
   return columns.empty() ? "none" : join(columns, ", ", in_quotes);
 }
 
-/// Collects what is missing, so that one start names it all.
-class Missing {
- public:
-  void add_column(const std::string& option, const std::string& column) {
-    add("no column \"" + column + "\" (" + option + ")");
-  }
-
-  void add_role(const std::string& option, std::span<const std::string_view> names) {
-    std::string tried;
-    for (std::string_view name : names) {
-      tried += (tried.empty() ? "\"" : " or \"") + std::string(name) + "\"";
-    }
-    add("no column " + tried + " (" + option + ")");
-  }
-
-  const std::string& text() const { return text_; }
-
- private:
-  void add(const std::string& what) { text_ += (text_.empty() ? "" : "; ") + what; }
-
-  std::string text_;
-};
+std::string no_column(const std::string& option, const std::string& column) {
+  return "no column \"" + column + "\" (" + option + ")";
+}
 
 /// Finds what the configuration names, and adds the members of JSON columns to the layout.
 class ColumnFinder {
@@ -92,7 +73,7 @@ class ColumnFinder {
   std::optional<std::size_t> mapped(const std::string& option, const std::string& text) {
     const std::optional<std::size_t> found = text.empty() ? std::nullopt : find(text);
     if (!text.empty() && !found) {
-      missing.add_column(option, text);
+      missing.push_back(no_column(option, text));
     }
     return found;
   }
@@ -105,7 +86,7 @@ class ColumnFinder {
     }
     const std::optional<std::size_t> found = find_role(columns_, text, names);
     if (!found && needed) {
-      missing.add_role(option, names);
+      missing.push_back(no_column(option, join(names, "\" or \"")));
     }
     return found;
   }
@@ -117,13 +98,13 @@ class ColumnFinder {
     for (const HeaderColumn& each : wanted) {
       found.push_back(find(each.column));
       if (!found.back() && policy == MissingColumn::refuse) {
-        missing.add_column(option, each.column);
+        missing.push_back(no_column(option, each.column));
       }
     }
     return found;
   }
 
-  Missing missing;
+  std::vector<std::string> missing;  ///< Collected, so that one start names it all.
 
  private:
   std::size_t member(std::size_t source, const std::optional<std::string>& name,
@@ -285,13 +266,13 @@ Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const O
   layout.partition = finder.mapped("outbox.columns.partition", mapping.partition);
   layout.trace_context = finder.mapped("outbox.columns.trace_context", mapping.trace_context);
   layout.header_object = finder.mapped("outbox.columns.headers", mapping.headers);
-  if (!finder.missing.text().empty()) {
+  if (!finder.missing.empty()) {
     std::string hint =
         "give these options the names of columns that the table has, or add the columns";
     if (lacks_key) {
       hint += "; outbox.key: none sends records without a key, and so without order";
     }
-    const std::string message = finder.missing.text() + "; the columns are " + joined(columns);
+    const std::string message = join(finder.missing, "; ") + "; the columns are " + joined(columns);
     return fail(
         caused_by(ErrorCause::missing_column, {ErrorKind::configuration, message, hint, {}}));
   }
@@ -316,14 +297,14 @@ std::optional<std::size_t> find_router_column(std::span<const Column> columns,
 Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,
                                                 const OutboxConfig& outbox) {
   std::vector<Column> found;
-  Missing missing;
+  std::vector<std::string> missing;
   for (const RouterColumn& wanted : outbox.router_columns) {
     const std::optional<std::size_t> index = find_router_column(columns, wanted);
     if (wanted.may_miss) {
       continue;
     }
     if (!index) {
-      missing.add_column(wanted.property, wanted.column);
+      missing.push_back(no_column(wanted.property, wanted.column));
     } else if (const char* type = unfit_for(wanted.kind, columns[*index])) {
       return fail(ErrorKind::configuration,
                   "column \"" + wanted.column + "\" (" + wanted.property + ") is no " + type,
@@ -332,8 +313,9 @@ Result<std::vector<Column>> find_router_columns(std::span<const Column> columns,
       found.push_back(columns[*index]);
     }
   }
-  if (!missing.text().empty()) {
-    return fail(ErrorKind::configuration, missing.text() + "; the columns are " + joined(columns),
+  if (!missing.empty()) {
+    return fail(ErrorKind::configuration,
+                join(missing, "; ") + "; the columns are " + joined(columns),
                 "name columns that the table has, or add the columns; where rows can do without a "
                 "placed one, table.field.additional.missing: ignore");
   }

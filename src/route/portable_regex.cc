@@ -8,6 +8,7 @@
 
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "outrider/base/text_scanner.h"
 
 namespace outrider {
 namespace {
@@ -25,9 +26,9 @@ std::string_view shorthand_members(char letter) {
   return letter == 'd' ? "0-9" : (letter == 'w' ? "0-9A-Za-z_" : "");
 }
 
-class PortableRegex {
+class PortableRegex : TextScanner {
  public:
-  explicit PortableRegex(std::string_view java) : rest_(java) {}
+  explicit PortableRegex(std::string_view java) : TextScanner(java) {}
 
   Result<std::string> translate() {
     while (!rest_.empty()) {
@@ -45,20 +46,7 @@ class PortableRegex {
   }
 
  private:
-  bool take(std::string_view text) {
-    const bool found = rest_.starts_with(text);
-    rest_.remove_prefix(found ? text.size() : 0);
-    return found;
-  }
-
-  /// Consumes one character of the pattern. At the end it returns '\0', which no syntax rule
-  /// accepts.
-  char next() {
-    const char c = rest_.empty() ? '\0' : rest_.front();
-    rest_.remove_prefix(rest_.empty() ? 0 : 1);
-    return c;
-  }
-
+  // At the pattern's end next() returns '\0', which no syntax rule accepts.
   bool element() {
     const char c = next();
     if (c == '*' || c == '+' || c == '?' || c == '{') return quantifier(c);
@@ -147,7 +135,6 @@ class PortableRegex {
     return first != '\0' && !starts_range && !is_syntax;
   }
 
-  std::string_view rest_;
   std::string out_;
   /// One entry per unclosed group: true if a quantifier may follow it, false for a lookahead.
   std::vector<bool> groups_;

@@ -1,50 +1,35 @@
 #include "outrider/route/raw_row.h"
 
-#include <charconv>
 #include <optional>
 #include <utility>
 
 #include "outrider/base/large_buffers.h"
+#include "outrider/base/text_scanner.h"
 
 namespace outrider {
 namespace {
 
 constexpr std::string_view kFormat = "outrider-row 1\n";
 
-void add_name(std::string& text, std::string_view word, const QualifiedName& name) {
-  text += word;
-  text += ' ' + std::to_string(name.schema.size()) + ' ' + std::to_string(name.table.size()) +
-          '\n' + name.schema + '\n' + name.table + '\n';
+/// "HEAD LENGTH LENGTH" and a line with each of the two texts.
+void add_two(std::string& text, const std::string& head, std::string_view first,
+             std::string_view second) {
+  text += head + ' ' + std::to_string(first.size()) + ' ' + std::to_string(second.size()) + '\n';
+  text.append(first) += '\n';
+  reserve_if_large(text, second);
+  text.append(second) += '\n';
 }
 
-void add_annotations(std::string& text, std::span<const RecordHeader> annotations) {
-  for (const RecordHeader& header : annotations) {
-    text += std::string("header ") + (header.value ? "text " : "null ") +
-            std::to_string(header.name.size()) + ' ' +
-            std::to_string(header.value.value_or("").size()) + '\n';
-    text.append(header.name) += '\n';
-    text.append(header.value.value_or("")) += '\n';
-  }
+/// A column or a header: a name with a value that may be null.
+void add_named(std::string& text, const std::string& head, const RecordHeader& named) {
+  add_two(text, head + (named.value ? " text" : " null"), named.name, named.value.value_or(""));
 }
 
 /// Reads words, numbers and counted bytes from the front.
-class Reader {
+class Reader : public TextScanner {
  public:
-  explicit Reader(std::string_view text) : rest_(text) {}
+  using TextScanner::TextScanner;
 
-  bool at_end() const { return rest_.empty(); }
-  bool take(std::string_view word) {
-    if (!rest_.starts_with(word)) return false;
-    rest_.remove_prefix(word.size());
-    return true;
-  }
-  std::optional<std::size_t> number() {
-    std::size_t value = 0;
-    const auto [end, error] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), value);
-    if (error != std::errc{}) return std::nullopt;
-    rest_.remove_prefix(static_cast<std::size_t>(end - rest_.data()));
-    return value;
-  }
   /// Up to the next blank.
   std::string_view word() {
     const std::string_view taken = rest_.substr(0, rest_.find(' '));
@@ -57,16 +42,13 @@ class Reader {
     rest_.remove_prefix(count + 1);
     return taken;
   }
-
- private:
-  std::string_view rest_;
 };
 
 /// "LENGTH LENGTH" and a line with each.
 std::optional<std::pair<std::string_view, std::string_view>> take_two(Reader& reader) {
-  const auto first_size = reader.number();
+  const auto first_size = reader.digits<std::size_t>();
   if (!first_size || !reader.take(" ")) return std::nullopt;
-  const auto second_size = reader.number();
+  const auto second_size = reader.digits<std::size_t>();
   if (!second_size || !reader.take("\n")) return std::nullopt;
   const auto first = reader.bytes(*first_size);
   const auto second = reader.bytes(*second_size);
@@ -88,30 +70,12 @@ std::optional<LogicalMessage> take_message(Reader& reader, bool transactional) {
   return LogicalMessage{transactional, *lsn, taken->first, taken->second};
 }
 
-std::optional<RecordHeader> take_header(Reader& reader) {
+std::optional<RecordHeader> take_named(Reader& reader) {
   const bool null = reader.take("null ");
   if (!null && !reader.take("text ")) return std::nullopt;
   const auto taken = take_two(reader);
   if (!taken) return std::nullopt;
   return RecordHeader{taken->first, null ? std::nullopt : std::optional(taken->second)};
-}
-
-struct TakenColumn {
-  Column column;
-  ColumnValue value;
-};
-
-std::optional<TakenColumn> take_column(Reader& reader) {
-  TakenColumn taken;
-  const auto oid = reader.number();
-  if (!oid || *oid > 0xffffffff || !reader.take(" ")) return std::nullopt;
-  const bool null = reader.take("null ");
-  if (!null && !reader.take("text ")) return std::nullopt;
-  const auto both = take_two(reader);
-  if (!both) return std::nullopt;
-  taken.column = Column{std::string(both->first), static_cast<std::uint32_t>(*oid)};
-  if (!null) taken.value = ColumnValue{ColumnValue::State::text, both->second};
-  return taken;
 }
 
 tl::unexpected<Error> unreadable() {
@@ -124,33 +88,25 @@ tl::unexpected<Error> unreadable() {
 
 std::string encode_raw_row(const Insert& insert, std::span<const RecordHeader> annotations) {
   std::string text(kFormat);
-  add_name(text, "table", insert.relation->name);
-  if (insert.root != nullptr) add_name(text, "root", *insert.root);
+  add_two(text, "table", insert.relation->name.schema, insert.relation->name.table);
+  if (insert.root != nullptr) add_two(text, "root", insert.root->schema, insert.root->table);
   for (std::size_t i = 0; i < insert.values.size(); ++i) {
     const Column& column = insert.relation->columns[i];
     const ColumnValue& value = insert.values[i];
     const bool null = value.state != ColumnValue::State::text;
-    text += "column " + std::to_string(column.type_oid) + (null ? " null " : " text ") +
-            std::to_string(column.name.size()) + ' ' +
-            std::to_string(null ? 0 : value.text.size()) + '\n' + column.name + '\n';
-    reserve_if_large(text, value.text);
-    if (!null) text += value.text;
-    text += '\n';
+    add_named(text, "column " + std::to_string(column.type_oid),
+              {column.name, null ? std::nullopt : std::optional(value.text)});
   }
-  add_annotations(text, annotations);
+  for (const RecordHeader& header : annotations) add_named(text, "header", header);
   return text;
 }
 
 std::string encode_raw_row(const LogicalMessage& message,
                            std::span<const RecordHeader> annotations) {
   std::string text(kFormat);
-  text += message.transactional ? "message " : "message-alone ";
-  text += message.lsn.to_string() + ' ' + std::to_string(message.prefix.size()) + ' ' +
-          std::to_string(message.content.size()) + '\n';
-  text.append(message.prefix) += '\n';
-  reserve_if_large(text, message.content);
-  text.append(message.content) += '\n';
-  add_annotations(text, annotations);
+  const char* word = message.transactional ? "message " : "message-alone ";
+  add_two(text, word + message.lsn.to_string(), message.prefix, message.content);
+  for (const RecordHeader& header : annotations) add_named(text, "header", header);
   return text;
 }
 
@@ -179,13 +135,16 @@ Result<> RawRow::parse() {
     if (!root_) return unreadable();
   }
   while (!message_ && reader.take("column ")) {
-    auto taken = take_column(reader);
+    const auto oid = reader.digits<std::uint32_t>();
+    if (!oid || !reader.take(" ")) return unreadable();
+    const auto taken = take_named(reader);
     if (!taken) return unreadable();
-    relation_.columns.push_back(std::move(taken->column));
-    values_.push_back(taken->value);
+    relation_.columns.push_back(Column{std::string(taken->name), *oid});
+    values_.push_back(taken->value ? ColumnValue{ColumnValue::State::text, *taken->value}
+                                   : ColumnValue{});
   }
   while (reader.take("header ")) {
-    auto header = take_header(reader);
+    auto header = take_named(reader);
     if (!header) return unreadable();
     annotations_.push_back(*header);
   }

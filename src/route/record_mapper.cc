@@ -314,10 +314,9 @@ Result<std::string_view> OutboxRecordMapper::topic_of(const ColumnPlan& plan,
   }
   Result<std::string_view> topic = router_.route(source, *value);
   if (!topic) {
-    Error error = std::move(topic).error();
-    error.message = "column \"" + field.column.name + "\" of table " + plan.table +
-                    " gives no topic: " + error.message;
-    return fail(std::move(error));
+    return fail(prefixed(
+        "column \"" + field.column.name + "\" of table " + plan.table + " gives no topic: ",
+        topic.error()));
   }
   return topic;
 }
@@ -347,9 +346,7 @@ Result<MapOutcome> OutboxRecordMapper::map_message(const LogicalMessage& message
     filled = fill_from_message(EventSource::of(message), context, row);
   }
   if (!filled) {
-    Error error = std::move(filled).error();
-    error.message = "logical message of prefix \"" + *prefix + "\" " + error.message;
-    return fail(std::move(error));
+    return fail(prefixed("logical message of prefix \"" + *prefix + "\" ", filled.error()));
   }
   return parts.annotates ? MapOutcome::annotation : MapOutcome::event;
 }
@@ -406,9 +403,7 @@ Result<std::string_view> OutboxRecordMapper::topic_of_message(const EventSource&
   }
   Result<std::string_view> topic = router_.route(source, *member.text);
   if (!topic) {
-    Error error = std::move(topic).error();
-    error.message = "has an \"" + route_.by + "\" that gives no topic: " + error.message;
-    return fail(std::move(error));
+    return fail(prefixed("has an \"" + route_.by + "\" that gives no topic: ", topic.error()));
   }
   return topic;
 }

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "outrider/base/text.h"
+#include "outrider/base/text_scanner.h"
 #include "outrider/route/outbox_layout.h"
 
 namespace outrider {
@@ -119,69 +120,33 @@ constexpr bool may_begin(char c) {
 }
 constexpr bool may_follow(char c) { return may_begin(c) || is_digit(c) || c == '$'; }
 
-class NameReader {
+class NameReader : public TextScanner {
  public:
-  explicit NameReader(std::string_view text) : text_(text) {}
+  using TextScanner::TextScanner;
 
-  /// The next identifier, or nothing if there is none.
+  /// Consumes an identifier and the spaces around it; nothing if there is none.
   std::optional<std::string> identifier() {
-    skip_spaces();
-    if (at_ == text_.size()) {
-      return std::nullopt;
-    }
-    return text_[at_] == '"' ? quoted() : unquoted();
-  }
-
-  bool take_dot() {
-    skip_spaces();
-    bool found = at_ < text_.size() && text_[at_] == '.';
-    at_ += found ? 1 : 0;
-    return found;
-  }
-
-  bool at_end() {
-    skip_spaces();
-    return at_ == text_.size();
+    while (is_space(peek())) next();
+    const std::string name = take("\"") ? quoted() : unquoted();
+    while (is_space(peek())) next();
+    return name.empty() ? std::nullopt : std::optional(name);
   }
 
  private:
-  void skip_spaces() {
-    while (at_ < text_.size() && is_space(text_[at_])) {
-      ++at_;
+  std::string quoted() {
+    std::string name;
+    while (peek() != '\0') {
+      if (take("\"") && peek() != '"') return name;
+      name += next();
     }
+    return {};
   }
 
-  std::optional<std::string> quoted() {
+  std::string unquoted() {
     std::string name;
-    for (++at_; at_ < text_.size(); ++at_) {
-      if (text_[at_] == '"') {
-        ++at_;
-        if (at_ == text_.size() || text_[at_] != '"') {
-          return name.empty() ? std::nullopt : std::optional(name);
-        }
-      }
-      if (text_[at_] == '\0') {
-        return std::nullopt;
-      }
-      name.push_back(text_[at_]);
-    }
-    return std::nullopt;
-  }
-
-  std::optional<std::string> unquoted() {
-    if (!may_begin(text_[at_])) {
-      return std::nullopt;
-    }
-    std::string name;
-    while (at_ < text_.size() && may_follow(text_[at_])) {
-      char c = text_[at_++];
-      name.push_back(to_lower(c));
-    }
+    while (name.empty() ? may_begin(peek()) : may_follow(peek())) name += to_lower(next());
     return name;
   }
-
-  std::string_view text_;
-  std::size_t at_ = 0;
 };
 
 tl::unexpected<Error> refuse(const std::string& text, const std::string& reason) {
@@ -201,7 +166,7 @@ Result<QualifiedName> parse_table_name(const std::string& text) {
   if (reader.at_end()) {
     return QualifiedName{"public", *first};
   }
-  if (!reader.take_dot()) {
+  if (!reader.take(".")) {
     return refuse(text, "no dot follows the first part");
   }
   std::optional<std::string> second = reader.identifier();

@@ -20,22 +20,10 @@ constexpr bool is_topic_character(char c) {
 
 /// "U+00E9" for the character at the start of `text`, "byte 0xFF" where there is none.
 std::string character_code(std::string_view text) {
-  auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  std::size_t size = byte(0) < 0x80   ? 1
-                     : byte(0) < 0xC2 ? 0
-                     : byte(0) < 0xE0 ? 2
-                     : byte(0) < 0xF0 ? 3
-                     : byte(0) < 0xF5 ? 4
-                                      : 0;
-  std::uint32_t code = size < 2 ? byte(0) : byte(0) & (0xFFU >> (size + 1));
-  for (std::size_t i = 1; i < size; ++i) {
-    if (i >= text.size() || (byte(i) & 0xC0) != 0x80) {
-      size = 0;
-      break;
-    }
-    code = code << 6 | (byte(i) & 0x3FU);
-  }
-  return size == 0 ? fmt::format("byte 0x{:02X}", byte(0)) : fmt::format("U+{:04X}", code);
+  const Utf8Character first = front_character(text);
+  return text.starts_with(first.bytes)
+             ? fmt::format("U+{:04X}", first.code)
+             : fmt::format("byte 0x{:02X}", static_cast<unsigned char>(text.front()));
 }
 
 /// Names the character at `at`, and says where it is.

@@ -74,26 +74,11 @@ std::string_view fixed_text(const JavaReplacement::Piece& piece, const EventSour
 
 /// Java's line terminators, which "." does not match.
 bool has_line_terminator(std::string_view value) {
-  for (std::size_t i = 0; i < value.size(); ++i) {
-    switch (static_cast<unsigned char>(value[i])) {
-      case '\n':
-      case '\r':
-        return true;
-      case 0xC2:
-        if (value.substr(i + 1, 1) == "\x85") {
-          return true;
-        }
-        break;
-      case 0xE2:
-        if (value.substr(i + 1, 2) == "\x80\xA8" || value.substr(i + 1, 2) == "\x80\xA9") {
-          return true;
-        }
-        break;
-      default:
-        break;
-    }
-  }
-  return false;
+  constexpr std::string_view kTerminators[] = {"\n", "\r", "\xC2\x85", "\xE2\x80\xA8",
+                                               "\xE2\x80\xA9"};
+  return std::ranges::any_of(kTerminators, [value](std::string_view each) {
+    return value.find(each) != std::string_view::npos;
+  });
 }
 
 }  // namespace
@@ -209,6 +194,11 @@ std::string TopicPattern::outline(const EventSource& source, std::string_view gr
     text += piece.is_group ? group : fixed_text(piece, source);
   }
   return text;
+}
+
+bool TopicPattern::matches(std::string_view value) {
+  if (compiled_->is_default) return !has_line_terminator(value);
+  return compiled_->matches(compiled_->whole.get(), value).value_or(false);
 }
 
 Result<std::string_view> TopicPattern::apply(std::string_view value, const EventSource& source) {

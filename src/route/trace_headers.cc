@@ -1,6 +1,5 @@
 #include "route/trace_headers.h"
 
-#include <algorithm>
 #include <cstddef>
 
 #include "outrider/base/java_properties.h"
@@ -17,8 +16,7 @@ constexpr std::size_t kSpanBytes = 16;
 constexpr std::size_t kFlagsAt = 53;
 
 bool is_hex(std::string_view text) {
-  return std::all_of(text.begin(), text.end(),
-                     [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+  return text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
 bool is_zero(std::string_view text) { return text.find_first_not_of('0') == text.npos; }

@@ -36,6 +36,9 @@ class TopicPattern {
   /// The view is of `value` or of own memory, valid until the next call.
   Result<std::string_view> apply(std::string_view value, const EventSource& source = {});
 
+  /// Whether the pattern matches the whole value; false where apply() would fail.
+  bool matches(std::string_view value);
+
   bool names_source() const;
   /// The replacement for that source, with `group` for each group.
   std::string outline(const EventSource& source, std::string_view group = "*") const;

@@ -21,44 +21,28 @@ struct ReasonText {
   const char* explanation;
 };
 
-ReasonText text_of(Reason reason) {
-  switch (reason) {
-    case Reason::none:
-      break;
-    case Reason::no_topic:
-      return {"no_topic",
-              "the topic does not exist; check that the relay uses the same route settings"};
-    case Reason::before_first_event:
-      return {"before_first_event",
-              "older than every event found, as rows are that a migration wrote before their table "
-              "was published; send them with --republish-missing. Only if you know that they "
-              "predate this pipeline and are not wanted, leave them out with --since"};
-    case Reason::key:
-      return {"key", "the record with this id has another key"};
-    case Reason::value:
-      return {"value", "the record has another value; was the row or the mapping changed?"};
-    case Reason::headers:
-      return {"headers", "the record has other headers; was the row or the mapping changed?"};
-    case Reason::backlog:
-      return {"backlog", "the relay is stopped or behind; check again when it has caught up"};
-    case Reason::snapshot:
-      return {"snapshot", "the snapshot is not finished; check again when it is"};
-    case Reason::retention:
-      return {"retention", "not in Kafka, but the topic's retention may have removed them"};
-    case Reason::compaction:
-      return {"compaction", "not in Kafka, but compaction may have removed them"};
-    case Reason::unknown_policy:
-      return {"unknown_policy", "the topic may be compacted; grant DESCRIBE_CONFIGS on it to know"};
-    case Reason::open_transaction:
-      return {"open_transaction", "an open Kafka transaction hides the topic's end; raise --wait"};
-    case Reason::no_slot:
-      return {"no_slot", "this server has no usable slot to show what the relay has published"};
-    case Reason::unmappable:
-      return {"unmappable",
-              "these rows cannot be routed with this configuration, and have no dead letter"};
-  }
-  return {"", ""};
-}
+/// In enumerator order.
+constexpr std::array<ReasonText, 14> kReasonTexts = {{
+    {"", ""},
+    {"no_topic", "the topic does not exist; check that the relay uses the same route settings"},
+    {"before_first_event",
+     "older than every event found, as rows are that a migration wrote before their table "
+     "was published; send them with --republish-missing. Only if you know that they "
+     "predate this pipeline and are not wanted, leave them out with --since"},
+    {"key", "the record with this id has another key"},
+    {"value", "the record has another value; was the row or the mapping changed?"},
+    {"headers", "the record has other headers; was the row or the mapping changed?"},
+    {"backlog", "the relay is stopped or behind; check again when it has caught up"},
+    {"snapshot", "the snapshot is not finished; check again when it is"},
+    {"retention", "not in Kafka, but the topic's retention may have removed them"},
+    {"compaction", "not in Kafka, but compaction may have removed them"},
+    {"unknown_policy", "the topic may be compacted; grant DESCRIBE_CONFIGS on it to know"},
+    {"open_transaction", "an open Kafka transaction hides the topic's end; raise --wait"},
+    {"no_slot", "this server has no usable slot to show what the relay has published"},
+    {"unmappable", "these rows cannot be routed with this configuration, and have no dead letter"},
+}};
+
+ReasonText text_of(Reason reason) { return kReasonTexts.at(static_cast<std::size_t>(reason)); }
 
 std::string label_of(Status status) {
   std::string label = kStatusNames.at(static_cast<std::size_t>(status));

@@ -8,6 +8,7 @@
 
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "outrider/base/utf8.h"
 #include "route/regex/java_class.h"
 #include "route/regex/java_place.h"
 #include "route/regex/java_property.h"
@@ -55,6 +56,11 @@ class Translator {
 
   bool has(std::size_t ahead) const { return at_ + ahead < in_.size(); }
   char peek(std::size_t ahead) const { return has(ahead) ? in_[at_ + ahead] : '\0'; }
+  /// The first position, from `from` on, whose character is not skipped.
+  std::size_t skip(std::size_t from, bool (*is_skipped)(char)) const {
+    while (from < in_.size() && is_skipped(in_[from])) ++from;
+    return from;
+  }
   void copy(std::size_t bytes) {
     out_.pcre2.append(in_.substr(at_, bytes));
     at_ += bytes;
@@ -125,10 +131,7 @@ Result<> Translator::take_one() {
     return {};
   }
   if (!is_ascii(c)) {
-    std::size_t size = 1;
-    while (has(size) && (static_cast<unsigned char>(peek(size)) & 0xC0) == 0x80) {
-      ++size;
-    }
+    std::size_t size = skip(at_ + 1, is_continuation) - at_;
     at_ += size;
     return put_non_ascii(std::string(in_.substr(at_ - size, size)));
   }
@@ -138,8 +141,7 @@ Result<> Translator::take_one() {
 
 // Within (?x) white space and comments mean nothing, also inside character classes.
 bool Translator::skip_comment() {
-  constexpr std::string_view kWhiteSpace = " \t\n\v\f\r";
-  if (kWhiteSpace.find(in_[at_]) != std::string_view::npos) {
+  if (is_space(in_[at_])) {
     ++at_;
     return true;
   }
@@ -207,10 +209,7 @@ Result<> Translator::take_group() {
 }
 
 Result<> Translator::take_named_group() {
-  std::size_t end = at_ + 3;
-  while (end < in_.size() && (is_letter(in_[end]) || is_digit(in_[end]))) {
-    ++end;
-  }
+  std::size_t end = skip(at_ + 3, is_alnum);
   std::string_view name = in_.substr(at_ + 3, end - at_ - 3);
   if (name.empty() || is_digit(name[0]) || end >= in_.size() || in_[end] != '>') {
     return refuse("a group name that is not letters and digits between < and >");
@@ -246,16 +245,10 @@ Result<> Translator::take_flags() {
 }
 
 Result<> Translator::take_repetition() {
-  std::size_t end = at_ + 1;
-  while (end < in_.size() && is_digit(in_[end])) {
-    ++end;
-  }
+  std::size_t end = skip(at_ + 1, is_digit);
   bool counted = end > at_ + 1;
   if (counted && end < in_.size() && in_[end] == ',') {
-    ++end;
-    while (end < in_.size() && is_digit(in_[end])) {
-      ++end;
-    }
+    end = skip(end + 1, is_digit);
   }
   if (!counted || end >= in_.size() || in_[end] != '}') {
     return refuse("\"{\" that does not begin a repetition");

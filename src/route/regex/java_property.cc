@@ -4,6 +4,8 @@
 #include <array>
 #include <cstddef>
 
+#include "outrider/base/text.h"
+
 namespace outrider {
 namespace {
 
@@ -14,19 +16,9 @@ struct NamePair {
 
 // Java's POSIX properties are ASCII only, and so are PCRE2's POSIX classes without UCP; the
 // properties that PCRE2 has under the same names are Unicode's.
-constexpr std::array<NamePair, 13> kPosixClasses{{{"Lower", "lower"},
-                                                  {"Upper", "upper"},
-                                                  {"ASCII", "ascii"},
-                                                  {"Alpha", "alpha"},
-                                                  {"Digit", "digit"},
-                                                  {"Alnum", "alnum"},
-                                                  {"Punct", "punct"},
-                                                  {"Graph", "graph"},
-                                                  {"Print", "print"},
-                                                  {"Blank", "blank"},
-                                                  {"Cntrl", "cntrl"},
-                                                  {"XDigit", "xdigit"},
-                                                  {"Space", "space"}}};
+constexpr std::array<std::string_view, 13> kPosixClasses = {
+    "Lower", "Upper", "ASCII", "Alpha", "Digit",  "Alnum", "Punct",
+    "Graph", "Print", "Blank", "Cntrl", "XDigit", "Space"};
 
 constexpr std::array<NamePair, 10> kBinaryProperties{{{"Alphabetic", "Alphabetic"},
                                                       {"Ideographic", "Ideographic"},
@@ -38,16 +30,6 @@ constexpr std::array<NamePair, 10> kBinaryProperties{{{"Alphabetic", "Alphabetic
                                                       {"Control", "Cc"},
                                                       {"White_Space", "White_Space"},
                                                       {"Digit", "Nd"}}};
-
-template <std::size_t N>
-std::string_view find_name(const std::array<NamePair, N>& table, std::string_view java) {
-  for (const NamePair& pair : table) {
-    if (pair.java == java) {
-      return pair.pcre2;
-    }
-  }
-  return {};
-}
 
 bool is_category(std::string_view name) {
   return (name.size() == 1 || (name.size() == 2 && name[1] >= 'a' && name[1] <= 'z')) &&
@@ -64,18 +46,19 @@ bool is_cased_property(std::string_view name) {
 }
 
 std::string pcre2_property(std::string_view name, bool negated, bool in_class) {
-  if (std::string_view posix = find_name(kPosixClasses, name); !posix.empty()) {
-    std::string item = (negated ? "[:^" : "[:") + std::string(posix) + ":]";
+  if (std::ranges::count(kPosixClasses, name) > 0) {
+    std::string item = (negated ? "[:^" : "[:") + to_lower(name) + ":]";
     return in_class ? item : "[" + item + "]";
   }
   std::string property;
   std::string_view bare = name.substr(0, 2) == "Is" ? name.substr(2) : name;
+  const auto* binary = std::ranges::find(kBinaryProperties, bare, &NamePair::java);
   if (bare == "LC") {
     property = "L&";
   } else if (is_category(bare)) {
     property = bare;
-  } else if (bare.size() != name.size() && !find_name(kBinaryProperties, bare).empty()) {
-    property = find_name(kBinaryProperties, bare);
+  } else if (bare.size() != name.size() && binary != kBinaryProperties.end()) {
+    property = binary->pcre2;
   } else if (bare.size() != name.size()) {
     property = "sc:" + std::string(bare);
   } else if (name.substr(0, 7) == "script=") {
