@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "debezium/column_kind.h"
+#include "debezium/connect/connect_json.h"
 #include "debezium/java/java_values.h"
 #include "debezium/postgres_text.h"
 #include "outrider/base/base64.h"
@@ -43,17 +44,14 @@ ConnectValue integer(std::string_view text) {
 }
 
 ConnectValue decimal(const ColumnKind& kind, std::string_view text) {
+  if (kind.what == What::decimal_double) return value_or_null(read_double(text));
   std::optional<ConnectDecimal> number = read_decimal(text);
   if (!number) {  // NaN and the infinities have a value only as text and as double.
     const bool is_nan = text == "NaN";
-    if (kind.what == What::decimal_double) return value_or_null(read_double(text));
     if (kind.what != What::decimal_text || !read_double(text)) return null();
     return value(std::string(is_nan                  ? "NAN"
                              : text.starts_with('-') ? "NEGATIVE_INFINITY"
                                                      : "POSITIVE_INFINITY"));
-  }
-  if (kind.what == What::decimal_double) {
-    return value_or_null(read_double(text));
   }
   if (kind.what == What::variable_decimal) {
     strip_zeros(*number);
@@ -247,7 +245,7 @@ ConnectValue array(const ColumnKind& kind, std::string_view text, const ColumnSe
                                    : convert_text(*kind.element, *element.text, settings);
     }
     if (auto* parts = std::get_if<ConnectStruct>(&converted.data)) {
-      parts->schema = kind.element_schema;
+      parts->schema = kind.schema.value_schema;
     }
     // The driver has milliseconds only for a time in an array.
     if (auto* micros = std::get_if<std::int64_t>(&converted.data);
@@ -256,7 +254,7 @@ ConnectValue array(const ColumnKind& kind, std::string_view text, const ColumnSe
       *micros -= *micros % unit;
     }
     const bool lost = element.text && !element.is_array && converted.is_null();
-    if (lost || (converted.is_null() && !kind.element_schema->optional)) {
+    if (lost || (converted.is_null() && !kind.schema.value_schema->optional)) {
       return null();
     }
     list.push_back(std::move(converted));

@@ -18,32 +18,18 @@ constexpr int kSecondDigits = 6;
 constexpr std::int64_t kNoLength = 2'147'483'647;
 constexpr std::int32_t kModifierHeader = 4;
 
-ConnectSchema plain(ConnectType type) {
-  ConnectSchema schema;
-  schema.type = type;
-  return schema;
-}
+ConnectSchema plain(ConnectType type) { return {.type = type}; }
 
 ConnectSchema named(ConnectType type, std::string_view name) {
-  ConnectSchema schema = plain(type);
-  schema.name = std::string(name);
-  schema.version = 1;
-  return schema;
+  return {.type = type, .name = std::string(name), .version = 1};
 }
 
 ConnectField field(const char* name, ConnectType type, bool optional) {
-  ConnectSchema schema = plain(type);
-  schema.optional = optional;
-  return {name, std::make_shared<const ConnectSchema>(std::move(schema))};
+  return {name, std::make_shared<const ConnectSchema>(ConnectSchema{type, optional})};
 }
 
 ColumnKind make(What what, ConnectSchema schema, bool has_default = false, int scale = 0) {
-  ColumnKind kind;
-  kind.what = what;
-  kind.schema = std::move(schema);
-  kind.has_default = has_default;
-  kind.scale = scale;
-  return kind;
+  return {what, std::move(schema), has_default, scale};
 }
 
 ColumnKind text_kind(std::string_view logical_name = {}, bool has_default = false) {
@@ -78,20 +64,10 @@ ColumnKind numeric_kind(std::int32_t modifier, const ColumnSettings& settings) {
   return make(What::decimal, std::move(schema), true, scale);
 }
 
+// Money has the schema of numeric(0,0), but for the parameters.
 ColumnKind money_kind(const ColumnSettings& settings) {
-  ConnectSchema schema;
-  switch (settings.decimal) {
-    case ColumnSettings::Decimal::string:
-      schema = plain(ConnectType::string);
-      break;
-    case ColumnSettings::Decimal::floating:
-      schema = plain(ConnectType::float64);
-      break;
-    case ColumnSettings::Decimal::precise:
-      schema = named(ConnectType::bytes, kConnectDecimal);
-      schema.parameters = {{"scale", std::to_string(settings.money_digits)}};
-      break;
-  }
+  ConnectSchema schema = numeric_kind(kModifierHeader, settings).schema;
+  if (schema.name) schema.parameters = {{"scale", std::to_string(settings.money_digits)}};
   return make(What::money, std::move(schema), false, settings.money_digits);
 }
 
@@ -277,7 +253,6 @@ std::optional<ColumnKind> array_kind(const ColumnFacts& column, const ColumnSett
   of_element.optional = !refuses_nulls(*column.element);
   schema.value_schema = std::make_shared<const ConnectSchema>(std::move(of_element));
   ColumnKind kind = make(What::array, std::move(schema));
-  kind.element_schema = kind.schema.value_schema;
   kind.element = std::make_shared<const ColumnKind>(std::move(*element));
   return kind;
 }

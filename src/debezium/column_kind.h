@@ -45,11 +45,10 @@ struct ColumnKind {
     unknown,     ///< include.unknown.datatypes
   };
   What what = What::text;
-  int scale = 0;             ///< Digits of a decimal or of a second's fraction.
-  bool has_default = false;  ///< The connector reads SQL defaults of this type.
   ConnectSchema schema;      ///< Not optional, without a default.
-  std::shared_ptr<const ColumnKind> element;
-  std::shared_ptr<const ConnectSchema> element_schema;
+  bool has_default = false;  ///< The connector reads SQL defaults of this type.
+  int scale = 0;             ///< Digits of a decimal or of a second's fraction.
+  std::shared_ptr<const ColumnKind> element = {};
 };
 
 std::optional<ColumnKind> kind_of(const ColumnFacts& column, const ColumnSettings& settings);

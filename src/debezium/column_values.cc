@@ -85,11 +85,7 @@ Result<ColumnSettings> ColumnSettings::from(const Properties& properties) {
   OUTRIDER_TRY(take_columns(properties, settings));
   if (const auto digits = properties.find("money.fraction.digits"); digits != properties.end()) {
     const auto number = read_integer<std::int16_t>(trimmed(digits->second));
-    if (!number || *number < 0) {
-      return fail(ErrorKind::configuration,
-                  "Debezium property money.fraction.digits is \"" + digits->second + "\"",
-                  "set it to a number from 0 on");
-    }
+    if (!number || *number < 0) return bad_property(*digits, "a number from 0 on");
     settings.money_digits = *number;
   }
   settings.topic_prefix = find_property(properties, "topic.prefix").value_or(settings.topic_prefix);

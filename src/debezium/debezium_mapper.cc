@@ -304,17 +304,13 @@ Result<MapOutcome> DebeziumMapper::map_message(const LogicalMessage& message,
   columns_ = {};
   large_row_ = is_large(message.content);
   Result<ConnectStruct> decoded = decode_message_content(message.content, *with_nulls);
-  Result<bool> sent = true;
-  if (decoded) {
-    row_ = std::move(*decoded);
-    row.event.event_id = text_or_empty(row_, parts_.transforms.options().id);
-    row.event.event_type = text_or_empty(row_, parts_.transforms.options().type);
-    row.event.aggregate_id = text_or_empty(row_, parts_.transforms.options().key);
-    if (!selects(parts_.filter, row.event.event_type)) return MapOutcome::filtered;
-    sent = send({}, context, row.record);
-  } else {
-    sent = fail(std::move(decoded).error());
-  }
+  if (!decoded) return fail(with_source(std::move(decoded).error(), row.event.table));
+  row_ = std::move(*decoded);
+  row.event.event_id = text_or_empty(row_, parts_.transforms.options().id);
+  row.event.event_type = text_or_empty(row_, parts_.transforms.options().type);
+  row.event.aggregate_id = text_or_empty(row_, parts_.transforms.options().key);
+  if (!selects(parts_.filter, row.event.event_type)) return MapOutcome::filtered;
+  Result<bool> sent = send({}, context, row.record);
   if (!sent) return fail(with_source(std::move(sent).error(), row.event.table));
   return MapOutcome::event;
 }

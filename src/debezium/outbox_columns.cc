@@ -37,12 +37,9 @@ std::vector<RouterColumn> columns_of(const RouterOptions& options, bool filtered
   if (options.timestamp) {
     columns.push_back({*options.timestamp, "table.field.event.timestamp", Use::timestamp});
   }
-  const bool has_envelope =
-      std::any_of(options.placements.begin(), options.placements.end(),
-                  [](const ColumnPlacement& each) { return each.where == Where::envelope; });
   if (options.schema_version) {
-    columns.push_back(
-        {*options.schema_version, "table.field.event.schema.version", Use::integer, !has_envelope});
+    columns.push_back({*options.schema_version, "table.field.event.schema.version", Use::integer,
+                       !options.has_envelope});
   }
   if (options.trace) {
     columns.push_back({*options.trace, "tracing.span.context.field", Use::text, true});

@@ -6,6 +6,7 @@
 #include "debezium/connect/connect_text.h"
 #include "debezium/connect/json_document.h"
 #include "debezium/pattern_list.h"
+#include "debezium/property_word.h"
 
 namespace outrider {
 namespace {
@@ -49,9 +50,7 @@ Result<const T*> typed(const ConnectStruct& row, std::optional<std::size_t> plac
 bool is_blank(const ConnectValue& value) {
   if (value.is_null()) return true;
   const auto* text = value.get<std::string>();
-  return text != nullptr && std::all_of(text->begin(), text->end(), [](char c) {
-           return static_cast<unsigned char>(c) <= 0x20U;
-         });
+  return text != nullptr && trimmed(*text).empty();
 }
 
 std::size_t count_fields(const ConnectSchema& schema) {
@@ -83,10 +82,7 @@ Result<OutboxRouter> OutboxRouter::create(const DebeziumProperties& properties,
 }
 
 OutboxRouter::OutboxRouter(RouterOptions options, TopicPattern pattern, NameAdjustment fields)
-    : options_(std::move(options)), pattern_(std::move(pattern)), fields_(fields) {
-  has_envelope_ = std::any_of(options_.placements.begin(), options_.placements.end(),
-                              [](const auto& each) { return each.where == Target::envelope; });
-}
+    : options_(std::move(options)), pattern_(std::move(pattern)), fields_(fields) {}
 
 Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& record) {
   if (change.operation == 'd') return false;
@@ -113,11 +109,11 @@ Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& recor
   if (options_.expand) OUTRIDER_TRY(expand_payload(payload));
   record.partition.reset();
   const bool is_empty = is_blank(*payload.value);
-  if (has_envelope_) OUTRIDER_TRY(begin_envelope(row, payload));
+  if (options_.has_envelope) OUTRIDER_TRY(begin_envelope(row, payload));
   OUTRIDER_TRY(place_columns(row, record));
   if (is_empty && options_.empty_is_tombstone) {
     record.value = {nullptr, &null_value()};
-  } else if (has_envelope_) {
+  } else if (options_.has_envelope) {
     record.value = {envelope_.get<ConnectStruct>()->schema, &envelope_};
   } else {
     record.value = std::move(payload);

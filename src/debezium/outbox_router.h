@@ -101,7 +101,6 @@ class OutboxRouter {
   RouterOptions options_;
   TopicPattern pattern_;
   NameAdjustment fields_;
-  bool has_envelope_ = false;
   Columns columns_;
 
   std::unordered_map<ConnectSchemaPtr, ConnectSchemaPtr, SchemaHash, SchemaEqual> by_payload_;

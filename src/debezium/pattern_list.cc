@@ -6,12 +6,6 @@
 #include "outrider/base/text.h"
 
 namespace outrider {
-namespace {
-
-/// Stands where a pattern was found; no name has it.
-constexpr char kFound = '\x01';
-
-}  // namespace
 
 std::vector<std::string> pattern_list_items(std::string_view list) {
   std::vector<std::string> items(1);
@@ -32,11 +26,10 @@ std::vector<std::string> pattern_list_items(std::string_view list) {
 
 Result<PatternList> PatternList::create(const std::string& property, std::string_view list) {
   PatternList made;
-  const std::string found(1, kFound);
   for (const std::string& item : pattern_list_items(list)) {
     // First as it stands, so that an error says the right place.
-    auto pattern = TopicPattern::create(item, found);
-    if (pattern) pattern = TopicPattern::create("(?i)" + item, found);
+    auto pattern = TopicPattern::create(item, "");
+    if (pattern) pattern = TopicPattern::create("(?i)" + item, "");
     if (!pattern) return fail(in_words_of(std::move(pattern).error(), property));
     made.patterns_.push_back(std::move(*pattern));
   }
@@ -44,10 +37,7 @@ Result<PatternList> PatternList::create(const std::string& property, std::string
 }
 
 bool PatternList::matches(std::string_view name) {
-  return std::any_of(patterns_.begin(), patterns_.end(), [name](TopicPattern& pattern) {
-    const auto result = pattern.apply(name);
-    return result && result->find(kFound) != std::string_view::npos;
-  });
+  return std::ranges::any_of(patterns_, [name](TopicPattern& each) { return each.matches(name); });
 }
 
 Error in_words_of(Error error, std::string_view pattern, std::string_view replacement) {

@@ -2,12 +2,13 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <cmath>
 #include <cstdlib>
 #include <limits>
 
 #include "outrider/base/calendar.h"
+#include "outrider/base/text.h"
+#include "outrider/base/text_scanner.h"
 
 namespace outrider {
 namespace {
@@ -15,49 +16,17 @@ namespace {
 constexpr std::int64_t kDaySeconds = 86'400;
 constexpr std::int64_t kSecondMicros = 1'000'000;
 
-/// Reads from the front of a view; each take says whether it was there.
-class Scanner {
- public:
-  explicit Scanner(std::string_view text) : text_(text) {}
-
-  bool at_end() const { return text_.empty(); }
-  char peek() const { return text_.empty() ? '\0' : text_.front(); }
-  bool take(std::string_view word) {
-    if (!text_.starts_with(word)) {
-      return false;
-    }
-    text_.remove_prefix(word.size());
-    return true;
+/// Up to six digits behind a point, as microseconds; 0 without one.
+std::int64_t scan_fraction(TextScanner& in) {
+  if (!in.take(".")) return 0;
+  std::int64_t micros = 0;
+  for (std::int64_t unit = kSecondMicros / 10; is_digit(in.peek()); unit /= 10) {
+    micros += unit * (in.next() - '0');
   }
-  std::optional<std::int64_t> digits() {
-    std::int64_t value = 0;
-    auto [end, error] = std::from_chars(text_.data(), text_.data() + text_.size(), value);
-    if (error != std::errc() || text_.front() == '-') {
-      return std::nullopt;
-    }
-    text_.remove_prefix(static_cast<std::size_t>(end - text_.data()));
-    return value;
-  }
-  /// Up to six digits behind a point, as microseconds; 0 without one.
-  std::int64_t fraction() {
-    if (!take(".")) {
-      return 0;
-    }
-    std::int64_t micros = 0;
-    std::int64_t unit = kSecondMicros / 10;
-    while (peek() >= '0' && peek() <= '9') {
-      micros += unit * (peek() - '0');
-      unit /= 10;
-      text_.remove_prefix(1);
-    }
-    return micros;
-  }
+  return micros;
+}
 
- private:
-  std::string_view text_;
-};
-
-std::optional<CivilDate> scan_date(Scanner& in) {
+std::optional<CivilDate> scan_date(TextScanner& in) {
   const auto year = in.digits();
   if (!year || !in.take("-")) return std::nullopt;
   const auto month = in.digits();
@@ -67,11 +36,11 @@ std::optional<CivilDate> scan_date(Scanner& in) {
   return CivilDate{*year, *month, *day};
 }
 
-std::int64_t with_era(Scanner& in, const CivilDate& date) {
+std::int64_t with_era(TextScanner& in, const CivilDate& date) {
   return days_since_epoch(in.take(" BC") ? 1 - date.year : date.year, date.month, date.day);
 }
 
-std::optional<std::int64_t> scan_time(Scanner& in) {
+std::optional<std::int64_t> scan_time(TextScanner& in) {
   const auto hours = in.digits();
   if (!hours || !in.take(":")) return std::nullopt;
   const auto minutes = in.digits();
@@ -82,11 +51,11 @@ std::optional<std::int64_t> scan_time(Scanner& in) {
     if (!given) return std::nullopt;
     seconds = *given;
   }
-  return ((*hours * 60 + *minutes) * 60 + seconds) * kSecondMicros + in.fraction();
+  return ((*hours * 60 + *minutes) * 60 + seconds) * kSecondMicros + scan_fraction(in);
 }
 
 /// Seconds east of UTC; nothing if there is no offset.
-std::optional<std::int64_t> scan_offset(Scanner& in) {
+std::optional<std::int64_t> scan_offset(TextScanner& in) {
   const bool west = in.peek() == '-';
   if (!in.take(west ? "-" : "+")) return std::nullopt;
   std::int64_t seconds = in.digits().value_or(0) * 3'600;
@@ -113,59 +82,54 @@ std::optional<Number> read_number(std::string_view text, Number (*convert)(const
   return *end == '\0' ? std::optional<Number>(value) : std::nullopt;
 }
 
-/// Behind an opening quote: up to the closing one, with backslashes undone.
-std::optional<std::string> take_quoted(std::string_view text, std::size_t& at) {
+/// Text in quotes, with backslashes undone.
+std::optional<std::string> take_quoted(TextScanner& in) {
+  if (!in.take("\"")) return std::nullopt;
   std::string value;
-  for (; at < text.size() && text[at] != '"'; ++at) {
-    if (text[at] == '\\' && ++at == text.size()) {
-      return std::nullopt;
-    }
-    value += text[at];
+  while (!in.take("\"")) {
+    (void)in.take("\\");
+    if (in.at_end()) return std::nullopt;
+    value += in.next();
   }
-  return at++ < text.size() ? std::optional<std::string>(std::move(value)) : std::nullopt;
+  return value;
 }
 
 /// An array within an array, as it stands.
-std::optional<std::string> take_nested(std::string_view text, std::size_t& at) {
-  const std::size_t begin = at;
+std::optional<std::string> take_nested(TextScanner& in) {
+  std::string text;
   bool quoted = false;
-  for (int depth = 0; at < text.size(); ++at) {
-    const char c = text[at];
+  for (int depth = 0; !in.at_end();) {
+    const char c = in.next();
+    text += c;
     if (c == '\\') {
-      ++at;
+      text += in.next();
     } else if (c == '"') {
       quoted = !quoted;
     } else if (!quoted && c == '{') {
       ++depth;
     } else if (!quoted && c == '}' && --depth == 0) {
-      ++at;
-      return std::string(text.substr(begin, at - begin));
+      return text;
     }
   }
   return std::nullopt;
 }
 
-std::optional<ArrayElement> take_element(std::string_view text, std::size_t& at) {
-  if (text[at] == '"') {
-    auto value = take_quoted(text, ++at);
-    return value ? std::optional<ArrayElement>({std::move(*value), false}) : std::nullopt;
+std::optional<ArrayElement> take_element(TextScanner& in) {
+  const bool is_array = in.peek() == '{';
+  if (is_array || in.peek() == '"') {
+    auto value = is_array ? take_nested(in) : take_quoted(in);
+    return value ? std::optional<ArrayElement>({std::move(*value), is_array}) : std::nullopt;
   }
-  if (text[at] == '{') {
-    auto value = take_nested(text, at);
-    return value ? std::optional<ArrayElement>({std::move(*value), true}) : std::nullopt;
-  }
-  const std::size_t end = text.find_first_of(",}", at);
-  if (end == std::string_view::npos) return std::nullopt;
-  const std::string_view value = text.substr(at, end - at);
-  at = end;
+  std::string value;
+  while (!in.at_end() && in.peek() != ',' && in.peek() != '}') value += in.next();
   return value == "NULL" ? ArrayElement{std::nullopt, false}
-                         : ArrayElement{std::string(value), false};
+                         : ArrayElement{std::move(value), false};
 }
 
 }  // namespace
 
 std::optional<std::int64_t> read_date(std::string_view text) {
-  Scanner in(text);
+  TextScanner in(text);
   const auto date = scan_date(in);
   if (!date) return std::nullopt;
   const std::int64_t day = with_era(in, *date);
@@ -173,14 +137,14 @@ std::optional<std::int64_t> read_date(std::string_view text) {
 }
 
 std::optional<std::int64_t> read_time(std::string_view text) {
-  Scanner in(text);
+  TextScanner in(text);
   const auto micros = scan_time(in);
   return in.at_end() ? micros : std::nullopt;
 }
 
 std::optional<std::int64_t> read_time_with_zone(std::string_view text) {
   constexpr std::int64_t kDay = kDaySeconds * kSecondMicros;
-  Scanner in(text);
+  TextScanner in(text);
   const auto micros = scan_time(in);
   const auto offset = scan_offset(in);
   if (!micros || !offset || !in.at_end()) return std::nullopt;
@@ -189,7 +153,7 @@ std::optional<std::int64_t> read_time_with_zone(std::string_view text) {
 }
 
 std::optional<Instant> read_timestamp(std::string_view text) {
-  Scanner in(text);
+  TextScanner in(text);
   const auto date = scan_date(in);
   if (!date) return std::nullopt;
   std::int64_t micros = 0;
@@ -207,7 +171,7 @@ std::optional<Instant> read_timestamp(std::string_view text) {
 
 std::optional<Interval> read_interval(std::string_view text) {
   Interval interval;
-  Scanner in(text);
+  TextScanner in(text);
   while (!in.at_end()) {
     const std::int64_t sign = in.take("-") ? -1 : 1;
     (void)in.take("+");
@@ -219,7 +183,7 @@ std::optional<Interval> read_interval(std::string_view text) {
       if (!minutes || !seconds) return std::nullopt;
       interval.hours = sign * *number;
       interval.minutes = sign * *minutes;
-      interval.second_micros = sign * (*seconds * kSecondMicros + in.fraction());
+      interval.second_micros = sign * (*seconds * kSecondMicros + scan_fraction(in));
     } else if (in.take(" year")) {
       interval.years = sign * *number;
     } else if (in.take(" mon")) {
@@ -242,34 +206,29 @@ std::optional<std::vector<ArrayElement>> read_array(std::string_view text) {
   }
   if (!text.starts_with('{') || !text.ends_with('}')) return std::nullopt;
   std::vector<ArrayElement> elements;
-  std::size_t at = 1;
-  while (at < text.size() && text[at] != '}') {
-    auto element = take_element(text, at);
-    if (!element || at >= text.size()) return std::nullopt;
+  TextScanner in(text.substr(1));
+  while (!in.at_end() && in.peek() != '}') {
+    auto element = take_element(in);
+    if (!element || in.at_end()) return std::nullopt;
     elements.push_back(std::move(*element));
-    if (text[at] == ',') ++at;
+    (void)in.take(",");
   }
   return elements;
 }
 
 std::optional<HstorePairs> read_hstore(std::string_view text) {
   HstorePairs pairs;
-  std::size_t at = 0;
-  while (at < text.size()) {
-    if (text[at] != '"') return std::nullopt;
-    auto key = take_quoted(text, ++at);
-    if (!key || text.substr(at, 2) != "=>") return std::nullopt;
-    at += 2;
+  TextScanner in(text);
+  while (!in.at_end()) {
+    auto key = take_quoted(in);
+    if (!key || !in.take("=>")) return std::nullopt;
     std::optional<std::string> value;
-    if (text.substr(at, 4) == "NULL") {
-      at += 4;
-    } else {
-      if (text.substr(at, 1) != "\"") return std::nullopt;
-      value = take_quoted(text, ++at);
+    if (!in.take("NULL")) {
+      value = take_quoted(in);
       if (!value) return std::nullopt;
     }
     pairs.emplace_back(std::move(*key), std::move(value));
-    if (text.substr(at, 2) == ", ") at += 2;
+    (void)in.take(", ");
   }
   return pairs;
 }

@@ -34,6 +34,13 @@ inline std::optional<std::string> find_property(
   return found == properties.end() ? std::nullopt : std::optional(found->second);
 }
 
+inline tl::unexpected<Error> bad_property(const std::pair<std::string, std::string>& property,
+                                          const std::string& wanted) {
+  return fail(ErrorKind::configuration,
+              "Debezium property " + property.first + " is \"" + property.second + "\"",
+              "set it to " + wanted);
+}
+
 template <typename Word, std::size_t kCount>
 using Words = std::array<std::pair<std::string_view, Word>, kCount>;
 
@@ -43,17 +50,14 @@ Result<> read_word(const std::map<std::string, std::string>& properties, const c
                    const Words<Word, kCount>& words, Word& target) {
   const auto found = properties.find(key);
   if (found == properties.end()) return {};
-  std::string known;
   for (const auto& [name, value] : words) {
     if (is_word(found->second, name)) {
       target = value;
       return {};
     }
-    known += (known.empty() ? "" : ", ") + std::string(name);
   }
-  return fail(ErrorKind::configuration,
-              std::string("Debezium property ") + key + " is \"" + found->second + "\"",
-              "set it to one of " + known);
+  return bad_property(*found,
+                      "one of " + join(words, ", ", &Words<Word, kCount>::value_type::first));
 }
 
 /// "true" or "false" in any case, blanks round them allowed; `spare` if the key is not there.
@@ -63,9 +67,7 @@ inline Result<bool> read_switch(const std::map<std::string, std::string>& proper
   if (found == properties.end()) return spare;
   const std::string word = to_lower(trimmed(found->second));
   if (word == "true" || word == "false") return word == "true";
-  return fail(ErrorKind::configuration,
-              "Debezium property " + key + " is \"" + found->second + "\"",
-              "set it to true or false");
+  return bad_property(*found, "true or false");
 }
 
 }  // namespace outrider

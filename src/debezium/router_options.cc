@@ -70,6 +70,7 @@ Result<> read_placements(const DebeziumProperties& properties, RouterOptions& op
   if (found == properties.end()) return {};
   for (std::string_view item : split(found->second, ',')) {
     OUTRIDER_TRY(ColumnPlacement placement, read_placement(item));
+    options.has_envelope |= placement.where == ColumnPlacement::Where::envelope;
     options.placements.push_back(std::move(placement));
   }
   return check_aliases(options);

@@ -10,12 +10,6 @@
 namespace outrider {
 namespace {
 
-constexpr std::string_view kRouter = "io.debezium.transforms.outbox.EventRouter";
-constexpr std::string_view kDecoder =
-    "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent";
-constexpr std::string_view kRegexRouter = "org.apache.kafka.connect.transforms.RegexRouter";
-constexpr std::string_view kInsertHeader = "org.apache.kafka.connect.transforms.InsertHeader";
-
 struct Transform {
   std::string name;
   std::string type;
@@ -87,17 +81,17 @@ Result<TransformChain> TransformChain::create(const DebeziumProperties& properti
                       ".predicate is followed only in a connector's own file",
                   "leave it out, and name the outbox tables in outbox.tables");
     }
-    if (transform.type == kRouter && !chain) {
+    if (transform.type == kRouterClass && !chain) {
       const NameAdjustment fields =
           read_name_adjustment(properties, kFieldNamesKey).value_or(NameAdjustment::none);
       OUTRIDER_TRY(OutboxRouter router, OutboxRouter::create(transform.options, fields));
       chain = TransformChain(std::move(router));
-    } else if (transform.type == kDecoder && !chain) {
+    } else if (transform.type == kDecoderClass && !chain) {
       OUTRIDER_TRY(decodes, read_switch(transform.options, "fields.null.include", false));
-    } else if (transform.type == kInsertHeader) {
+    } else if (transform.type == kInsertHeaderClass) {
       OUTRIDER_TRY(HeaderLiteral literal, make_literal(transform));
       inserted.push_back({transform.options.at("header"), std::move(literal), !chain});
-    } else if (transform.type == kRegexRouter) {
+    } else if (transform.type == kRegexRouterClass) {
       OUTRIDER_TRY(TopicPattern rename, make_rename(transform));
       // Before the router it names a topic that the router replaces.
       if (chain) chain->renames_.push_back(std::move(rename));
@@ -109,9 +103,9 @@ Result<TransformChain> TransformChain::create(const DebeziumProperties& properti
     }
   }
   if (!chain) {
-    return fail(ErrorKind::configuration,
-                "Debezium property transforms names no outbox event router",
-                "set transforms to outbox and transforms.outbox.type to " + std::string(kRouter));
+    return fail(
+        ErrorKind::configuration, "Debezium property transforms names no outbox event router",
+        "set transforms to outbox and transforms.outbox.type to " + std::string(kRouterClass));
   }
   chain->decodes_messages_ = decodes;
   chain->inserted_ = std::move(inserted);

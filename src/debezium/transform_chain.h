@@ -18,6 +18,14 @@
 
 namespace outrider {
 
+inline constexpr std::string_view kRouterClass = "io.debezium.transforms.outbox.EventRouter";
+inline constexpr std::string_view kDecoderClass =
+    "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent";
+inline constexpr std::string_view kRegexRouterClass =
+    "org.apache.kafka.connect.transforms.RegexRouter";
+inline constexpr std::string_view kInsertHeaderClass =
+    "org.apache.kafka.connect.transforms.InsertHeader";
+
 class TransformChain {
  public:
   static Result<TransformChain> create(const DebeziumProperties& properties);

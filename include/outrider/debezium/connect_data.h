@@ -54,14 +54,14 @@ struct ConnectField {
 struct ConnectSchema {
   ConnectType type = ConnectType::string;
   bool optional = false;
-  std::optional<std::string> name;  ///< A logical type (io.debezium.data.Json) or a struct's name.
-  std::optional<std::int32_t> version;
-  std::optional<std::string> doc;  ///< JsonConverter writes it behind the version.
-  std::vector<std::pair<std::string, std::string>> parameters;  ///< In the order they were set.
-  std::shared_ptr<const ConnectValue> default_value;            ///< Nothing: there is no default.
-  std::vector<ConnectField> fields;                             ///< structure
-  ConnectSchemaPtr key_schema;                                  ///< map
-  ConnectSchemaPtr value_schema;                                ///< array (its elements) and map
+  std::optional<std::string> name = {};  ///< A logical type (io.debezium.data.Json) or a struct's.
+  std::optional<std::int32_t> version = {};
+  std::optional<std::string> doc = {};  ///< JsonConverter writes it behind the version.
+  std::vector<std::pair<std::string, std::string>> parameters = {};  ///< In the order of setting.
+  std::shared_ptr<const ConnectValue> default_value = {};  ///< Nothing: there is no default.
+  std::vector<ConnectField> fields = {};                   ///< structure
+  ConnectSchemaPtr key_schema = {};                        ///< map
+  ConnectSchemaPtr value_schema = {};                      ///< array (its elements) and map
 
   /// Index of the field; nothing if there is no such field.
   std::optional<std::size_t> find(std::string_view field) const;

@@ -15,8 +15,8 @@ namespace outrider {
 
 enum class NameAdjustment : std::uint8_t { none, avro, avro_unicode };
 
-inline constexpr const char* kFieldNamesKey = "field.name.adjustment.mode";
-inline constexpr const char* kSchemaNamesKey = "schema.name.adjustment.mode";
+inline constexpr char kFieldNamesKey[] = "field.name.adjustment.mode";
+inline constexpr char kSchemaNamesKey[] = "schema.name.adjustment.mode";
 
 Result<NameAdjustment> read_name_adjustment(const std::map<std::string, std::string>& properties,
                                             const char* key);

@@ -12,11 +12,12 @@
 #include <utility>
 #include <vector>
 
-#include "debezium/connect/avro_value.h"
+#include "debezium/connect/connect_check.h"
+#include "debezium/connect/connect_json.h"
 #include "debezium/connect/connect_text.h"
 #include "debezium/java/java_number.h"
-#include "debezium/java/java_values.h"
 #include "outrider/base/text.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
@@ -100,36 +101,28 @@ class AvroDefaultWriter {
 
   void put(const ConnectSchema& schema, const ConnectValue& value) {
     std::string scratch;
-    if (const std::optional<std::int64_t> number = avro_integer(schema, value)) {
+    if (const std::optional<std::int64_t> number = plain_integer(schema, value)) {
       out_ += std::to_string(*number);
-    } else if (const std::string* bytes = avro_bytes(schema, value, scratch)) {
+    } else if (const std::string* bytes = plain_bytes(schema, value, scratch)) {
       put_latin1(*bytes);
     } else if (const auto* text = value.get<std::string>()) {
       append_json_text(out_, *text);
     } else if (const auto* truth = value.get<bool>()) {
       out_ += *truth ? "true" : "false";
     } else if (const auto* real = value.get<double>()) {
-      put_number(java_double_text(*real), std::isfinite(*real));
+      put_json_real(java_double_text(*real), std::isfinite(*real), out_);
     } else if (const auto* small = value.get<float>()) {
-      put_number(widens_ ? java_double_text(*small) : java_float_text(*small),
-                 std::isfinite(*small));
+      put_json_real(widens_ ? java_double_text(*small) : java_float_text(*small),
+                    std::isfinite(*small), out_);
     } else {
       put_nested(schema, value);
     }
   }
 
  private:
-  void put_number(const std::string& text, bool finite) {
-    out_ += finite ? text : '"' + text + '"';
-  }
-
   void put_latin1(std::string_view bytes) {
     std::string text;
-    for (const char c : bytes) {
-      const auto byte = static_cast<unsigned char>(c);
-      if (byte >= 0x80U) text += static_cast<char>(0xC0U | (byte >> 6U));
-      text += static_cast<char>(byte >= 0x80U ? byte & 0xBFU : byte);
-    }
+    for (const char c : bytes) append_utf8(static_cast<unsigned char>(c), text);
     append_json_text(out_, text);
   }
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "debezium/connect/avro_schema.h"
+#include "debezium/connect/connect_check.h"
 #include "debezium/connect/connect_text.h"
-#include "debezium/java/java_values.h"
 #include "outrider/route/schema_ids.h"
 
 namespace outrider {
@@ -18,19 +18,6 @@ tl::unexpected<Error> misfit() {
               "with table.expand.json.payload, write objects whose arrays have like members, or "
               "set it to false",
               "SCHEMA_MISMATCH");
-}
-
-template <typename Integer>
-std::optional<std::int64_t> widened(const ConnectValue& value) {
-  const auto* number = value.get<Integer>();
-  return number == nullptr ? std::nullopt : std::optional<std::int64_t>(*number);
-}
-
-std::optional<std::int64_t> moment_number(const ConnectSchema& schema, std::int64_t ms) {
-  constexpr std::int64_t kDayMs = 86'400'000;
-  if (schema.name == kConnectDate && ms % kDayMs == 0) return ms / kDayMs;
-  if (schema.name == kConnectTime && ms >= 0 && ms <= kDayMs) return ms;
-  return schema.name == kConnectTimestamp ? std::optional(ms) : std::nullopt;
 }
 
 class AvroEncoder {
@@ -95,9 +82,9 @@ class AvroEncoder {
     } else if (const auto* truth = value.get<bool>();
                truth && schema.type == ConnectType::boolean) {
       out_ += static_cast<char>(*truth);
-    } else if (const std::optional<std::int64_t> number = avro_integer(schema, value)) {
+    } else if (const std::optional<std::int64_t> number = plain_integer(schema, value)) {
       put_zigzag(*number, out_);
-    } else if (const std::string* bytes = avro_bytes(schema, value, scratch_)) {
+    } else if (const std::string* bytes = plain_bytes(schema, value, scratch_)) {
       put_sized(*bytes);
     } else {
       return false;
@@ -141,32 +128,11 @@ class AvroEncoder {
 
 }  // namespace
 
-std::optional<std::int64_t> avro_integer(const ConnectSchema& schema, const ConnectValue& value) {
-  if (const auto* moment = value.get<ConnectMoment>()) {
-    return moment_number(schema, moment->epoch_ms);
-  }
-  if (schema.type == ConnectType::int8) return widened<std::int8_t>(value);
-  if (schema.type == ConnectType::int16) return widened<std::int16_t>(value);
-  if (schema.type == ConnectType::int32) return widened<std::int32_t>(value);
-  return schema.type == ConnectType::int64 ? widened<std::int64_t>(value) : std::nullopt;
-}
-
-const std::string* avro_bytes(const ConnectSchema& schema, const ConnectValue& value,
-                              std::string& scratch) {
-  if (schema.type != ConnectType::bytes) return nullptr;
-  if (const auto* bytes = value.get<ConnectBytes>()) return &bytes->data;
-  const auto* decimal = value.get<ConnectDecimal>();
-  if (decimal == nullptr) return nullptr;
-  const std::pair<std::string, std::string> scale("scale", std::to_string(decimal->scale));
-  if (std::ranges::find(schema.parameters, scale) == schema.parameters.end()) return nullptr;
-  scratch = two_complement(decimal->unscaled);
-  return &scratch;
-}
-
 Result<> put_avro_datum(const ConnectSchema* schema, const ConnectValue& value, std::string& out) {
   if (schema == nullptr) return AvroEncoder(out).put_anything(value);
   std::string scratch;
-  if (const std::string* bytes = schema->optional ? nullptr : avro_bytes(*schema, value, scratch)) {
+  if (const std::string* bytes =
+          schema->optional ? nullptr : plain_bytes(*schema, value, scratch)) {
     out += *bytes;
     return {};
   }

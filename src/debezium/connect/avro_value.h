@@ -5,8 +5,6 @@
 // a value that does not match its schema's type, or a null where the schema allows none.
 #pragma once
 
-#include <cstdint>
-#include <optional>
 #include <string>
 
 #include "outrider/base/result.h"
@@ -17,13 +15,5 @@ namespace outrider {
 /// Appends a whole key or value. As in Confluent's serializer, top-level bytes that are not
 /// optional get no length prefix.
 Result<> put_avro_datum(const ConnectSchema* schema, const ConnectValue& value, std::string& out);
-
-/// Returns the value if its Avro type is int or long, which includes dates and times.
-std::optional<std::int64_t> avro_integer(const ConnectSchema& schema, const ConnectValue& value);
-
-/// Returns the value if its Avro type is bytes, which includes decimals. The result may point to
-/// `scratch`.
-const std::string* avro_bytes(const ConnectSchema& schema, const ConnectValue& value,
-                              std::string& scratch);
 
 }  // namespace outrider

@@ -9,15 +9,17 @@
 namespace outrider {
 namespace {
 
-bool fits_named(const ConnectSchema& schema, const ConnectValue& value, bool& known) {
-  known = true;
-  if (*schema.name == kConnectDecimal) return value.get<ConnectDecimal>() != nullptr;
-  if (*schema.name == kConnectDate || *schema.name == kConnectTime ||
-      *schema.name == kConnectTimestamp) {
-    return value.get<ConnectMoment>() != nullptr;
-  }
-  known = false;
-  return false;
+template <typename Integer>
+std::optional<std::int64_t> widened(const ConnectValue& value) {
+  const auto* number = value.get<Integer>();
+  return number == nullptr ? std::nullopt : std::optional<std::int64_t>(*number);
+}
+
+std::optional<std::int64_t> moment_number(const ConnectSchema& schema, std::int64_t ms) {
+  constexpr std::int64_t kDayMs = 86'400'000;
+  if (schema.name == kConnectDate && ms % kDayMs == 0) return ms / kDayMs;
+  if (schema.name == kConnectTime && ms >= 0 && ms <= kDayMs) return ms;
+  return schema.name == kConnectTimestamp ? std::optional(ms) : std::nullopt;
 }
 
 bool fits_map(const ConnectSchema& schema, const ConnectMap& map) {
@@ -29,22 +31,43 @@ bool fits_map(const ConnectSchema& schema, const ConnectMap& map) {
 
 }  // namespace
 
+bool is_moment(const ConnectSchema& schema) {
+  return schema.name == kConnectDate || schema.name == kConnectTime ||
+         schema.name == kConnectTimestamp;
+}
+
+std::optional<std::int64_t> plain_integer(const ConnectSchema& schema, const ConnectValue& value) {
+  if (const auto* moment = value.get<ConnectMoment>()) {
+    return moment_number(schema, moment->epoch_ms);
+  }
+  if (schema.type == ConnectType::int8) return widened<std::int8_t>(value);
+  if (schema.type == ConnectType::int16) return widened<std::int16_t>(value);
+  if (schema.type == ConnectType::int32) return widened<std::int32_t>(value);
+  return schema.type == ConnectType::int64 ? widened<std::int64_t>(value) : std::nullopt;
+}
+
+const std::string* plain_bytes(const ConnectSchema& schema, const ConnectValue& value,
+                               std::string& scratch) {
+  if (schema.type != ConnectType::bytes) return nullptr;
+  if (const auto* bytes = value.get<ConnectBytes>()) return &bytes->data;
+  const auto* decimal = value.get<ConnectDecimal>();
+  if (decimal == nullptr) return nullptr;
+  const std::pair<std::string, std::string> scale("scale", std::to_string(decimal->scale));
+  if (std::ranges::find(schema.parameters, scale) == schema.parameters.end()) return nullptr;
+  scratch = two_complement(decimal->unscaled);
+  return &scratch;
+}
+
 bool fits_schema(const ConnectSchema& schema, const ConnectValue& value) {
   if (value.is_null()) return schema.optional;
-  if (schema.name) {
-    bool known = false;
-    const bool fits = fits_named(schema, value, known);
-    if (known) return fits;
-  }
+  if (schema.name == kConnectDecimal) return value.get<ConnectDecimal>() != nullptr;
+  if (is_moment(schema)) return value.get<ConnectMoment>() != nullptr;
   switch (schema.type) {
     case ConnectType::int8:
-      return value.get<std::int8_t>() != nullptr;
     case ConnectType::int16:
-      return value.get<std::int16_t>() != nullptr;
     case ConnectType::int32:
-      return value.get<std::int32_t>() != nullptr;
     case ConnectType::int64:
-      return value.get<std::int64_t>() != nullptr;
+      return plain_integer(schema, value).has_value();
     case ConnectType::float32:
       return value.get<float>() != nullptr;
     case ConnectType::float64:

@@ -4,6 +4,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <unordered_map>
 
@@ -11,6 +13,16 @@
 #include "outrider/debezium/connect_data.h"
 
 namespace outrider {
+
+/// Whether the schema is Connect's Date, Time or Timestamp.
+bool is_moment(const ConnectSchema& schema);
+
+/// Returns the value if it fits its schema and is written as an integer, as dates and times are.
+std::optional<std::int64_t> plain_integer(const ConnectSchema& schema, const ConnectValue& value);
+
+/// The same for what is written as bytes, as decimals are. The result may point to `scratch`.
+const std::string* plain_bytes(const ConnectSchema& schema, const ConnectValue& value,
+                               std::string& scratch);
 
 /// Lists and maps are looked into; a struct only has to be of the same schema.
 bool fits_schema(const ConnectSchema& schema, const ConnectValue& value);

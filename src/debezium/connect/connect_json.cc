@@ -1,22 +1,19 @@
 #include "debezium/connect/connect_json.h"
 
-#include <algorithm>
 #include <array>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
 
+#include "debezium/connect/connect_check.h"
 #include "debezium/connect/connect_text.h"
 #include "debezium/java/java_number.h"
-#include "debezium/java/java_values.h"
 #include "outrider/base/base64.h"
 #include "outrider/base/large_buffers.h"
 
 namespace outrider {
 namespace {
-
-constexpr std::int64_t kMsPerDay = 86'400'000;
 
 constexpr std::array<std::string_view, 12> kTypeWords = {"int8",  "int16",  "int32",   "int64",
                                                          "float", "double", "boolean", "string",
@@ -79,12 +76,6 @@ const char* escape_of(char c) {
   return c == '\\' ? "\\\\" : nullptr;
 }
 
-void put_real(const std::string& text, bool finite, std::string& out) {
-  if (!finite) out += '"';
-  out += text;
-  if (!finite) out += '"';
-}
-
 /// Writes one value and what is in it.
 class ValueWriter {
  public:
@@ -93,36 +84,12 @@ class ValueWriter {
   Result<> put(const ConnectSchema* schema, const ConnectValue& value) {
     if (value.is_null()) return put_null(schema);
     if (schema == nullptr) return put_without_schema(value);
-    if (schema->name && schema->name->starts_with("org.apache.kafka.connect.data.")) {
-      if (*schema->name == kConnectDecimal) return put_decimal(*schema, value);
-      if (*schema->name == kConnectDate || *schema->name == kConnectTime ||
-          *schema->name == kConnectTimestamp) {
-        return put_moment(*schema, value);
-      }
-    }
-    switch (schema->type) {
-      case ConnectType::int8:
-        return put_integer<std::int8_t>(*schema, value);
-      case ConnectType::int16:
-        return put_integer<std::int16_t>(*schema, value);
-      case ConnectType::int32:
-        return put_integer<std::int32_t>(*schema, value);
-      case ConnectType::int64:
-        return put_integer<std::int64_t>(*schema, value);
-      case ConnectType::float32:
-      case ConnectType::float64:
-      case ConnectType::boolean:
-      case ConnectType::string:
-      case ConnectType::bytes:
-        return put_scalar(*schema, value);
-      case ConnectType::array:
-        return put_list(*schema, value);
-      case ConnectType::map:
-        return put_map(*schema, value);
-      case ConnectType::structure:
-        return put_struct(*schema, value);
-    }
-    return wrong_type(schema->type);
+    if (schema->name == kConnectDecimal) return put_decimal(*schema, value);
+    if (is_moment(*schema)) return put_moment(*schema, value);
+    if (schema->type == ConnectType::array) return put_list(*schema, value);
+    if (schema->type == ConnectType::map) return put_map(*schema, value);
+    if (schema->type == ConnectType::structure) return put_struct(*schema, value);
+    return put_scalar(*schema, value);
   }
 
  private:
@@ -149,26 +116,20 @@ class ValueWriter {
     return {};
   }
 
-  template <typename Integer>
-  Result<> put_integer(const ConnectSchema& schema, const ConnectValue& value) {
-    const auto* number = value.get<Integer>();
-    if (number == nullptr) return wrong_type(schema.type);
-    out_ += std::to_string(*number);
-    return {};
-  }
-
   Result<> put_scalar(const ConnectSchema& schema, const ConnectValue& value) {
     const ConnectType type = schema.type;
     if (const auto* text = value.get<std::string>(); text && type == ConnectType::string) {
       put_json_text(*text, out_);
+    } else if (const std::optional<std::int64_t> number = plain_integer(schema, value)) {
+      out_ += std::to_string(*number);
     } else if (const auto* truth = value.get<bool>(); truth && type == ConnectType::boolean) {
       out_ += *truth ? "true" : "false";
     } else if (const auto* bytes = value.get<ConnectBytes>(); bytes && type == ConnectType::bytes) {
       out_ += '"' + base64(bytes->data, Base64::standard) + '"';
     } else if (const auto* real = value.get<double>(); real && type == ConnectType::float64) {
-      put_real(java_double_text(*real), std::isfinite(*real), out_);
+      put_json_real(java_double_text(*real), std::isfinite(*real), out_);
     } else if (const auto* small = value.get<float>(); small && type == ConnectType::float32) {
-      put_real(java_float_text(*small), std::isfinite(*small), out_);
+      put_json_real(java_float_text(*small), std::isfinite(*small), out_);
     } else {
       return wrong_type(type);
     }
@@ -178,31 +139,27 @@ class ValueWriter {
   Result<> put_decimal(const ConnectSchema& schema, const ConnectValue& value) {
     const auto* decimal = value.get<ConnectDecimal>();
     if (decimal == nullptr) return wrong_type(schema.type);
-    const std::pair<std::string, std::string> scale("scale", std::to_string(decimal->scale));
-    const auto& parameters = schema.parameters;
+    std::string bytes;
     if (format_.numeric_decimals) {
       out_ += java_decimal_text(*decimal);
-    } else if (std::find(parameters.begin(), parameters.end(), scale) == parameters.end()) {
+    } else if (plain_bytes(schema, value, bytes) == nullptr) {
       return fail(ErrorKind::poison, "a number has not as many decimals as its schema says",
                   "the column has changed its type: run outrider reload --restart NAME");
     } else {
-      out_ += '"' + base64(two_complement(decimal->unscaled), Base64::standard) + '"';
+      out_ += '"' + base64(bytes, Base64::standard) + '"';
     }
     return {};
   }
 
   /// A date is written in days, the others in milliseconds; each must be nothing else.
   Result<> put_moment(const ConnectSchema& schema, const ConnectValue& value) {
-    const auto* moment = value.get<ConnectMoment>();
-    if (moment == nullptr) return wrong_type(schema.type);
-    std::int64_t number = moment->epoch_ms;
-    const bool is_date = *schema.name == kConnectDate;
-    const bool is_time = *schema.name == kConnectTime;
-    if ((is_date && number % kMsPerDay != 0) || (is_time && (number < 0 || number > kMsPerDay))) {
+    if (value.get<ConnectMoment>() == nullptr) return wrong_type(schema.type);
+    const std::optional<std::int64_t> number = plain_integer(schema, value);
+    if (!number) {
       return fail(ErrorKind::poison, "a value is no plain date or time of a day",
                   "set time.precision.mode to adaptive");
     }
-    out_ += std::to_string(is_date ? number / kMsPerDay : number);
+    out_ += std::to_string(*number);
     return {};
   }
 
@@ -284,13 +241,18 @@ Result<> put_parts(const ConnectSchema& schema, const JsonFormat& format, std::s
 
 }  // namespace
 
-void put_json_text(std::string_view text, std::string& out) {
+void put_json_real(const std::string& text, bool finite, std::string& out) {
+  out += finite ? text : '"' + text + '"';
+}
+
+void put_json_text(std::string_view text, std::string& out, NonAscii non_ascii) {
   reserve_if_large(out, text);
   out += '"';
   std::size_t plain = 0;  // Where the run of plain characters begins that is not yet written.
   for (std::size_t i = 0; i < text.size();) {
     const char* escape = escape_of(text[i]);
-    const bool wide = static_cast<unsigned char>(text[i]) >= 0x80U;
+    const bool wide =
+        static_cast<unsigned char>(text[i]) >= 0x80U && non_ascii == NonAscii::checked;
     if (escape == nullptr && !wide) {
       ++i;
       continue;

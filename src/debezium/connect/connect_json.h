@@ -25,7 +25,17 @@ Result<> put_json_value(const ConnectSchema* schema, const ConnectValue& value,
 
 Result<> put_json_schema(const ConnectSchema& schema, const JsonFormat& format, std::string& out);
 
-/// Text in quotes. Bytes that are no UTF-8 become U+FFFD, one each.
-void put_json_text(std::string_view text, std::string& out);
+/// NaN and the infinities stand in quotes.
+void put_json_real(const std::string& text, bool finite, std::string& out);
+
+enum class NonAscii { checked, as_is };
+
+/// Text in quotes. If it is `checked`, bytes that are no UTF-8 become U+FFFD, one each.
+void put_json_text(std::string_view text, std::string& out, NonAscii non_ascii = NonAscii::checked);
+
+/// As Jackson writes into a String: characters beyond U+FFFF are not escaped.
+inline void append_json_text(std::string& json, std::string_view text) {
+  put_json_text(text, json, NonAscii::as_is);
+}
 
 }  // namespace outrider

@@ -3,12 +3,12 @@
 #include <fmt/core.h>
 
 #include <cstddef>
-#include <type_traits>
 
 #include "debezium/java/java_date.h"
 #include "debezium/java/java_number.h"
 #include "debezium/java/java_values.h"
 #include "outrider/base/base64.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -26,135 +26,85 @@ std::string bytes_text(const ConnectBytes& bytes) {
   return "java.nio.HeapByteBuffer[pos=0 lim=" + size + " cap=" + size + "]";
 }
 
-/// Numbers and truth values, alike in both forms.
-template <typename T>
-void put_plain(const T& value, std::string& out) {
-  if constexpr (std::is_same_v<T, bool>) {
-    out += value ? "true" : "false";
-  } else if constexpr (std::is_same_v<T, float>) {
-    out += java_float_text(value);
-  } else if constexpr (std::is_same_v<T, double>) {
-    out += java_double_text(value);
-  } else if constexpr (std::is_same_v<T, ConnectDecimal>) {
-    out += java_decimal_text(value);
-  } else {
-    out += std::to_string(value);
-  }
-}
+/// `embedded`: within a header's list, map or struct, where text has quotes.
+enum class TextForm { java, header, embedded };
 
-struct JavaText {
+struct ValueText {
   std::string& out;
+  TextForm form;
+
+  bool is_java() const { return form == TextForm::java; }
+  void put_member(const ConnectValue& value) const {
+    std::visit(ValueText{out, is_java() ? form : TextForm::embedded}, value.data);
+  }
 
   void operator()(std::monostate) const { out += "null"; }
-  void operator()(const std::string& text) const { out += text; }
-  void operator()(const ConnectBytes& bytes) const { out += bytes_text(bytes); }
-  void operator()(const ConnectMoment& moment) const { out += java_date_text(moment.epoch_ms); }
+  void operator()(bool value) const { out += value ? "true" : "false"; }
+  void operator()(std::signed_integral auto value) const { out += std::to_string(value); }
+  void operator()(float value) const { out += java_float_text(value); }
+  void operator()(double value) const { out += java_double_text(value); }
+  void operator()(const ConnectDecimal& value) const { out += java_decimal_text(value); }
+
+  void operator()(const std::string& text) const {
+    if (form == TextForm::embedded) {
+      out += quote_escaping(text, '"');
+    } else {
+      out += text;
+    }
+  }
+
+  void operator()(const ConnectBytes& bytes) const {
+    (*this)(is_java() ? bytes_text(bytes) : base64(bytes.data, Base64::standard));
+  }
+
+  void operator()(const ConnectMoment& moment) const {
+    out += is_java() ? java_date_text(moment.epoch_ms) : java_header_date(moment.epoch_ms);
+  }
+
   void operator()(const ConnectList& list) const {
     out += '[';
     for (std::size_t i = 0; i < list.size(); ++i) {
-      if (i != 0) out += ", ";
-      put_java_text(list[i], out);
+      if (i != 0) out += is_java() ? ", " : ",";
+      put_member(list[i]);
     }
     out += ']';
   }
+
   void operator()(const ConnectMap& map) const {
     out += '{';
     for (std::size_t i = 0; i < map.size(); ++i) {
-      if (i != 0) out += ", ";
-      put_java_text(map[i].first, out);
-      out += '=';
-      put_java_text(map[i].second, out);
+      if (i != 0) out += is_java() ? ", " : ",";
+      put_member(map[i].first);
+      out += is_java() ? '=' : ':';
+      put_member(map[i].second);
     }
     out += '}';
   }
-  /// Members that are null are left out, also where the schema has a default for them.
+
+  /// Java leaves out members that are null, also where the schema has a default for them.
   void operator()(const ConnectStruct& row) const {
-    out += "Struct{";
+    out += is_java() ? "Struct{" : "{";
     bool first = true;
     for (std::size_t i = 0; i < row.values.size(); ++i) {
-      if (row.values[i].is_null()) continue;
+      if (is_java() && row.values[i].is_null()) continue;
       if (!first) out += ',';
       first = false;
-      out += row.schema->fields[i].name;
-      out += '=';
-      put_java_text(row.values[i], out);
+      const std::string& name = row.schema->fields[i].name;
+      out += is_java() ? name + '=' : quote_escaping(name, '"') + ':';
+      put_member(field_or_default(row, i));
     }
     out += '}';
-  }
-  template <typename T>
-  void operator()(const T& value) const {
-    put_plain(value, out);
-  }
-};
-
-/// `embedded`: within a list, map or struct, where text has quotes.
-struct HeaderText {
-  std::string& out;
-  bool embedded;
-
-  void put(const ConnectValue& value) const { std::visit(HeaderText{out, true}, value.data); }
-
-  void operator()(std::monostate) const { out += "null"; }
-  void operator()(const std::string& text) const {
-    if (!embedded) {
-      out += text;
-      return;
-    }
-    out += '"';
-    for (char c : text) {
-      if (c == '"' || c == '\\') out += '\\';
-      out += c;
-    }
-    out += '"';
-  }
-  void operator()(const ConnectBytes& bytes) const {
-    if (embedded) out += '"';
-    out += base64(bytes.data, Base64::standard);
-    if (embedded) out += '"';
-  }
-  void operator()(const ConnectMoment& moment) const { out += java_header_date(moment.epoch_ms); }
-  void operator()(const ConnectList& list) const {
-    out += '[';
-    for (std::size_t i = 0; i < list.size(); ++i) {
-      if (i != 0) out += ',';
-      put(list[i]);
-    }
-    out += ']';
-  }
-  void operator()(const ConnectMap& map) const {
-    out += '{';
-    for (std::size_t i = 0; i < map.size(); ++i) {
-      if (i != 0) out += ',';
-      put(map[i].first);
-      out += ':';
-      put(map[i].second);
-    }
-    out += '}';
-  }
-  void operator()(const ConnectStruct& row) const {
-    out += '{';
-    for (std::size_t i = 0; i < row.values.size(); ++i) {
-      if (i != 0) out += ',';
-      HeaderText{out, true}(row.schema->fields[i].name);
-      out += ':';
-      put(field_or_default(row, i));
-    }
-    out += '}';
-  }
-  template <typename T>
-  void operator()(const T& value) const {
-    put_plain(value, out);
   }
 };
 
 }  // namespace
 
 void put_java_text(const ConnectValue& value, std::string& out) {
-  std::visit(JavaText{out}, value.data);
+  std::visit(ValueText{out, TextForm::java}, value.data);
 }
 
 void put_header_text(const ConnectValue& value, std::string& out) {
-  std::visit(HeaderText{out, false}, value.data);
+  std::visit(ValueText{out, TextForm::header}, value.data);
 }
 
 bool has_lone_surrogate(std::string_view text) {

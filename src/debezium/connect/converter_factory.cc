@@ -16,21 +16,20 @@ namespace {
 
 using Bytes = std::optional<std::string_view>;
 
-tl::unexpected<Error> refuse_type(const std::string& converter, const std::string& wanted) {
-  return fail(ErrorKind::poison, converter + " takes bytes only, and the column holds other values",
-              wanted);
-}
-
-/// Java's toString of whatever it is.
-class StringConverter : public Converter {
+/// StringConverter or SimpleHeaderConverter, which differ in their text for what is no string.
+class TextConverter : public Converter {
  public:
+  using PutText = void (*)(const ConnectValue&, std::string&);
+
+  explicit TextConverter(PutText put_text) : put_text_(put_text) {}
+
   Result<Bytes> convert(const ConnectSchemaPtr& /*schema*/, const ConnectValue& value) override {
     if (value.is_null()) return Bytes{};
     if (const auto* text = value.get<std::string>(); text && !has_lone_surrogate(*text)) {
       return Bytes{*text};
     }
     text_.clear();
-    put_java_text(value, text_);
+    put_text_(value, text_);
     if (has_lone_surrogate(text_)) {
       std::string bytes;
       put_java_utf8(text_, bytes);
@@ -46,49 +45,16 @@ class StringConverter : public Converter {
   void release() override { release_if_large(text_); }
 
  private:
+  PutText put_text_;
   std::string text_;
 };
 
-class SimpleHeaderConverter : public Converter {
+/// ByteArrayConverter or BinaryDataConverter: bytes as they are; the rest is for another converter,
+/// if one is named. `name` and `hint` are for the error where none is.
+class BytesConverter : public Converter {
  public:
-  Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
-    if (value.is_null() || value.get<std::string>() != nullptr) {
-      return plain_.convert(schema, value);
-    }
-    std::string text;
-    put_header_text(value, text);
-    text_.clear();
-    put_java_utf8(text, text_);
-    return Bytes{text_};
-  }
-
-  void release() override {
-    plain_.release();
-    release_if_large(text_);
-  }
-
- private:
-  StringConverter plain_;
-  std::string text_;
-};
-
-class ByteArrayConverter : public Converter {
- public:
-  Result<Bytes> convert(const ConnectSchemaPtr& schema, const ConnectValue& value) override {
-    const auto* bytes = value.get<ConnectBytes>();
-    const bool is_bytes = schema == nullptr || schema->type == ConnectType::bytes;
-    if (!is_bytes || (bytes == nullptr && !value.is_null())) {
-      return refuse_type("ByteArrayConverter", "use StringConverter or JsonConverter");
-    }
-    return bytes == nullptr ? Bytes{} : Bytes{bytes->data};
-  }
-};
-
-/// Bytes as they are; the rest is for another converter, if one is named.
-class BinaryDataConverter : public Converter {
- public:
-  explicit BinaryDataConverter(std::unique_ptr<Converter> delegate)
-      : delegate_(std::move(delegate)) {}
+  BytesConverter(const char* name, const char* hint, std::unique_ptr<Converter> delegate = nullptr)
+      : name_(name), hint_(hint), delegate_(std::move(delegate)) {}
 
   void set_topic(std::string_view topic) override {
     if (delegate_ != nullptr) delegate_->set_topic(topic);
@@ -100,7 +66,8 @@ class BinaryDataConverter : public Converter {
       if (const auto* bytes = value.get<ConnectBytes>()) return Bytes{bytes->data};
     }
     if (delegate_ == nullptr) {
-      return refuse_type("BinaryDataConverter", "set its delegate.converter.type");
+      return fail(ErrorKind::poison, name_ + " takes bytes only, and the column holds other values",
+                  hint_);
     }
     return delegate_->convert(schema, value);
   }
@@ -114,6 +81,8 @@ class BinaryDataConverter : public Converter {
   }
 
  private:
+  std::string name_;
+  const char* hint_;
   std::unique_ptr<Converter> delegate_;
 };
 
@@ -189,9 +158,7 @@ Result<std::unique_ptr<Converter>> make_json(const DebeziumProperties& propertie
   if (const auto found = properties.find(prefix + ".decimal.format"); found != properties.end()) {
     const std::string word = to_lower(trimmed(found->second));
     if (word != "base64" && word != "numeric") {
-      return fail(ErrorKind::configuration,
-                  "Debezium property " + found->first + " is \"" + found->second + "\"",
-                  "set it to BASE64 or NUMERIC");
+      return bad_property(*found, "BASE64 or NUMERIC");
     }
     format.numeric_decimals = word == "numeric";
   }
@@ -241,11 +208,12 @@ Result<std::unique_ptr<Converter>> make_converter(const DebeziumProperties& prop
     return make_avro_converter(properties, prefix, role == Role::key, ids);
   }
   if (kind == ConverterKind::string) {
-    made = std::make_unique<StringConverter>();
+    made = std::make_unique<TextConverter>(put_java_text);
   } else if (kind == ConverterKind::bytes) {
-    made = std::make_unique<ByteArrayConverter>();
+    made = std::make_unique<BytesConverter>("ByteArrayConverter",
+                                            "use StringConverter or JsonConverter");
   } else if (kind == ConverterKind::simple && role == Role::header) {
-    made = std::make_unique<SimpleHeaderConverter>();
+    made = std::make_unique<TextConverter>(put_header_text);
   } else if (kind == ConverterKind::binary) {
     const std::string delegate_key = prefix + ".delegate.converter.type";
     std::unique_ptr<Converter> delegate;
@@ -253,7 +221,8 @@ Result<std::unique_ptr<Converter>> make_converter(const DebeziumProperties& prop
     if (role != Role::header && properties.count(delegate_key) != 0) {
       OUTRIDER_TRY(delegate, make_converter(properties, delegate_key, role, ids));
     }
-    made = std::make_unique<BinaryDataConverter>(std::move(delegate));
+    made = std::make_unique<BytesConverter>("BinaryDataConverter",
+                                            "set its delegate.converter.type", std::move(delegate));
   } else {
     return fail(ErrorKind::configuration,
                 "Debezium property " + prefix + " names the converter \"" + found->second +

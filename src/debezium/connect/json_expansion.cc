@@ -1,5 +1,6 @@
 #include "debezium/connect/json_expansion.h"
 
+#include <array>
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
@@ -17,38 +18,21 @@ using Kind = JsonNode::Kind;
 using Name = std::optional<std::string>;
 
 ConnectSchemaPtr plain_schema(ConnectType type) {
-  ConnectSchema schema;
-  schema.type = type;
-  schema.optional = true;
-  return std::make_shared<const ConnectSchema>(std::move(schema));
+  return std::make_shared<const ConnectSchema>(ConnectSchema{.type = type, .optional = true});
 }
 
 /// The schema that a value has by itself, shared by all; nothing for null, arrays and objects.
 const ConnectSchemaPtr& schema_of_scalar(Kind kind) {
-  static const ConnectSchemaPtr kNone;
-  static const ConnectSchemaPtr kText = plain_schema(ConnectType::string);
-  static const ConnectSchemaPtr kTruth = plain_schema(ConnectType::boolean);
-  static const ConnectSchemaPtr kInt32 = plain_schema(ConnectType::int32);
-  static const ConnectSchemaPtr kInt64 = plain_schema(ConnectType::int64);
   static const ConnectSchemaPtr kReal = plain_schema(ConnectType::float64);
-  switch (kind) {
-    case Kind::string:
-      return kText;
-    case Kind::boolean:
-      return kTruth;
-    case Kind::int32:
-      return kInt32;
-    case Kind::int64:
-      return kInt64;
-    case Kind::big_integer:
-    case Kind::real:
-      return kReal;
-    case Kind::null:
-    case Kind::array:
-    case Kind::object:
-      break;
-  }
-  return kNone;
+  // In the order of JsonNode::Kind.
+  static const std::array<ConnectSchemaPtr, 9> kSchemas = {nullptr,
+                                                           plain_schema(ConnectType::boolean),
+                                                           plain_schema(ConnectType::int32),
+                                                           plain_schema(ConnectType::int64),
+                                                           kReal,
+                                                           kReal,
+                                                           plain_schema(ConnectType::string)};
+  return kSchemas.at(static_cast<std::size_t>(kind));
 }
 
 tl::unexpected<Error> no_expansion(std::string reason) {
@@ -91,9 +75,7 @@ struct ShapeOrder {
 /// One struct for objects of several shapes: each member by the first shape that has it, but a
 /// member that was null there by the first that knows better. No longer optional.
 ConnectSchemaPtr merged(const std::vector<ConnectSchemaPtr>& shapes) {
-  ConnectSchema all;
-  all.type = ConnectType::structure;
-  all.name = shapes.front()->name;
+  ConnectSchema all{.type = ConnectType::structure, .name = shapes.front()->name};
   std::unordered_map<std::string_view, std::size_t> places;  // Names are the shapes'.
   for (const ConnectSchemaPtr& shape : shapes) {
     for (const ConnectField& field : shape->fields) {
@@ -125,10 +107,7 @@ class Inference {
 
  private:
   Result<ConnectSchemaPtr> schema_of_object(const Name& name, const JsonNode& node) const {
-    ConnectSchema schema;
-    schema.type = ConnectType::structure;
-    schema.optional = true;
-    schema.name = name;
+    ConnectSchema schema{.type = ConnectType::structure, .optional = true, .name = name};
     const std::string path =
         name && name->find_first_not_of(" \t\n\r") != std::string::npos ? *name + "." : "";
     std::unordered_set<std::string> known;  // Only adjusted names can meet.
@@ -147,9 +126,7 @@ class Inference {
   Result<ConnectSchemaPtr> schema_of_array(const Name& name, const JsonNode& node) const {
     if (node.items.empty()) return ConnectSchemaPtr{};
     OUTRIDER_TRY(const JsonNode* sample, sample_of(node));
-    ConnectSchema schema;
-    schema.type = ConnectType::array;
-    schema.optional = true;
+    ConnectSchema schema{.type = ConnectType::array, .optional = true};
     if (sample->kind == Kind::object) {
       OUTRIDER_TRY(schema.value_schema, schema_of_members(name, node));
     } else {

@@ -163,29 +163,23 @@ class Importer {
   }
 
   ImportedKey take(const ConnectorSetting& setting) {
-    ImportedKey key{setting.written, KeyBin::ignored, {}};
     const Found found = find(setting.key);
     const bool is_of_router = setting.key.starts_with(router_prefix());
     if (found.rule == nullptr && is_transform_key(setting.key) && !is_of_router) {
-      KeyVerdict verdict = take_transform_key(draft_, setting.key, setting.value);
-      key.bin = verdict.bin;
-      key.matters = verdict.matters;
-      key.note = std::move(verdict.note);
-    } else if (found.rule == nullptr) {
-      key.note = is_unread_converter_key(setting.key)
-                     ? "is read by no converter of this relay"
-                     : "is unknown to Debezium's connector and to Outrider";
-      key.matters = true;
-    } else {
-      KeyVerdict verdict = find_avro_rule(draft_, setting.key) != nullptr
-                               ? take_avro_key(draft_, setting.key, setting.value)
-                               : apply(*found.rule, found.key, setting.value);
-      key.bin = verdict.bin;
-      key.matters = verdict.matters;
-      key.note = verdict.note.empty() ? note_of(*found.rule) : std::move(verdict.note);
-      key.advice = advice_for(found.key);
+      const KeyVerdict verdict = take_transform_key(draft_, setting.key, setting.value);
+      return {setting.written, verdict.bin, verdict.note, verdict.matters};
     }
-    return key;
+    if (found.rule == nullptr) {
+      const char* note = is_unread_converter_key(setting.key)
+                             ? "is read by no converter of this relay"
+                             : "is unknown to Debezium's connector and to Outrider";
+      return {setting.written, kIgnored, note, true};
+    }
+    KeyVerdict verdict = find_avro_rule(draft_, setting.key) != nullptr
+                             ? take_avro_key(draft_, setting.key, setting.value)
+                             : apply(*found.rule, found.key, setting.value);
+    if (verdict.note.empty()) verdict.note = note_of(*found.rule);
+    return {setting.written, verdict.bin, verdict.note, verdict.matters, advice_for(found.key)};
   }
 
   // One key of Debezium Server may stand for three; the one that says most is told.
@@ -408,17 +402,8 @@ class Importer {
 }  // namespace
 
 const char* to_string(KeyBin bin) {
-  switch (bin) {
-    case KeyBin::honoured:
-      return "honoured";
-    case KeyBin::mapped:
-      return "mapped";
-    case KeyBin::ignored:
-      return "ignored";
-    case KeyBin::rejected:
-      break;
-  }
-  return "rejected";
+  constexpr const char* kNames[] = {"honoured", "mapped", "ignored", "rejected"};
+  return kNames[static_cast<std::size_t>(bin)];
 }
 
 Result<> ConnectorImport::check() const {

@@ -53,6 +53,22 @@ constexpr KeyRule ignored_key(std::string_view key, std::string_view why) {
 constexpr KeyRule rejected_key(std::string_view key, std::string_view why) {
   return {key, kRejected, why};
 }
+constexpr KeyRule text_key(std::string_view key, KeyBin bin, std::string_view to) {
+  return {key, bin, {}, KeyForm::text, to};
+}
+constexpr KeyRule number_key(std::string_view key, KeyBin bin, std::string_view to) {
+  return {key, bin, {}, KeyForm::number, to};
+}
+constexpr KeyRule secret_key(std::string_view key, KeyBin bin, std::string_view to) {
+  return {key, bin, {}, KeyForm::secret, to};
+}
+constexpr KeyRule property_key(std::string_view key, std::string_view note = {}) {
+  return {key, kHonoured, note, KeyForm::property};
+}
+constexpr KeyRule hidden_key(KeyRule rule) {
+  rule.hidden = true;
+  return rule;
+}
 /// Becomes a property of librdkafka: `to`, or the one of the same name.
 constexpr KeyRule client_key(std::string_view key, std::string_view to = {}) {
   return {key, to.empty() ? kHonoured : kMapped, {}, KeyForm::client, to.empty() ? key : to};
@@ -65,6 +81,10 @@ constexpr KeyRule custom_key(std::string_view key, KeyBin bin, std::string_view 
 /// For an ignored key whose effect somebody may miss.
 inline KeyVerdict warn_of_key(ImportDraft& /*draft*/, const std::string& /*value*/) {
   return {kIgnored, {}, true};
+}
+
+inline KeyVerdict warn_if_true(ImportDraft& /*draft*/, const std::string& value) {
+  return {kIgnored, {}, is_true(value)};
 }
 
 struct KeySection {

@@ -9,13 +9,13 @@
 #include "debezium/import/routed_topics.h"
 #include "debezium/pattern_list.h"
 #include "debezium/property_word.h"
+#include "debezium/transform_chain.h"
 
 namespace outrider {
 namespace {
 
 constexpr std::string_view kTransforms = "transforms.";
 constexpr std::string_view kPredicates = "predicates.";
-constexpr std::string_view kRouterClass = "io.debezium.transforms.outbox.EventRouter";
 
 /// Transforms that the mapper knows too, at the places where they make sense for an outbox.
 struct KnownTransform {
@@ -24,17 +24,10 @@ struct KnownTransform {
 };
 constexpr std::string_view kDecoderKeys[] = {"type", "fields.null.include"};
 constexpr std::string_view kRegexKeys[] = {"type", "regex", "replacement"};
-constexpr KnownTransform kDecoder = {
-    "io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent",
-    kDecoderKeys};
-constexpr KnownTransform kRegexRouter = {"org.apache.kafka.connect.transforms.RegexRouter",
-                                         kRegexKeys};
+constexpr KnownTransform kDecoder = {kDecoderClass, kDecoderKeys};
+constexpr KnownTransform kRegexRouter = {kRegexRouterClass, kRegexKeys};
 constexpr std::string_view kHeaderKeys[] = {"type", "header", "value.literal"};
-constexpr KnownTransform kHeaderInserter = {"org.apache.kafka.connect.transforms.InsertHeader",
-                                            kHeaderKeys};
-
-/// What a topic becomes that a pattern matches: no topic has such a byte.
-constexpr char kMatched[] = "\x01";
+constexpr KnownTransform kHeaderInserter = {kInsertHeaderClass, kHeaderKeys};
 
 /// "a" of "transforms.a.type".
 std::string alias_of(std::string_view key, std::string_view prefix) {
@@ -74,7 +67,7 @@ Result<std::optional<TopicMatch>> topics_of(const ImportDraft& draft, const std:
     return std::nullopt;
   }
   const std::string key = "predicates." + predicate_of(draft, alias) + ".pattern";
-  Result<TopicPattern> pattern = TopicPattern::create(draft.value_of(key), kMatched);
+  Result<TopicPattern> pattern = TopicPattern::create(draft.value_of(key), "");
   if (!pattern) {
     return fail(in_words_of(std::move(pattern).error(), key));
   }
@@ -137,10 +130,7 @@ bool sees_no_event(const ImportDraft& draft, const std::string& alias,
   }
   Result<std::optional<TopicMatch>> match = topics_of(draft, alias);
   if (!match || !*match) return false;
-  if (topics == nullptr) {
-    const std::string key = "predicates." + predicate_of(draft, alias) + ".pattern";
-    return !may_match_routed_topics(draft, draft.value_of(key), **match);
-  }
+  if (topics == nullptr) return !may_match_routed_topics(draft, **match);
   // Before a pattern has its first match, nothing is known of the topics.
   const auto applies = [&match](const std::string& topic) { return (*match)->applies(topic); };
   return !topics->empty() && std::ranges::none_of(*topics, applies);
@@ -169,12 +159,6 @@ void find_idle_transforms(ImportDraft& draft, const std::vector<QualifiedName>& 
       is_renamed = true;
     }
   }
-}
-
-bool TopicMatch::applies(std::string_view topic) {
-  const Result<std::string_view> made = pattern.apply(topic);
-  const bool matches = made && made->find(kMatched) != std::string_view::npos;
-  return matches != negate;
 }
 
 bool is_transform_key(std::string_view key) {

@@ -35,7 +35,7 @@ struct TopicMatch {
   bool negate = false;
   std::string text = {};  ///< Of the pattern.
 
-  bool applies(std::string_view topic);
+  bool applies(std::string_view topic) { return pattern.matches(topic) != negate; }
 };
 
 /// The router's, over "prefix.schema.table"; nothing: it sees all of them.

@@ -19,54 +19,37 @@ constexpr std::string_view kStrategies =
 constexpr std::string_view kPemOnly =
     "only PEM files are read; convert the store with keytool and openssl, and set its type to PEM";
 
-constexpr KeyRule registry_secret(std::string_view key, std::string_view to,
-                                  std::string_view note = {}) {
-  return {key, kMapped, note, KeyForm::secret, to};
-}
-
-constexpr KeyRule converter_property(std::string_view key, std::string_view note = {}) {
-  return {key, kHonoured, note, KeyForm::property};
-}
-
 constexpr KeyRule kAvroKeys[] = {
-    registry_secret("schema.registry.url", "schema_registry.url"),
-    converter_property("auto.register.schemas"),
-    converter_property("normalize.schemas"),
-    converter_property("connect.meta.data"),
-    converter_property("scrub.invalid.names"),
-    converter_property("key.subject.name.strategy", kStrategies),
-    converter_property("value.subject.name.strategy", kStrategies),
+    secret_key("schema.registry.url", kMapped, "schema_registry.url"),
+    property_key("auto.register.schemas"),
+    property_key("normalize.schemas"),
+    property_key("connect.meta.data"),
+    property_key("scrub.invalid.names"),
+    property_key("key.subject.name.strategy", kStrategies),
+    property_key("value.subject.name.strategy", kStrategies),
     {.key = "basic.auth.credentials.source",
      .bin = kHonoured,
      .note = "URL or USER_INFO",
      .words = "url user_info"},
-    registry_secret("basic.auth.user.info", "schema_registry.user_info"),
+    secret_key("basic.auth.user.info", kMapped, "schema_registry.user_info"),
     {.key = "bearer.auth.credentials.source",
      .bin = kHonoured,
      .note = "STATIC_TOKEN; a token in a file may be replaced at any time",
      .words = "static_token"},
-    registry_secret("bearer.auth.token", "schema_registry.token"),
-    registry_secret("request.header.*", kRegistryHeaders),
-    {"schema.registry.ssl.truststore.location",
-     kMapped,
-     {},
-     KeyForm::text,
-     "schema_registry.ca_file"},
-    {"schema.registry.ssl.keystore.location",
-     kMapped,
-     {},
-     KeyForm::text,
-     "schema_registry.certificate_file"},
+    secret_key("bearer.auth.token", kMapped, "schema_registry.token"),
+    secret_key("request.header.*", kMapped, kRegistryHeaders),
+    text_key("schema.registry.ssl.truststore.location", kMapped, "schema_registry.ca_file"),
+    text_key("schema.registry.ssl.keystore.location", kMapped, "schema_registry.certificate_file"),
     {.key = "schema.registry.ssl.truststore.type", .bin = kHonoured, .note = "PEM", .words = "pem"},
     {.key = "schema.registry.ssl.keystore.type", .bin = kHonoured, .note = "PEM", .words = "pem"},
-    registry_secret("schema.registry.ssl.key.password", "schema_registry.key_password"),
+    secret_key("schema.registry.ssl.key.password", kMapped, "schema_registry.key_password"),
     ignored_key("schema.registry.ssl.truststore.password", "a PEM file has none"),
     ignored_key("schema.registry.ssl.keystore.password", "a PEM file has none"),
     rejected_key("schema.registry.ssl.truststore.*", "name a PEM file in truststore.location"),
     rejected_key("schema.registry.ssl.keystore.*", "name a PEM file in keystore.location"),
     custom_key("schema.registry.ssl.*", kIgnored,
                "is for Java's TLS; the host's name is always checked", warn_of_key),
-    {"http.read.timeout.ms", kMapped, {}, KeyForm::number, "schema_registry.timeout_ms"},
+    number_key("http.read.timeout.ms", kMapped, "schema_registry.timeout_ms"),
     rejected_key("use.latest.version", kForeignSchema),
     rejected_key("use.schema.id", kForeignSchema),
     rejected_key("use.latest.with.metadata", kForeignSchema),

@@ -46,15 +46,11 @@ KeyVerdict take_http_login(ImportDraft& draft, const std::string& type) {
   return {};
 }
 
-constexpr KeyRule http_login_key(std::string_view key, std::string_view to, bool hidden) {
-  return {.key = key, .bin = kHonoured, .form = KeyForm::secret, .to = to, .hidden = hidden};
-}
-
 constexpr std::string_view kHttpRetries = "an outage is waited out, with growing pauses";
 
 constexpr KeyRule kHttpKeys[] = {
     custom_key("url", kHonoured, "webhook.url; the variable K_SINK overrides it", take_http_url),
-    {.key = "timeout.ms", .bin = kHonoured, .form = KeyForm::number, .to = "webhook.timeout_ms"},
+    number_key("timeout.ms", kHonoured, "webhook.timeout_ms"),
     ignored_key("retries", kHttpRetries),
     ignored_key("retry.interval.ms", kHttpRetries),
     custom_key("headers.prefix", kHonoured, "webhook.header_prefix", take_header_prefix),
@@ -69,14 +65,12 @@ constexpr KeyRule kHttpKeys[] = {
      .note = "standard-webhooks or oauth2; jwt is rejected",
      .take = take_http_login,
      .words = "standard-webhooks oauth2 jwt"},
-    http_login_key("authentication.webhook.secret", "webhook.secret", true),
-    http_login_key("authentication.oauth2.client-id", "webhook.oauth.client_id", false),
-    http_login_key("authentication.oauth2.client-secret", "webhook.oauth.client_secret", true),
-    http_login_key("authentication.oauth2.token-url", "webhook.oauth.token_url", false),
-    {.key = "authentication.oauth2.scope",
-     .bin = kHonoured,
-     .form = KeyForm::text,
-     .to = "webhook.oauth.scope"},
+    hidden_key(secret_key("authentication.webhook.secret", kHonoured, "webhook.secret")),
+    secret_key("authentication.oauth2.client-id", kHonoured, "webhook.oauth.client_id"),
+    hidden_key(secret_key("authentication.oauth2.client-secret", kHonoured,
+                          "webhook.oauth.client_secret")),
+    secret_key("authentication.oauth2.token-url", kHonoured, "webhook.oauth.token_url"),
+    text_key("authentication.oauth2.scope", kHonoured, "webhook.oauth.scope"),
     custom_key("*", kIgnored, "is not a key that Debezium Server's sink reads", warn_of_key),
 };
 

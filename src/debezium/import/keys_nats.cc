@@ -17,20 +17,16 @@ KeyVerdict refuse_nats_keystore(ImportDraft& /*draft*/, const std::string& /*val
           "files"};
 }
 
-constexpr KeyRule nats_key(std::string_view key, std::string_view to, bool hidden) {
-  return {.key = key, .bin = kHonoured, .form = KeyForm::secret, .to = to, .hidden = hidden};
-}
-
 constexpr std::string_view kNatsStream = "the relay creates no stream";
 
 constexpr KeyRule kNatsKeys[] = {
-    nats_key("url", "nats.servers", true),
-    nats_key("auth.user", "nats.username", false),
-    nats_key("auth.password", "nats.password", true),
-    nats_key("auth.jwt", "nats.jwt", true),
-    nats_key("auth.seed", "nats.seed", true),
+    hidden_key(secret_key("url", kHonoured, "nats.servers")),
+    secret_key("auth.user", kHonoured, "nats.username"),
+    hidden_key(secret_key("auth.password", kHonoured, "nats.password")),
+    hidden_key(secret_key("auth.jwt", kHonoured, "nats.jwt")),
+    hidden_key(secret_key("auth.seed", kHonoured, "nats.seed")),
     custom_key("auth.tls.*", kRejected, "use PEM files", refuse_nats_keystore),
-    {.key = "async.timeout.ms", .bin = kHonoured, .form = KeyForm::number, .to = "nats.timeout_ms"},
+    number_key("async.timeout.ms", kHonoured, "nats.timeout_ms"),
     ignored_key("async.enabled", "keys are sent side by side"),
     ignored_key("sync.*", "an outage is waited out"),
     custom_key("create-stream", kIgnored, kNatsStream, take_create_stream),

@@ -10,7 +10,6 @@
 namespace outrider {
 namespace {
 
-constexpr KeyForm kNumber = KeyForm::number;
 constexpr KeyForm kSecret = KeyForm::secret;
 constexpr KeyForm kClient = KeyForm::client;
 
@@ -94,10 +93,6 @@ KeyVerdict take_serializer(ImportDraft& /*draft*/, const std::string& value) {
   return {kIgnored, "is Java code; records have the converter's bytes, not this class's", true};
 }
 
-KeyVerdict take_ignore_keys(ImportDraft& /*draft*/, const std::string& value) {
-  return {kIgnored, {}, is_true(value)};
-}
-
 KeyVerdict take_store_type(ImportDraft& /*draft*/, const std::string& value) {
   return is_word(value, "pem") ? KeyVerdict{kHonoured, {}}
                                : KeyVerdict{kRejected,
@@ -135,10 +130,7 @@ KeyVerdict take_requests(ImportDraft& draft, const std::string& value) {
 }
 
 constexpr KeyRule kOperationKeys[] = {
-    {.key = "bootstrap.servers",
-     .bin = kHonoured,
-     .form = kSecret,
-     .to = "kafka.bootstrap_servers"},
+    secret_key("bootstrap.servers", kHonoured, "kafka.bootstrap_servers"),
     ignored_key("tasks.max", "a slot has only one reader"),
     {.key = "errors.tolerance",
      .bin = kMapped,
@@ -146,10 +138,7 @@ constexpr KeyRule kOperationKeys[] = {
              "warning while the dead-letter table is missing",
      .standard = "none",
      .take = take_tolerance},
-    {.key = "errors.deadletterqueue.topic.name",
-     .bin = kHonoured,
-     .form = KeyForm::text,
-     .to = "dead_letters.topic"},
+    text_key("errors.deadletterqueue.topic.name", kHonoured, "dead_letters.topic"),
     ignored_key("errors.deadletterqueue.*", "each dead letter records its error"),
     ignored_key("errors.log.*", "a refused row is always logged, its payload never"),
     ignored_key("event.processing.failure.handling.mode", "errors.tolerance decides"),
@@ -160,24 +149,16 @@ constexpr KeyRule kOperationKeys[] = {
      .take = take_exactly_once,
      .words = "requested required"},
     ignored_key("transaction.boundary*", "delivery.transaction_ms bounds a Kafka transaction"),
-    {.key = "topic.creation.default.partitions",
-     .bin = kHonoured,
-     .form = kNumber,
-     .to = "kafka.topics.partitions"},
-    {.key = "topic.creation.default.replication.factor",
-     .bin = kHonoured,
-     .form = kNumber,
-     .to = "kafka.topics.replication_factor"},
+    number_key("topic.creation.default.partitions", kHonoured, "kafka.topics.partitions"),
+    number_key("topic.creation.default.replication.factor", kHonoured,
+               "kafka.topics.replication_factor"),
     {.key = "topic.creation.default.*",
      .bin = kHonoured,
      .note = "kafka.topics.config",
      .form = KeyForm::topic},
     ignored_key("topic.creation.*",
                 "there is one rule for all topics; create those that differ yourself"),
-    {.key = "max.queue.size",
-     .bin = kMapped,
-     .form = kNumber,
-     .to = "limits.in_flight_records_max"},
+    number_key("max.queue.size", kMapped, "limits.in_flight_records_max"),
     custom_key("max.queue.size.in.bytes", kMapped, "limits.in_flight_bytes_max", take_queue_bytes),
     ignored_key("max.batch.size", "a row is sent as soon as it is read"),
     ignored_key("poll.*", "a row is sent as soon as it is read"),
@@ -226,17 +207,14 @@ constexpr KeyRule kProducerKeys[] = {
     ignored_key("max.block.ms", "a full queue pauses the reading"),
     ignored_key("buffer.memory", kLimits),
     ignored_key("transactional.id", "it is made from the slot's name"),
-    {.key = "transaction.timeout.ms",
-     .bin = kMapped,
-     .form = kNumber,
-     .to = "delivery.transaction_timeout_ms"},
+    number_key("transaction.timeout.ms", kMapped, "delivery.transaction_timeout_ms"),
     custom_key("key.serializer", kIgnored, "converters make the bytes", take_serializer),
     custom_key("value.serializer", kIgnored, "converters make the bytes", take_serializer),
     custom_key("partitioner.class", kHonoured,
                "keys go where Java's own partitioner puts them; another one is refused",
                take_partitioner),
     custom_key("partitioner.ignore.keys", kIgnored, "the key always chooses the partition",
-               take_ignore_keys),
+               warn_if_true),
     ignored_key("partitioner.*", "is about records without a key"),
     rejected_key("interceptor.classes", "is Java code"),
     ignored_key("metric*", kByLog),
@@ -276,11 +254,8 @@ constexpr KeyRule kProducerKeys[] = {
                "kafka.properties, with method oidc; a file: URL becomes kafka.oauth.token_file",
                take_token_endpoint),
     client_key("sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.id"),
-    {.key = "sasl.oauthbearer.client.credentials.client.secret",
-     .bin = kMapped,
-     .form = kClient,
-     .to = "sasl.oauthbearer.client.secret",
-     .hidden = true},
+    hidden_key(client_key("sasl.oauthbearer.client.credentials.client.secret",
+                          "sasl.oauthbearer.client.secret")),
     client_key("sasl.oauthbearer.scope"),
     ignored_key("sasl.login.refresh.*", "a token is renewed after four fifths of its lifetime"),
     client_key("sasl.kerberos.service.name"),
@@ -293,18 +268,10 @@ constexpr KeyRule kProducerKeys[] = {
     custom_key("ssl.keystore.location", kMapped,
                "ssl.certificate.location and ssl.key.location in kafka.properties", take_keystore),
     client_key("ssl.keystore.certificate.chain", "ssl.certificate.pem"),
-    {.key = "ssl.keystore.key",
-     .bin = kMapped,
-     .form = kClient,
-     .to = "ssl.key.pem",
-     .hidden = true},
+    hidden_key(client_key("ssl.keystore.key", "ssl.key.pem")),
     custom_key("ssl.keystore.type", kHonoured, "PEM; others have to be converted", take_store_type),
     ignored_key("ssl.keystore.password", "a PEM file has none"),
-    {.key = "ssl.key.password",
-     .bin = kHonoured,
-     .form = kClient,
-     .to = "ssl.key.password",
-     .hidden = true},
+    hidden_key(client_key("ssl.key.password")),
     client_key("ssl.cipher.suites"),
     custom_key("ssl.endpoint.identification.algorithm", kHonoured,
                "kafka.properties; empty becomes none", take_endpoint_check),

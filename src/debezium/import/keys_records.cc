@@ -9,7 +9,6 @@
 namespace outrider {
 namespace {
 
-constexpr KeyForm kProperty = KeyForm::property;
 constexpr std::string_view kTables = "outbox.tables and outbox.exclude_tables";
 
 KeyVerdict take_skipped(ImportDraft& draft, const std::string& value) {
@@ -28,10 +27,6 @@ KeyVerdict take_skipped(ImportDraft& draft, const std::string& value) {
         "if the publication has them, and the one that the relay makes has inserts only");
   }
   return {};
-}
-
-KeyVerdict take_transaction_metadata(ImportDraft& /*draft*/, const std::string& value) {
-  return {kIgnored, {}, is_true(value)};
 }
 
 constexpr std::string_view kSourceTypes =
@@ -67,7 +62,12 @@ KeyVerdict take_columns(ImportDraft& draft, const std::string& value) {
                         : KeyVerdict{kIgnored, "names no column of an outbox table"};
 }
 
-KeyVerdict take_value_converter(ImportDraft& draft, const std::string& value, const char* key) {
+constexpr char kKeyConverter[] = "key.converter";
+constexpr char kValueConverter[] = "value.converter";
+constexpr char kHeaderConverter[] = "header.converter";
+
+template <const char* kKey>
+KeyVerdict take_converter(ImportDraft& draft, const std::string& value) {
   for (std::string_view known : {"org.apache.kafka.connect.storage.StringConverter",
                                  "org.apache.kafka.connect.json.JsonConverter",
                                  "org.apache.kafka.connect.converters.ByteArrayConverter",
@@ -75,12 +75,12 @@ KeyVerdict take_value_converter(ImportDraft& draft, const std::string& value, co
                                  "org.apache.kafka.connect.storage.SimpleHeaderConverter"}) {
     // A worker also takes the name without its package.
     if (value == known || value == known.substr(known.rfind('.') + 1)) {
-      draft.properties[key] = known;
+      draft.properties[kKey] = known;
       return {};
     }
   }
-  if (value == kAvroConverter && std::string_view(key) != "header.converter") {
-    draft.properties[key] = value;
+  if (value == kAvroConverter && std::string_view(kKey) != kHeaderConverter) {
+    draft.properties[kKey] = value;
     return {};
   }
   return {kRejected,
@@ -89,11 +89,12 @@ KeyVerdict take_value_converter(ImportDraft& draft, const std::string& value, co
 }
 
 // Release 0.1.0 ran with any word.
-KeyVerdict take_adjustment(ImportDraft& draft, const std::string& value, const char* key) {
-  if (!read_name_adjustment(KeyValues{{key, value}}, key)) {
+template <const char* kKey>
+KeyVerdict take_adjustment(ImportDraft& draft, const std::string& value) {
+  if (!read_name_adjustment(KeyValues{{kKey, value}}, kKey)) {
     return {kIgnored, "is not none, avro or avro_unicode, so names stay as they are", true};
   }
-  draft.properties[key] = value;
+  draft.properties[kKey] = value;
   return {};
 }
 
@@ -124,8 +125,8 @@ constexpr KeyRule kTableKeys[] = {
                "debezium.properties; only inserts become events, and skipping them is refused",
                take_skipped),
     custom_key("column.propagate.source.type", kIgnored, kSourceTypes, take_source_types),
-    {.key = "column.include.list", .bin = kHonoured, .form = kProperty},
-    {.key = "column.exclude.list", .bin = kHonoured, .form = kProperty},
+    property_key("column.include.list"),
+    property_key("column.exclude.list"),
     custom_key("column.*", kRejected,
                "would change or hide columns of the outbox table; that is done in the SQL that "
                "writes the row",
@@ -136,72 +137,47 @@ constexpr KeyRule kTableKeys[] = {
     ignored_key("skip.messages.without.change", "an insert is a change"),
     ignored_key("schema.refresh.mode", "columns are followed as they change"),
     ignored_key("guardrail.*", "the outbox tables are few"),
-    {.key = "include.unknown.datatypes", .bin = kHonoured, .form = kProperty},
+    property_key("include.unknown.datatypes"),
 };
 
 constexpr KeyRule kRecordKeys[] = {
-    {.key = "topic.prefix", .bin = kHonoured, .form = kProperty},
+    property_key("topic.prefix"),
     custom_key("database.server.name", kMapped,
                "topic.prefix in debezium.properties, its name since Debezium 2.0",
                take_server_name),
-    {.key = "extended.headers.enabled", .bin = kHonoured, .form = kProperty},
-    {.key = "message.prefix.include.list", .bin = kHonoured, .form = kProperty},
-    {.key = "message.prefix.exclude.list", .bin = kHonoured, .form = kProperty},
-    {.key = "time.precision.mode", .bin = kHonoured, .form = kProperty},
-    {.key = "decimal.handling.mode", .bin = kHonoured, .form = kProperty},
-    {.key = "binary.handling.mode", .bin = kHonoured, .form = kProperty},
-    {.key = "hstore.handling.mode", .bin = kHonoured, .form = kProperty},
-    {.key = "interval.handling.mode", .bin = kHonoured, .form = kProperty},
-    {.key = "money.fraction.digits", .bin = kHonoured, .form = kProperty},
-    {.key = "schema.name.adjustment.mode",
-     .bin = kHonoured,
-     .note = "debezium.properties; with avro the prefix `my-shop` begins schema names as `my_shop`",
-     .take =
-         [](ImportDraft& draft, const std::string& value) {
-           return take_adjustment(draft, value, kSchemaNamesKey);
-         }},
-    {.key = "field.name.adjustment.mode",
-     .bin = kHonoured,
-     .note = "debezium.properties; with avro the router's options name the column `trace-id` as "
-             "`trace_id`",
-     .take =
-         [](ImportDraft& draft, const std::string& value) {
-           return take_adjustment(draft, value, kFieldNamesKey);
-         }},
-    {.key = "key.converter",
-     .bin = kHonoured,
-     .note = kConverter,
-     .take =
-         [](ImportDraft& draft, const std::string& value) {
-           return take_value_converter(draft, value, "key.converter");
-         }},
-    {.key = "value.converter",
-     .bin = kHonoured,
-     .note = kConverter,
-     .take =
-         [](ImportDraft& draft, const std::string& value) {
-           return take_value_converter(draft, value, "value.converter");
-         }},
-    {.key = "header.converter",
-     .bin = kHonoured,
-     .note = "debezium.properties; also SimpleHeaderConverter, the default",
-     .take =
-         [](ImportDraft& draft, const std::string& value) {
-           return take_value_converter(draft, value, "header.converter");
-         }},
-    {.key = "key.converter.*", .bin = kHonoured, .form = kProperty},
-    {.key = "value.converter.*", .bin = kHonoured, .form = kProperty},
-    {.key = "header.converter.*", .bin = kHonoured, .form = kProperty},
+    property_key("extended.headers.enabled"),
+    property_key("message.prefix.include.list"),
+    property_key("message.prefix.exclude.list"),
+    property_key("time.precision.mode"),
+    property_key("decimal.handling.mode"),
+    property_key("binary.handling.mode"),
+    property_key("hstore.handling.mode"),
+    property_key("interval.handling.mode"),
+    property_key("money.fraction.digits"),
+    custom_key(
+        "schema.name.adjustment.mode", kHonoured,
+        "debezium.properties; with avro the prefix `my-shop` begins schema names as `my_shop`",
+        take_adjustment<kSchemaNamesKey>),
+    custom_key("field.name.adjustment.mode", kHonoured,
+               "debezium.properties; with avro the router's options name the column `trace-id` as "
+               "`trace_id`",
+               take_adjustment<kFieldNamesKey>),
+    custom_key("key.converter", kHonoured, kConverter, take_converter<kKeyConverter>),
+    custom_key("value.converter", kHonoured, kConverter, take_converter<kValueConverter>),
+    custom_key("header.converter", kHonoured,
+               "debezium.properties; also SimpleHeaderConverter, the default",
+               take_converter<kHeaderConverter>),
+    property_key("key.converter.*"),
+    property_key("value.converter.*"),
+    property_key("header.converter.*"),
     rejected_key("converters", "is Java code; write the column as it is meant"),
     rejected_key("post.processors", "is Java code"),
     custom_key("provide.transaction.metadata", kIgnored,
                "nothing is written to the topic of BEGIN and END; the router drops what else it "
                "adds",
-               take_transaction_metadata),
-    {.key = kTelemetryKey,
-     .bin = kHonoured,
-     .note = "add it with true if the Connect process ran OpenTelemetry; see Tracing",
-     .form = kProperty},
+               warn_if_true),
+    property_key(kTelemetryKey,
+                 "add it with true if the Connect process ran OpenTelemetry; see Tracing"),
     ignored_key("sourceinfo.struct.maker", "no record carries it"),
     ignored_key("unavailable.value.placeholder", "an insert has every value"),
     ignored_key("include.schema.*", "no record carries it"),
@@ -212,10 +188,7 @@ constexpr KeyRule kRecordKeys[] = {
 };
 
 constexpr KeyRule kRouterKeys[] = {
-    {.key = "type",
-     .bin = kHonoured,
-     .note = "finds the Outbox Event Router, whatever its alias in `transforms`",
-     .form = kProperty},
+    property_key("type", "finds the Outbox Event Router, whatever its alias in `transforms`"),
     {.key = "predicate",
      .bin = kMapped,
      .note = "a TopicNameMatches chooses the outbox tables; a negated RecordIsTombstone has no "
@@ -231,32 +204,28 @@ constexpr KeyRule kRouterKeys[] = {
                "an update is counted and dropped; with fatal it is a fault, if the publication has "
                "updates at all",
                take_invalid_operation),
-    {.key = "table.field.event.id", .bin = kHonoured, .form = kProperty},
-    {.key = "table.field.event.key", .bin = kHonoured, .form = kProperty},
-    {.key = "table.field.event.type",
-     .bin = kHonoured,
-     .note = "Debezium reads it nowhere; here it names the event in the log",
-     .form = kProperty},
-    {.key = "table.field.event.timestamp", .bin = kHonoured, .form = kProperty},
-    {.key = "table.field.event.payload", .bin = kHonoured, .form = kProperty},
-    {.key = "table.field.event.schema.version", .bin = kHonoured, .form = kProperty},
-    {.key = "table.fields.additional.placement", .bin = kHonoured, .form = kProperty},
-    {.key = "table.field.additional.missing", .bin = kHonoured, .form = kProperty},
-    {.key = "table.expand.json.payload", .bin = kHonoured, .form = kProperty},
-    {.key = "table.json.payload.null.behavior", .bin = kHonoured, .form = kProperty},
-    {.key = "route.by.field", .bin = kHonoured, .form = kProperty},
-    {.key = "route.topic.regex", .bin = kHonoured, .form = kProperty},
-    {.key = "route.topic.replacement", .bin = kHonoured, .form = kProperty},
-    {.key = "route.tombstone.on.empty.payload", .bin = kHonoured, .form = kProperty},
-    {.key = "tracing.span.context.field",
-     .bin = kHonoured,
-     .note = "read only with otel.java.global-autoconfigure.enabled; see Tracing",
-     .form = kProperty},
+    property_key("table.field.event.id"),
+    property_key("table.field.event.key"),
+    property_key("table.field.event.type",
+                 "Debezium reads it nowhere; here it names the event in the log"),
+    property_key("table.field.event.timestamp"),
+    property_key("table.field.event.payload"),
+    property_key("table.field.event.schema.version"),
+    property_key("table.fields.additional.placement"),
+    property_key("table.field.additional.missing"),
+    property_key("table.expand.json.payload"),
+    property_key("table.json.payload.null.behavior"),
+    property_key("route.by.field"),
+    property_key("route.topic.regex"),
+    property_key("route.topic.replacement"),
+    property_key("route.tombstone.on.empty.payload"),
+    property_key("tracing.span.context.field",
+                 "read only with otel.java.global-autoconfigure.enabled; see Tracing"),
     ignored_key("tracing.operation.name", "names a span, and none are made"),
     custom_key("tracing.with.context.field.only", kIgnored,
                "a row without a trace context gets no trace headers either way; see Tracing",
                take_untraced),
-    {.key = "field.name.adjustment.mode", .bin = kHonoured, .form = kProperty},
+    property_key("field.name.adjustment.mode"),
     // What Debezium 3.6 does not read.
     ignored_key("table.fields.additional.error.on.missing",
                 "Debezium dropped it with 3.6: table.field.additional.missing took its place"),

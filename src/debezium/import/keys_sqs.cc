@@ -30,12 +30,9 @@ KeyVerdict take_message_group(ImportDraft& draft, const std::string& value) {
 
 constexpr KeyRule kSqsKeys[] = {
     custom_key("queue.url", kHonoured, "sqs.queue_url", take_queue_url),
-    {.key = "region", .bin = kHonoured, .form = KeyForm::text, .to = "sqs.aws_region"},
-    {.key = "endpoint", .bin = kHonoured, .form = KeyForm::text, .to = "sqs.endpoint"},
-    {.key = "credentials.profile",
-     .bin = kHonoured,
-     .form = KeyForm::text,
-     .to = "sqs.aws_profile"},
+    text_key("region", kHonoured, "sqs.aws_region"),
+    text_key("endpoint", kHonoured, "sqs.endpoint"),
+    text_key("credentials.profile", kHonoured, "sqs.aws_profile"),
     custom_key("fifo.message.group.id", kHonoured,
                "sqs.message_group_id, by default cdc-group; empty makes each key a group",
                take_message_group),

@@ -38,10 +38,9 @@ std::size_t atom_length(std::string_view regex) {
 }
 
 std::optional<bool> atom_matches(std::string_view atom, std::string_view text) {
-  constexpr std::string_view kSign = "\x01";
-  Result<TopicPattern> pattern = TopicPattern::create(std::string(atom), std::string(kSign));
+  Result<TopicPattern> pattern = TopicPattern::create(std::string(atom), "");
   if (!pattern) return std::nullopt;
-  return pattern->apply(text).value_or("") == kSign;
+  return pattern->matches(text);
 }
 
 bool add_rests(std::string_view regex, char c, Rests& rests);

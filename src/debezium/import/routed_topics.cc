@@ -55,8 +55,8 @@ bool may_begin_alike(std::string_view start, std::string_view routed) {
 
 }  // namespace
 
-bool may_match_routed_topics(const ImportDraft& draft, std::string_view pattern,
-                             TopicMatch& match) {
+bool may_match_routed_topics(const ImportDraft& draft, TopicMatch& match) {
+  const std::string_view pattern = match.text;
   const std::string routed = routed_start(draft);
   if (match.negate) {
     const bool takes_any_end = pattern.ends_with(".*") && !pattern.ends_with("\\.*") &&

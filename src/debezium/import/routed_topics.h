@@ -4,14 +4,11 @@
 // An undecidable case counts as a match. Pure.
 #pragma once
 
-#include <string_view>
-
 #include "debezium/import/import_transforms.h"
 
 namespace outrider {
 
-/// Whether the predicate `match`, compiled from `pattern`, may be true of a topic that the outbox
-/// router produces.
-bool may_match_routed_topics(const ImportDraft& draft, std::string_view pattern, TopicMatch& match);
+/// Whether the predicate may be true of a topic that the outbox router produces.
+bool may_match_routed_topics(const ImportDraft& draft, TopicMatch& match);
 
 }  // namespace outrider

@@ -5,6 +5,7 @@
 #include <array>
 #include <string_view>
 
+#include "debezium/postgres_text.h"
 #include "outrider/base/calendar.h"
 
 namespace outrider {
@@ -25,11 +26,6 @@ CivilDate julian_date(std::int64_t epoch_days) {
           days - (march_month * 153 + 2) / 5 + 1};
 }
 
-std::string clock_text(std::int64_t ms_of_day) {
-  const std::int64_t seconds = ms_of_day / 1000;
-  return fmt::format("{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
-}
-
 }  // namespace
 
 std::string java_date_text(std::int64_t epoch_ms) {
@@ -42,13 +38,13 @@ std::string java_date_text(std::int64_t epoch_ms) {
   return fmt::format("{} {} {:02} {} UTC {}",
                      kWeekdays[static_cast<std::size_t>(days - floor_divide(days, 7) * 7)],
                      kMonths[static_cast<std::size_t>(day.month - 1)], day.day,
-                     clock_text(epoch_ms - days * kDayMs), day.year);
+                     iso_time((epoch_ms - days * kDayMs) * 1000, 0), day.year);
 }
 
 std::string java_header_date(std::int64_t epoch_ms) {
   const std::int64_t days = floor_divide(epoch_ms, kDayMs);
   const std::int64_t ms_of_day = epoch_ms - days * kDayMs;
-  const std::string clock = fmt::format("{}.{:03}Z", clock_text(ms_of_day), ms_of_day % 1000);
+  const std::string clock = iso_time(ms_of_day * 1000, 3) + "Z";
   if (epoch_ms < kDayMs) return clock;
   const CivilDate day = civil_date(days);
   const std::string date = fmt::format("{:04}-{:02}-{:02}", day.year, day.month, day.day);

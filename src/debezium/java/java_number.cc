@@ -1,43 +1,16 @@
 #include <cstdint>
-#include <string_view>
 
 #include "debezium/java/java_number.h"
+#include "debezium/java/java_values.h"
 
 namespace outrider {
 std::string java_decimal_text(const ConnectDecimal& value) {
-  std::string_view digits = value.unscaled;
-  std::string text;
-  if (digits.starts_with('-')) {
-    text = "-";
-    digits.remove_prefix(1);
-  }
-  const auto size = static_cast<std::int64_t>(digits.size());
-  const std::int64_t scale = value.scale;
-  const std::int64_t exponent = size - 1 - scale;
-  if (scale == 0) {
-    text += digits;
-  } else if (scale > 0 && exponent >= -6) {
-    if (size > scale) {
-      text += digits.substr(0, static_cast<std::size_t>(size - scale));
-      text += '.';
-      text += digits.substr(static_cast<std::size_t>(size - scale));
-    } else {
-      text += "0.";
-      text.append(static_cast<std::size_t>(scale - size), '0');
-      text += digits;
-    }
-  } else {
-    text += digits.substr(0, 1);
-    if (size > 1) {
-      text += '.';
-      text += digits.substr(1);
-    }
-    if (exponent != 0) {
-      text += exponent > 0 ? "E+" : "E";
-      text += std::to_string(exponent);
-    }
-  }
-  return text;
+  const auto size = static_cast<std::int32_t>(value.unscaled.size());
+  const std::int32_t after_first = size - (value.unscaled.starts_with('-') ? 2 : 1);
+  const std::int64_t exponent = std::int64_t{after_first} - value.scale;
+  if (value.scale == 0 || (value.scale > 0 && exponent >= -6)) return plain_text(value);
+  return plain_text({value.unscaled, after_first}) + (exponent > 0 ? "E+" : "E") +
+         std::to_string(exponent);
 }
 
 }  // namespace outrider

@@ -175,23 +175,4 @@ std::vector<std::size_t> hash_map_order(const HstorePairs& pairs) {
   return hash_order(hashes);
 }
 
-void append_json_text(std::string& json, std::string_view text) {
-  constexpr std::string_view kShort = "\"\\\b\f\n\r\t";
-  constexpr std::string_view kLetters = "\"\\bfnrt";
-  json += '"';
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (const std::size_t at = kShort.find(c); at != std::string_view::npos) {
-      json += '\\';
-      json += kLetters[at];
-    } else if (byte < 0x20) {
-      json += byte < 0x10 ? "\\u000" : "\\u001";
-      json += "0123456789ABCDEF"[byte & 15U];
-    } else {
-      json += c;
-    }
-  }
-  json += '"';
-}
-
 }  // namespace outrider

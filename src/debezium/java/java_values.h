@@ -50,7 +50,4 @@ std::uint32_t java_hash(std::string_view text);
 std::vector<std::size_t> hash_order(const std::vector<std::uint32_t>& hashes);
 std::vector<std::size_t> hash_map_order(const HstorePairs& pairs);
 
-/// `text` in quotes as Jackson escapes it.
-void append_json_text(std::string& json, std::string_view text);
-
 }  // namespace outrider

@@ -5,19 +5,20 @@
 #include <cstdint>
 
 #include "outrider/base/text.h"
+#include "outrider/base/text_scanner.h"
 #include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
 
-class JaasReader {
+class JaasReader : TextScanner {
  public:
-  explicit JaasReader(std::string_view text) : rest_(text) {}
+  explicit JaasReader(std::string_view text) : TextScanner(text) {}
 
   /// Skips whitespace and comments, and returns whether any text remains.
   bool has_more() {
     for (;;) {
-      while (!rest_.empty() && is_space(rest_.front())) next();
+      while (is_space(peek())) next();
       if (!rest_.starts_with("//") && !rest_.starts_with("/*")) return !rest_.empty();
       const std::string_view close = rest_[1] == '/' ? "\n" : "*/";
       const std::size_t end = rest_.find(close, 2);
@@ -40,15 +41,7 @@ class JaasReader {
   }
 
  private:
-  char next() {
-    const char c = rest_.front();
-    rest_.remove_prefix(1);
-    return c;
-  }
-
-  bool at_octal_digit() const {
-    return !rest_.empty() && rest_.front() >= '0' && rest_.front() <= '7';
-  }
+  bool at_octal_digit() const { return peek() >= '0' && peek() <= '7'; }
 
   // Reads a quoted string with the escapes of java.io.StreamTokenizer.
   std::string in_quotes(char quote) {
@@ -74,8 +67,6 @@ class JaasReader {
     }
     return text;
   }
-
-  std::string_view rest_;
 };
 
 }  // namespace

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "debezium/connect/connect_json.h"
+
 namespace outrider {
 namespace {
 
