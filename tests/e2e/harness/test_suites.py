@@ -26,5 +26,5 @@ def test_each_entry_names_a_test():
 
 
 def test_the_commands_select_as_the_comparison_of_test_lists_says():
-    used = re.findall(r'-m "([a-z ]+)\$UNLESS_FULL"', (CHECKOUT / "dev").read_text())
-    assert {f"{one} and not full" for one in used} | {"full"} == set(suites.SELECTIONS.values())
+    used = re.findall(r'tests/e2e -m "([a-z ]+)"', (CHECKOUT / "dev").read_text())
+    assert set(used) == set(suites.SELECTIONS.values())
