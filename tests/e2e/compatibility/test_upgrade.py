@@ -10,7 +10,7 @@ from support.downloads import released
 from support.rigs.changing_outbox import PLAIN, ChangingOutbox
 from support.rigs.control import obeyed, socket_in
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
-from support.rigs.log_messages import GAP_FOUND
+from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
 from support.rigs.neighbours import outrider
 from support.rigs.positions import (
     SPLITTING,
@@ -236,7 +236,10 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
         init(r, binary(), role=r.slot)
         assert trigger_check(r)["verdict"] == "pass"
 
-    r.start().relay.wait_for_log(GAP_FOUND, 60)
+    # The role of that release may not read the table, so the relay cannot see the hidden row.
+    blind = released.SECOND in later_release and not init_again
+    alarm = GAP_POSSIBLE if blind else GAP_FOUND
+    r.start().relay.wait_for_log(alarm, 60)
     last = r.write("last")
     r.wait_confirmed(60)
     assert r.relay.stop() == EXIT_OK
@@ -246,4 +249,4 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     assert [gap.covers(row) for row in (before, hidden, last)] == [False, True, False], gap
     usual = {json.loads(line)["message"] for line in of_the_release}
     alarms = [line for line in r.complaints() if json.loads(line)["message"] not in usual]
-    assert len(alarms) == 1 and GAP_FOUND in alarms[0], alarms
+    assert len(alarms) == 1 and alarm in alarms[0], alarms
