@@ -24,7 +24,11 @@ void set_curl_url(void* curl, const std::string& url, ProxyUse proxy) {
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
   curl_easy_setopt(curl, CURLOPT_USERAGENT, "outrider");
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-  if (proxy == ProxyUse::never) curl_easy_setopt(curl, CURLOPT_PROXY, "");
+  if (proxy == ProxyUse::never) {
+    curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    // Without a list, libcurl searches the environment for one at each request.
+    curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
+  }
 }
 
 CaCertificates trusted_authorities(const std::string& ca_file) {

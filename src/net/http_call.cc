@@ -24,16 +24,21 @@ int hold_or_send(void* time, char* /*peer*/, char* /*own*/, int /*peer_port*/, i
 
 HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::milliseconds timeout,
                    std::size_t answer_bytes_max)
-    : handle_(curl_easy_init()), answer_bytes_max_(answer_bytes_max) {
-  OUTRIDER_CHECK(handle_ != nullptr, "libcurl is started and has memory");
-  set_curl_url(handle_, url,
-               url.starts_with("https:") ? ProxyUse::from_environment : ProxyUse::never);
+    : handle_(curl_easy_init()), parsed_url_(curl_url()), answer_bytes_max_(answer_bytes_max) {
+  OUTRIDER_CHECK(handle_ != nullptr && parsed_url_ != nullptr, "libcurl is started and has memory");
+  const bool secure = url.starts_with("https:");
+  set_curl_url(handle_, url, secure ? ProxyUse::from_environment : ProxyUse::never);
+  // libcurl would parse the URL for each request, which is an eighth of its work.
+  if (curl_url_set(parsed_url_, CURLUPART_URL, url.c_str(), 0) == CURLUE_OK) {
+    curl_easy_setopt(handle_, CURLOPT_CURLU, parsed_url_);
+  }
   // With HTTP/2, libcurl would queue requests for a stream, and one reset would fail them all.
   curl_easy_setopt(handle_, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
   // Omit the CA directory if there is a CA file, or libcurl would parse the file for each
   // connection.
   const std::string& ca_file = tls.authorities.file;
   set_curl_authorities(handle_, ca_file.empty() ? tls.authorities : CaCertificates{ca_file, {}});
+  if (!secure) set_curl_authorities(handle_, {});
   set_curl_client_certificate(handle_, tls.certificate_file, tls.key_file, tls.key_password);
   // A resumed TLS session would keep the certificate that has been replaced.
   curl_easy_setopt(handle_, CURLOPT_SSL_SESSIONID_CACHE, tls.certificate_file.empty() ? 1L : 0L);
@@ -54,9 +59,13 @@ HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::mill
   set_timeout(timeout);
 }
 
-HttpCall::~HttpCall() { curl_easy_cleanup(handle_); }
+HttpCall::~HttpCall() {
+  curl_easy_cleanup(handle_);
+  curl_url_cleanup(parsed_url_);
+}
 
 void HttpCall::set_url(const std::string& url) {
+  curl_easy_setopt(handle_, CURLOPT_CURLU, nullptr);
   curl_easy_setopt(handle_, CURLOPT_URL, url.c_str());
 }
 

@@ -15,6 +15,7 @@
 #include "outrider/base/clock.h"
 
 struct curl_slist;
+struct Curl_URL;
 
 namespace outrider {
 
@@ -71,6 +72,7 @@ class HttpCall {
   static std::size_t on_body(char* bytes, std::size_t one, std::size_t size, void* self);
 
   void* handle_;
+  Curl_URL* parsed_url_;
   const std::size_t answer_bytes_max_;
   bool needs_body_ = true;
   bool only_connects_ = false;

@@ -1,14 +1,13 @@
 #include "sinks/keyed/lane_queues.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "outrider/base/check.h"
 
 namespace outrider {
 namespace {
-
-bool is_younger(const QueuedMessage& a, const QueuedMessage& b) { return a.sequence > b.sequence; }
 
 /// The messages of one send, as they are gathered.
 class Batch {
@@ -113,7 +112,7 @@ std::list<QueuedMessage> LaneQueues::take_followers(const QueuedMessage& queued)
 }
 
 QueuedMessage LaneQueues::take_oldest() {
-  std::pop_heap(ready_.begin(), ready_.end(), is_younger);
+  std::ranges::pop_heap(ready_, std::greater(), &QueuedMessage::sequence);
   QueuedMessage oldest = std::move(ready_.back());
   ready_.pop_back();
   return oldest;
@@ -126,7 +125,7 @@ void LaneQueues::put_back(QueuedMessage queued) {
     return;
   }
   ready_.push_back(std::move(queued));
-  std::push_heap(ready_.begin(), ready_.end(), is_younger);
+  std::ranges::push_heap(ready_, std::greater(), &QueuedMessage::sequence);
 }
 
 void LaneQueues::finish(const QueuedMessage& queued) {

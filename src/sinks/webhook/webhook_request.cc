@@ -21,6 +21,7 @@ namespace {
 
 using Sha256 = std::array<unsigned char, 32>;
 
+constexpr std::size_t kLargeBodyBytes = 1'024;
 constexpr std::string_view kNameMarks = "-._!#$&'*+^`|~";
 /// What CloudEvents leaves unencoded in a value: visible ASCII except '"' and '%'.
 constexpr std::string_view kValueMarks = "-._:/,=+!#$&'()*;<>?@[\\]^`{|}~";
@@ -183,14 +184,15 @@ WebhookRequest WebhookComposer::compose(std::span<const MessagePtr> messages,
   WebhookRequest request{{}, (*first)->record.value.value_or(""), *first};
   std::string& out = request.headers;
   out.reserve(640);
-  // Without "Expect:", libcurl holds a large body back for a second unless the server asks for it.
-  out.append("Expect:\n").append(access.headers);
+  out.append(access.headers);
   std::string_view content_type = config.content_type;
   if (config.batch_events_max > 1) {
     const auto body = std::make_shared<const std::string>(batch_body(messages, config.format));
     request.body = *body;
     request.owner = body;
   }
+  // Without "Expect:", libcurl holds a large body back for a second unless the server asks for it.
+  if (request.body.size() >= kLargeBodyBytes) out += "Expect:\n";
   if (!native) {
     for (const auto& [name, value] : (*first)->record.headers) {
       if (value) add_prefixed(out, name, *value, config);

@@ -133,8 +133,14 @@ TEST(WebhookRequest, DebeziumsFormatHasTheFirstHeadersAndNoTombstones) {
   const WebhookRequest request = request_of(
       config, {event({}, {{"id", "0"}}), event("1", {{"id", "\"a\""}}), event("2", {{"id", "b"}})});
   EXPECT_EQ(request.body, "[1,2]");
-  EXPECT_THAT(request.headers, AllOf(HasSubstr("\nX-DEBEZIUM-ID: ImEi\nContent-Type: application/"),
-                                     Not(HasSubstr("outrider"))));
+  EXPECT_THAT(request.headers,
+              AllOf(testing::StartsWith("X-DEBEZIUM-ID: ImEi\nContent-Type: application/"),
+                    Not(HasSubstr("outrider"))));
+}
+
+TEST(WebhookRequest, ALargeBodyDoesNotWaitForTheServersConsent) {
+  const std::string body(2'000'000, 'x');
+  EXPECT_THAT(request_of(hook_at(), {event(body)}).headers, HasSubstr("Expect:\n"));
 }
 
 TEST(WebhookAnswer, OnlyTheListedStatusesRefuseAnEvent) {
