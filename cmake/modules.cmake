@@ -124,6 +124,23 @@ function(outrider_module name)
   set_property(GLOBAL APPEND PROPERTY OUTRIDER_MODULES ${folder})
 endfunction()
 
+# outrider_file_literal(<variable> <file>): the file's text as a C++ string literal. CMake runs again
+# when the file changes.
+function(outrider_file_literal variable file)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(READ ${file} text)
+  set(${variable} "R\"embedded(${text})embedded\"" PARENT_SCOPE)
+endfunction()
+
+# outrider_embed(<target> <constant> <file>): defines the std::string_view outrider::<constant> as
+# the file's text.
+function(outrider_embed target constant file)
+  outrider_file_literal(literal ${file})
+  set(source ${CMAKE_CURRENT_BINARY_DIR}/generated/${constant}.cc)
+  configure_file(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/embedded_text.cc.in ${source} @ONLY)
+  target_sources(${target} PRIVATE ${source})
+endfunction()
+
 # outrider_sink(<name> <dependency>...): a module with a SinkDriver. outrider_sinks links them all.
 add_library(outrider_sinks INTERFACE)
 function(outrider_sink name)

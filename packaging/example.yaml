@@ -1,7 +1,7 @@
 # Copy to /etc/outrider/NAME.yaml, correct it, and check it:
 #   outrider check-config -c /etc/outrider/NAME.yaml
 # Then: systemctl enable --now outrider@NAME
-# Every option: outrider options, or /usr/share/doc/outrider/docs/reference/configuration.md
+# Every option: outrider options --all, or /usr/share/doc/outrider/docs/reference/configuration.md
 version: 1
 
 # A pipeline that fails leaves the others running; outrider restart starts it again.

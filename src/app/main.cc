@@ -475,6 +475,7 @@ void add_filters(CLI::App& command, CommandFlags& all) {
   add_numbers_and_ids(command, flags);
   command.add_option("--reason", flags.reason, "only this reason: " + letter_reasons());
   command.add_option("--type", flags.type, "only this event type");
+  command.add_option("--for-topic", flags.for_topic, "only those that were meant for this topic");
   command.add_option("--aggregate-id", flags.aggregate_id, "only this aggregate");
   command.add_option("--key", flags.key, "only this parked key");
   add_time_range(command, "only those that last failed", all.since, all.until);
@@ -510,6 +511,7 @@ void add_dead_letters(CLI::App& app, CommandLine& line) {
     add_filters(*command, line.control);
     command->add_flag("--all", flags.all, "all dead letters of the pipeline");
   }
+  discard->add_flag("--yes", flags.yes, "on a terminal, do not ask before --all or a filter");
   retry->add_option("--topic", flags.topic,
                     "send them to this topic instead (not possible for reason unroutable)");
   CLI::App* release = add("release", "retry all dead letters of a parked key, and unblock the key");
@@ -595,12 +597,14 @@ void add_trace(CLI::App& app, CommandLine& line) {
   add_connector_tables(*command, line.flags.connector);
   command->get_option("--table")->needs("--debezium");
   trace::TraceFlags& flags = line.trace;
-  command->add_option("ID,--id", flags.id, "the event's id")->required();
+  command->add_option("ID,--id", flags.id, "the event's id");
   command->add_option("--topic", flags.topics)
       ->description("also search this Kafka topic, for a row that is gone (may be repeated)")
       ->allow_extra_args(false);
+  command->add_option("--key", flags.key, "list the newest events of this key instead")
+      ->excludes("--id", "--topic");
   as_duration(command->add_option("--timeout", flags.timeout_seconds))
-      ->description("give up on Kafka or the dead letters after this long without progress")
+      ->description("give up on Kafka, the dead letters or a key's rows after this long")
       ->capture_default_str()
       ->check(CLI::Range(1, 86'400));
   command->footer(
@@ -618,7 +622,7 @@ void add_tail(CLI::App& app, CommandLine& line) {
       app, line, "tail", "show events as they are delivered or become dead letters", "tail");
   command->group(kRunning);
   trace::TailFlags& flags = line.tail;
-  for (const std::string name : {"id", "type", "topic", "table", "state"}) {
+  for (const std::string name : {"id", "key", "type", "topic", "table", "state"}) {
     command->add_option("--" + name, flags.filters[name],
                         "only events with this " + name + " (may be repeated)");
   }
@@ -688,7 +692,9 @@ void add_commands(CLI::App& app, CommandLine& line) {
     line.code = dsn ? run_demo(line.demo) : report_error(dsn.error());
   });
 #endif
-  add_page(app, "options", "list all configuration options, with type and default", options_help);
+  CLI::App* listing = app.add_subcommand("options", "list the configuration's options");
+  const CLI::Option* all = listing->group(kDocumentation)->add_flag("--all", "also advanced ones");
+  listing->callback([all] { std::fputs(options_help(all->count() > 0).c_str(), stdout); });
   add_page(app, "config-docs", "print docs/reference/configuration.md", configuration_markdown);
   add_page(app, "metrics-docs", "print docs/reference/metrics.md", metrics_markdown);
   add_page(app, "debezium-docs", "print docs/reference/debezium.md", debezium_markdown);

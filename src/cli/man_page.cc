@@ -55,7 +55,7 @@ std::string man_page(const CommandTree& tree, const std::string& version) {
       "from PostgreSQL to a broker or a webhook\n.SH SYNOPSIS\n\\fBoutrider\\fR \\fICOMMAND\\fR "
       "[\\fIFLAGS\\fR]\n.SH DESCRIPTION\n" +
       escaped(tree.help) +
-      ".\nEvery option of the configuration file: \\fBoutrider options\\fR.\n"
+      ".\nThe options of the configuration file: \\fBoutrider options\\fR.\n"
       ".SH OPTIONS\n" +
       options_text(tree) + ".SH COMMANDS\n";
   for (const CommandTree& each : tree.commands) add_command(each, each.name, tree.footer, text);

@@ -58,33 +58,28 @@ const Option* find_option(std::string_view path) {
 
 const std::vector<Section>& sections() {
   static const std::string pipelines =
-      "A list, at least one. A pipeline is one database, one slot, one set of outbox tables and "
-      "one sink: it has exactly one of the sections " +
-      sink_section_names() +
-      ". Pipelines share nothing but the process; see `on_pipeline_failure`.";
+      "Each pipeline has exactly one of the sections " + sink_section_names() + ".";
   static const std::vector<Section> rows = with_sink_sections({
-      {"", "The file begins with its version."},
-      {"log", "Log lines go to standard error. They never hold payloads, headers or secrets."},
-      {"http", "One small endpoint for the whole process."},
-      {"control", "How the commands that talk to a running relay find it."},
+      {"", ""},
+      {"log", "The log goes to standard error, and never has payloads, headers or secrets."},
+      {"http", "See [Health checks](../operations/running.md#health-checks)."},
+      {"control", "See [Commands](../operations/running.md#commands)."},
       {"pipelines[]", pipelines},
-      {"pipelines[].source", "The PostgreSQL side: connection, slot, plugin and timing."},
+      {"pipelines[].source", ""},
       {"pipelines[].source.polling", "Only for [polling](../guides/polling.md)."},
-      {"pipelines[].outbox", "Which tables are the outbox, and what else goes into a record."},
+      {"pipelines[].outbox", "See [Record format](records.md)."},
       {"pipelines[].outbox.columns",
-       "Needed only where the table's columns have names that are not recognised. All but `id` may "
-       "be `column->member`, [inside a JSON column](records.md#inside-a-json-column)."},
+       "Each names the [column](records.md#columns) that holds a value."},
       {"pipelines[].outbox.messages", "Events written as [logical messages](records.md#messages)."},
-      {"pipelines[].outbox.cloudevents", "Adds the headers of CloudEvents 1.0."},
+      {"pipelines[].outbox.cloudevents", ""},
       {"pipelines[].filter", "See [Several destinations](../guides/filters.md)."},
       {"pipelines[].route", "How an event gets its [topic](../sinks/overview.md#topics)."},
       {"pipelines[].debezium", "See [Debezium compatibility](debezium.md)."},
       {"pipelines[].schema_registry", "See [Schema registry](../guides/schema-registry.md)."},
       {"pipelines[].delivery", "See [Delivery guarantees](../concepts/delivery.md)."},
-      {"pipelines[].dead_letters",
-       "What happens to a [row that cannot be sent](../concepts/dead-letters.md)."},
+      {"pipelines[].dead_letters", "See [Dead letters](../concepts/dead-letters.md)."},
       {"pipelines[].cleanup", "See [Removing old rows](../operations/cleanup.md)."},
-      {"pipelines[].limits", "Bounds on memory and time. SIGHUP applies changes to them."},
+      {"pipelines[].limits", ""},
   });
   return rows;
 }

@@ -71,6 +71,7 @@ struct OptionRule {
   bool hidden = false;         ///< A secret as a whole: unless it is references, print masks it.
   bool commas = false;         ///< A text of several with commas, which may be written as a list.
   bool has_placeholders = false;  ///< ${NAME} may be its own syntax (expansion.h).
+  bool advanced = false;          ///< Few need it, so help and manual list it apart.
 };
 
 struct Option {

@@ -4,38 +4,15 @@
 
 #include "metrics/pipeline_metrics.h"
 #include "outrider/base/clock.h"
+#include "outrider/base/markdown.h"
 #include "outrider/base/text.h"
 #include "outrider/observe/metrics.h"
 
 namespace outrider {
+
+extern const std::string_view kMetricsPage;  // metrics.md.in
+
 namespace {
-
-constexpr char kIntro[] = R"(# Metrics
-
-<!-- Made from the registered families. Do not edit; run: )"
-                          R"(outrider metrics-docs > docs/reference/metrics.md -->
-
-`GET /metrics` on `http.listen` returns Prometheus text. Counters restart with the process, and a
-series appears when it first has a value. Labels taken from data are bounded (most at 200 sets a
-pipeline), and the rest is counted under `other`. [Alerts](../operations/alerts.md) says how to
-react.
-
-Most values are the relay's own. The others name one of these sources. While it is unavailable the
-series disappears, and its age metric remains:
-
-- **server**: queried every `source.watch_interval_ms`, also by standbys
-  (`outbox_slot_seen_age_seconds`).
-- **table**: counted every 10 s by the active relay (`outbox_dead_letters_seen_age_seconds`).
-- **client**: librdkafka's statistics, every 5 s, dropped after 15 s or with the producer
-  (`outbox_kafka_statistics_age_seconds`).
-
-For lag, watch `outbox_oldest_unconfirmed_age_seconds`. It is exact while the broker is down or a
-row is held, and an upper bound while the database is unreachable or only standbys run. A stopped or
-frozen relay shows as `up` 0. Only a pipeline with Kafka has the `outbox_kafka_` series.
-
-| metric | type | labels | meaning |
----|---|---|---|
-)";
 
 /// By the names, so that a family says it where it is registered.
 const char* source_of(const MetricInfo& family) {
@@ -59,14 +36,16 @@ std::string metrics_markdown() {
   MetricsRegistry registry;
   const SystemClock clock;
   const PipelineMetrics metrics(registry, clock);
-  std::string out = kIntro;
-  for (const MetricInfo& family : registry.families()) {
-    const std::string labels =
-        join(family.labels, ", ", [](const std::string& label) { return "`" + label + "`"; });
-    out += "| `" + family.name + "` | " + to_string(family.type) + " | " + labels + " | " +
-           source_of(family) + family.help + " |\n";
+  std::string of_pipeline = markdown::head({"metric", "type", "labels", "meaning"});
+  std::string of_process = of_pipeline;
+  for (MetricInfo family : registry.families()) {
+    std::string& table = std::erase(family.labels, "pipeline") > 0 ? of_pipeline : of_process;
+    table +=
+        markdown::row({markdown::code(family.name), to_string(family.type),
+                       join(family.labels, ", ", markdown::code), source_of(family) + family.help});
   }
-  return out;
+  return markdown::fill(markdown::fill(kMetricsPage, "pipeline", of_pipeline), "process",
+                        of_process);
 }
 
 }  // namespace outrider

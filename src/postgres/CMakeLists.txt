@@ -4,7 +4,7 @@ outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decod
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
 set(cold schema/ checkpoints/ preflight/ catalog/ tenants/ cleanup/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
-         "replication/(replication_error|replication_sql|slot_opener|timeline_history)")
+         "replication/(replication_error|replication_sql|slot_opener)")
 list(JOIN cold "|" cold)
 outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate|recent_rows)\\.cc$")
@@ -24,12 +24,11 @@ endif()
 
 # `outrider init` installs the same objects as the shipped files (embedded_sql.h).
 file(GLOB files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/sql/*.sql)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${files})
 set(sql_files "")
 foreach(file ${files})
   get_filename_component(name ${file} NAME_WE)
-  file(READ ${file} text)
-  string(APPEND sql_files "{\"${name}\", R\"sql(${text})sql\"},\n")
+  outrider_file_literal(text ${file})
+  string(APPEND sql_files "{\"${name}\", ${text}},\n")
 endforeach()
 set(embedded ${CMAKE_CURRENT_BINARY_DIR}/generated/sql_files.cc)
 configure_file(schema/embedded_sql.cc.in ${embedded} @ONLY)

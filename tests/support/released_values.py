@@ -122,6 +122,9 @@ def documented_options(program):
             r"^\| `(\w+)` \| (.*?) \| (.*?) \|", table, flags=re.M
         ):
             yield prefix + key, kind, default
+    advanced = page.partition("\n## Advanced options\n")[2]
+    for key, kind, default in re.findall(r"^\| `(\S+)` \| (.*?) \| (.*?) \|", advanced, flags=re.M):
+        yield "pipelines[]." + key, kind, default
 
 
 def _samples(path):

@@ -309,7 +309,8 @@ struct LogConfig {
 
 struct HttpConfig {
   std::string listen = "127.0.0.1:9640";  ///< host:port; empty: no HTTP.
-  SecretText token;  ///< Bearer token for all but the probes; empty: none is asked for.
+  SecretText token;        ///< Bearer token for all but the probes; empty: none is asked for.
+  SecretText admin_token;  ///< Bearer token for actions and payloads; empty: they are refused.
 };
 
 struct ControlConfig {

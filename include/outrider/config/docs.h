@@ -12,8 +12,8 @@ namespace outrider {
 /// The whole of docs/reference/configuration.md; `outrider config-docs` prints it.
 std::string configuration_markdown();
 
-/// Every option with type, default and help for a terminal of 100 columns.
-std::string options_help();
+/// The options with type, default and help, in 100 columns. The advanced ones follow with `all`.
+std::string options_help(bool all);
 
 /// Breaks `text`, which begins at `column`, between words into lines of at most `width` bytes. All
 /// but the first are indented by `indent`.

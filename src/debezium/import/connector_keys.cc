@@ -9,31 +9,18 @@ namespace outrider {
 
 std::span<const KeySection> key_sections() {
   static const KeySection kSections[] = {
-      {"Connector and database", "Together they are the connection string, source.dsn.", "",
-       connection_keys()},
-      {"Slot, publication, snapshot", "", "", slot_keys()},
-      {"Tables and columns", "", "", table_keys()},
-      {"Records", "What stands in debezium.properties has Debezium's own meaning.", "",
-       record_keys()},
-      {"AvroConverter",
-       "Where a converter is Confluent's ([Schema registry](../guides/schema-registry.md)); the "
-       "same behind `key.converter.` and a `delegate.converter.type.`.",
-       "value.converter.", avro_keys()},
-      {"Outbox Event Router",
-       "The router is found by its class; `outbox` stands for whatever the file calls it.",
-       "transforms.outbox.", router_keys()},
-      {"Debezium Server's RabbitMQ sink",
-       "With `debezium.sink.type=rabbitmq`; see [Other sinks](#other-sinks).", kRabbitMqPrefix,
-       rabbitmq_keys()},
-      {"Debezium Server's SQS sink", "With `debezium.sink.type=sqs`.", kSqsPrefix, sqs_keys()},
-      {"Debezium Server's HTTP sink", "With `debezium.sink.type=http`.", kHttpPrefix, http_keys()},
-      {"Debezium Server's NATS sink", "With `debezium.sink.type=nats-jetstream`.", kNatsPrefix,
-       nats_keys()},
-      {"Running", "", "", operation_keys()},
-      {"Producer",
-       "Into kafka.properties, by librdkafka's names. Keys that the file lacks get "
-       "[Debezium's defaults](../guides/migrating.md#producer-settings).",
-       "producer.override.", producer_keys()},
+      {"connection", "", connection_keys()},
+      {"slot", "", slot_keys()},
+      {"tables", "", table_keys()},
+      {"records", "", record_keys()},
+      {"avro", "value.converter.", avro_keys()},
+      {"router", "transforms.outbox.", router_keys()},
+      {"rabbitmq", kRabbitMqPrefix, rabbitmq_keys()},
+      {"sqs", kSqsPrefix, sqs_keys()},
+      {"http", kHttpPrefix, http_keys()},
+      {"nats", kNatsPrefix, nats_keys()},
+      {"running", "", operation_keys()},
+      {"producer", "producer.override.", producer_keys()},
   };
   return kSections;
 }

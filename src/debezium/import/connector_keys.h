@@ -88,8 +88,7 @@ inline KeyVerdict warn_if_true(ImportDraft& /*draft*/, const std::string& value)
 }
 
 struct KeySection {
-  std::string_view title;
-  std::string_view prose;
+  std::string_view name;    ///< Marks the place of its table in debezium.md.in.
   std::string_view prefix;  ///< Before each key of the section, as in "producer.override.".
   std::span<const KeyRule> rules;
 };

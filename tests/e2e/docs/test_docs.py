@@ -63,16 +63,34 @@ def test_links_lead_somewhere(page):
     assert dead_links(Path(ROOT, page)) == []
 
 
-@pytest.mark.parametrize("revision", REVISIONS)
-def test_pages_that_a_release_names_lead_somewhere(revision):
+def named_by(revision):
+    """(page, alert) wherever a release's alerts or messages name a page; comments do not count."""
     sources = subprocess.check_output(
         ["git", "grep", "-h", "docs/", revision, "--", "src", "monitoring", "deploy", "packaging"],
         cwd=ROOT, text=True)
-    named = re.findall(r"(docs/[\w/-]+\.md)(?:#(outrider\w+))?", re.sub(r"// .*", "", sources))
+    # The commands that print a page name the file that they make, not one to read.
+    sources = re.sub(r"// .*|^\s*# .*|(print|-docs >) docs/\S+", "", sources, flags=re.M)
+    return re.findall(r"(docs/[\w/-]+\.md)(?:#(outrider\w+))?", sources)
+
+
+@pytest.mark.parametrize("revision", REVISIONS)
+def test_pages_that_a_release_names_lead_somewhere(revision):
+    named = named_by(revision)
     assert len(named) > 20
     for page, alert in named:
         assert page in PAGES
         assert not alert or alert in anchors(read(page)), f"{page}#{alert}"
+
+
+def test_a_page_only_redirects_if_a_release_names_it():
+    named = {page for revision in REVISIONS for page, _alert in named_by(revision)}
+    assert {page for page in PAGES if read(page).startswith("Moved to ")} <= named
+
+
+def test_the_readme_and_the_manual_are_short():
+    words = {page: len(read(page).split()) for page in PAGES if not page.startswith("docs/adr/")}
+    assert words.pop("README.md") <= 1_100
+    assert sum(words.values()) <= 55_000
 
 
 def test_pages_and_sections_that_the_sources_name_exist():
@@ -179,9 +197,9 @@ def options():
     for line in read("docs/reference/configuration.md").splitlines():
         if heading := re.match(r"### `([^`]+)`", line):
             section = re.sub(r"^pipelines\[\]\.?", "", heading.group(1))
-        elif line.startswith("### "):
+        elif line.startswith("##"):
             section = ""
-        elif row := re.match(r"\| `([a-z_]+)` \|", line):
+        elif row := re.match(r"\| `([a-z0-9_.]+)` \|", line):
             found.add(f"{section}.{row.group(1)}".lstrip("."))
     return found
 

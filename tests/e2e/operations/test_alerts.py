@@ -43,8 +43,10 @@ def known_metrics():
     """{name: (type, labels)} as the binary itself lists its families."""
     page = subprocess.run([binary(), "metrics-docs"], capture_output=True, text=True, check=True,
                           timeout=30).stdout
-    found, columns = {}, []
+    found, columns, common = {}, [], set()
     for line in page.splitlines():
+        if line.startswith("## "):
+            common = {"pipeline"} if line == "## Each pipeline" else set()
         cells = [cell.strip() for cell in line.strip("|").split("|")]
         if cells[0] == "metric":
             columns = cells
@@ -52,7 +54,7 @@ def known_metrics():
             continue
         row = dict(zip(columns, cells))
         name, kind, labels = row["metric"].strip("`"), row["type"], row["labels"]
-        own = set(re.findall(r"`(\w+)`", labels))
+        own = common | set(re.findall(r"`(\w+)`", labels))
         for suffix in ("_bucket", "_sum", "_count") if kind == "histogram" else ("",):
             found[name + suffix] = (kind, own | ({"le"} if suffix == "_bucket" else set()))
     assert len(found) > 30, page

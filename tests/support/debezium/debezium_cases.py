@@ -78,14 +78,11 @@ def markdown():
     """The part of docs/reference/debezium.md that the cases and the listed differences make."""
     total, (by_case, listed) = len(load()), differences()
     lines = [HEADING, "",
-             f"{total} cases hold what Debezium 3.6.1.Final made of real rows: column types in "
-             "key, header,", "envelope, timestamp and partition, defaults, expansion, converters, "
-             "operations, messages, failures.",
-             "`./dev prove debezium-cases` gives each connector's file to the relay and compares "
-             "byte for byte:",
-             f"{total - len(by_case)} are equal, and {len(by_case)} differ, each only in the way "
-             "listed below.",
-             "Where Debezium fails, equal means that the relay stops too, for the same cause.", "",
+             f"`./dev prove debezium-cases` compares the relay with Debezium 3.6.1.Final in "
+             f"{total} recorded cases,",
+             f"byte for byte. {total - len(by_case)} are equal; where Debezium fails, the relay "
+             "stops for the same cause.",
+             f"The other {len(by_case)} differ only in these ways:", "",
              "| what | why |", "|---|---|"]
     lines += [f"| {what} | {entry['why']} |" for what, entry in listed.items()]
     return "\n".join(lines) + "\n" + _PUBLIC_FILES

@@ -12,6 +12,7 @@
 #include "config/sink_options.h"
 #include "config/values.h"
 #include "config_samples.h"
+#include "outrider/base/text.h"
 #include "outrider/config/docs.h"
 
 namespace outrider {
@@ -122,10 +123,11 @@ TEST(Options, TakeTheirOwnDefaults) {
 }
 
 TEST(Options, AreAllInHelpAndDocumentation) {
-  std::string help = options_help();
+  std::string help = options_help(true);
   std::string docs = configuration_markdown();
   for (const Option& option : options()) {
     EXPECT_THAT(help, HasSubstr(std::string(option.path) + "  (")) << option.path;
+    if (option.rule.advanced) continue;
     std::string title = option.section().empty() ? "### The file\n"
                                                  : "### `" + std::string(option.section()) + "`\n";
     std::size_t begin = docs.find(title);
@@ -201,6 +203,26 @@ TEST(EffectiveText, ShowsOriginsAndHidesWrittenPasswords) {
   EXPECT_THAT(text, HasSubstr("        linger.ms: \"5\"  # --set "));
   EXPECT_THAT(text, HasSubstr("      replication_factor: -1  # default\n"));
   EXPECT_TRUE(load_config_text("p.yaml", text));
+}
+
+TEST(Documentation, ListsAdvancedOptionsApart) {
+  const std::string help = options_help(false);
+  const std::string all = options_help(true);
+  const std::string docs = configuration_markdown();
+  const std::string help_apart = all.substr(all.find("\nAdvanced options"));
+  const std::string docs_apart = docs.substr(docs.find("\n## Advanced options\n"));
+  EXPECT_THAT(help, HasSubstr("outrider options --all"));
+  EXPECT_TRUE(find_option("pipelines[].delivery.witness")->rule.advanced);
+  for (const Option& option : options()) {
+    const std::string line = std::string(option.path) + "  (";
+    const std::string row = "| `" + replace_all(option.path, "pipelines[].", "") + "` |";
+    const bool advanced = option.rule.advanced;
+    EXPECT_EQ(help.find(line) == std::string::npos, advanced) << option.path;
+    EXPECT_EQ(help_apart.find(line) != std::string::npos, advanced) << option.path;
+    EXPECT_EQ(docs_apart.find(row) != std::string::npos, advanced) << option.path;
+    // The page says that they belong to a pipeline, and nobody should have to look for one.
+    EXPECT_TRUE(!advanced || (option.in_pipeline() && !option.rule.required)) << option.path;
+  }
 }
 
 TEST(Documentation, CommittedFileIsTheGeneratedOne) {

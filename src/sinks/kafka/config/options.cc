@@ -10,56 +10,50 @@ namespace {
 
 constexpr Section kKafkaSections[] = {
     {"pipelines[].kafka", "See [Kafka](../sinks/kafka.md)."},
-    {"pipelines[].kafka.oauth",
-     "Login with a token that a sidecar or a timer writes to a file (`sasl.mechanism: "
-     "OAUTHBEARER` in properties). OIDC and `aws_iam` need no file."},
-    {"pipelines[].kafka.topics", "What happens when a topic does not exist."},
+    {"pipelines[].kafka.oauth", "For `sasl.mechanism: OAUTHBEARER` without OIDC or `aws_iam`."},
+    {"pipelines[].kafka.topics", ""},
 };
 
 const Option kKafkaOptions[] = {
     {PIPELINE_OPTION(kafka.bootstrap_servers),
-     "Brokers to ask first: `host:port`, several with commas or as a list.",
+     "Brokers to ask first, each `host:port`.",
      {.required = true, .commas = true}},
     {PIPELINE_OPTION(kafka.properties),
-     "Any producer property of librdkafka by its own name. Those that would break the "
-     "delivery guarantees are refused with the reason.",
+     "librdkafka's producer properties. Those that would break the guarantees are refused.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.aws_iam),
-     "Log in to Amazon MSK by IAM. It implies `security.protocol: sasl_ssl` and "
-     "`sasl.mechanism: OAUTHBEARER`.",
+     "Log in to Amazon MSK by IAM, with `sasl_ssl` and `OAUTHBEARER`.",
      {}},
     {PIPELINE_OPTION(kafka.aws_region),
-     "Region of the MSK cluster. Empty: the one in the first broker's name, else `AWS_REGION`.",
+     "Empty: the region in the first broker's name, else `AWS_REGION`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.aws_profile),
-     "AWS profile with the credentials. Empty: the first of environment, web identity, default "
-     "profile, container and instance that is configured.",
+     "Empty: the first credentials of environment, web identity, default profile, container and "
+     "instance.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.oauth.token_file),
-     "File with the token for `sasl.mechanism: OAUTHBEARER`, kept fresh by somebody "
-     "else and replaced by a rename. It is read when four fifths of the last token's "
-     "time are over (`exp` of a JWT; any other token: every four minutes).",
+     "File with the token; replace it by a rename. It is read again after four fifths of a JWT's "
+     "lifetime, or else every four minutes.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.oauth.extensions),
-     "SASL extensions sent with the token, such as `logicalCluster`.",
+     "SASL extensions, such as `logicalCluster`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.topics.create), "Create a missing topic instead of waiting for it.", {}},
     {PIPELINE_OPTION(kafka.topics.partitions),
-     "Partitions of a created topic; -1 takes the broker's default.",
+     "Its partitions. -1: the broker's default.",
      {.min = -1, .max = 100'000}},
     {PIPELINE_OPTION(kafka.topics.replication_factor),
-     "Replicas of a created topic; -1 takes the broker's default.",
+     "Its replicas. -1: the broker's default.",
      {.min = -1, .max = 1'000}},
     {PIPELINE_OPTION(kafka.topics.config),
-     "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
+     "Its settings, such as `retention.ms`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.producers_max),
-     "Most producers that are started under load, each with its own connections. Exactly once "
-     "uses one.",
-     {.min = 1, .max = 64}},
+     "Most producers under load, each with its own connections. Exactly once uses one.",
+     {.min = 1, .max = 64, .advanced = true}},
     {PIPELINE_OPTION(kafka.fatal_errors_max),
      "Producers that may fail within a minute before the relay backs off.",
-     {.min = 1, .max = 1'000}},
+     {.min = 1, .max = 1'000, .advanced = true}},
 };
 
 // Validates a literal broker list. A list with ${…} references is checked once they are resolved.

@@ -8,8 +8,7 @@ constexpr Section kNatsSections[] = {{"pipelines[].nats", "See [NATS](../sinks/n
 
 const Option kNatsOptions[] = {
     {PIPELINE_OPTION(nats.servers),
-     "Servers, tried in turn: `host`, `nats://host:4222` or `tls://host`, with commas or as a "
-     "list.",
+     "Servers, tried in turn: `host`, `nats://host:4222` or `tls://host`.",
      {.required = true, .commas = true}},
     {PIPELINE_OPTION(nats.username), "User that the relay logs in as.", {.may_be_empty = true}},
     {PIPELINE_OPTION(nats.password),
@@ -33,15 +32,17 @@ const Option kNatsOptions[] = {
     {PIPELINE_OPTION(nats.key_file),
      "Its unencrypted key, if in another file.",
      {.may_be_empty = true}},
-    {PIPELINE_OPTION(nats.inbox_prefix), "Start of the subjects for acknowledgements.", {}},
+    {PIPELINE_OPTION(nats.inbox_prefix),
+     "Start of the subjects for acknowledgements.",
+     {.advanced = true}},
     {PIPELINE_OPTION(nats.key_header), "Header for the key. Empty: none.", {.may_be_empty = true}},
     {PIPELINE_OPTION(nats.tombstones), "Send a record without a value as an empty message.", {}},
     {PIPELINE_OPTION(nats.in_flight_max),
      "Unacknowledged messages at once.",
-     {.min = 1, .max = 8'192}},
+     {.min = 1, .max = 8'192, .advanced = true}},
     {PIPELINE_OPTION(nats.timeout_ms),
-     "Longest wait for a connection or an acknowledgement. It grows on a slow link.",
-     {.min = 100, .max = kHourMs}},
+     "Timeout of a connection or acknowledgement. It grows on a slow link.",
+     {.min = 100, .max = kHourMs, .advanced = true}},
 };
 
 }  // namespace

@@ -1,4 +1,5 @@
 #include "outrider/debezium/connector_import.h"
+#include "debezium/import/connector_keys.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -329,6 +330,16 @@ TEST(ConnectorImport, PutsEachValueInItsBin) {
        }) {
     const std::string setting = std::string("\"") + row.key + "\": \"" + row.value + "\", ";
     EXPECT_THAT(bin_of(imported(connector(setting)), row.key), HasSubstr(row.expected)) << row.key;
+  }
+}
+
+TEST(ConnectorImport, HasEveryKeyOnItsPage) {
+  const std::string page = debezium_markdown();
+  EXPECT_EQ(page.find("{{"), std::string::npos);
+  for (const KeySection& section : key_sections()) {
+    for (const KeyRule& rule : section.rules) {
+      EXPECT_THAT(page, HasSubstr("`" + std::string(section.prefix) + std::string(rule.key) + "`"));
+    }
   }
 }
 
