@@ -246,7 +246,8 @@ def examples(seen):
         sent = shown(record.value)
         if record.value is not None and header != record.value:
             sent += f"; header {shown(header)}"
-        lines.append(f"| {case.type} | {code(case.sql)} | {sent} |")
+        if sent != code(case.sql.strip("'")):  # The page omits what arrives as it was written.
+            lines.append(f"| {case.type} | {code(case.sql)} | {sent} |")
     return "\n".join(lines) + "\n"
 
 
