@@ -16,7 +16,9 @@ _SHOWN = ("faults", "cluster faults", "kills", "rows committed", "lost", "invers
 
 
 def summary(rows):
-    """The main lines of a run's first table. The terminal shows all tables."""
+    """The main lines of a run's first table, without sums. The terminal shows all tables."""
+    if rows[0][-1] == "all":
+        rows = [row[:-1] for row in rows]
     return report.markdown([rows[0], *(row for row in rows[1:] if row[0] in _SHOWN)])
 
 
