@@ -42,19 +42,41 @@ BEGIN
 END
 $function$;
 
--- Integer and UUID keys. An untyped argument still goes to the text version, which PostgreSQL
--- prefers. Each integer type has its own version, so that no implicit cast makes a call ambiguous.
+-- Versions for integer and UUID keys, and for json. PostgreSQL prefers the type text, so a call
+-- that fits several goes to the earliest here, and an untyped argument stays text or jsonb.
+-- To that end the json versions take the event type as a domain, which is never preferred. Each
+-- integer type has its own version, so that no implicit cast makes a call ambiguous.
 DO $overloads$
 DECLARE
-  key_type text;
+  main CONSTANT regprocedure := 'outrider.emit_message(text, text, jsonb, jsonb, text, uuid)';
+  other_text CONSTANT text := 'information_schema.character_data';
+  keys CONSTANT text[] := ARRAY['smallint', 'integer', 'bigint', 'uuid'];
+  types text[];
+  grantee text;
 BEGIN
-  FOREACH key_type IN ARRAY ARRAY['smallint', 'integer', 'bigint', 'uuid'] LOOP
+  FOR types IN
+    SELECT ARRAY['text', key, 'jsonb', 'jsonb'] FROM unnest(keys) AS key
+    UNION ALL SELECT ARRAY[other_text, key, 'json', 'json'] FROM unnest('text'::text || keys) AS key
+    UNION ALL VALUES (ARRAY[other_text, 'anycompatible', 'json', 'jsonb']),
+                     (ARRAY[other_text, 'anycompatible', 'jsonb', 'json']),
+                     (ARRAY['anyelement', 'anycompatible', 'json', 'json'])  -- For TG_TABLE_NAME.
+  LOOP
+    CONTINUE WHEN to_regtype(types[2]) IS NULL;  -- PostgreSQL 12 has no anycompatible.
     EXECUTE format(
-      'CREATE OR REPLACE FUNCTION outrider.emit_message(%s) RETURNS uuid LANGUAGE sql AS %L',
-      regexp_replace(pg_get_function_arguments(
-                       'outrider.emit_message(text, text, jsonb, jsonb, text, uuid)'::regprocedure),
-                     ',[^,]*', ', aggregate_id ' || key_type),
-      'SELECT outrider.emit_message($1, $2::text, $3, $4, $5, $6)');
+      'CREATE OR REPLACE FUNCTION outrider.emit_message(event_type %s, aggregate_id %s, '
+      'payload %s, headers %s DEFAULT NULL, %s) RETURNS uuid LANGUAGE sql AS %L',
+      types[1], types[2], types[3], types[4],
+      substring(pg_get_function_arguments(main) FROM 'aggregate_type .*'),
+      'SELECT outrider.emit_message($1::text, $2::text, $3::jsonb, $4::jsonb, $5, $6)');
+    -- Where functions are not open to all, whoever may call the main one may call this one.
+    FOR grantee IN
+      SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
+      FROM pg_catalog.pg_proc p, aclexplode(coalesce(proacl, acldefault('f', proowner))) a
+      WHERE p.oid = main
+    LOOP
+      EXECUTE format('GRANT EXECUTE ON FUNCTION outrider.emit_message(%s, text, uuid) TO %s',
+                     array_to_string(types, ', '), grantee);
+    END LOOP;
   END LOOP;
 END
 $overloads$;

@@ -18,11 +18,10 @@ std::string message_functions_present_sql() {
 }
 
 std::string drop_message_functions_sql() {
-  std::string sql = "DROP FUNCTION IF EXISTS outrider.annotate";
-  for (const std::string key : {"text", "smallint", "integer", "bigint", "uuid"}) {
-    sql += ", outrider.emit_message(text, " + key + ", jsonb, jsonb, text, uuid)";
-  }
-  return sql;
+  return "DO $$ BEGIN EXECUTE (SELECT coalesce('DROP FUNCTION ' || pg_catalog.string_agg("
+         "oid::pg_catalog.regprocedure::text, ', '), '') FROM pg_catalog.pg_proc WHERE proname IN "
+         "('emit_message', 'annotate') AND pronamespace = pg_catalog.to_regnamespace('outrider')); "
+         "END $$";
 }
 
 }  // namespace outrider
