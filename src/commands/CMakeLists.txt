@@ -8,4 +8,7 @@ outrider_unit(outrider_commands text "/(control|reload|status)_text\\.cc$" ${OUT
 # These read whole tables and topics.
 outrider_unit(outrider_commands verify "/commands/(verify|trace)/" -O1)
 outrider_unit(outrider_commands flags "/command_flags\\.cc$" ${OUTRIDER_CLI11})
+outrider_embed(outrider_commands kLookalikesSql outbox_lookalikes.sql.in)
+outrider_embed(outrider_commands kUnsentSql outbox_unsent.sql.in)
+outrider_embed(outrider_commands kOlderRowsSql outbox_older_rows.sql.in)
 outrider_file_local(outrider_commands kName reachable)

@@ -12,6 +12,7 @@
 
 #include "commands/admin_session.h"
 #include "commands/doctor/doctor_reader.h"
+#include "commands/existing_outbox.h"
 #include "commands/init_notice.h"
 #include "commands/init_targets.h"
 #include "commands/start_check.h"
@@ -38,8 +39,9 @@ namespace {
 constexpr char kName[] = "outrider_init";
 /// Just below kStatementTimeout, so that the server's refusal is heard.
 constexpr char kSlotPatience[] = "SET LOCAL lock_timeout = '55s'; ";
+constexpr char kNoPrivilege[] = "42501";
 constexpr char kPollingOffer[] =
-    "poll the table, which needs no restart: add --set pipelines.0.source.mode=polling";
+    "poll the table, which needs no restart: add --set source.mode=polling";
 
 void warn_from_init(const std::string& message, const std::string& hint) {
   std::fflush(stdout);
@@ -96,17 +98,29 @@ class StepRunner {
       end_line(number, "already there");
       return {};
     }
-    auto done = execute(statement);
-    if (done && statement.part == InitPart::event_trigger) {
-      done = session_.query(statement.present);
-      if (done && done->rows.empty()) {
-        end_line(number, "skipped: this role may not install it");
-        return {};
-      }
-    }
-    if (!done) return fail(explain(std::move(done).error(), statement.part));
-    end_line(number, "done");
+    OUTRIDER_TRY(const char* outcome, attempt(statement));
+    end_line(number, outcome);
     return {};
+  }
+
+  void restart() {
+    left_.clear();
+    refusal_.reset();
+  }
+
+  /// Prints what an administrator has to run. Fails if the server has refused a statement.
+  Result<> hand_over() {
+    if (left_.empty()) return {};
+    std::printf(
+        "\n-- For an administrator, to run with psql in database %s:\n\\set ON_ERROR_STOP "
+        "on\n%s\n-- End of the administrator's statements.\n",
+        as_comment_text(quote_always(facts_.database)).c_str(), left_.c_str());
+    std::fflush(stdout);
+    if (!refusal_) return {};
+    refusal_->hint = "role \"" + facts_.role +
+                     "\" has done what it may: have an administrator run the statements above, "
+                     "then run this command again; or give an administrator's connection as --dsn";
+    return fail(*refusal_);
   }
 
   /// The step that was under way is not tried again as it is.
@@ -130,6 +144,49 @@ class StepRunner {
     line_open_ = false;
   }
 
+  /// Returns the outcome to print. A statement that lacks a privilege is undone by itself.
+  Result<const char*> attempt(const InitStatement& statement) {
+    const InitPart part = statement.part;
+    // A slot must not be older than its publication.
+    if (statement.alone && refusal_) return facts_.may_replicate ? "postponed" : leave(statement);
+    // These would do nothing, and not fail, while their table is left to the administrator.
+    const bool unchecked = part == InitPart::table && statement.present.empty();
+    if (refusal_ && (unchecked || part == InitPart::ownership)) return leave(statement);
+    if (!statement.alone) OUTRIDER_TRY(session_.query("SAVEPOINT step"));
+    Result<QueryResult> done = execute(statement);
+    const bool optional = part == InitPart::event_trigger;
+    // Without the privilege these only warn.
+    if (done && (optional || part == InitPart::grant || part == InitPart::app_grant)) {
+      OUTRIDER_TRY(done, session_.query(statement.present));
+      if (done->rows.empty()) return optional ? kSkipped : leave(statement);
+    }
+    if (done) return "done";
+    if (!is_for_administrator(done.error().code, part)) return fail(explain(done.error(), part));
+    if (!statement.alone) OUTRIDER_TRY(session_.query("ROLLBACK TO step"));
+    if (optional) return kSkipped;
+    if (!statement.installed.empty() && flags_.only.empty()) {
+      OUTRIDER_TRY(const QueryResult rows, session_.query(statement.installed));
+      if (!rows.rows.empty()) return "kept as it is: this role may not replace it";
+    }
+    if (!refusal_) refusal_ = done.error();
+    return leave(statement);
+  }
+
+  /// Whether a privilege is missing, or a role, table, schema or function that was left before.
+  bool is_for_administrator(const std::string& code, InitPart part) const {
+    if (code == kNoPrivilege) return part != InitPart::slot || !facts_.may_replicate;
+    return refusal_ && ((code == "42704" && part != InitPart::app_grant) || code == "42P01" ||
+                        code == "3F000" || code == "42883");
+  }
+
+  const char* leave(const InitStatement& statement) {
+    left_ += psql_text(statement);
+    if (statement.part == InitPart::role) {
+      left_ += "-- Set one: \\password " + as_comment_text(quote_identifier(flags_.role)) + "\n";
+    }
+    return "left for an administrator";
+  }
+
   Result<QueryResult> execute(const InitStatement& statement) {
     // A new slot waits for the transactions that are open, but nobody waits for it.
     if (statement.part == InitPart::slot) return session_.query(kSlotPatience + statement.sql);
@@ -148,12 +205,11 @@ class StepRunner {
       error.hint = "create the relay's role first, name it with --role, or pass --role ''";
     } else if (error.code == "42704" && !flags_.app_role.empty()) {
       error.hint = "--app-role names the role that the application has: create it first";
-    } else if (error.code == "42501") {
-      error.hint = "role \"" + facts_.role + "\" needs " + privilege_needed(part, facts_.database) +
-                   (flags_.dsn.empty() ? "; give an administrator's connection as --dsn" : "");
     }
     return error;
   }
+
+  static constexpr const char* kSkipped = "skipped: this role may not install it";
 
   SqlSession& session_;
   const ServerFacts& facts_;
@@ -161,6 +217,8 @@ class StepRunner {
   const std::size_t total_;
   std::size_t told_ = 0;  ///< The last step whose outcome is printed.
   bool line_open_ = false;
+  std::string left_;              ///< The psql script for an administrator.
+  std::optional<Error> refusal_;  ///< Of the first statement in it that failed.
 };
 
 /// What run would decide about the slot. Tables that are missing get a layout that suits both
@@ -321,7 +379,7 @@ Result<> check_existing_tables(PipelineConfig pipeline, const ServerFacts& facts
     if (error.cause == ErrorCause::missing_column) {
       error.hint +=
           "; init takes options by -c FILE, or as in "
-          "--set pipelines.0.outbox.columns.payload=COLUMN";
+          "--set outbox.columns.payload=COLUMN";
     }
     if (flags.apply && !facts.slot) return fail(std::move(error));
     warn_from_init(error.message, error.hint);
@@ -334,7 +392,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
                           const ServerFacts& facts, const InitFlags& flags) {
   StartPlan plan;
   const Result<> usable = plan_slot(pipeline, facts, plan);
-  options.plugin = plan.plugin;
+  options.plugin = facts.may_replicate ? plan.plugin : plugin_for_script(pipeline, facts);
   OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
   for (const Step& step : steps) {
     const InitPart part = step.statement.part;
@@ -357,6 +415,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
   std::size_t index = 0;
   bool commits = false;
   Result<> done = session.change_schema([&]() -> Result<> {
+    runner.restart();
     for (index = 0; index < steps.size() && !steps[index].statement.alone; ++index) {
       OUTRIDER_TRY(runner.run(steps[index], index + 1));
     }
@@ -379,7 +438,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     slot = runner.run(steps.back(), steps.size());
     runner.give_up();
   }
-  OUTRIDER_TRY(std::move(slot));
+  OUTRIDER_TRY(slot ? runner.hand_over() : slot);
   // All is there by now, so a failure to look again is not one of init.
   const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
   return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
@@ -446,7 +505,7 @@ Result<> upgrade(SqlSession& session, const InitFlags& flags) {
   // Statements that are sent together are one transaction (manual, "Simple Query").
   if (auto done = session.query(sql); !done) {
     const Error& error = done.error();
-    return fail(error.code == "42501" ? with_administrator_hint(error, flags) : error);
+    return fail(error.code == kNoPrivilege ? with_administrator_hint(error, flags) : error);
   }
   std::printf("%s is upgraded from version %d to %d\n", where.c_str(), *version,
               kDeadLetterSchemaVersion);
@@ -485,7 +544,8 @@ Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const
 }
 
 /// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
-Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags) {
+Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
+                            std::vector<Error>& warnings) {
   const PipelineConfig& pipeline = target.pipeline;
   options.all_tables = flags.all_tables && suits_all_tables(pipeline);
   if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
@@ -526,6 +586,10 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
                                facts.slot->plugin),
                    kTakeOverHint);
   }
+  for (const auto& each : target.siblings) std::erase(facts.idle_slots, each.source.slot);
+  if (const auto idle = idle_slots_warning(facts, pipeline.source)) {
+    warn_from_init(idle->message, idle->hint);
+  }
   OUTRIDER_TRY(check_failover_wish(pipeline.source, facts));
   OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
@@ -533,6 +597,8 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     options.create_slot = false;
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
+  } else {
+    warn_of_overlooked_events(*session, pipeline, facts, flags, warnings);
   }
   if (flags.apply) return apply(*session, pipeline, options, facts, flags);
   if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
@@ -589,8 +655,9 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
 }
 
 Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& options,
-                     const InitFlags& flags, bool file_is_new) {
+                     const InitFlags& flags, bool file_is_new, std::vector<Error>& warnings) {
   std::string advice;
+  std::optional<Error> failure;
   for (const InitTarget& target : targets) {
     if (targets.size() > 1) {
       std::printf("%s%spipeline \"%s\"\n", &target == &targets.front() ? "" : "\n",
@@ -599,10 +666,13 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
     if (!flags.apply && !target.database.empty()) {
       std::printf("\\connect -reuse-previous=on %s\n", quote_always(target.database).c_str());
     }
-    Result<std::string> done = prepare(target, options, flags);
-    if (!done) return fail(naming_pipeline(std::move(done).error(), target, targets.size()));
-    advice += *done;
+    Result<std::string> done = prepare(target, options, flags, warnings);
+    advice += done.value_or("");
+    if (!done) failure = naming_pipeline(std::move(done).error(), target, targets.size());
+    // The administrator gets the statements of all pipelines at once.
+    if (failure && failure->code != kNoPrivilege) break;
   }
+  if (failure) return fail(std::move(*failure));
   if (!flags.write_config.empty()) {
     std::printf("%sconfiguration %s ... %s\n", flags.apply ? "" : "-- ",
                 as_comment_text(flags.write_config).c_str(),
@@ -684,7 +754,9 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
   if (!flags.write_config.empty()) {
     OUTRIDER_TRY(created, write_starter(loaded, targets.front(), options, flags));
   }
-  Result<> done = prepare_all(targets, options, flags, created);
+  std::vector<Error> warnings;
+  Result<> done = prepare_all(targets, options, flags, created, warnings);
+  for (const Error& each : warnings) warn_from_init(each.message, each.hint);
   // The next attempt may have other flags, and would not overwrite it.
   if (!done && created && std::remove(flags.write_config.c_str()) == 0) {
     done.error().message += "; no configuration was written";

@@ -1,9 +1,9 @@
 // `outrider init`: print the SQL that prepares a database for the relay, or apply it.
 //
 // Printing connects only when a dsn is known, to choose the plugin and learn the database's name.
-// Applying looks first what is there, then tries the rest in one transaction, so that a refusal
-// leaves nothing half done; only the slot comes after it. Blocks: it is a command of its own, not
-// part of the loop. Several pipelines are prepared one after the other, up to the first failure.
+// Applying looks first what is there, then tries the rest in one transaction; only the slot comes
+// after it. What lacks a privilege is printed for an administrator, and any other error undoes all.
+// Blocks. Several pipelines are prepared one after the other, up to the first such error.
 #pragma once
 
 #include <string>

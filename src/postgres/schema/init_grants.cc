@@ -48,12 +48,10 @@ InitStatement grant_on_table(InitPart part, const QualifiedName& table, const st
                              "THEN\n    {};\n  END IF;\n",
                              quote_literal(role), usage));
   }
-  const std::string granted = fmt::format(
-      "EXISTS (SELECT FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "
-      "c.relnamespace WHERE n.nspname = {} AND c.relname = {} AND "
-      "pg_catalog.has_schema_privilege({}, n.oid, 'USAGE') AND {})",
-      quote_literal(table.schema), quote_literal(table.table), quote_literal(role),
-      holds_privileges(role, privileges));
+  const std::string granted =
+      fmt::format("EXISTS ({} AND pg_catalog.has_schema_privilege({}, n.oid, 'USAGE') AND {})",
+                  relation_present(table.schema, table.table), quote_literal(role),
+                  holds_privileges(role, privileges));
   return {part, fmt::format("role {} has {} on {}", grantee, list, name),
           fmt::format("{};\nGRANT {} ON {} TO {}", usage, list, name, grantee),
           holds_for_role(role, granted)};

@@ -1,5 +1,7 @@
 #include "postgres/schema/init_helpers.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -16,11 +18,18 @@ bool is_installable(std::string_view file) { return file != "queries" && file !=
 
 bool is_table_file(std::string_view file) { return file.starts_with("outbox_table"); }
 
-InitStatement script_statement(std::string_view file, std::string purpose,
-                               PsqlVariables variables) {
+/// `object` names what the file makes: a trigger on the outbox, or something in schema outrider.
+InitStatement script_statement(std::string_view file, std::string purpose, PsqlVariables variables,
+                               const std::string& object) {
   InitStatement statement{InitPart::functions, std::move(purpose), {}, {}};
+  statement.variables = variables;
+  statement.installed = fmt::format(
+      "{0} UNION ALL {1} AND c.oid IN (SELECT tgrelid FROM pg_catalog.pg_trigger WHERE tgname = "
+      "'{2}') UNION ALL SELECT 1 FROM pg_catalog.pg_proc WHERE proname = '{2}' AND pronamespace = "
+      "pg_catalog.to_regnamespace('outrider')",
+      relation_present("outrider", object),
+      relation_present(variables["schema"], variables["table"]), object);
   statement.script = sql_file_text(file);
-  statement.variables = std::move(variables);
   statement.tables = tables_created_by(statement.script);
   return statement;
 }
@@ -72,7 +81,7 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
                     {"redirect", "off"}});
   return script_statement(
       "emit", "function outrider.emit(), which writes to " + quote_table_name(tables.front()),
-      std::move(variables));
+      std::move(variables), "emit");
 }
 
 InitStatement uuidv7_default(const QualifiedName& table, const std::string& id_column) {
@@ -97,10 +106,12 @@ void add_app_grants(const PipelineConfig& pipeline, const TableRule& rule,
     add_insert_grants(rule, options, statements);
   }
   if (emits || options.wants("messages", needs_message_functions(pipeline))) {
-    statements.push_back({InitPart::app_grant,
-                          "the application may call the functions that send events",
-                          "GRANT USAGE ON SCHEMA outrider TO " + quote_identifier(options.app_role),
-                          {}});
+    statements.push_back(
+        {InitPart::app_grant, "the application may call the functions that send events",
+         "GRANT USAGE ON SCHEMA outrider TO " + quote_identifier(options.app_role),
+         "SELECT 1 FROM pg_catalog.pg_roles r WHERE rolname = " + quote_literal(options.app_role) +
+             " AND pg_catalog.has_schema_privilege(r.oid, "
+             "pg_catalog.to_regnamespace('outrider'), 'USAGE')"});
   }
 }
 
@@ -160,7 +171,7 @@ Result<InitStatement> fixed_layout_statement(std::string_view file, const Qualif
   }
   InitStatement statement =
       script_statement(file, "outbox table " + quote_table_name(table) + ", if it is missing",
-                       table_variables(table));
+                       table_variables(table), "");
   statement.tables = tables_created_by(statement.script, table);
   return statement;
 }
@@ -169,7 +180,8 @@ InitStatement partitions_statement(const QualifiedName& table, const CleanupConf
   PsqlVariables variables = table_variables(table);
   variables["time_column"] = cleanup.time_column;
   return script_statement("outbox_table_partitioned",
-                          "daily partitions of " + quote_table_name(table), std::move(variables));
+                          "daily partitions of " + quote_table_name(table), std::move(variables),
+                          "outrider_created_at_is_fixed");
 }
 
 Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& rule,
@@ -177,7 +189,7 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
   const std::vector<QualifiedName>& tables = rule.names();
   // Install uuidv7.sql before emit.sql, since emit.sql copies the id column's default.
   if (options.helpers.contains("uuidv7")) {
-    statements.push_back(script_statement("uuidv7", "function outrider.uuidv7()", {}));
+    statements.push_back(script_statement("uuidv7", "function outrider.uuidv7()", {}, "uuidv7"));
     const std::string& id = pipeline.outbox.columns.id;
     for (const QualifiedName& table : tables) {
       statements.push_back(uuidv7_default(table, id.empty() ? "id" : id));
@@ -190,8 +202,8 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
   if (options.helpers.contains("inbox")) {
     PsqlVariables variables;
     if (!options.app_role.empty()) variables["app"] = options.app_role;
-    statements.push_back(
-        script_statement("inbox", "inbox table outrider.processed_events", std::move(variables)));
+    statements.push_back(script_statement("inbox", "inbox table outrider.processed_events",
+                                          std::move(variables), "processed_events"));
   }
   // Pipelines that read the WAL skip outbox_notify and polling_refusals, which serve only polling.
   const bool polls = pipeline.source.mode == SourceMode::polling || options.helpers_only;
@@ -201,12 +213,12 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
     for (const QualifiedName& table : polled) {
       statements.push_back(script_statement(
           "outbox_notify", "trigger on " + quote_table_name(table) + " that wakes the relay",
-          table_variables(table)));
+          table_variables(table), "outrider_wake"));
     }
   }
   if (polls && options.helpers.contains("polling_refusals")) {
     statements.push_back(script_statement("polling_refusals", "table outrider.polling_refusals",
-                                          {{"role", options.role}}));
+                                          {{"role", options.role}}, "polling_refusals"));
   }
   if (!options.app_role.empty()) add_app_grants(pipeline, rule, options, statements);
   return {};

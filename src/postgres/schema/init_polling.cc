@@ -17,12 +17,6 @@ namespace {
 
 constexpr std::size_t kStemBytesMax = 50;  ///< What names of 63 bytes leave beside a suffix.
 
-std::string relation_present(const std::string& schema, const std::string& name) {
-  return "SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "
-         "c.relnamespace WHERE n.nspname = " +
-         quote_literal(schema) + " AND c.relname = " + quote_literal(name);
-}
-
 /// What the index of the refused rows begins with; empty if the key's column is to be recognised.
 std::string refused_index_key(const PipelineConfig& pipeline) {
   const std::string& mapped = pipeline.outbox.columns.aggregate_id;

@@ -25,6 +25,12 @@
 
 namespace outrider {
 
+std::string relation_present(const std::string& schema, const std::string& name) {
+  return "SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "
+         "c.relnamespace WHERE n.nspname = " +
+         quote_literal(schema) + " AND c.relname = " + quote_literal(name);
+}
+
 std::string do_block(const std::string& body) {
   std::string tag = "$outrider$";
   while (body.find(tag) != std::string::npos) {
@@ -44,11 +50,12 @@ InitStatement create_role(const std::string& role, bool replicates) {
   std::string body =
       if_missing("SELECT FROM pg_catalog.pg_roles WHERE rolname = " + quote_literal(role),
                  "CREATE ROLE " + name + " LOGIN");
+  const std::string logs_in =
+      "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
+      " AND r.rolcanlogin";
   if (!replicates) {
     return {InitPart::role, "role of the relay: may log in, nothing else (no password is set here)",
-            do_block(body),
-            "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
-                " AND r.rolcanlogin"};
+            do_block(body), logs_in};
   }
   // A hosted service may not give REPLICATION away, but a role that lends it.
   body +=
@@ -62,8 +69,8 @@ InitStatement create_role(const std::string& role, bool replicates) {
       InitPart::role,
       "role of the relay: may log in and replicate, nothing else (no password is set here)",
       do_block(body),
-      "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = " + quote_literal(role) +
-          " AND r.rolcanlogin AND (r.rolreplication OR EXISTS (SELECT 1 FROM pg_catalog.pg_roles h "
+      logs_in +
+          " AND (r.rolreplication OR EXISTS (SELECT 1 FROM pg_catalog.pg_roles h "
           "WHERE h.rolname = 'rds_replication' AND pg_catalog.pg_has_role(r.oid, h.oid, 'USAGE')))",
   };
 }
@@ -200,19 +207,22 @@ std::string outbox_definition(const PipelineConfig& pipeline, bool partitioned) 
 
 namespace {
 
+InitStatement create_schema(const std::string& name, const char* purpose) {
+  return {InitPart::schema, "schema " + quote_identifier(name) + purpose,
+          "CREATE SCHEMA IF NOT EXISTS " + quote_identifier(name),
+          "SELECT 1 FROM pg_catalog.pg_namespace WHERE nspname = " + quote_literal(name)};
+}
+
 InitStatement create_outbox(const QualifiedName& table, const PipelineConfig& pipeline,
                             bool partitioned) {
   const std::string definition = outbox_definition(pipeline, partitioned);
+  const std::string time = quote_identifier(pipeline.cleanup.time_column);
   InitStatement statement{
       InitPart::table,
       "outbox table " + quote_table_name(table) + ", if it is missing",
       "CREATE TABLE IF NOT EXISTS " + quote_table_name(table) + " (\n" + definition + "\n)" +
-          (partitioned
-               ? " PARTITION BY RANGE (" + quote_identifier(pipeline.cleanup.time_column) + ")"
-               : ""),
-      "SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
-      "ON n.oid = c.relnamespace WHERE n.nspname = " +
-          quote_literal(table.schema) + " AND c.relname = " + quote_literal(table.table),
+          (partitioned ? " PARTITION BY RANGE (" + time + ")" : ""),
+      relation_present(table.schema, table.table),
   };
   const bool numbered = definition.find(" AS IDENTITY") != std::string::npos;
   statement.tables = {{table, replace_all(trim(definition, " "), ",\n  ", ", "),
@@ -227,12 +237,7 @@ Result<> add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedN
         options.helpers.contains("outbox_table_partitioned") ||
         (ends_partitions(pipeline) && std::ranges::count(options.existing, table) == 0);
     if (table.schema != "public") {
-      statements.push_back({
-          InitPart::schema,
-          "schema " + quote_identifier(table.schema) + " of the outbox table",
-          "CREATE SCHEMA IF NOT EXISTS " + quote_identifier(table.schema),
-          "SELECT 1 FROM pg_catalog.pg_namespace WHERE nspname = " + quote_literal(table.schema),
-      });
+      statements.push_back(create_schema(table.schema, " of the outbox table"));
     }
     statements.push_back(create_outbox(table, pipeline, partitioned));
     for (const char* file : {"outbox_table_simple", "outbox_table_debezium"}) {
@@ -250,23 +255,13 @@ Result<> add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedN
   return {};
 }
 
-void add_own_schema(std::vector<InitStatement>& statements) {
-  statements.push_back({
-      InitPart::schema,
-      "schema outrider",
-      "CREATE SCHEMA IF NOT EXISTS outrider",
-      "SELECT 1 FROM pg_catalog.pg_namespace WHERE nspname = 'outrider'",
-  });
-}
-
 /// `replace`: also if they are there, as their file does.
-void add_message_functions(bool replace, std::vector<InitStatement>& statements) {
-  statements.push_back({
-      InitPart::functions,
-      "functions outrider.emit_message and annotate: events without a table",
-      message_functions_sql(),
-      replace ? std::string() : message_functions_present_sql(),
-  });
+InitStatement message_functions(bool replace) {
+  return {.part = InitPart::functions,
+          .purpose = "functions outrider.emit_message and annotate: events without a table",
+          .sql = message_functions_sql(),
+          .present = replace ? std::string() : message_functions_present_sql(),
+          .installed = message_functions_present_sql()};
 }
 
 void add_dead_letters(const std::string& role, std::vector<InitStatement>& statements) {
@@ -411,12 +406,8 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
       options.wants("dead_letters", streams && keeps_dead_letters_here(pipeline));
   const bool checkpoints = options.wants(
       "checkpoints", uses_checkpoint_table(pipeline) && pipeline.delivery.checkpoint_dsn.empty());
-  if (functions || dead_letters || checkpoints) {
-    add_own_schema(statements);
-  }
-  if (functions) {
-    add_message_functions(options.helpers.contains("messages"), statements);
-  }
+  if (functions || dead_letters || checkpoints) statements.push_back(create_schema("outrider", ""));
+  if (functions) statements.push_back(message_functions(options.helpers.contains("messages")));
   if (dead_letters) {
     add_dead_letters(options.role, statements);
   }
@@ -447,31 +438,11 @@ std::string as_comment_text(std::string_view text) {
   return replace_all(replace_all(text, "\n", "\\n"), "\r", "\\r");
 }
 
-std::string privilege_needed(InitPart part, const std::string& database) {
-  switch (part) {
-    case InitPart::role:
-      return "CREATEROLE and, unless the table is polled, the right to give REPLICATION (a "
-             "superuser's before PostgreSQL 16); or create the relay's role by other means and "
-             "name it with --role, or pass --role ''";
-    case InitPart::schema:
-    case InitPart::publication:
-      return "CREATE on database \"" + database + "\" and, to publish a table, to own it";
-    case InitPart::all_tables:
-      return "to be a superuser; or leave out --all-tables";
-    case InitPart::slot:
-      return "REPLICATION; or run init again with the relay's own role, since the rest is there";
-    case InitPart::ownership:
-      return "CREATEROLE, and to own the outbox and its schema; or set cleanup.method: rows";
-    case InitPart::grant:
-    case InitPart::app_grant:
-    case InitPart::table:
-    case InitPart::index:
-    case InitPart::functions:
-    case InitPart::dead_letters:
-    case InitPart::event_trigger:
-      break;
-  }
-  return "CREATE on database \"" + database + "\" and on the schema, and to own what is there";
+std::string psql_text(const InitStatement& statement) {
+  return "\n-- " + as_comment_text(statement.purpose) + "\n" +
+         (statement.script.empty()
+              ? statement.sql + ";\n"
+              : psql_set_lines(statement.variables) + std::string(statement.script));
 }
 
 Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options,
@@ -500,12 +471,7 @@ Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& 
   }
   script += notice;
   script += "\\set ON_ERROR_STOP on\n";
-  for (const InitStatement& statement : statements) {
-    script += "\n-- " + as_comment_text(statement.purpose) + "\n";
-    script += statement.script.empty()
-                  ? statement.sql + ";\n"
-                  : psql_set_lines(statement.variables) + std::string(statement.script);
-  }
+  script += join(statements, "", psql_text);
   return script + tenant_migration_text("-- ", pipeline, options);
 }
 

@@ -85,10 +85,14 @@ struct InitStatement {
   std::string_view script = {};  ///< A file of sql/ in place of `sql`.
   PsqlVariables variables = {};  ///< For `script`.
   std::vector<NewTable> tables = {};  ///< What it creates, if that is missing.
+  std::string installed = {};         ///< As `present`, for a helper that is always replaced.
 };
 
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
                                                    const InitOptions& options);
+
+/// A query with a row if the relation `c` exists.
+std::string relation_present(const std::string& schema, const std::string& name);
 
 /// DO with a dollar quote that the body does not contain.
 std::string do_block(const std::string& body);
@@ -107,8 +111,8 @@ std::string polled_present_sql(const QualifiedName& table);
 void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,
                             const InitOptions& options, std::vector<InitStatement>& statements);
 
-/// What a role needs for a statement of this part, and any way around it; for a hint.
-std::string privilege_needed(InitPart part, const std::string& database);
+/// The statement and its purpose, as part of a psql script.
+std::string psql_text(const InitStatement& statement);
 
 /// Text with its line breaks escaped, so that no name in it ends a comment.
 std::string as_comment_text(std::string_view text);

@@ -281,23 +281,26 @@ void SnapshotSource::give_from_here(std::optional<StoredPosition>& stored, Strea
 
 Result<> SnapshotSource::no_snapshot(bool anything_stored) {
   stage_ = Stage::over;
-  if (anything_stored) {
-    if (mode_ == SnapshotMode::only) {
-      note(LogLevel::info,
-           "there is nothing to publish: the snapshot of this slot is finished, or there never was "
-           "one");
-    }
+  if (anything_stored && mode_ == SnapshotMode::only) {
+    note(LogLevel::info,
+         "there is nothing to publish: the snapshot of this slot is finished, or there never was "
+         "one");
     return {};
   }
-  const std::string message = "slot \"" + slot_ +
-                              "\" was there before this relay, so no snapshot belongs to it: rows "
-                              "older than the slot are not published";
-  const std::string hint =
-      "if nobody has published them yet, send them with \"outrider republish\"";
+  // A checkpoint does not say whether its slot began with a snapshot.
+  const std::string message = fmt::format(
+      R"(slot "{}" was there before this {}: rows older than the slot are not published)", slot_,
+      anything_stored ? "start, so no snapshot is taken now"
+                      : "relay, so no snapshot belongs to it");
+  std::string hint =
+      "if nobody has published them yet, send them with \"outrider republish --where true\"";
   if (mode_ == SnapshotMode::only) {
     return fail(never_retried({ErrorKind::configuration, message, hint, ""}));
   }
-  note(LogLevel::warn, message, {{"hint", hint}});
+  // Debezium takes a snapshot by default, and keeps that setting for good.
+  const bool usual = anything_stored && route_.router == RouterKind::debezium;
+  if (!usual) hint += "; source.snapshot: never ends this warning";
+  note(usual ? LogLevel::info : LogLevel::warn, message, {{"hint", hint}});
   return {};
 }
 

@@ -126,17 +126,17 @@ def test_init_for_polling_needs_no_superuser(server, name):
     assert server.psql("SELECT count(*) FROM outbox", name, user=name) == "0\n"
 
 
-def test_init_tries_and_a_refusal_leaves_nothing_behind(server, name):
+def test_init_tries_and_a_refusal_leaves_no_slot_behind(server, name):
     """A11."""
     flags = ("init", "--dsn", server.dsn(name, "admin"), "--apply", "--role", name, "--slot", name)
     refused = outrider(*flags)
     assert refused.returncode == EXIT_CONFIGURATION
-    assert "(42501)" in refused.stderr and "--role ''" in refused.stderr
+    assert "(42501)" in refused.stderr and f"ALTER ROLE {name} REPLICATION" in refused.stdout
     server.query(f"CREATE ROLE {name} LOGIN REPLICATION")
     server.query("CREATE TABLE theirs (id uuid, aggregate_id text, payload jsonb)", dbname=name)
     late = outrider(*flags, "--table", "public.outbox", "--table", "public.theirs")
     assert late.returncode == EXIT_CONFIGURATION and "table theirs" in late.stderr
-    assert server.scalar("SELECT to_regclass('outbox')", dbname=name) is None
+    assert server.slot(name) is None
     done = outrider(*flags)
     assert done.returncode == 0, done.stderr
     assert server.slot(name)

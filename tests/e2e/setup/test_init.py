@@ -57,7 +57,7 @@ def test_the_relays_own_role_is_told_to_let_an_administrator_do_it(postgres, dat
     assert "'pgoutput')" in shown.stdout
     refused = init("--set", f"pipelines.0.source.dsn={dsn}", "--apply", *fresh)
     assert refused.returncode == 78
-    assert "CREATE on database" in refused.stderr and "--dsn" in refused.stderr
+    assert "CREATE TABLE" in refused.stdout and "--dsn" in refused.stderr
     assert postgres.query("SELECT 1 FROM pg_replication_slots WHERE database = %s",
                           (database,)) == []
 
@@ -114,7 +114,7 @@ def test_nothing_is_done_without_logical_decoding():
         assert cluster.query("SELECT 1 FROM pg_roles WHERE rolname = 'outrider_relay'") == []
         assert "wal_level is 'replica'" in init("--dsn", cluster.dsn()).stdout
         offered = done.stderr.split()[-2:]
-        assert offered == ["--set", "pipelines.0.source.mode=polling"]
+        assert offered == ["--set", "source.mode=polling"]
         assert init("--dsn", cluster.dsn(), "--apply", *offered).returncode == 0
 
 

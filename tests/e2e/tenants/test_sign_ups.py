@@ -159,7 +159,7 @@ def test_all_tables_is_refused_where_it_cannot_work(make):
     assert "table pattern" in refusal(r, "--table", "outbox")
     r.sql(f"GRANT CREATE ON DATABASE {r.dbname} TO {r.role}")
     anew = ["--slot", "new", "--publication", "new", "--set", "pipelines.0.source.plugin=auto"]
-    assert "to be a superuser" in refusal(r, *anew, user=r.role)
+    assert "must be superuser" in refusal(r, *anew, user=r.role)
 
 
 def test_a_parallel_restore_of_tenants_works_under_the_trigger(make, tmp_path):

@@ -1,0 +1,98 @@
+#include "commands/existing_outbox.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+
+extern const std::string_view kLookalikesSql, kUnsentSql, kOlderRowsSql;
+
+namespace {
+
+constexpr std::size_t kSampledTablesMax = 100;
+constexpr char kBriefLook[] =
+    "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL lock_timeout = '200ms'; "
+    "SET LOCAL statement_timeout = '5s'; ";
+
+/// Returns what to do with the flags that relay another table.
+std::string way_to_other_table(const InitFlags& flags) {
+  std::string way = "to relay it (see also docs/guides/frameworks.md), ";
+  if (flags.apply && std::ranges::count(flags.with, "emit") > 0) {
+    way += "run DROP FUNCTION outrider.emit(text,text,jsonb,jsonb,text,uuid), leave out emit, ";
+  }
+  way += flags.write_config.empty() ? "put the settings below in the configuration"
+                                    : "remove " + shell_word(flags.write_config);
+  return way + ", and run init again with these flags in place of any --table:";
+}
+
+}  // namespace
+
+void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeline,
+                               const ServerFacts& facts, const InitFlags& flags,
+                               std::vector<Error>& warnings) {
+  // A connector's file has made both choices already.
+  if (pipeline.route.router == RouterKind::debezium || facts.rule.empty()) return;
+  const auto look = [&session](const std::string& sql) {
+    return session.query(kBriefLook + sql).value_or(QueryResult());
+  };
+  const auto warn = [&warnings](const std::string& message, const std::string& hint) {
+    warnings.push_back({ErrorKind::configuration, message, hint, {}});
+  };
+  const bool named = flags.write_config.empty() && !pipeline.name.empty();
+  const std::string which = named ? " --pipeline " + shell_word(pipeline.name) : "";
+  const std::string oids = "ARRAY[" + join(facts.tables, ", ", &OutboxFacts::oid) + "]::oid[]";
+  const QueryResult others =
+      look(fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids)));
+  for (std::size_t row = 0; row < others.rows.size(); ++row) {
+    const std::string name =
+        quote_table_name({others.text(row, "nspname"), others.text(row, "relname")});
+    const std::string settings = others.text(row, "settings");
+    std::string hint = way_to_other_table(flags) + which + " --table " + shell_word(name);
+    for (const std::string_view setting : split_at(settings, ' ')) {
+      if (setting.empty()) continue;
+      hint += " --set " +
+              shell_word(fmt::format("pipelines.{}.{}", named ? pipeline.name : "0", setting));
+    }
+    warn(fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
+                     "has {}, which is new or empty",
+                     name, join(pipeline.outbox.tables, ", ")),
+         hint);
+  }
+  const SourceConfig& source = pipeline.source;
+  const bool snapshots = source.snapshot != SnapshotMode::never;
+  const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
+  for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
+    const std::string name = quote_table_name(facts.tables[i].name);
+    const auto oid = fmt::arg("oid", facts.tables[i].oid);
+    const QueryResult unsent = look(fmt::format(fmt::runtime(kUnsentSql), oid));
+    const std::string waits = unsent.rows.empty() ? "true" : unsent.text(0, "waits");
+    const QueryResult rows =
+        look(fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits),
+                         fmt::arg("table", name), oid, fmt::arg("slot", quote_literal(source.slot)),
+                         fmt::arg("publication", quote_literal(source.publication))));
+    if (rows.rows.empty()) continue;
+    const bool marked = rows.text(0, "marked") != "0";
+    const bool has_more = rows.text(0, "has_more") == "t";
+    if (snapshots && !facts.slot) {
+      if (!marked) continue;
+      warn("the snapshot sends every row of " + name + ", also those that are marked as sent",
+           "to send only the others, set source.snapshot: never, and run init again");
+    } else if (rows.text(0, "waiting") != "0" || (marked && has_more)) {
+      const std::string count = has_more ? "rows" : rows.text(0, "waiting") + " row(s)";
+      warn(fmt::format("{} has {} from before the slot that may still wait, and the relay does NOT "
+                       "send those{}",
+                       name, count, snapshots ? ": only a new slot gets a snapshot" : ""),
+           fmt::format("if nobody else sends them, start the relay and run this, which may deliver "
+                       "them after newer events: outrider republish -c {}{} --table {} --where {}",
+                       flags.write_config.empty() ? "FILE" : shell_word(flags.write_config), which,
+                       shell_word(name), shell_word(waits)));
+    }
+  }
+}
+
+}  // namespace outrider
