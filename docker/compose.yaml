@@ -35,7 +35,7 @@ services:
       KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1"
       KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
 
-  # Once: role, tables, publication, slot. It changes nothing when they are there.
+  # Once: role, tables, emit(), publication, slot. It changes nothing when they are there.
   init:
     build:
       context: ..
@@ -43,7 +43,7 @@ services:
     image: outrider:local
     depends_on:
       postgres: {condition: service_healthy}
-    command: [init, --apply, --dsn, "host=postgres dbname=shop user=postgres"]
+    command: [init, --apply, --with, emit, --dsn, "host=postgres dbname=shop user=postgres"]
     volumes:
       - ./relay.yaml:/etc/outrider/outrider.yaml:ro
     environment:

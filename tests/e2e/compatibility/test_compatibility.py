@@ -83,8 +83,8 @@ def test_each_option_alone_takes_the_values_that_a_release_took(revision):
 
 
 def test_a_withdrawn_value_is_refused_and_named_in_the_upgrade_steps():
-    changelog = Path(ROOT, "docs", "CHANGELOG.md").read_text()
-    steps = "".join(re.findall(r"^### Upgrade\b.*?^#", changelog, flags=re.M | re.S))
+    page = Path(ROOT, "docs/operations/upgrading.md").read_text()
+    steps = re.search(r"^## Steps\n.*?^## ", page, flags=re.M | re.S)[0]
     for setting in released_values.read(DATA / "withdrawn-values.txt"):
         assert released_values.refused(binary(), [setting])
         assert setting.name in steps

@@ -1,7 +1,7 @@
 """The README's steps on three brokers, with 20 new event types under load: Kafka holds every event.
 
 No fault is injected. A new topic is enough: its leader may refuse the first batch while it still
-opens the partition. The configuration is the one that `init` writes, as in the README.
+opens the partition. The configuration is the one that `init` writes.
 """
 
 import subprocess

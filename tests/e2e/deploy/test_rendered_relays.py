@@ -98,6 +98,10 @@ def test_the_services_of_compose_prepare_the_database_and_relay(shop):
     for _each_up in range(2):
         init.run()
         password.run()
+    # The manual's way to try it calls this function.
+    assert shop.postgres.scalar(
+        "SELECT count(*) FROM pg_proc WHERE proname = 'emit'", dbname="shop"
+    )
     (port,) = services["relay"]["ports"]
     relay.start().wait_for(port["target"], "/readyz")
     relay.run(*services["relay"]["healthcheck"]["test"][1:])

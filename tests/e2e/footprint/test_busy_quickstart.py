@@ -24,7 +24,7 @@ def write_events(cluster, terminal, first):
 
 
 def test_kafka_holds_every_event_and_neither_neighbour_sees_an_error(kafka, consumer, tmp_path):
-    first, second = quickstart_blocks()
+    first, second, _read = quickstart_blocks()
     settings = {"wal_retrieve_retry_interval": "100ms"}
     with PostgresCluster(auth="scram-sha-256", dead_letters=False, settings=settings) as cluster:
         cluster.create_database("shop")
@@ -39,6 +39,7 @@ def test_kafka_holds_every_event_and_neither_neighbour_sees_an_error(kafka, cons
             "SELECT count(*) AS stopped FROM stop \\gset\n\\if :stopped\nSELECT 1/0;\n\\endif\n"
         )
         terminal = Terminal(cluster, kafka)
+        terminal.save_configuration()
         with Subscriber(cluster, "shop", "FOR ALL TABLES", schema) as subscriber:
             load = subprocess.Popen(
                 [*pgbench, "-n", "-c2", "-R100", "-T900", "-b", "tpcb-like@9", "-f", f"{script}@1"],
@@ -52,12 +53,7 @@ def test_kafka_holds_every_event_and_neither_neighbour_sees_an_error(kafka, cons
                 with first_terminal(terminal, first, tmp_path / "log"):
                     subscriber.catch_up()
                     subscriber.run(printed_sql((tmp_path / "log").read_text(), "Subscribers"))
-                    wait_until(
-                        lambda: "streaming" in terminal.run("outrider status -c outrider.yaml"),
-                        120,
-                        "the relay to stream",
-                        0.2,
-                    )
+                    terminal.wait_for_status("ready, streaming")
                     terminal.run(second)
                     write_events(cluster, terminal, 0)
                     cluster.psql(

@@ -7,15 +7,19 @@ import subprocess
 import time
 
 import pytest
+import yaml
 
 from support import audit
 from support.cleanup import TIME_SCALE, wait_until
+from support.clients.consumer import Consumer
 from support.downloads import shipped_librdkafka
 from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, stop_cleanly, wait_caught_up
+from support.rigs.quickstart import Terminal, blocks, first_terminal, quickstart_blocks
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, binary, environment
 from support.rigs.rig import Rig
 from support.servers.certificates import Authority, put_in_place
 from support.servers.login_endpoints import TokenEndpoint, server_tls
+from support.servers.postgres_cluster import PostgresCluster
 from support.servers.secure_kafka import SecureKafka
 
 LIFETIME_S = 6
@@ -76,6 +80,55 @@ def test_scram_on_kafka_4(login_rig, broker, shipped):
     r.insert("1")
     r.expect([1])
     assert "as User:relay" in command(r, shipped, "doctor", "--all")[1]
+
+
+@pytest.fixture
+def reader(broker, shipped):
+    """(cluster, terminal) of someone who follows the manual, with a login by SCRAM over TLS."""
+    with PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster:
+        cluster.create_database("shop")
+        env = {"LD_LIBRARY_PATH": str(shipped_librdkafka.for_every_program())}
+        yield cluster, Terminal(cluster, broker, ("kcat",), broker.login("SCRAM-SHA-512"), env)
+
+
+def test_the_readmes_quickstart_with_its_login(reader, broker, tmp_path):
+    _cluster, terminal = reader
+    first, second, read = quickstart_blocks()
+    terminal.save_configuration()
+    with first_terminal(terminal, first, tmp_path / "log"):
+        terminal.wait_for_status("ready, streaming")
+        terminal.run(second)
+        Consumer(broker.bootstrap_servers).read_until(terminal.topic, 1, 120)
+        assert [terminal.run(read)] == quickstart_blocks(language="text")
+
+
+@pytest.mark.parametrize("snapshot", [True, False], ids=["every row", "only waiting rows"])
+def test_the_guide_sends_the_rows_of_an_existing_outbox(reader, broker, tmp_path, snapshot):
+    cluster, terminal = reader
+    guide = "docs/guides/existing-outbox.md"
+    row = f"INSERT INTO outbox_events VALUES (DEFAULT, 17, '{terminal.event_type}', '%d', %s);"
+    cluster.psql(
+        "CREATE TABLE outbox_events (id bigserial PRIMARY KEY, order_id integer, event_type text,"
+        " body json, processed_at timestamptz);"
+        + "".join(row % each for each in [(1, "now()"), (2, "NULL"), (3, "NULL")]),
+        "shop",
+    )
+    config = yaml.safe_load(quickstart_blocks("The configuration", "yaml")[0])
+    (pipeline,) = config["pipelines"]
+    pipeline |= yaml.safe_load(blocks(guide, "Describe your table", "yaml")[0])
+    if snapshot:
+        pipeline["source"]["snapshot"] = "initial"
+    terminal.save_configuration(yaml.safe_dump(config, width=200))
+    with first_terminal(terminal, *blocks(guide, "Start"), tmp_path / "log"):
+        terminal.wait_for_status("ready, ")
+        if not snapshot:
+            terminal.run(*blocks(guide, "Send only the waiting rows"))
+        cluster.psql(row % (4, "NULL"), "shop")
+        expected = [(b"17", b"%d" % number) for number in range(1 if snapshot else 2, 5)]
+        records = Consumer(broker.bootstrap_servers).read_until(terminal.topic, len(expected), 120)
+        assert [(record.key, record.value) for record in records] == expected
+        if snapshot:
+            terminal.run(*blocks(guide, "Check"))
 
 
 @pytest.mark.parametrize("words", ["doctor", "verify"])

@@ -1,29 +1,27 @@
 """The README's quickstart as it is written: an empty directory, the binary, no root."""
 
-import pathlib
-
 from support.cleanup import wait_until
-from support.rigs.quickstart import PASSWORD, Terminal, first_terminal, quickstart_blocks
+from support.rigs.quickstart import Terminal, first_terminal, quickstart_blocks
 from support.servers.postgres_cluster import PostgresCluster
+
+COLUMNS = """SELECT column_name, data_type, is_nullable, column_default
+  FROM information_schema.columns WHERE table_schema = %s AND table_name = 'outbox'"""
 
 
 def test_the_quickstart_needs_no_checkout_and_no_root(kafka, consumer, tmp_path):
-    first, second = quickstart_blocks()
+    first, second, read = quickstart_blocks()
     with PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster:
         cluster.create_database("shop")
-        terminal = Terminal(cluster, kafka)
+        terminal = Terminal(cluster, kafka, tools=("kcat",))
+        terminal.save_configuration()
         with first_terminal(terminal, first, tmp_path / "log"):
-            wait_until(
-                lambda: "streaming" in terminal.run("outrider status -c outrider.yaml"),
-                120,
-                "the relay to stream",
-                0.2,
-            )
+            terminal.wait_for_status("ready, streaming")
             assert "shop" in terminal.run(second)
             event = cluster.scalar("SELECT id::text FROM outbox", dbname="shop").encode()
             (record,) = consumer.read_until(terminal.topic, 1)
             assert (record.key, record.value) == (b"17", b'{"total": 4990}')
             assert record.header("id") == event
+            assert [terminal.run(read)] == quickstart_blocks(language="text")
 
             cluster.query(
                 "INSERT INTO outbox (aggregate_type, aggregate_id, event_type)"
@@ -36,5 +34,7 @@ def test_the_quickstart_needs_no_checkout_and_no_root(kafka, consumer, tmp_path)
                 "the dead letter",
                 0.2,
             )
-        written = pathlib.Path(terminal.folder, "outrider.yaml").read_text(encoding="utf-8")
-        assert PASSWORD not in written and cluster.password not in written
+        (table,) = quickstart_blocks("The table", "sql")
+        cluster.psql(f"CREATE SCHEMA shown; SET search_path = shown; {table}", "shop")
+        shown, made = (set(cluster.query(COLUMNS, (name,), "shop")) for name in ("shown", "public"))
+        assert len(shown) == 5 and shown <= made

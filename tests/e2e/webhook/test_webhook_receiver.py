@@ -12,7 +12,7 @@ from pathlib import Path
 from support import cleanup
 from support.cleanup import wait_until
 from support.downloads import standard_webhooks
-from support.rigs.quickstart import Terminal, first_terminal, quickstart_blocks
+from support.rigs.quickstart import PASSWORD, Terminal, first_terminal, quickstart_blocks
 from support.rigs.relay import ROOT
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.webhook_receiver import SECRET
@@ -21,7 +21,7 @@ RECEIVER = "docs/examples/webhook/receiver.py"
 
 
 def test_the_readme_reaches_a_verified_webhook_in_five_commands(tmp_path):
-    (commands,) = quickstart_blocks("A webhook, without a broker")
+    (commands,) = quickstart_blocks("Other sinks")
     assert len(commands.replace("\\\n", "").splitlines()) == 5
     log = tmp_path / "log"
     with PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster:
@@ -34,7 +34,8 @@ def test_the_readme_reaches_a_verified_webhook_in_five_commands(tmp_path):
         with first_terminal(terminal, commands, log):
             printed = f"verified {terminal.event_type} b'{{}}'"
             wait_until(lambda: printed in log.read_text(), 120, "the receiver to print the event")
-        assert "whsec_" not in Path(terminal.folder, "outrider.yaml").read_text(encoding="utf-8")
+        written = Path(terminal.folder, "webhook.yaml").read_text(encoding="utf-8")
+        assert not any(secret in written for secret in ("whsec_", PASSWORD, cluster.password))
 
 
 def test_the_manuals_receiver_verifies_and_deduplicates(tmp_path):

@@ -26,7 +26,7 @@ def fetch():
     return str(fetched("shipped-librdkafka", _requirement(), _install) / "lib")
 
 
-def _for_every_program():
+def for_every_program():
     """A folder without OpenSSL and libcurl, because servers and tools must keep the system's."""
     libraries = Path(fetch())
 
@@ -56,4 +56,4 @@ def _install(folder):
 
 
 if __name__ == "__main__":
-    print(_for_every_program())
+    print(for_every_program())

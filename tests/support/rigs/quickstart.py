@@ -13,19 +13,26 @@ from support.cleanup import wait_until
 from support.rigs.relay import ROOT, binary, environment
 from support.servers.postgres_cluster import unprivileged_user
 
-PASSWORD = "the password you chose"
+PASSWORD = "a new password"
 
 
-def quickstart_blocks(heading="Quickstart"):
-    readme = pathlib.Path(ROOT, "README.md").read_text(encoding="utf-8")
-    section = readme.partition(f"## {heading}\n")[2].partition("\n## ")[0]
-    return re.findall(r"^```sh\n(.*?)^```", section, flags=re.M | re.S)
+def blocks(page, heading, language="sh"):
+    text = pathlib.Path(ROOT, page).read_text(encoding="utf-8")
+    section = text.partition(f"## {heading}\n")[2].partition("\n## ")[0]
+    return re.findall(rf"^```{language}\n(.*?)^```", section, flags=re.M | re.S)
+
+
+def quickstart_blocks(heading="Quickstart", language="sh"):
+    return blocks("README.md", heading, language)
 
 
 class Terminal:
-    """Runs the README's commands as a user without privileges, with our servers' addresses."""
+    """Runs the README's commands as a user without privileges, with our servers' addresses.
 
-    def __init__(self, cluster, kafka, tools=()):
+    `login` is a SecureKafka's. Without one, the README's login is left out, as it says.
+    """
+
+    def __init__(self, cluster, kafka, tools=(), login=None, env=None):
         # The broker is shared, so the event type and with it the topic are our own.
         self.event_type = f"Quickstart{os.getpid()}x{cluster.port}"
         self.topic = f"outbox.event.{self.event_type}"
@@ -42,9 +49,11 @@ class Terminal:
             **environment(),
             "PATH": programs,
             "HOME": self.folder,
+            "TMPDIR": self.folder,
             "PGPASSWORD": cluster.password,
             # Another test may have the default port, or a checkpoint for these names.
             "OUTRIDER_HTTP__LISTEN": f"127.0.0.1:{cleanup.free_port()}",
+            **(env or {}),
         }
         if kafka:
             name = "OUTRIDER_PIPELINES__0__DELIVERY__POSITION_TOPIC"
@@ -54,11 +63,31 @@ class Terminal:
             "kafka.internal:9092": kafka.bootstrap_servers if kafka else "",
             "OrderPlaced": self.event_type,
         }
+        self._login = login
+        if login:
+            self._addresses |= {
+                "kafka.internal:9092": login["bootstrap_servers"],
+                "/etc/kafka/ca.pem": shutil.copy(login["properties"]["ssl.ca.location"], programs),
+                "the Kafka password": login["properties"]["sasl.password"],
+            }
+
+    def _ours(self, text):
+        for written, ours in self._addresses.items():
+            text = text.replace(written, ours)
+        assert ".internal" not in text
+        if self._login:
+            return text
+        return re.sub(r"\\\n +-X [^\\\n]*|^ +properties:.*\n( {8}.*\n)+", "", text, flags=re.M)
+
+    def save_configuration(self, text=None):
+        """By default the README's."""
+        text = text or quickstart_blocks("The configuration", "yaml")[0]
+        path = pathlib.Path(self.folder, "outrider.yaml")
+        path.write_text(self._ours(text), encoding="utf-8")
+        path.chmod(0o644)
 
     def start(self, commands, **streams):
-        for written, ours in self._addresses.items():
-            commands = commands.replace(written, ours)
-        assert ".internal" not in commands
+        commands = self._ours(commands)
         # Without a controlling terminal, psql reads the new password from standard input.
         return subprocess.Popen(
             [shutil.which("bash"), "-ec", commands],
@@ -77,6 +106,11 @@ class Terminal:
         assert shell.returncode == 0, output
         return output
 
+    def wait_for_status(self, word):
+        # The status exits with an error until the relay is ready.
+        status = "outrider status -c outrider.yaml || true"
+        wait_until(lambda: word in self.run(status), 120, f"the status to say {word}", 0.2)
+
 
 @contextlib.contextmanager
 def first_terminal(terminal, commands, log):
@@ -90,7 +124,7 @@ def first_terminal(terminal, commands, log):
 
         def has_socket():
             assert shell.poll() is None, log.read_text()
-            return os.path.exists(f"{terminal.folder}/outrider.sock")
+            return any(pathlib.Path(terminal.folder).rglob("*.sock"))
 
         wait_until(has_socket, 180, "the relay's control socket")
         yield
