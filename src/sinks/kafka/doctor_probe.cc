@@ -13,7 +13,6 @@
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/client_conf.h"
-#include "sinks/kafka/client/cluster_queries.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/client/instance.h"
 #include "sinks/kafka/client/metadata_request.h"

@@ -10,29 +10,6 @@
 namespace outrider {
 namespace {
 
-class KafkaPipelineSink final : public PipelineSink {
- public:
-  explicit KafkaPipelineSink(std::unique_ptr<KafkaProducerSink> sink) : sink_(std::move(sink)) {}
-
-  EventSink& events() override { return *sink_; }
-  CheckpointStore& checkpoints() override { return sink_->checkpoints(); }
-  std::optional<MonoTime> checkpoint_pending_since() const override {
-    return sink_->checkpoint_pending_since();
-  }
-  Trouble broker_trouble() const override { return sink_->trouble(); }
-  const DeliveryCounts* counts() const override { return &sink_->stats(); }
-  const KafkaProducerSink* kafka() const override { return sink_.get(); }
-  // Detaches the sink from the event loop so that another thread can destroy it: aborting a
-  // transaction and joining librdkafka's threads may take seconds.
-  bool leave_loop() override {
-    sink_->leave_loop();
-    return true;
-  }
-
- private:
-  std::unique_ptr<KafkaProducerSink> sink_;
-};
-
 class KafkaDriver final : public SinkDriver {
  public:
   void check(const PipelineConfig& config, PipelineCheck& found) const override {
@@ -42,9 +19,7 @@ class KafkaDriver final : public SinkDriver {
   Result<std::unique_ptr<PipelineSink>> open(SinkContext context) const override {
     // Every new producer reads the settings again, to pick up reloaded limits and rotated secrets.
     const auto settings = [&config = context.config] { return producer_settings(config); };
-    OUTRIDER_TRY(auto sink,
-                 KafkaProducerSink::create(context.loop, settings, std::move(context.log)));
-    return std::unique_ptr<PipelineSink>(std::make_unique<KafkaPipelineSink>(std::move(sink)));
+    return KafkaProducerSink::create(context.loop, settings, std::move(context.log));
   }
 
   Result<std::unique_ptr<CheckpointPlace>> position_topic(

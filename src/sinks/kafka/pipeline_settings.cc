@@ -6,7 +6,6 @@
 
 #include "outrider/config/secrets.h"
 #include "sinks/kafka/client/kafka_login.h"
-#include "sinks/kafka/client/login_check.h"
 
 namespace outrider {
 namespace {

@@ -18,8 +18,7 @@
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
-#include "outrider/ports/checkpoint_store.h"
-#include "outrider/ports/sink.h"
+#include "outrider/sinks/driver/pipeline_sink.h"
 #include "sinks/kafka/client/producer_config.h"
 #include "sinks/kafka/sink_stats.h"
 
@@ -57,21 +56,16 @@ struct TopicLimits {
   std::optional<std::int64_t> retention_bytes = {};
 };
 
-class KafkaProducerSink : public EventSink {
+class KafkaProducerSink : public EventSink, public PipelineSink {
  public:
   static Result<std::unique_ptr<KafkaProducerSink>> create(EventLoop& loop,
                                                            SettingsProvider settings,
                                                            LogFunction log);
 
-  /// The checkpoints in the position topic. Driven with this sink, and valid as long as it is.
-  virtual CheckpointStore& checkpoints() = 0;
-
-  /// Since when a checkpoint waits for its acknowledgement or commit.
-  virtual std::optional<MonoTime> checkpoint_pending_since() const = 0;
-
-  /// Gives up every descriptor watch. Only the destructor may follow, on any thread; it calls
-  /// neither the log nor the settings provider.
-  virtual void leave_loop() = 0;
+  EventSink& events() final { return *this; }
+  Trouble broker_trouble() const final { return trouble(); }
+  const DeliveryCounts* counts() const final { return &stats(); }
+  const KafkaProducerSink* kafka() const final { return this; }
 
   /// Nothing before the topic was first produced to.
   virtual const TopicLimits* topic_limits(std::string_view topic) const = 0;

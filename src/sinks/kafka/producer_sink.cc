@@ -33,6 +33,17 @@ std::uint64_t sequence_of(const rd_kafka_message_t& message) {
 
 }  // namespace
 
+Result<std::unique_ptr<KafkaProducerSink>> KafkaProducerSink::create(EventLoop& loop,
+                                                                     SettingsProvider provider,
+                                                                     LogFunction log) {
+  OUTRIDER_TRY(ProducerSettings settings, provider());
+  OUTRIDER_TRY(check_producer_settings(settings));
+  auto sink = std::make_unique<ProducerSink>(loop, std::move(settings), std::move(provider),
+                                             std::move(log));
+  OUTRIDER_TRY(sink->start());
+  return std::unique_ptr<KafkaProducerSink>(std::move(sink));
+}
+
 ProducerSink::ProducerSink(EventLoop& loop, ProducerSettings settings, SettingsProvider provider,
                            LogFunction log)
     : client_(loop, std::move(settings), std::move(provider), log),
@@ -44,9 +55,10 @@ void ProducerSink::restart(Now now) {
   store_.replace_producer();
 }
 
-void ProducerSink::leave_loop() {
+bool ProducerSink::leave_loop() {
   store_.leave_loop();
   if (!client_.start_failure()) client_.instance().leave_loop();
+  return true;
 }
 
 const TopicLimits* ProducerSink::topic_limits(std::string_view topic) const {

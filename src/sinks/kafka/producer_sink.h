@@ -39,7 +39,9 @@ class ProducerSink final : public KafkaProducerSink {
   std::optional<MonoTime> checkpoint_pending_since() const override {
     return store_.pending_since();
   }
-  void leave_loop() override;
+  /// Aborting a transaction and joining librdkafka's threads may take seconds, so the destructor
+  /// may run on any thread afterwards. It calls neither the log nor the settings provider.
+  bool leave_loop() override;
   std::optional<MonoTime> deadline() const override;
   const TopicLimits* topic_limits(std::string_view topic) const override;
   std::uint64_t expired_records() const override { return expired_; }

@@ -8,7 +8,6 @@
 
 #include "outrider/loop/blocking_call.h"
 #include "outrider/loop/detached.h"
-#include "sinks/kafka/client/cluster_queries.h"
 #include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/client/topic_listing.h"
 

@@ -1,11 +1,9 @@
 #include "sinks/kafka/checkpoints/kafka_checkpoint_store.h"
 
-#include <array>
 #include <chrono>
-#include <cstdio>
-#include <random>
 #include <utility>
 
+#include "outrider/base/hex.h"
 #include "outrider/checkpoint/position_record.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/hand_over.h"
@@ -19,17 +17,10 @@ namespace {
 /// use. If the marker remains, `outrider forget-position` may need --force.
 constexpr std::chrono::milliseconds kUnmarkTimeout{500};
 
-std::string random_name() {
-  std::random_device random;
-  std::array<char, 24> text{};
-  std::snprintf(text.data(), text.size(), "%08x%08x", random(), random());
-  return text.data();
-}
-
 }  // namespace
 
 KafkaCheckpointStore::KafkaCheckpointStore(EventLoop& loop, KafkaClient& client, LogFunction log)
-    : client_(client), writer_(random_name()), session_(loop, std::move(log)) {}
+    : client_(client), writer_(random_hex(8)), session_(loop, std::move(log)) {}
 
 KafkaCheckpointStore::~KafkaCheckpointStore() {
   begin_unmarking();
@@ -77,19 +68,14 @@ void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
       replace_producer();
     }
   }
-  begin_session(identity);
+  if (client_.start_failure()) return;
+  use_.opened = true;
+  session_.begin(identity, client_.settings(), client_.instance(), client_.now());
 }
 
 void KafkaCheckpointStore::withdraw() {
   schedule_.withdraw();
   client_.transactions().withdraw();
-}
-
-void KafkaCheckpointStore::begin_session(const SlotIdentity& identity) {
-  if (client_.start_failure()) return;
-  use_.opened = true;
-  session_.attach(client_.handle(), client_.instance().queue());
-  session_.begin(identity, client_.settings(), client_.now());
 }
 
 void KafkaCheckpointStore::replace_producer() {

@@ -62,7 +62,6 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
     std::uint64_t writes_in_flight = 0;
   };
 
-  void begin_session(const SlotIdentity& identity);
   Result<> write_ahead();
   Result<> drive_transactions(bool records_in_flight);
   Result<bool> write(const ResumePoint& point, Lsn flushed);

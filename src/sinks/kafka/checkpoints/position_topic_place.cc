@@ -1,16 +1,62 @@
 #include "sinks/kafka/checkpoints/position_topic_place.h"
 
+#include <unistd.h>
+
 #include <chrono>
+#include <string>
 #include <utility>
 
+#include "outrider/checkpoint/position_record.h"
 #include "outrider/loop/event_loop.h"
-#include "sinks/kafka/checkpoints/forget_position.h"
 #include "sinks/kafka/checkpoints/position_reader.h"
+#include "sinks/kafka/checkpoints/position_writer.h"
 
 namespace outrider {
 namespace {
 
 constexpr std::chrono::seconds kPositionReadTimeout{15};
+constexpr std::chrono::seconds kForgetTimeout{30};
+constexpr std::chrono::seconds kForgetReadLimit{3'600};
+/// A relay whose slot moves saves its position about once a second.
+constexpr unsigned kWatchSeconds = 3;
+
+Result<PositionSearch> read_newest(const ProducerSettings& settings, const SlotIdentity& identity) {
+  return read_position(settings, PositionSearch(identity, settings.source_name), kForgetReadLimit);
+}
+
+tl::unexpected<Error> in_use(const StoredPosition& stored, const std::string& how) {
+  return fail(ErrorKind::configuration,
+              "the position of slot \"" + stored.identity.slot + "\" in database \"" +
+                  stored.identity.database + "\" " + how + ": nothing was forgotten",
+              "if two servers share these names, give this one a source.name and forget nothing; "
+              "if the relay of the old server is gone for good, add --force",
+              "POSITION_IN_USE");
+}
+
+/// Fails if the checkpoint is still being written, or is of another server than `identity` and its
+/// relay has not stopped. The system identifier is empty if it is not known.
+Result<> check_position_unused(const ProducerSettings& settings, const SlotIdentity& identity) {
+  OUTRIDER_TRY(const PositionSearch search, read_newest(settings, identity));
+  const auto checkpoint = search.checkpoint();
+  // An unnamed checkpoint stays where it is, and no relay can use an unreadable one.
+  if (!search.has_own() || !checkpoint || !*checkpoint) return {};
+  const StoredPosition& stored = **checkpoint;
+  OUTRIDER_TRY(const PositionSearch marker,
+               read_newest(settings, marker_identity(stored.identity)));
+  const bool unmarked = marker.own_is_tombstone();
+  if (unmarked && marker.end_offset() > search.end_offset()) return {};
+  // Release 0.1.0 writes no markers. At least once, its clean stop leaves an exact checkpoint.
+  const bool may_run = (marker.has_own() && !unmarked) || stored.point.lsn > stored.flushed;
+  if (may_run && !identity.system_id.empty() && stored.identity.system_id != identity.system_id) {
+    return in_use(stored, "belongs to another server (system identifier " +
+                              stored.identity.system_id + "), whose relay runs or was killed");
+  }
+  sleep(kWatchSeconds);
+  OUTRIDER_TRY(const PositionSearch later, read_newest(settings, identity));
+  if (later.end_offset() == search.end_offset()) return {};
+  return in_use(stored,
+                "is still being written, by a relay of system " + stored.identity.system_id);
+}
 
 class PositionTopicPlace final : public CheckpointPlace {
  public:
@@ -42,11 +88,20 @@ class PositionTopicPlace final : public CheckpointPlace {
     }
   }
 
+  // After pg_upgrade, on another database or another Kafka cluster the stored position is right to
+  // disagree with the slot. A tombstone makes the next start adopt the slot as it is. Two servers
+  // with the same names share a key, so no relay may depend on the checkpoint.
   Result<> forget(const SlotIdentity& identity, bool force) override {
     if (!force) {
       OUTRIDER_TRY(check_position_unused(settings_, identity));
     }
-    return forget_position(settings_, identity);
+    const std::string key = encode_position_key(identity, settings_.source_name);
+    OUTRIDER_TRY(const auto writer, PositionWriter::create(nullptr, settings_, key, std::nullopt));
+    Result<> written = writer->wait(std::chrono::steady_clock::now() + kForgetTimeout);
+    if (!written && written.error().kind == ErrorKind::transient) {
+      written.error().hint = "check that the topic can be written to, then run the command again";
+    }
+    return written;
   }
 
  private:

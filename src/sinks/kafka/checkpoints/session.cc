@@ -28,7 +28,10 @@ constexpr milliseconds kLoadTimeoutMax{40'000};
 
 Session::Session(EventLoop& loop, LogFunction log) : loop_(loop), log_(std::move(log)) {}
 
-void Session::begin(const SlotIdentity& identity, const ProducerSettings& settings, Now now) {
+void Session::begin(const SlotIdentity& identity, const ProducerSettings& settings,
+                    const ClientInstance& client, Now now) {
+  client_ = client.client();
+  queue_ = client.queue();
   settings_ = settings;
   if (!(identity_ == identity)) stored_.reset();
   identity_ = identity;
@@ -50,11 +53,6 @@ void Session::look_for_topic(Now now) {
     catalog_->attach(client_, queue_);
   }
   enter(State::finding_topic, now);
-}
-
-void Session::attach(rd_kafka_t* client, rd_kafka_queue_t* queue) {
-  client_ = client;
-  queue_ = queue;
 }
 
 void Session::leave_loop() {
@@ -113,7 +111,7 @@ Result<> Session::find_topic(bool connected, Now now) {
   if (*topic == nullptr) return {};
   topic_ = *topic;
   topic_seen_ = true;
-  OUTRIDER_TRY(judge_topic(now));
+  OUTRIDER_TRY(judge_topic());
   enter(exactly_once() ? State::initialising : State::loading, now);
   return drive(connected, now);
 }
@@ -142,7 +140,7 @@ Error Session::topic_error(Error error) {
 
 // A topic that is not compacted loses positions once they are old, and the session of an idle
 // database with them.
-Result<> Session::judge_topic(Now) {
+Result<> Session::judge_topic() {
   const std::string& name = settings_.delivery.position_topic;
   const TopicLimits* limits = catalog_->limits(name);
   if (limits != nullptr && limits->settings_denied && !std::exchange(topic_told_, true)) {

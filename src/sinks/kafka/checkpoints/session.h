@@ -26,11 +26,10 @@ class Session {
  public:
   Session(EventLoop& loop, LogFunction log);
 
-  /// Open a session for this slot, with these settings from now on.
-  void begin(const SlotIdentity& identity, const ProducerSettings& settings, Now now);
+  /// Open a session for this slot, with these settings and this client from now on.
+  void begin(const SlotIdentity& identity, const ProducerSettings& settings,
+             const ClientInstance& client, Now now);
 
-  /// Work with this client; whatever was under way begins anew there.
-  void attach(rd_kafka_t* client, rd_kafka_queue_t* queue);
   /// Give up everything of the client's; the session is closed.
   void detach();
   void leave_loop();
@@ -68,7 +67,7 @@ class Session {
   void look_for_topic(Now now);
   Result<> find_topic(bool connected, Now now);
   Error topic_error(Error error);
-  Result<> judge_topic(Now now);
+  Result<> judge_topic();
   Result<> initialise(Now now);
   Result<> load(Now now);
   Result<bool> mark_and_read(Now now);

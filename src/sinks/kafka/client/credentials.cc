@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <string_view>
 
 namespace outrider {
@@ -12,19 +13,9 @@ constexpr std::string_view kFileProperties[] = {
     "ssl.keystore.location", "ssl.crl.location",         "sasl.kerberos.keytab",
 };
 
-bool names_file(std::string_view property) {
-  for (const std::string_view each : kFileProperties) {
-    if (each == property) return true;
-  }
-  return false;
-}
-
-bool is_login(std::string_view property) {
-  return property == "sasl.username" || property == "sasl.password";
-}
-
 std::map<std::string, std::string> without_login(std::map<std::string, std::string> properties) {
-  std::erase_if(properties, [](const auto& entry) { return is_login(entry.first); });
+  properties.erase("sasl.username");
+  properties.erase("sasl.password");
   return properties;
 }
 
@@ -33,7 +24,7 @@ std::map<std::string, std::string> without_login(std::map<std::string, std::stri
 Credentials::Credentials(const ProducerSettings& settings)
     : servers_(settings.bootstrap_servers), properties_(settings.properties) {
   for (const auto& [name, value] : properties_) {
-    if (names_file(name)) files_[value] = stamp_of(value);
+    if (std::ranges::count(kFileProperties, name) > 0) files_[value] = stamp_of(value);
   }
 }
 

@@ -22,7 +22,6 @@ class Credentials {
     other,     ///< Certificates, brokers, or another property.
   };
 
-  Credentials() = default;
   explicit Credentials(const ProducerSettings& settings);
 
   Change compare(const ProducerSettings& fresh) const;

@@ -1,4 +1,4 @@
-// Sets up Kafka authentication from a pipeline's options: a token file, or IAM for Amazon MSK.
+// Sets up and checks a pipeline's Kafka login: by properties, a token file, or IAM for Amazon MSK.
 //
 // Nothing is read or fetched here; a client does that when it needs a token. Thread: any.
 #pragma once
@@ -14,5 +14,13 @@ Result<std::string> find_msk_region(const KafkaConfig& config, const std::string
 /// Adds authentication to `settings`, whose brokers and properties must already be set. IAM fails
 /// if the build lacks AWS support, the region is unknown or the SASL properties conflict.
 Result<> add_kafka_login(const KafkaConfig& config, ProducerSettings& settings);
+
+/// The placeholder value of a property whose secret cannot be resolved on this machine.
+inline constexpr char kUnknownProperty[] = "${}";
+
+/// Checks that the properties have every setting that their SASL mechanism needs. librdkafka checks
+/// this only when it creates a client, which may fetch a token or run kinit. Errors are
+/// `configuration` and name properties, never their values.
+Result<> check_kafka_login(const std::map<std::string, std::string>& properties);
 
 }  // namespace outrider

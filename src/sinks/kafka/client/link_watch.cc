@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "sinks/kafka/client/cluster_queries.h"
 #include "sinks/kafka/client/errors.h"
+#include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/client/token_failure.h"
 
 namespace outrider {

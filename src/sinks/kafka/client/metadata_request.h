@@ -1,10 +1,12 @@
-// Asks a broker for topic metadata without blocking the loop.
+// Asks a broker for the metadata of its cluster and topics without blocking the loop.
 //
 // librdkafka 2.0 has only a blocking call for this. A request must be destroyed before its client.
 // Destroying the request blocks for at most its timeout. Thread: loop.
 #pragma once
 
 #include <chrono>
+#include <optional>
+#include <string>
 
 #include "outrider/loop/blocking_call.h"
 #include "sinks/kafka/client/handles.h"
@@ -41,6 +43,21 @@ inline MetadataAnswer fetch_metadata(rd_kafka_t* client, MetadataScope scope, in
 inline MetadataRequest request_metadata(rd_kafka_t* client, MetadataScope scope,
                                         std::chrono::milliseconds timeout, MonoTime now) {
   return {[=] { return fetch_metadata(client, scope, static_cast<int>(timeout.count())); }, now};
+}
+
+/// Returns the cluster id, or nothing if no broker has reported one within the timeout. With a zero
+/// timeout, librdkafka returns its cached id without blocking.
+inline std::optional<std::string> cluster_id_of(rd_kafka_t* client, int timeout_ms = 0) {
+  char* const id = rd_kafka_clusterid(client, timeout_ms);
+  if (id == nullptr) return std::nullopt;
+  std::string text = id;
+  rd_kafka_mem_free(client, id);
+  return text;
+}
+
+/// Tests for a connected broker by sending it a metadata request, without waiting for the response.
+inline bool has_connected_broker(rd_kafka_t* client) {
+  return fetch_metadata(client, kTopicsInUse, 0).code != RD_KAFKA_RESP_ERR__TRANSPORT;
 }
 
 }  // namespace outrider

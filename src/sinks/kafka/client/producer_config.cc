@@ -141,13 +141,7 @@ bool uses_oauth(const ProducerSettings& settings) {
 }
 
 bool contains(std::string_view list, std::string_view value) {
-  while (!list.empty()) {
-    const std::size_t bar = list.find('|');
-    if (list.substr(0, bar) == value) return true;
-    if (bar == std::string_view::npos) break;
-    list.remove_prefix(bar + 1);
-  }
-  return false;
+  return !list.empty() && std::ranges::count(split_at(list, '|'), value) > 0;
 }
 
 tl::unexpected<Error> refuse(const std::string& name, std::string_view reason) {

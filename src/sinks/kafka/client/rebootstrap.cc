@@ -4,7 +4,7 @@
 #include <string>
 
 #include "sinks/kafka/client/client_conf.h"
-#include "sinks/kafka/client/cluster_queries.h"
+#include "sinks/kafka/client/metadata_request.h"
 
 namespace outrider {
 namespace {

@@ -31,7 +31,7 @@ class CredentialsTest : public testing::Test {
 
   std::string path_;
   ProducerSettings settings_;
-  Credentials used_;
+  Credentials used_{settings_};
 };
 
 TEST_F(CredentialsTest, AreTheSameWhileNothingChanges) {

@@ -1,11 +1,10 @@
-#include "sinks/kafka/client/login_check.h"
+#include "sinks/kafka/client/kafka_login.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 
-#include "sinks/kafka/client/kafka_login.h"
 #include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider {
