@@ -73,6 +73,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   outrider::as_record(text);
   outrider::SqsConfig config;
   config.queue_url = config.endpoint = text;
-  static_cast<void>(outrider::check_sqs_config(config));
+  static_cast<void>(outrider::SqsTarget::of(config));
   return 0;
 }

@@ -37,28 +37,6 @@ void report_nats_end(void* key, natsStatus status, const char* text) {
   report_nats(key, {NatsEvent::Kind::ended, 0, status, told ? text : natsStatus_GetText(status)});
 }
 
-Error nats_error(const std::string& address, std::int64_t status, std::string how) {
-  if (how.starts_with('(')) how.erase(0, how.find(' ') + 1);  // The place in nats.c's source.
-  Error error = nats_unreachable(address, how);
-  const auto refused = [&error](ErrorCause cause, const char* hint, const char* code) {
-    return caused_by(cause, {ErrorKind::configuration, error.message, hint, code});
-  };
-  switch (status) {
-    case NATS_CONNECTION_AUTH_FAILED:
-      return refused(ErrorCause::login, "check the login in the section nats", "LOGIN");
-    case NATS_NOT_PERMITTED:
-      return refused(ErrorCause::login, "let the user subscribe below nats.inbox_prefix", "LOGIN");
-    case NATS_SSL_ERROR:
-    case NATS_SECURE_CONNECTION_WANTED:
-      return refused(ErrorCause::tls,
-                     "check that the server has TLS and a certificate for this name, nats.ca_file "
-                     "and nats.certificate_file",
-                     "TLS");
-    default:
-      return error;
-  }
-}
-
 void on_nats_answer(natsConnection*, natsSubscription*, natsMsg* raw, void* key) {
   const NatsHandle<natsMsg> message(raw, natsMsg_Destroy);
   const std::string_view subject = natsMsg_GetSubject(raw);
@@ -282,7 +260,26 @@ int NatsLink::fd() const { return shared_->events.fd(); }
 std::vector<NatsEvent> NatsLink::take() { return shared_->events.take(); }
 
 Error NatsLink::explain(const NatsEvent& ended) const {
-  return nats_error(shared_->server.address, ended.number, ended.text);
+  std::string how = ended.text;
+  if (how.starts_with('(')) how.erase(0, how.find(' ') + 1);  // The place in nats.c's source.
+  Error error = nats_unreachable(shared_->server.address, how);
+  const auto refused = [&error](ErrorCause cause, const char* hint, const char* code) {
+    return caused_by(cause, {ErrorKind::configuration, error.message, hint, code});
+  };
+  switch (ended.number) {
+    case NATS_CONNECTION_AUTH_FAILED:
+      return refused(ErrorCause::login, "check the login in the section nats", "LOGIN");
+    case NATS_NOT_PERMITTED:
+      return refused(ErrorCause::login, "let the user subscribe below nats.inbox_prefix", "LOGIN");
+    case NATS_SSL_ERROR:
+    case NATS_SECURE_CONNECTION_WANTED:
+      return refused(ErrorCause::tls,
+                     "check that the server has TLS and a certificate for this name, nats.ca_file "
+                     "and nats.certificate_file",
+                     "TLS");
+    default:
+      return error;
+  }
 }
 
 void NatsLink::send(std::vector<NatsRequest> requests) {

@@ -21,4 +21,4 @@ target_compile_definitions(outrider_rabbitmq PUBLIC OUTRIDER_RABBITMQ_VERSION="$
 if(RABBITMQ_VERSION VERSION_GREATER_EQUAL 0.12) # Its headers moved into a folder.
   target_compile_definitions(outrider_rabbitmq PUBLIC OUTRIDER_RABBITMQ_FOLDER)
 endif()
-outrider_unit(outrider_rabbitmq cold "/(doctor|driver|rabbit_access|rabbit_probe)\\.cc$" ${OUTRIDER_COLD})
+outrider_unit(outrider_rabbitmq cold "/(doctor|driver|rabbit_access)\\.cc$" ${OUTRIDER_COLD})

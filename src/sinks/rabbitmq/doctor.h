@@ -1,24 +1,16 @@
 // The checks of `outrider doctor` for RabbitMQ.
 //
-// read_rabbitmq() blocks while it queries the broker, and stores any errors in its result. The
-// checks themselves do no I/O.
+// They log in at every host, and test exchanges with a publish that is rolled back, so no queue
+// receives a message. Each step blocks the calling thread for at most ten seconds.
 #pragma once
 
-#include <span>
+#include <vector>
 
 #include "outrider/sinks/driver/sink_doctor.h"
-#include "sinks/rabbitmq/rabbit_probe.h"
 
 namespace outrider {
 
-struct RabbitDoctorInput {
-  PipelineConfig pipeline;
-  RabbitFacts rabbitmq;
-};
-
-using RabbitCheck = SinkCheck<RabbitDoctorInput>;
-
-RabbitDoctorInput read_rabbitmq(const SinkQuestion& question);
-std::span<const RabbitCheck> rabbitmq_checks();
+std::vector<Check> list_rabbitmq_checks();
+std::vector<Check> run_rabbitmq_checks(const SinkQuestion& question);
 
 }  // namespace outrider

@@ -19,10 +19,10 @@ class RabbitDriver final : public KeyedDriver {
   }
 
 #ifdef OUTRIDER_RABBITMQ_VERSION
-  std::vector<Check> doctor_checks() const override { return list_checks(rabbitmq_checks()); }
+  std::vector<Check> doctor_checks() const override { return list_rabbitmq_checks(); }
 
   std::vector<Check> run_doctor(const SinkQuestion& question) const override {
-    return evaluate_checks(rabbitmq_checks(), read_rabbitmq(question));
+    return run_rabbitmq_checks(question);
   }
 
   std::string library_version() const override { return "rabbitmq-c " OUTRIDER_RABBITMQ_VERSION; }

@@ -1,24 +1,16 @@
 // The checks of `outrider doctor` for SQS.
 //
-// read_sqs() blocks while it queries the broker, and stores any errors in its result. The checks
-// themselves do no I/O.
+// They store nothing: the permission to send is tested with an empty batch. They block, and stop at
+// the first request without a response.
 #pragma once
 
-#include <span>
+#include <vector>
 
 #include "outrider/sinks/driver/sink_doctor.h"
-#include "sinks/sqs/sqs_probe.h"
 
 namespace outrider {
 
-struct SqsDoctorInput {
-  PipelineConfig pipeline;
-  SqsFacts sqs;
-};
-
-using SqsCheck = SinkCheck<SqsDoctorInput>;
-
-SqsDoctorInput read_sqs(const SinkQuestion& question);
-std::span<const SqsCheck> sqs_checks();
+std::vector<Check> list_sqs_checks();
+std::vector<Check> run_sqs_checks(const SinkQuestion& question);
 
 }  // namespace outrider

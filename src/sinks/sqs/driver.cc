@@ -9,10 +9,10 @@ namespace {
 
 class SqsDriver final : public KeyedDriver {
  public:
-  std::vector<Check> doctor_checks() const override { return list_checks(sqs_checks()); }
+  std::vector<Check> doctor_checks() const override { return list_sqs_checks(); }
 
   std::vector<Check> run_doctor(const SinkQuestion& question) const override {
-    return evaluate_checks(sqs_checks(), read_sqs(question));
+    return run_sqs_checks(question);
   }
 
   std::string destination(const PipelineConfig& config) const override {
@@ -21,7 +21,7 @@ class SqsDriver final : public KeyedDriver {
 
  private:
   Result<> check_transport(const PipelineConfig& config) const override {
-    OUTRIDER_TRY(check_sqs_config(config.sqs));
+    OUTRIDER_TRY(SqsTarget::of(config.sqs));
     if (!config.dead_letters.topic.empty() &&
         config.sqs.queue_url.find("${topic}") == std::string::npos) {
       return fail(

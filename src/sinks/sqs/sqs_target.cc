@@ -86,9 +86,4 @@ bool is_sqs_group_id(std::string_view text) {
          std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
 }
 
-Result<> check_sqs_config(const SqsConfig& config) {
-  OUTRIDER_TRY(SqsTarget::of(config));
-  return {};
-}
-
 }  // namespace outrider

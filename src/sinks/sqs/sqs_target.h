@@ -42,6 +42,4 @@ std::string_view sqs_queue_name(std::string_view url);
 /// Returns true if `text` is a valid SQS MessageGroupId.
 bool is_sqs_group_id(std::string_view text);
 
-Result<> check_sqs_config(const SqsConfig& config);
-
 }  // namespace outrider

@@ -38,7 +38,7 @@ TEST(SqsTarget, RefusesWhatIsNoQueueAndDoesNotQuoteIt) {
                           "http://me:secret@h/1/q", "http://h:0/1/q", "http://h:70000/1/q",
                           "http://h/1/q?x", "http://h/1/a.b", "http://h/1/.fifo",
                           "http://h/${topic}/q", "http://${topic}/1/q", "http://h/1/${key}"}) {
-    const Result<> checked = check_sqs_config(section_with(url));
+    const auto checked = SqsTarget::of(section_with(url));
     ASSERT_FALSE(checked) << url;
     EXPECT_EQ(checked.error().message, "sqs.queue_url is not a queue URL");
   }
@@ -47,15 +47,15 @@ TEST(SqsTarget, RefusesWhatIsNoQueueAndDoesNotQuoteIt) {
 TEST(SqsTarget, RefusesAnEndpointWithAPathAndAGroupThatCannotWork) {
   SqsConfig config = section_with("http://h/1/q.fifo");
   config.message_group_id = "cdc-group";
-  EXPECT_TRUE(check_sqs_config(config));
+  EXPECT_TRUE(SqsTarget::of(config));
   config.endpoint = "http://h/sqs";
-  EXPECT_FALSE(check_sqs_config(config));
+  EXPECT_FALSE(SqsTarget::of(config));
   config.endpoint.clear();
   config.queue_url = "http://h/1/q";
-  EXPECT_FALSE(check_sqs_config(config));
+  EXPECT_FALSE(SqsTarget::of(config));
   config.queue_url = "http://h/1/q.fifo";
   config.message_group_id = "two words";
-  EXPECT_FALSE(check_sqs_config(config));
+  EXPECT_FALSE(SqsTarget::of(config));
 }
 
 }  // namespace
