@@ -270,7 +270,7 @@ class ChangeOver {
     const int code = app->run();
     // Its look at the catalog has judged what was changed while no relay ran.
     const WalSource* wal = app->pipelines().members().front().pipeline.current().wal();
-    if (wal->has_looked()) coverage_ = wal->coverage();
+    if (wal->catalog_watch().facts()) coverage_ = wal->catalog_watch().state().coverage;
     if (app->interrupted()) {
       tell("interrupted: run the command again");
       return kExitUnconfirmed;

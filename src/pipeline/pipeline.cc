@@ -272,7 +272,7 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
                                           note, dry_run));
   source_->learn_in_flight_from([this] { return relay_->tracker().in_flight_records() > 0; });
   if (!config_.delivery.witness) {
-    source_->expect_no_checkpoints();
+    source_->catalog_watch().expect_no_checkpoints();
   }
   if (config_.source.snapshot == SnapshotMode::never) {
     return source_.get();

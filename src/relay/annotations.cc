@@ -37,11 +37,6 @@ Result<> Annotations::add(std::span<const RecordHeader> headers) {
   return {};
 }
 
-void Annotations::clear() {
-  owned_.clear();
-  views_.clear();
-}
-
 void put_annotations(std::span<const RecordHeader> annotations,
                      std::vector<RecordHeader>& headers) {
   const std::size_t own = headers.size();

@@ -23,7 +23,6 @@ class Annotations {
   static constexpr std::size_t kBytesMax = 64 * 1024;
 
   Result<> add(std::span<const RecordHeader> headers);
-  void clear();
 
   std::span<const RecordHeader> headers() const { return views_; }
 

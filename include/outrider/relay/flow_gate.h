@@ -18,7 +18,6 @@ class FlowGate {
   bool update(std::uint64_t records, std::uint64_t bytes) {
     if (open_ && (records >= records_max_ || bytes >= bytes_max_)) {
       open_ = false;
-      ++closings_;
     } else if (!open_ && records <= records_max_ / 2 && bytes <= bytes_max_ / 2) {
       open_ = true;
     }
@@ -32,13 +31,11 @@ class FlowGate {
   }
 
   bool open() const { return open_; }
-  std::uint64_t closings() const { return closings_; }
 
  private:
   std::uint64_t records_max_;
   std::uint64_t bytes_max_;
   bool open_ = true;
-  std::uint64_t closings_ = 0;
 };
 
 }  // namespace outrider

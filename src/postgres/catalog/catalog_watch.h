@@ -74,6 +74,7 @@ class CatalogWatch {
   void clean_up_by(std::string time_column) { time_column_ = std::move(time_column); }
   /// The present rows of this table are not known to be published.
   void keep_rows(const std::string& oid);
+  /// Grows whenever the present rows of a table are taken out of the coverage.
   std::uint64_t tables_left_out() const { return tables_left_out_; }
   /// The slot is confirmed up to `lsn`.
   void passed(Lsn lsn) {

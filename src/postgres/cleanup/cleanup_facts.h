@@ -83,7 +83,9 @@ struct TimeColumn {
   bool lacks_zone() const { return type == kTimestampOid; }
   /// Returns a version string, "attnum.atttypid.xmin", which changes when the column is replaced or
   /// altered.
-  std::string stamp() const;
+  std::string stamp() const {
+    return std::to_string(number) + '.' + std::to_string(type) + '.' + std::to_string(altered_by);
+  }
 };
 
 struct CleanupTable {

@@ -79,18 +79,18 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
   OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(config));
   std::optional<SlotCoverage> slot;
   if (source != nullptr) {
-    slot = SlotCoverage{
-        [source]() -> const Coverage& { return source->coverage(); },
-        [source] { return source->covered_until(); },
-        std::bind_front(&WalSource::note_rows_after, source),
-        [source](const std::string& oid) { return source->catalog_state().relays(oid); },
-        [source] { return source->server_run(); },
-        std::bind_front(&WalSource::doubts, source),
-        std::bind_front(&WalSource::tables_left_out, source),
-        [source] { return source->catalog_state().examined_since(); },
-        std::bind_front(&WalSource::note_other_slots, source),
-        std::bind_front(&WalSource::empty_at, source)};
-    source->clean_up_by(config.cleanup.time_column);
+    CatalogWatch* const catalog = &source->catalog_watch();
+    slot = SlotCoverage{[catalog]() -> const Coverage& { return catalog->state().coverage; },
+                        [catalog] { return catalog->last_good().value_or(Lsn()); },
+                        std::bind_front(&CatalogWatch::note_rows_after, catalog),
+                        [catalog](const std::string& oid) { return catalog->state().relays(oid); },
+                        [source] { return source->server_run(); },
+                        std::bind_front(&WalSource::doubts, source),
+                        std::bind_front(&CatalogWatch::tables_left_out, catalog),
+                        [catalog] { return catalog->state().examined_since(); },
+                        std::bind_front(&CatalogWatch::note_other_slots, catalog),
+                        std::bind_front(&CatalogWatch::empty_at, catalog)};
+    catalog->clean_up_by(config.cleanup.time_column);
   }
   return std::make_unique<OutboxCleaner>(loop, config, std::move(sql), dsn, std::move(note),
                                          std::move(slot));

@@ -38,7 +38,7 @@ struct CleanupCounts {
   MonoTime round_ended{};  ///< The last one that went through all tables.
 };
 
-/// What the cleaner needs of WalSource, under the same names.
+/// What the cleaner needs of WalSource and its CatalogWatch.
 struct SlotCoverage {
   std::function<const Coverage&()> coverage;
   std::function<Lsn()> covered_until;

@@ -6,6 +6,8 @@
 #include <string_view>
 
 #include "outrider/base/byte_reader.h"
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
 #include "postgres/client/binary_values.h"
 
 namespace outrider {
@@ -78,6 +80,21 @@ std::string encode_standby_status(Lsn received_lsn, Lsn flushed_lsn, WallTime no
   const std::string flushed = binary_int8(static_cast<std::int64_t>(flushed_lsn.to_wire()));
   return "r" + received + flushed + flushed + binary_timestamptz(now) +
          binary_bool(reply_requested);
+}
+
+std::map<std::uint32_t, Lsn> parse_timeline_history(std::string_view content) {
+  std::map<std::uint32_t, Lsn> forks;
+  const std::string text = replace_all(replace_all(content, "\t", " "), "\r", " ");
+  for (const std::string_view line : split_at(text, '\n')) {
+    std::vector<std::string_view> words = split_at(line, ' ');
+    std::erase(words, std::string_view());
+    if (words.size() < 2) continue;
+    const std::uint32_t timeline = parse_number<std::uint32_t>(words[0]).value_or(0);
+    if (const std::optional<Lsn> lsn = Lsn::parse(words[1]); lsn && timeline > 0) {
+      forks[timeline] = *lsn;
+    }
+  }
+  return forks;
 }
 
 }  // namespace outrider

@@ -11,8 +11,8 @@
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/slot_claim.h"
-#include "postgres/replication/timeline_history.h"
 
 namespace outrider {
 namespace {

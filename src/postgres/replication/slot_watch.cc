@@ -1,7 +1,8 @@
 #include "postgres/replication/slot_watch.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <string_view>
 #include <utility>
 
 #include "postgres/client/sql_text.h"
@@ -11,7 +12,6 @@
 namespace outrider {
 namespace {
 
-constexpr int kHasWalStatus = 130'000;
 constexpr int kHasConflicting = 160'000;
 constexpr int kHasInvalidationReason = 170'000;
 constexpr std::chrono::milliseconds kDelayWorthTelling{900};
@@ -28,36 +28,23 @@ Lsn position(const std::string& text) { return Lsn::parse(text).value_or(Lsn());
 }  // namespace
 
 std::string slot_health_sql(const std::string& slot, int server_version) {
-  const auto since = [server_version](int version, const char* column) {
-    return server_version >= version ? column : "NULL";
-  };
   std::string reason = "NULL";
   if (server_version >= kHasInvalidationReason) {
     reason = "s.invalidation_reason";
   } else if (server_version >= kHasConflicting) {
     reason = "CASE WHEN s.conflicting THEN 'conflicting' END";
   }
-  std::string sql =
+  return fmt::format(
       "SELECT s.slot_name IS NOT NULL AS found, s.active, s.confirmed_flush_lsn AS confirmed, "
-      "s.restart_lsn AS restart, w.recovery, pg_catalog.age(s.catalog_xmin) AS xmin_age, ";
-  sql += std::string(kWalEndSql) + " AS wal_end, ";
-  sql += std::string(since(kHasWalStatus, "s.wal_status")) + " AS wal_status, ";
-  sql += std::string(since(kHasWalStatus, "s.safe_wal_size")) + " AS safe_wal_size, ";
-  sql +=
+      "s.restart_lsn AS restart, w.recovery, pg_catalog.age(s.catalog_xmin) AS xmin_age, "
+      "{} AS wal_end, s.wal_status AS wal_status, s.safe_wal_size AS safe_wal_size, "
       "(EXTRACT(EPOCH FROM pg_catalog.now()) * 1000)::bigint AS now_ms, (EXTRACT(EPOCH FROM "
-      "pg_catalog.current_setting('wal_writer_delay')::interval) * 3000)::bigint AS delay_ms, ";
-  sql += reason + " AS reason, ";
-  sql += std::string(since(kHasSlotStatistics, "t.spill_txns")) + " AS spill_txns, ";
-  sql += std::string(since(kHasSlotStatistics, "t.spill_bytes")) + " AS spill_bytes, ";
-  sql += std::string(since(kHasSlotStatistics, "t.total_txns")) + " AS total_txns ";
-  sql +=
-      "FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovery) w "
-      "LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = " +
-      quote_literal(slot);
-  if (server_version >= kHasSlotStatistics) {
-    sql += " LEFT JOIN pg_catalog.pg_stat_replication_slots t ON t.slot_name = s.slot_name";
-  }
-  return sql;
+      "pg_catalog.current_setting('wal_writer_delay')::interval) * 3000)::bigint AS delay_ms, "
+      "{} AS reason, t.spill_txns AS spill_txns, t.spill_bytes AS spill_bytes, "
+      "t.total_txns AS total_txns FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovery) w "
+      "LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = {} "
+      "LEFT JOIN pg_catalog.pg_stat_replication_slots t ON t.slot_name = s.slot_name",
+      kWalEndSql, reason, quote_literal(slot));
 }
 
 std::optional<SlotHealth> read_slot_health(const QueryResult& rows, Now asked) {

@@ -70,7 +70,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
     doubts_.on_look();
   };
   watch_.notice = [this, selection = selection_digest(settings_.outbox)] {
-    const bool is_sure = has_looked() && doubts_.empty() && catalog_.unrelayed().empty();
+    const bool is_sure = catalog_.facts() && doubts_.empty() && catalog_.unrelayed().empty();
     return is_sure ? std::optional(SlotNotice{catalog_.whole_since(), selection}) : std::nullopt;
   };
 }

@@ -73,25 +73,12 @@ class WalSource final : public SlotSource {
   /// What join() does for a stream behind a snapshot too: the catalogue is watched from here on.
   void watch_catalog(const std::optional<StoredPosition>& stored) override;
   std::string_view catalog() const override { return catalog_.seen(); }
-  /// Of the outbox tables by the slot, up to where the catalogue was last seen good.
-  const Coverage& coverage() const { return catalog_.state().coverage; }
-  const CatalogState& catalog_state() const { return catalog_.state(); }
-  Lsn covered_until() const { return catalog_.last_good().value_or(Lsn()); }
-  bool has_looked() const { return catalog_.facts().has_value(); }
-  void expect_no_checkpoints() { catalog_.expect_no_checkpoints(); }
-  void clean_up_by(std::string time_column) { catalog_.clean_up_by(std::move(time_column)); }
+  /// What is known of the outbox tables, which the clean-up reads and adds to.
+  CatalogWatch& catalog_watch() { return catalog_; }
+  const CatalogWatch& catalog_watch() const { return catalog_; }
   /// Whether the table with this OID is being examined for missing rows.
   bool doubts(const std::string& oid) const { return doubts_.doubts(oid); }
-  /// Grows whenever the present rows of a table are taken out of the coverage.
-  std::uint64_t tables_left_out() const { return catalog_.tables_left_out(); }
-  void note_rows_after(std::string times, std::string columns) {
-    catalog_.note_rows_after(std::move(times), std::move(columns));
-  }
-  void note_other_slots(std::string noted, bool anew) {
-    catalog_.note_other_slots(std::move(noted), anew);
-  }
-  Lsn empty_at() const { return catalog_.empty_at(); }
-  /// No row is read from the stream, and none is known to be covered, before that look.
+  /// No row is read from the stream, and none is known to be covered, before the first look.
   bool awaits_first_look() const { return watch_.awaits_first_look(); }
   Lsn wal_end() const override { return latest().server_wal_end; }
   bool on_standby_server() const override { return latest().in_recovery; }

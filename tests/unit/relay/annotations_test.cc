@@ -18,8 +18,6 @@ TEST(Annotations, LaterOnesReplaceEarlierOnesOfTheSameName) {
   ASSERT_TRUE(annotations.add(std::vector<RecordHeader>{{"a", "1"}, {"b", std::nullopt}}));
   ASSERT_TRUE(annotations.add(std::vector<RecordHeader>{{"a", "2"}, {"c", ""}}));
   EXPECT_EQ(text_of(annotations.headers()), "a=2 b=null c= ");
-  annotations.clear();
-  EXPECT_TRUE(annotations.headers().empty());
 }
 
 TEST(Annotations, AnEventsOwnHeaderCountsMore) {
@@ -46,7 +44,7 @@ TEST(Annotations, AreBoundedAndKeepWhatTheyHadWhenTheyRefuse) {
   const Result<> more = annotations.add(std::vector<RecordHeader>{{"x", {}}, {"y", {}}});
   EXPECT_NE(more.error().message.find("at least 65 "), std::string::npos) << "looked no further";
 
-  annotations.clear();
+  annotations = Annotations();
   const std::string value(Annotations::kBytesMax - 1, 'x');
   ASSERT_TRUE(annotations.add(std::vector<RecordHeader>{{"a", value}}));
   EXPECT_FALSE(annotations.add(std::vector<RecordHeader>{{"b", std::nullopt}}));

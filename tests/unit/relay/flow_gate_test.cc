@@ -11,7 +11,6 @@ TEST(FlowGate, ClosesAtTheRecordLimitAndOpensAtHalf) {
   EXPECT_FALSE(gate.update(10, 0));
   EXPECT_FALSE(gate.update(6, 0));
   EXPECT_TRUE(gate.update(5, 0));
-  EXPECT_EQ(gate.closings(), 1U);
 }
 
 TEST(FlowGate, ClosesAtTheByteLimitAndOpensAtHalf) {

@@ -31,12 +31,7 @@ TEST(SlotHealthSql, TellsHowFarTheServersClockIsFromOurs) {
 }
 
 TEST(SlotHealthSql, AsksOnlyForColumnsOfTheServersVersion) {
-  const std::string old = slot_health_sql("s", 120'000);
-  EXPECT_THAT(old, Not(HasSubstr("s.wal_status")));
-  EXPECT_THAT(old, Not(HasSubstr("pg_stat_replication_slots")));
-  const std::string v13 = slot_health_sql("s", 130'000);
-  EXPECT_THAT(v13, HasSubstr("s.safe_wal_size"));
-  EXPECT_THAT(v13, Not(HasSubstr("spill_txns AS")));
+  EXPECT_THAT(slot_health_sql("s", 140'000), HasSubstr("s.safe_wal_size"));
   EXPECT_THAT(slot_health_sql("s", 150'020), HasSubstr("t.spill_txns AS spill_txns"));
   EXPECT_THAT(slot_health_sql("s", 150'020), Not(HasSubstr("conflicting")));
   EXPECT_THAT(slot_health_sql("s", 160'015), HasSubstr("s.conflicting"));

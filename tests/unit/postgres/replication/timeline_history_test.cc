@@ -1,4 +1,4 @@
-#include "postgres/replication/timeline_history.h"
+#include "postgres/replication/replication_protocol.h"
 
 #include <gtest/gtest.h>
 
