@@ -17,7 +17,7 @@
 #include "admin/config_control.h"
 #include "admin/control_target.h"
 #include "admin/event_queries.h"
-#include "admin/letter_jobs.h"
+#include "admin/trace_job.h"
 #include "outrider/control/control_server.h"
 #include "outrider/observe/log.h"
 
@@ -61,7 +61,7 @@ class ControlCommands {
 
   Result<> begin(const ControlRequest& request, Now now);
   bool answer_status(const AskedStatus& asked, Now now);
-  Result<> answer_about_events(const ControlRequest& request);
+  Result<> answer_about_events(const ControlRequest& request, Now now);
   Result<> begin_reload(const ControlRequest& request, Now now);
   Result<> set_log_level(const ControlRequest& request);
   void set_paused(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
@@ -82,6 +82,7 @@ class ControlCommands {
   const RecentEvents* events_ = nullptr;
   std::list<Running> running_;
   std::list<AskedStatus> asked_;
+  std::weak_ptr<TraceRequest> table_search_;
   std::optional<MonoTime> started_;
 };
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "admin/event_queries.h"
 #include "admin/reload_job.h"
 #include "admin/status_fault.h"
 #include "admin/status_health.h"
@@ -207,10 +206,6 @@ Result<std::unique_ptr<Republish>> PipelineTarget::republish(const RepublishOrde
     return fail(not_running());
   }
   return current().republish(order);
-}
-
-void PipelineTarget::append_trace(JsonWriter& json, const std::string& id) const {
-  append_pipeline_trace(json, supervised_, id);
 }
 
 void PipelineTarget::pause(Now) { current().relay().pause(); }

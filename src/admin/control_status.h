@@ -34,7 +34,7 @@ class PipelineTarget final : public ControlTarget {
 
   const std::string& name() const override { return current().name(); }
   void append_status(JsonWriter& json, Now now) const override;
-  void append_trace(JsonWriter& json, const std::string& id) const override;
+  const SupervisedPipeline* supervised() const override { return &supervised_; }
   void pause(Now now) override;
   void resume(Now now) override;
   Health health() const override;

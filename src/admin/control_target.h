@@ -17,6 +17,8 @@
 
 namespace outrider {
 
+class SupervisedPipeline;
+
 /// How a command on this host names this process, so that the status page can print whole ones.
 struct CommandAccess {
   std::string control_socket;            ///< Empty: none.
@@ -30,8 +32,8 @@ class ControlTarget {
   virtual const std::string& name() const = 0;
   /// One JSON object; its fields are documented in docs/reference/control-protocol.md.
   virtual void append_status(JsonWriter& json, Now now) const = 0;
-  /// One JSON object (admin/event_queries.h), or nothing if the target remembers no events.
-  virtual void append_trace(JsonWriter& /*json*/, const std::string& /*id*/) const {}
+  /// For `trace`; null only in tests.
+  virtual const SupervisedPipeline* supervised() const { return nullptr; }
 
   virtual void pause(Now now) = 0;
   virtual void resume(Now now) = 0;

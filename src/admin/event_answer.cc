@@ -1,5 +1,9 @@
 #include "admin/event_answer.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "outrider/base/parse_number.h"
@@ -14,6 +18,7 @@ constexpr std::pair<const char*, std::string EventAnswer::*> kAnswerTexts[] = {
     {"topic", &EventAnswer::topic},     {"time", &EventAnswer::time},
     {"behind", &EventAnswer::behind},   {"cause", &EventAnswer::cause},
     {"command", &EventAnswer::command}, {"source", &EventAnswer::source},
+    {"code", &EventAnswer::code},
 };
 
 constexpr std::pair<const char*, std::optional<std::int64_t> EventAnswer::*> kAnswerNumbers[] = {
@@ -22,12 +27,93 @@ constexpr std::pair<const char*, std::optional<std::int64_t> EventAnswer::*> kAn
     {"number", &EventAnswer::number},
 };
 
+/// Ranks the answers that different stores give about one event.
+int authority_of(const EventAnswer& answer) {
+  if (answer.source == "table") return 0;
+  if (answer.source == "dead_letters") return 2;
+  if (answer.was_set_aside() || answer.state == event_state::kUnknown) return 1;
+  return answer.state == event_state::kDelivered ? 4 : 3;
+}
+
 }  // namespace
 
 void EventAnswer::set(std::string new_state, std::string new_reason, std::string new_message) {
   state = std::move(new_state);
   reason = std::move(new_reason);
   message = std::move(new_message);
+}
+
+void EventAnswer::set_dead_letter(const std::string& why, const std::string& error,
+                                  const std::string& letter_topic) {
+  const std::string kept = number ? fmt::format("as dead letter {}", *number)
+                                  : fmt::format("in the dead-letter topic \"{}\"", letter_topic);
+  source = "dead_letters";
+  if (why == "key_parked") {
+    return set(event_state::kWaiting, why,
+               "An earlier event of its key was refused. This one is kept " + kept +
+                   ", and is sent when the key is released.");
+  }
+  set(event_state::kDeadLetter, why,
+      "It could not be sent (" + why + "), and is kept " + kept + ".");
+  cause = error;
+}
+
+void EventAnswer::set_row(const std::string& why) {
+  source = "table";
+  if (why.empty()) {
+    set(event_state::kFiltered, why, "The pipeline's filter does not select its type.");
+  } else if (why == "backlog") {
+    set(event_state::kWaiting, why,
+        "It is safe in PostgreSQL, and the relay has not published it yet.");
+  } else if (why == "passed") {
+    set(event_state::kUnknown, why,
+        "The relay has passed its row. It was delivered, unless it became a dead letter or is "
+        "older than the pipeline.");
+  } else {
+    set(event_state::kUnknown, why, "Its row is in the table, and may or may not have been sent.");
+  }
+}
+
+bool EventAnswer::is_same(const EventAnswer& other) const {
+  if (number && other.number) return number == other.number;
+  return !id.empty() && id == other.id && table == other.table;
+}
+
+void FoundEvents::add_gap(std::string source, std::string code, std::string message) {
+  const auto same = [&](const Gap& gap) { return gap.source == source && gap.code == code; };
+  if (std::ranges::any_of(gaps, same)) return;
+  gaps.push_back({std::move(source), std::move(code), std::move(message)});
+}
+
+void FoundEvents::merge(const FoundEvents& other) {
+  const auto find = [this](const EventAnswer& wanted) {
+    return std::find_if(events.rbegin(), events.rend(),
+                        std::bind_front(&EventAnswer::is_same, &wanted));
+  };
+  const auto is_known = [&](const EventAnswer& each) { return find(each) != events.rend(); };
+  std::ptrdiff_t known_ahead = std::ranges::count_if(other.events, is_known);
+  std::ptrdiff_t next = 0;
+  for (const EventAnswer& each : other.events) {
+    if (const auto known = find(each); known != events.rend()) {
+      --known_ahead;
+      next = std::max(next, events.rend() - known);
+      const std::string type = each.type.empty() ? known->type : each.type;
+      if (authority_of(each) >= authority_of(*known)) *known = each;
+      known->type = type;
+      continue;
+    }
+    // A row that the relay has not read comes after all that it has.
+    if (known_ahead <= 0 && each.reason == "backlog") next = std::ssize(events);
+    events.insert(events.begin() + next++, each);
+  }
+  for (const Gap& gap : other.gaps) add_gap(gap.source, gap.code, gap.message);
+  more = more || other.more;
+}
+
+void FoundEvents::keep_newest() {
+  if (events.size() <= kShownMax) return;
+  events.erase(events.begin(), events.end() - kShownMax);
+  more = true;
 }
 
 void EventAnswer::append_to(JsonWriter& json) const {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "outrider/base/json.h"
 
@@ -27,6 +28,7 @@ struct EventAnswer {
   std::string id;
   std::string state;
   std::string reason;   ///< A machine-readable code that refines `state`.
+  std::string code;     ///< The broker's name for the error of a dead letter.
   std::string message;  ///< A human-readable explanation of the event's state.
   std::string pipeline;
   std::string table;
@@ -42,8 +44,38 @@ struct EventAnswer {
   std::optional<std::int64_t> number;  ///< The number of the event's dead letter.
 
   void set(std::string new_state, std::string new_reason, std::string new_message);
+  /// Says that the event is a dead letter: in a table if it has a `number`, else in `letter_topic`.
+  void set_dead_letter(const std::string& why, const std::string& error,
+                       const std::string& letter_topic);
+  /// Says what is known of an event from its outbox row alone. No reason means that it is filtered.
+  void set_row(const std::string& why);
+  bool is_same(const EventAnswer& other) const;
+  bool was_set_aside() const { return state == event_state::kDeadLetter || reason == "key_parked"; }
   void append_to(JsonWriter& json) const;
   static EventAnswer from(const JsonDom& json);
+};
+
+/// What a search has found in one pipeline, oldest first.
+struct FoundEvents {
+  static constexpr std::size_t kShownMax = 100;
+
+  /// A store that could not be searched.
+  struct Gap {
+    std::string source;
+    std::string code;
+    std::string message;
+  };
+
+  std::vector<EventAnswer> events;
+  std::vector<Gap> gaps;
+  bool more = false;  ///< Older events were left out.
+
+  /// Ignores a gap of a kind that is already listed, since there may be thousands of tables.
+  void add_gap(std::string source, std::string code, std::string message);
+  /// Adds what another store knows. An event that is in both keeps its place, and gets the state
+  /// that says more. The others follow the event that precedes them in `other`.
+  void merge(const FoundEvents& other);
+  void keep_newest();
 };
 
 }  // namespace outrider

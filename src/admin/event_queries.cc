@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <map>
 #include <random>
+#include <span>
 #include <utility>
 
-#include "admin/event_answer.h"
 #include "admin/letter_jobs.h"
 #include "admin/status_fault.h"
 #include "outrider/base/parse_number.h"
@@ -18,6 +18,8 @@ namespace outrider {
 namespace {
 
 constexpr std::uint64_t kTailEventsDefault = 10;
+/// Bounds the work for a busy key, and leaves room for several attempts at each event shown.
+constexpr std::size_t kKeyAttemptsMax = 4 * FoundEvents::kShownMax;
 
 const char* state_of(const RecentEvent& event) {
   switch (event.stage) {
@@ -90,8 +92,10 @@ struct TailQuery {
   std::optional<std::uint64_t> after;
   std::optional<std::uint64_t> last;
   std::vector<std::pair<Field, const std::vector<std::string>*>> filters;
+  std::vector<std::size_t> key_hashes;
 
   bool matches(const RecentEvent& event) const {
+    if (!key_hashes.empty() && std::ranges::count(key_hashes, event.key_hash) == 0) return false;
     return std::ranges::all_of(filters, [&event](const auto& filter) {
       const std::vector<std::string>& wanted = *filter.second;
       return std::find(wanted.begin(), wanted.end(), filter.first(event)) != wanted.end();
@@ -112,6 +116,11 @@ Result<TailQuery> tail_query_of(const ControlArguments& arguments) {
   for (const auto& [name, values] : arguments) {
     if (const auto field = fields.find(name); field != fields.end()) {
       query.filters.emplace_back(field->second, &values);
+      continue;
+    }
+    if (name == "key") {
+      std::ranges::transform(values, std::back_inserter(query.key_hashes),
+                             std::hash<std::string>());
       continue;
     }
     if (name != "after" && name != "last") {
@@ -136,61 +145,82 @@ std::uint64_t process_mark() {
   return mark;
 }
 
+bool stands_by(const Pipeline& pipeline) { return std::string_view(pipeline.role()) == "standby"; }
+
+bool in_snapshot(const Pipeline& pipeline) {
+  const SnapshotSource* snapshot = pipeline.snapshot();
+  return snapshot != nullptr && snapshot->status().state == SnapshotStatus::State::reading;
+}
+
+std::string_view oldest_unsettled_id(const Pipeline& pipeline) {
+  if (stands_by(pipeline)) return {};
+  return pipeline.journal()->oldest_unsettled().value_or(RecentEvent()).id;
+}
+
 }  // namespace
 
-void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervised,
-                           std::string_view id) {
+FoundEvents recent_events(const SupervisedPipeline& supervised, std::string_view id,
+                          std::string_view key, FoundEvents* retries) {
   const Pipeline& pipeline = supervised.current();
-  const EventJournal* journal = pipeline.journal();
-  if (journal == nullptr) return;
-  const bool standby = std::string_view(pipeline.role()) == "standby";
   const std::string cause = unready_cause(supervised);
-  const std::optional<RecentEvent> front = standby ? std::nullopt : journal->oldest_unsettled();
-  const SnapshotSource* snapshot = pipeline.snapshot();
-  json.open_object().name("name").text(pipeline.name()).name("standby").boolean(standby);
-  json.name("cause").text(cause).name("behind").text(front ? front->id : "");
-  json.name("broker_works").boolean(!pipeline.broker_trouble());
-  json.name("in_snapshot")
-      .boolean(snapshot != nullptr && snapshot->status().state == SnapshotStatus::State::reading);
-  json.name("complete_since").text(time_text(journal->complete_since()));
-  json.name("letter_topic").text(pipeline.config().dead_letters.topic);
-  json.name("events").open_array();
-  std::vector<RecentEvent> found = journal->find(id);
-  found.resize(std::min(found.size(), kAnswerEventsMax));
-  for (const RecentEvent& event : found) {
+  const std::string_view front = oldest_unsettled_id(pipeline);
+  const std::vector<RecentEvent> attempts =
+      key.empty() ? pipeline.journal()->find(id) : pipeline.journal()->find_key(key);
+  const std::span newest = std::span(attempts).last(std::min(attempts.size(), kKeyAttemptsMax));
+  FoundEvents found;
+  found.more = newest.size() < attempts.size();
+  for (const RecentEvent& event : newest) {
     // A standby relay reports only the events that it delivered. Its other entries may be stale,
     // because the active relay may have delivered those events since.
-    if (standby && event.stage != EventStage::delivered) continue;
+    if (stands_by(pipeline) && event.stage != EventStage::delivered) continue;
     EventAnswer answer = answer_of(event);
     answer.source = "relay";
     explain_stage(event, pipeline.sink_words().name, answer);
     if (event.number == 0 && event.stage != EventStage::filtered) {
       answer.cause = cause;
-      if (answer.state == event_state::kWaiting && front && front->id != id) {
-        answer.behind = front->id;
-      }
+      if (answer.state == event_state::kWaiting && front != event.id) answer.behind = front;
     }
-    answer.append_to(json);
+    (event.retried && !key.empty() ? *retries : found).events.push_back(std::move(answer));
   }
-  json.close_array().close_object();
+  if (key.empty()) return found;
+  FoundEvents each_once;
+  each_once.merge(found);
+  return each_once;
 }
 
-Result<std::string> trace_json(const std::vector<const ControlTarget*>& targets,
-                               const ControlArguments& arguments) {
-  const auto id = arguments.find("id");
-  if (id == arguments.end() || id->second.size() != 1 || id->second.front().empty() ||
-      arguments.size() != 1 + arguments.count("pipeline")) {
-    return fail(ErrorKind::configuration, "trace needs one event id and nothing else",
-                "see outrider trace --help");
+void explain_rows(const SupervisedPipeline& supervised, bool all_recent,
+                  std::vector<EventAnswer>& rows) {
+  const Pipeline& pipeline = supervised.current();
+  const bool sees_all =
+      all_recent && !stands_by(pipeline) && !pipeline.config().source.allow_row_filter;
+  const std::string since = time_text(pipeline.journal()->complete_since());
+  const std::string cause = unready_cause(supervised);
+  const std::string_view front = oldest_unsettled_id(pipeline);
+  for (EventAnswer& row : rows) {
+    if (row.reason == "passed" && in_snapshot(pipeline)) row.set_row("unconfirmed");
+    if (row.reason == "unconfirmed" && sees_all && row.time > since) row.set_row("backlog");
+    if (row.reason == "backlog") row.behind = front;
+    if (row.reason == "backlog" || row.reason == "unconfirmed") row.cause = cause;
   }
-  const auto only = arguments.find("pipeline");
+}
+
+std::string pipeline_trace_json(const SupervisedPipeline& supervised, const FoundEvents& found) {
+  const Pipeline& pipeline = supervised.current();
   JsonWriter json;
-  json.open_object().name("pipelines").open_array();
-  for (const ControlTarget* target : targets) {
-    if (only == arguments.end() || std::ranges::count(only->second, target->name()) > 0) {
-      target->append_trace(json, id->second.front());
-    }
+  json.open_object().name("name").text(pipeline.name());
+  json.name("standby").boolean(stands_by(pipeline)).name("cause").text(unready_cause(supervised));
+  json.name("behind").text(oldest_unsettled_id(pipeline));
+  json.name("broker_works").boolean(!pipeline.broker_trouble());
+  json.name("in_snapshot").boolean(in_snapshot(pipeline));
+  json.name("complete_since").text(time_text(pipeline.journal()->complete_since()));
+  json.name("letter_topic").text(pipeline.config().dead_letters.topic);
+  json.name("more").boolean(found.more).name("gaps").open_array();
+  for (const FoundEvents::Gap& gap : found.gaps) {
+    json.open_object().name("source").text(gap.source).name("code").text(gap.code);
+    json.name("message").text(gap.message).close_object();
   }
+  json.close_array().name("events").open_array();
+  for (const EventAnswer& event : found.events) event.append_to(json);
   return json.close_array().close_object().json();
 }
 

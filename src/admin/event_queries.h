@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "admin/control_target.h"
+#include "admin/event_answer.h"
 #include "outrider/control/control_request.h"
 
 namespace outrider {
@@ -22,18 +22,22 @@ class SupervisedPipeline;
 /// loop.
 inline constexpr std::size_t kAnswerEventsMax = 1'000;
 
-/// Writes one pipeline's part of a `trace` reply as a JSON object: its recent events with this
-/// `id`, and the reason, if any, why the pipeline is delaying newer events.
-void append_pipeline_trace(JsonWriter& json, const SupervisedPipeline& supervised,
-                           std::string_view id);
+/// Returns the recent events with this `id`, or else with this `key`. The retries of a key's dead
+/// letters go to `retries`, since their place among the others is not that of their rows.
+FoundEvents recent_events(const SupervisedPipeline& supervised, std::string_view id,
+                          std::string_view key, FoundEvents* retries = nullptr);
 
-/// Returns {"pipelines": […]} with what each pipeline knows of the event in the argument `id`.
-Result<std::string> trace_json(const std::vector<const ControlTarget*>& targets,
-                               const ControlArguments& arguments);
+/// Adds what the relay knows to rows from KeyRows. Pass `all_recent` if they will be merged with
+/// all recent events of their key: a new row that is not among those has then not been read.
+void explain_rows(const SupervisedPipeline& supervised, bool all_recent,
+                  std::vector<EventAnswer>& rows);
+
+/// Returns one pipeline's part of a `trace` reply: the events, and why it delays newer ones.
+std::string pipeline_trace_json(const SupervisedPipeline& supervised, const FoundEvents& found);
 
 /// Returns {"events": […], "cursor", "missed", "process"} with the events that the relay has
 /// finished since the cursor `after`, or without a cursor the newest `last` events. The arguments
-/// `pipeline`, `id`, `type`, `table`, `topic` and `state` are filters.
+/// `pipeline`, `id`, `key`, `type`, `table`, `topic` and `state` are filters.
 Result<std::string> tail_json(const RecentEvents& events, const ControlArguments& arguments);
 
 }  // namespace outrider

@@ -23,6 +23,9 @@ struct Column {
   std::size_t width;
 };
 
+/// A longer key, id or type is cut in a list. `show` and --json have all of it.
+constexpr std::size_t kCellBytesMax = 64;
+
 constexpr std::array<Column, 8> kColumns = {{
     {"NUMBER", "number", 8},
     {"REASON", "reason", 14},
@@ -272,7 +275,11 @@ void ControlText::row(const JsonDom& tree) {
     out += "\n";
   }
   for (const Column& column : kColumns) {
-    out += table_cell(shown_text(tree[column.member].text()), column.width);
+    std::string text = shown_text(tree[column.member].text());
+    std::size_t size = column.width > 0 ? kCellBytesMax : text.size();
+    while (size < text.size() && is_continuation(text[size])) ++size;
+    if (size < text.size()) text.replace(size, text.size(), "...");
+    out += table_cell(text, column.width);
   }
   out.erase(out.find_last_not_of(' ') + 1);
   std::puts(out.c_str());

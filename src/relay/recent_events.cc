@@ -89,8 +89,13 @@ void EventJournal::note(std::uint64_t sequence, EventStage stage, const OutboxEv
   } else if (stage == entry.stage) {
     return;  // A blocked row is recorded repeatedly; keep its first timestamp.
   }
-  entry = {
-      .at = now, .text_at = entry.text_at, .sizes = entry.sizes, .stage = stage, .reason = reason};
+  entry = {.at = now,
+           .key_hash = std::hash<std::string_view>()(event.aggregate_id),
+           .text_at = entry.text_at,
+           .attempt = entry.stage == EventStage::none ? ++attempts_ : entry.attempt,
+           .sizes = entry.sizes,
+           .stage = stage,
+           .reason = reason};
   block->last_noted = now;
   owner_.trim();
 }
@@ -193,22 +198,37 @@ RecentEvent EventJournal::view(const Series& series, const Block& block, const E
           .retried = &series == &retries_,
           .place = {entry.partition, entry.offset},
           .at = entry.at,
-          .number = entry.number};
+          .number = entry.number,
+          .key_hash = entry.key_hash,
+          .age = attempts_ - entry.attempt};
 }
 
-std::vector<RecentEvent> EventJournal::find(std::string_view id) const {
+std::vector<RecentEvent> EventJournal::select(const auto& wanted) const {
   std::vector<RecentEvent> attempts;
-  if (id.size() >= kTextBytesMax) return attempts;
   for (const Series* series : {&rows_, &retries_, &filtered_}) {
     for (const auto& [key, block] : series->blocks) {
       for (const Entry& entry : block.entries) {
-        if (entry.stage != EventStage::none && entry.sizes[0] == id.size() &&
-            texts_of(block, entry)[0] == id) {
+        if (entry.stage != EventStage::none && wanted(block, entry)) {
           attempts.push_back(view(*series, block, entry));
         }
       }
     }
   }
+  return attempts;
+}
+
+std::vector<RecentEvent> EventJournal::find_key(std::string_view key) const {
+  const std::size_t hash = std::hash<std::string_view>()(key);
+  auto attempts = select([hash](const Block&, const Entry& each) { return each.key_hash == hash; });
+  std::ranges::sort(attempts, std::greater(), &RecentEvent::age);
+  return attempts;
+}
+
+std::vector<RecentEvent> EventJournal::find(std::string_view id) const {
+  if (id.empty() || id.size() >= kTextBytesMax) return {};
+  std::vector<RecentEvent> attempts = select([id](const Block& block, const Entry& entry) {
+    return entry.sizes[0] == id.size() && texts_of(block, entry)[0] == id;
+  });
   // Sort the publish attempts by completion number. A pending attempt has number 0, so the unsigned
   // `number - 1` wraps around and sorts it last.
   std::ranges::sort(attempts, {}, [](const RecentEvent& each) { return each.number - 1; });

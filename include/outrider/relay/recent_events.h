@@ -3,7 +3,7 @@
 //
 // The process has one instance, with an EventJournal for each pipeline. The publishing code only
 // writes to its journal, so delivery never depends on it. Nothing is indexed: recording copies the
-// id, type, table and topic, never a key or a payload, and a search scans everything. All journals
+// id, type, table and topic and a hash of the key, and a search scans everything. All journals
 // share one memory limit, and the largest is trimmed first, so a busy pipeline cannot evict a quiet
 // one's events. Thread: loop.
 #pragma once
@@ -52,6 +52,8 @@ struct RecentEvent {
   /// The process-wide order, from 1, in which the event was delivered or dead-lettered; 0 while the
   /// event is pending.
   std::uint64_t number = 0;
+  std::size_t key_hash = 0;  ///< The std::hash of the event's key.
+  std::uint32_t age = 0;     ///< How many attempts the pipeline has begun since this one.
 };
 
 class RecentEvents;
@@ -83,6 +85,8 @@ class EventJournal {
   /// Returns all successful attempts to publish the event `id`. For each outbox table that has this
   /// id, the latest attempt is included even if it is pending or failed.
   std::vector<RecentEvent> find(std::string_view id) const;
+  /// Returns all attempts to publish events of this key, in the order in which they began.
+  std::vector<RecentEvent> find_key(std::string_view key) const;
   std::optional<RecentEvent> oldest_unsettled() const;
   /// Returns the time since which the journal has every event that the pipeline has read.
   WallTime complete_since() const { return complete_since_; }
@@ -97,9 +101,11 @@ class EventJournal {
   struct Entry {
     WallTime at;
     std::uint64_t number = 0;
+    std::size_t key_hash = 0;
     std::int64_t offset = -1;
     std::int32_t partition = -1;
     std::uint32_t text_at = 0;
+    std::uint32_t attempt = 0;  ///< The value of `attempts_` when this one began.
     /// The byte lengths of the event's id, type, table name and topic name.
     std::array<std::uint8_t, 4> sizes{};
     EventStage stage = EventStage::none;
@@ -135,6 +141,7 @@ class EventJournal {
   void charge(Series& series, std::size_t bytes);
   void drop_oldest(Series& series);
   RecentEvent view(const Series& series, const Block& block, const Entry& entry) const;
+  std::vector<RecentEvent> select(const auto& wanted) const;
   static void each_unsettled(Series& series,
                              const std::function<void(std::uint64_t, Entry&)>& visit);
 
@@ -144,6 +151,7 @@ class EventJournal {
   Series retries_;
   Series filtered_;
   std::uint64_t filtered_count_ = 0;
+  std::uint32_t attempts_ = 0;  ///< It may wrap around, since only differences are used.
   std::uint64_t run_ = 0;
   WallTime complete_since_;
 };

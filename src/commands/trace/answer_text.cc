@@ -41,13 +41,15 @@ std::string answer_paragraph(const EventAnswer& answer) {
 }
 
 std::string answer_line(const EventAnswer& answer) {
-  std::string text = fmt::format("{}  {:<11}", answer.time, replace_all(answer.state, "_", " "));
+  std::string text =
+      fmt::format("{:<24}  {:<11}", answer.time, replace_all(answer.state, "_", " "));
   for (const std::string* field : {&answer.pipeline, &answer.id, &answer.type, &answer.topic}) {
     text += "  " + (field->empty() ? "-" : shown_text(*field));
   }
   if (answer.offset) {
     text += fmt::format("  partition {} offset {}", number_text(answer.partition), *answer.offset);
   }
+  if (answer.number) text += fmt::format("  number {}", *answer.number);
   if (!answer.reason.empty()) text += fmt::format("  ({})", answer.reason);
   return text + "\n";
 }

@@ -22,7 +22,6 @@ using verify::Status;
 
 /// How long to wait for a healthy relay to advance its slot past the latest commit.
 constexpr std::int64_t kCatchUpSeconds = 3;
-constexpr std::size_t kCopiesShownMax = 100;
 
 bool has_id(const Record& record, std::string_view id) {
   // Also accept a quoted `id` header, as JsonConverter writes it.
@@ -34,14 +33,16 @@ bool has_id(const Record& record, std::string_view id) {
 
 class StoredSearch {
  public:
-  StoredSearch(const PipelineConfig& config, const TraceFlags& flags, const RelayView* relay,
+  StoredSearch(const PipelineConfig& config, const TraceFlags& flags,
+               const std::vector<std::string>& ids, const RelayView* relay,
                verify::Activity& activity)
       : config_(config),
         flags_(flags),
         relay_(relay),
         activity_(activity),
         database_(activity, config.source, config.source.dsn, "source.dsn") {
-    options_.event_id = flags.id;
+    options_.event_ids = ids;
+    options_.event_key = flags.key;
     options_.timeout_seconds = flags.timeout_seconds;
     options_.wait_seconds = relay == nullptr || relay->cause.empty() ? kCatchUpSeconds : 0;
   }
@@ -60,9 +61,8 @@ class StoredSearch {
     }
     for (const std::uint32_t table : scanned_.filtered_in) {
       EventAnswer& answer = answers_.emplace_back(new_answer());
-      answer.set(event_state::kFiltered, "", "The pipeline's filter does not select its type.");
+      answer.set_row("");
       answer.table = quote_table_name(scanned_.tables[table].name);
-      answer.source = "table";
     }
     if (answers_.empty() && !scanned_.unchecked.empty()) {
       return fail(scanned_.unchecked.front().why);
@@ -103,7 +103,7 @@ class StoredSearch {
     if (!rows_.empty()) {
       // Continue with the event id as the table spells it: the user may have typed an upper-case
       // UUID.
-      options_.event_id = rows_.front().answer.id;
+      if (flags_.key.empty()) options_.event_ids->front() = rows_.front().answer.id;
       OUTRIDER_TRY(progress_, state.await_progress());
     }
     if (relay_ != nullptr && relay_->in_snapshot) progress_ = {RelayProgress::State::snapshot, 0};
@@ -112,13 +112,16 @@ class StoredSearch {
 
   verify::LetterVisitor letter_visitor() {
     return [this](const verify::Letter& letter) {
-      if (letter.event_id != options_.event_id) return Result<>();
+      if (flags_.key.empty() ? letter.event_id != options_.event_ids->front()
+                             : letter.key != flags_.key)
+        return Result<>();
       EventAnswer& answer = answers_.emplace_back(new_answer());
       answer.id = letter.event_id;
       answer.table = letter.table;
       answer.number = letter.number;
-      set_dead_letter(answer, letter.reason, letter.error, config_.dead_letters.topic);
-      for (FoundRow& row : rows_) row.accounted_for |= row.answer.table == letter.table;
+      answer.set_dead_letter(letter.reason, letter.error, config_.dead_letters.topic);
+      for (FoundRow& row : rows_)
+        row.accounted_for |= row.answer.table == letter.table && row.answer.id == letter.event_id;
       return Result<>();
     };
   }
@@ -186,12 +189,13 @@ class StoredSearch {
       }
     }
     if (row != nullptr) {
-      row->accounted_for = true;
-    } else if (!has_id(record, options_.event_id) ||
-               std::ranges::count(flags_.topics, record.topic) == 0) {
+      if (std::exchange(row->accounted_for, true) && answers_.size() >= FoundEvents::kShownMax)
+        return;
+    } else if (std::ranges::count(flags_.topics, record.topic) == 0 ||
+               !has_id(record, options_.event_ids->front()) ||
+               answers_.size() >= FoundEvents::kShownMax) {
       return;
     }
-    if (answers_.size() >= kCopiesShownMax) return;
     EventAnswer& answer = answers_.emplace_back(row != nullptr ? row->answer : new_answer());
     answer.set(event_state::kDelivered, "", "Its record is in Kafka.");
     answer.source = "kafka";
@@ -215,8 +219,7 @@ class StoredSearch {
       answer.set(event_state::kWaiting, "snapshot",
                  "It is safe in the outbox table. The snapshot of older rows is not finished.");
     } else if (is_unread(row) || !topics_.empty()) {
-      answer.set(event_state::kWaiting, "backlog",
-                 "It is safe in PostgreSQL, and the relay has not published it yet.");
+      answer.set_row("backlog");
     } else {
       answer.set(event_state::kWaiting, "unconfirmed",
                  "It is safe in PostgreSQL. The relay is behind, and may not have sent it yet.");
@@ -277,9 +280,10 @@ class StoredSearch {
 }  // namespace
 
 Result<std::vector<EventAnswer>> search_stores(const PipelineConfig& config,
-                                               const TraceFlags& flags, const RelayView* relay,
-                                               verify::Activity& activity) {
-  return StoredSearch(config, flags, relay, activity).run();
+                                               const TraceFlags& flags,
+                                               const std::vector<std::string>& ids,
+                                               const RelayView* relay, verify::Activity& activity) {
+  return StoredSearch(config, flags, ids, relay, activity).run();
 }
 
 }  // namespace outrider::trace

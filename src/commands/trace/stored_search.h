@@ -1,4 +1,4 @@
-// Looks for one event in the outbox tables, the dead letters and Kafka, reusing the code of
+// Looks for events in the outbox tables, the dead letters and Kafka, reusing the code of
 // `outrider verify`.
 //
 // No relay has to run. The stores are read in the order in which an event passes through them, so
@@ -15,10 +15,11 @@
 
 namespace outrider::trace {
 
-/// Returns what the outbox tables, dead letters and Kafka hold for the event id; empty if nothing.
-/// `relay` is null if no active relay has answered.
+/// Returns what the outbox tables, dead letters and Kafka hold for these ids, and the dead letters
+/// of `flags.key`. `relay` is null if no active relay has answered.
 Result<std::vector<EventAnswer>> search_stores(const PipelineConfig& config,
-                                               const TraceFlags& flags, const RelayView* relay,
-                                               verify::Activity& activity);
+                                               const TraceFlags& flags,
+                                               const std::vector<std::string>& ids,
+                                               const RelayView* relay, verify::Activity& activity);
 
 }  // namespace outrider::trace

@@ -8,7 +8,9 @@
 #include <map>
 #include <utility>
 
+#include "admin/key_rows.h"
 #include "commands/check_config.h"
+#include "commands/control_text.h"
 #include "commands/forget_command.h"
 #include "commands/trace/answer_text.h"
 #include "commands/trace/stored_search.h"
@@ -28,12 +30,14 @@ class Trace {
       : request_(request),
         control_(control),
         flags_(flags),
-        socket_(control_socket_path(request, control)),
-        relay_deadline_(SystemClock().now().mono + std::chrono::seconds(flags.timeout_seconds)) {}
+        socket_(control_socket_path(request, control)) {}
 
   Result<Answers> run() {
     Answers answers = ask_relay_about(flags_.id);
-    if (std::ranges::all_of(answers, is_unknown)) {
+    if (!flags_.key.empty()) {
+      OUTRIDER_TRY(search_pipelines());
+      answers = events_of_key();
+    } else if (std::ranges::all_of(answers, is_unknown)) {
       OUTRIDER_TRY(answers, search_pipelines());
       // Ask the relay again. It may have read the event meanwhile, and the id found in the table
       // may be spelled differently from the one that the user typed.
@@ -53,14 +57,24 @@ class Trace {
     return answers;
   }
 
+  /// Whether all stores were searched for the key, as far as the relay or this command can.
+  bool complete() const { return complete_; }
+
  private:
   Answers ask_relay_about(const std::string& id) {
-    views_ = socket_ ? ask_about_event(*socket_, control_.pipeline, id, relay_deadline_)
-                     : fail(socket_.error());
+    ControlArguments arguments = {{"id", {id}}};
+    if (id.empty()) arguments = {{"key", {flags_.key}}, {"search_table", {"true"}}};
+    if (!control_.pipeline.empty()) arguments["pipeline"] = {control_.pipeline};
+    arguments["timeout_s"] = {std::to_string(flags_.timeout_seconds)};
+    views_ = socket_ ? ask_about_event(*socket_, arguments) : fail(socket_.error());
     Answers answers;
     if (!views_) return answers;
     several_ = several_ || views_->size() > 1;
     for (const RelayView& view : *views_) {
+      if (id.empty()) {
+        of_key_[view.pipeline] = view;
+        continue;
+      }
       for (const EventAnswer& event : view.events) {
         // That one pipeline has filtered the event must not end the search in the others.
         (event.state == event_state::kFiltered ? filtered_[view.pipeline]
@@ -92,7 +106,9 @@ class Trace {
       if (!control_.pipeline.empty() && config.name != control_.pipeline) continue;
       has_kafka_ = has_kafka_ || capabilities_of(config.sink()).verifiable;
       verify::Activity activity(*loop, config.name, control_.json || isatty(STDERR_FILENO) != 1);
-      const auto found = search_stores(config, flags_, active_view(config.name), activity);
+      const auto found = flags_.key.empty() ? search_stores(config, flags_, {flags_.id},
+                                                            active_view(config.name), activity)
+                                            : search_for_key(config, activity);
       if (found) {
         answers.insert(answers.end(), found->begin(), found->end());
       } else if (found.error().code == verify::kInterruptedCode) {
@@ -101,6 +117,55 @@ class Trace {
         failures_.push_back(fmt::format("pipeline {}: {}", config.name, describe(found.error())));
       }
     }
+    return answers;
+  }
+
+  /// Searches the tables if no relay has, then traces by id the rows whose state is unknown. What
+  /// it finds goes to `of_key_`.
+  Result<Answers> search_for_key(const PipelineConfig& config, verify::Activity& activity) {
+    const auto [entry, is_new] = of_key_.try_emplace(config.name);
+    FoundEvents& found = entry->second;
+    if (is_new) {
+      KeyRows rows(activity.loop(), config, flags_.key,
+                   activity.now().mono + std::chrono::seconds(flags_.timeout_seconds));
+      while (!rows.step(activity.now())) OUTRIDER_TRY(activity.wait(rows.deadline()));
+      found = std::move(rows.found());
+      found.add_gap("dead_letters", "failed", "the dead letters could not be read");
+    }
+    std::vector<std::string> ids;
+    for (const EventAnswer& each : found.events) {
+      if (is_unknown(each)) ids.push_back(each.id);
+    }
+    const auto of_letters = [](const FoundEvents::Gap& gap) { return gap.source != "table"; };
+    if (ids.empty() && std::ranges::none_of(found.gaps, of_letters)) return {};
+    FoundEvents stored;
+    OUTRIDER_TRY(stored.events,
+                 search_stores(config, flags_, ids, active_view(config.name), activity));
+    // Another table may have one of these ids under another key.
+    std::erase_if(stored.events, [&found](const EventAnswer& each) {
+      return each.source != "dead_letters" &&
+             std::ranges::none_of(found.events,
+                                  [&](const auto& ours) { return ours.is_same(each); });
+    });
+    std::erase_if(found.gaps, of_letters);
+    stored.keep_newest();
+    found.merge(stored);
+    found.keep_newest();
+    return {};
+  }
+
+  Answers events_of_key() {
+    Answers answers;
+    for (const auto& [pipeline, found] : of_key_) {
+      answers.insert(answers.end(), found.events.begin(), found.events.end());
+      for (const FoundEvents::Gap& gap : found.gaps) {
+        failures_.push_back(fmt::format("pipeline {}: {}", pipeline, gap.message));
+        complete_ = false;
+      }
+      if (found.more) fmt::print(stderr, "outrider: {} has older events of this key\n", pipeline);
+    }
+    if (complete_ && !request_.path) failures_.clear();  // The relay has searched all stores.
+    for (const auto& each : failures_) fmt::print(stderr, "outrider: {}\n", shown_text(each));
     return answers;
   }
 
@@ -122,11 +187,14 @@ class Trace {
       text += " The search for an older or unread event failed.";
     } else {
       text += fmt::format(
-          " No outbox row{} or dead letter has this id. Either its transaction has not committed, "
+          " No outbox row{} or dead letter has this {}. Either its transaction has not committed, "
           "or its row was deleted{}.",
           has_kafka_ && !flags_.topics.empty() ? ", record in the given topics" : "",
+          flags_.key.empty() ? "id" : "key",
           behind || since.empty() ? ", and then the event may still be waiting in the WAL" : "");
-      if (has_kafka_ && flags_.topics.empty()) text += " To search Kafka, add --topic NAME.";
+      if (has_kafka_ && flags_.topics.empty() && flags_.key.empty()) {
+        text += " To search Kafka, add --topic NAME.";
+      }
     }
     EventAnswer answer;
     answer.id = flags_.id;
@@ -162,10 +230,11 @@ class Trace {
   const CommandFlags& control_;
   const TraceFlags& flags_;
   const Result<std::string> socket_;
-  const MonoTime relay_deadline_;
   Result<std::vector<RelayView>> views_;
   std::map<std::string, EventAnswer> filtered_;  ///< As the relay says, by pipeline.
+  std::map<std::string, FoundEvents> of_key_;    ///< By pipeline.
   std::vector<std::string> failures_;
+  bool complete_ = true;
   bool several_ = false;
   bool has_kafka_ = false;
 };
@@ -173,20 +242,30 @@ class Trace {
 }  // namespace
 
 int run_trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags) {
-  if (flags.id.empty()) {
-    report_error({ErrorKind::configuration, "the event id is empty",
-                  "give the value of the outbox row's id column", ""});
+  if (flags.id.empty() && flags.key.empty()) {
+    report_error({ErrorKind::configuration, "there is no event id or key to search for",
+                  "give the value of the outbox row's id column, or that of its key with --key",
+                  ""});
     return kExitUsage;
   }
-  const Result<Answers> answers = Trace(request, control, flags).run();
+  Trace trace(request, control, flags);
+  const Result<Answers> answers = trace.run();
   if (!answers) {
     return answers.error().code == verify::kInterruptedCode ? int{kExitInterrupted}
                                                             : report_error(answers.error());
   }
-  const std::string text =
+  std::string text =
       control.json ? join(*answers, "", answer_json) : join(*answers, "\n", answer_paragraph);
+  if (!control.json && !flags.key.empty() && answers->size() > 1) {
+    // List a key's events, and explain the first one that is held up.
+    const auto held = std::ranges::find_if(*answers, [](const EventAnswer& each) {
+      return each.was_set_aside() || each.state == event_state::kWaiting || !each.command.empty();
+    });
+    text = join(*answers, "", answer_line) +
+           (held == answers->end() ? "" : "\n" + answer_paragraph(*held));
+  }
   std::fputs(text.c_str(), stdout);
-  return std::ranges::all_of(*answers, is_unknown) ? kExitIncomplete : kExitOk;
+  return std::ranges::all_of(*answers, is_unknown) || !trace.complete() ? kExitIncomplete : kExitOk;
 }
 
 }  // namespace outrider::trace

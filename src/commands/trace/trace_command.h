@@ -1,4 +1,4 @@
-// `outrider trace ID` says what became of one event.
+// `outrider trace` says what became of one event, or of the events of one key.
 //
 // It asks the running relay first. For an event that the relay does not remember, it reads the dead
 // letters, the outbox tables and Kafka. A store that cannot be read is named in the answer, and
@@ -15,6 +15,7 @@ namespace outrider::trace {
 
 struct TraceFlags {
   std::string id;
+  std::string key;
   /// The Kafka topics to search for the event if its outbox row has been deleted.
   std::vector<std::string> topics;
   std::int64_t timeout_seconds = 10;

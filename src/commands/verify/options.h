@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 namespace outrider::verify {
 
@@ -11,7 +13,9 @@ struct Options {
   std::string since;        ///< The inclusive start of the time range; empty means no bound.
   std::string until;        ///< The exclusive end of the time range; empty means no bound.
   std::string time_column;  ///< The column with a row's time; empty means cleanup.time_column.
-  std::string event_id;     ///< For `outrider trace`: read only the rows with this id.
+  /// For `outrider trace`: read only the rows with these ids, and their dead letters or the key's.
+  std::optional<std::vector<std::string>> event_ids;
+  std::string event_key;
   std::string spill_directory;
   /// How long to wait for the relay to catch up, and for open Kafka transactions to end.
   std::int64_t wait_seconds = 30;

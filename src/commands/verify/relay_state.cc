@@ -148,9 +148,11 @@ Result<> RelayState::read_letter_table(Database& database, const LetterVisitor& 
     return fail(ErrorKind::configuration, "this role may not read outrider.dead_letters",
                 "grant it USAGE on schema outrider and SELECT on that table");
   }
-  const std::string of_id = options_.event_id.empty() ? ""
-                                                      : " AND event_id = decode('" +
-                                                            to_hex(options_.event_id) + "', 'hex')";
+  std::string of_id;
+  if (const std::string& key = options_.event_key; options_.event_ids) {
+    of_id = std::string(key.empty() ? " AND event_id" : " AND aggregate_id") + " = decode('" +
+            to_hex(key.empty() ? options_.event_ids->front() : key) + "', 'hex')";
+  }
   for (std::string after = "0";;) {
     const std::string sql =
         "SELECT number, encode(table_name, 'hex') AS name, encode(event_id, 'hex') AS id, reason, "
@@ -159,9 +161,9 @@ Result<> RelayState::read_letter_table(Database& database, const LetterVisitor& 
         " ORDER BY number LIMIT " + std::to_string(kLettersPerPage);
     OUTRIDER_TRY(const QueryResult page, database.query(sql));
     for (std::size_t i = 0; i < page.rows.size(); ++i) {
-      const Letter letter{from_hex(page.text(i, "name")), from_hex(page.text(i, "id")),
-                          page.number(i, "number"), page.text(i, "reason"),
-                          from_hex(page.text(i, "error"))};
+      const Letter letter{from_hex(page.text(i, "name")),  from_hex(page.text(i, "id")),
+                          page.number(i, "number"),        page.text(i, "reason"),
+                          from_hex(page.text(i, "error")), options_.event_key};
       OUTRIDER_TRY(visit(letter));
       after = page.text(i, "number");
     }
@@ -175,7 +177,12 @@ Result<> RelayState::read_letter_topic(const LetterVisitor& visit) {
     const auto header = [&record](const std::string& name) {
       return std::string(last_header(record, "outrider.dead_letter." + name));
     };
-    return visit({header("table"), header("event_id"), {}, header("reason"), header("message")});
+    return visit({header("table"),
+                  header("event_id"),
+                  {},
+                  header("reason"),
+                  header("message"),
+                  header("aggregate_id")});
   });
 }
 
@@ -195,8 +202,12 @@ Result<> RelayState::read_polled_letters(std::uint32_t index, const LetterVisito
       // last_error has the form "reason: message".
       const std::string error = page.text(i, "last_error");
       const auto reason = parse_dead_letter_reason(error.substr(0, error.find(':')));
-      const Letter letter{quote_table_name(name), page.text(i, "event_id"), after,
-                          to_string(reason.value_or(DeadLetterReason::refused)), error};
+      const Letter letter{quote_table_name(name),
+                          page.text(i, "event_id"),
+                          after,
+                          to_string(reason.value_or(DeadLetterReason::refused)),
+                          error,
+                          page.text(i, "aggregate_id")};
       OUTRIDER_TRY(visit(letter));
     }
     if (page.rows.size() < kLettersPerPage) return {};

@@ -22,6 +22,7 @@ struct Letter {
   std::optional<std::int64_t> number;
   std::string reason;
   std::string error;
+  std::string key;
 };
 using LetterVisitor = std::function<Result<>(const Letter&)>;
 

@@ -210,8 +210,8 @@ class TableScan {
     OUTRIDER_TRY(const OutboxLayout layout,
                  find_outbox_layout(columns, native.outbox, native.route));
     PageRange range{{}, {}, plan.conditions};
-    range.conditions.push_back(quote_always(columns[layout.id].name) + " = " +
-                               quote_literal(options_.event_id));
+    range.conditions.push_back(quote_always(columns[layout.id].name) + " IN (" +
+                               join(*options_.event_ids, ", ", quote_literal) + ")");
     const Result<QueryResult> page = database_.query(page_sql(plan.selected, range));
     // SQLSTATE class 22 means that the id is invalid for the column's type, so no row has it.
     if (!page) return page.error().code.starts_with("22") ? Result<>() : fail(page.error());
@@ -220,7 +220,7 @@ class TableScan {
   }
 
   Result<> read(const Plan& plan) {
-    if (!options_.event_id.empty()) return read_by_id(plan);
+    if (options_.event_ids) return options_.event_ids->empty() ? Result<>() : read_by_id(plan);
     activity_.begin("reading table " + quote_table_name(plan.relation.name));
     const RowScanRequest request{plan.selected, plan.conditions,
                                  polls(config_) ? plan.book.waits() : "", options_.spill_directory};
@@ -245,7 +245,7 @@ class TableScan {
     }
     if (outcome && *outcome != MapOutcome::event) {
       ++result_.skipped;
-      if (*outcome == MapOutcome::filtered && !options_.event_id.empty()) {
+      if (*outcome == MapOutcome::filtered && options_.event_ids) {
         result_.filtered_in.push_back(plan.table);
       }
       return {};

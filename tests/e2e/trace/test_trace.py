@@ -57,6 +57,7 @@ def test_delivered_waiting_dead_and_retried(traced, sink, source):
     s.run_line(answer["command"])
     s.expect_delivered(poison)
     assert len(s.json("trace", poison)) == 1
+    assert s.json("trace", "--key", f"{PRIVATE}-{poison}") == s.json("trace", poison)
     s.expect_delivered(events[0], source="relay")  # The memory outlasts the reload.
     assert s.denials() == []
 
@@ -214,8 +215,12 @@ def test_an_older_event_of_a_debezium_connector(traced):
     s.start()
     event = s.emit()
     s.expect_delivered(event, source="relay")
+    by_key = ("--key", f"{PRIVATE}-{event}")
+    assert s.json("trace", *by_key) == s.json("trace", event)
     s.relay.stop()
     s.expect_delivered(event, source="kafka")
+    (found,) = s.json("trace", *by_key)
+    assert (found["id"], found["state"]) == (event, "delivered")
 
 
 def test_unknown_says_why(traced):

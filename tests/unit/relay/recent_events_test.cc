@@ -44,6 +44,19 @@ TEST_F(RecentEventsTest, AnAbortedTransactionLeavesNeitherADeliveryNorItsOffset)
   EXPECT_EQ(journal_.find("a")[0].place.offset, 12);
 }
 
+TEST_F(RecentEventsTest, AKeysEventsKeepTheOrderInWhichTheyWereRead) {
+  note(1, EventStage::sent, "a");
+  journal_.filtered({"t", "b", "draft", "key"}, at(1));
+  journal_.note(2, EventStage::sent, {"t", "x", "made", "other"}, "topic", at(1));
+  deliver(journal_, 3, "c");
+  note(1, EventStage::refused, "a");
+  journal_.settled(1, {}, at(9));
+  std::string ids;
+  for (const RecentEvent& event : journal_.find_key("key")) ids += event.id;
+  EXPECT_EQ(ids, "abc");
+  EXPECT_TRUE(journal_.find_key("ke").empty());
+}
+
 TEST_F(RecentEventsTest, ACommitWhoseAnswerWasLostCountsOnceTheCheckpointProvesIt) {
   note(1, EventStage::sent, "a");
   note(2, EventStage::sent, "b");

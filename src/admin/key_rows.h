@@ -1,0 +1,48 @@
+// KeyRows searches a pipeline's outbox tables for the newest rows of one key.
+//
+// The relay and `outrider trace` both drive it. It owns one read-only connection, and searches each
+// table in a transaction of its own. The key may be personal data, so it is sent only as a
+// parameter, and the server's error texts are not passed on. Nothing blocks, and the event loop
+// must outlive it. A table that cannot be searched becomes a gap in the result.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "admin/event_answer.h"
+#include "outrider/config/config.h"
+#include "postgres/client/sql_runner.h"
+
+namespace outrider {
+
+class KeyRows {
+ public:
+  /// The server cancels a statement that is still running at `end`.
+  KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end);
+
+  /// Continues the search, and returns true when it is over.
+  bool step(Now now);
+  std::optional<MonoTime> deadline() const { return runner_.deadline(); }
+  /// A row is `filtered`, `waiting` to be polled, or `unknown` (`passed` or `unconfirmed`).
+  FoundEvents& found() { return found_; }
+
+ private:
+  Result<> list_tables(Now now);
+  Result<> next_table(Now now);
+  Result<> search_table(const QueryResult& described, Now now);
+  Result<> take_rows(const QueryResult& rows, Now now);
+  Result<> end_table(Now now);
+  SqlRunner::Timeout time_left(Now now) const;
+  SqlRunner::OnAnswer then(Result<> (KeyRows::*take)(const QueryResult&, Now));
+
+  const PipelineConfig config_;
+  const std::string key_;
+  const MonoTime end_;
+  const ConnectionOptions options_;
+  SqlRunner runner_;
+  std::vector<QualifiedName> tables_;  ///< Those that are left. The last one is being searched.
+  FoundEvents found_;
+  bool done_ = false;
+};
+
+}  // namespace outrider
