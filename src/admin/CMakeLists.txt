@@ -3,8 +3,16 @@ target_link_libraries(outrider_admin PRIVATE fmt::fmt)
 outrider_compile_unit(outrider_admin main ${OUTRIDER_COLD})
 outrider_unit(outrider_admin republish "/republish_job\\.cc$" ${OUTRIDER_COLD})
 
-# The page goes into the binary; a change of it is a reason to read it again.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS status_page.html)
-file(READ status_page.html OUTRIDER_STATUS_PAGE)
-configure_file(status_page.cc.in status_page.cc @ONLY)
-target_sources(outrider_admin PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/status_page.cc)
+# The status page is one document, with its style sheet and scripts inside.
+set(script "")
+foreach(part elements problems pipelines events letters session)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page/${part}.js)
+  file(READ page/${part}.js text)
+  string(APPEND script "\n${text}")
+endforeach()
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page/page.css)
+file(READ page/page.css style)
+configure_file(page/page.html status_page.html @ONLY)
+outrider_embed(outrider_admin kStatusPage ${CMAKE_CURRENT_BINARY_DIR}/status_page.html)
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/generated/kStatusPage.cc
+                            PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings)

@@ -18,6 +18,7 @@ namespace {
 
 constexpr char kSeeHelp[] = "see outrider dead-letters --help";
 constexpr std::size_t kValuesMax = 1'000;
+constexpr std::int64_t kPageLettersMax = 1'000;
 constexpr std::int64_t kSecondsMax = 10LL * 365 * 24 * 3600;
 /// Past this a status is answered with what was last seen of the configuration file.
 constexpr std::chrono::seconds kFileLookWait{2};
@@ -70,6 +71,7 @@ Result<> take_filter(DeadLetterFilter& filter, const std::string& name,
   if (name == "type") return take_text(filter.event_type, name, values);
   if (name == "aggregate_id") return take_text(filter.aggregate_id, name, values);
   if (name == "key") return take_text(filter.parked_key, name, values);
+  if (name == "for_topic") return take_text(filter.topic, name, values);
   if (name == "number") {
     for (const std::string& text : values) {
       OUTRIDER_TRY(filter.numbers.emplace_back(),
@@ -115,6 +117,7 @@ Result<LogLevel> log_level_of(const ControlArguments& arguments) {
 Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArguments& arguments) {
   LetterOrder order;
   order.command = command;
+  const bool lists = command == LetterCommand::list;
   bool all = false;
   bool filtered = false;
   for (const auto& [name, values] : arguments) {
@@ -126,6 +129,14 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
       OUTRIDER_TRY(take_flag(name == "all" ? all : order.dry_run, name, values));
     } else if (name == "topic") {
       OUTRIDER_TRY(take_text(order.topic, name, values));
+    } else if (lists && name == "newest_first") {
+      OUTRIDER_TRY(take_flag(order.filter.newest_first, name, values));
+    } else if (lists && name == "limit") {
+      OUTRIDER_TRY(order.limit, whole_number("limit (1 to 1000)", values.front(), kPageLettersMax));
+    } else if (lists && name == "after") {
+      OUTRIDER_TRY(order.after, whole_number("dead-letter number", values.front(), INT64_MAX));
+    } else if (command == LetterCommand::show && name == "bytes_max") {
+      OUTRIDER_TRY(order.bytes_max, whole_number("number of bytes", values.front(), INT32_MAX));
     } else if (name != "pipeline") {  // That was judged first.
       filtered = true;
       OUTRIDER_TRY(take_filter(order.filter, name, values));
@@ -177,8 +188,10 @@ void ControlCommands::turn(Now now) {
     const bool asks_only = request.command == "status" || request.command == "dead-letters.list" ||
                            request.command == "dead-letters.show" || request.command == "trace" ||
                            request.command == "tail";
-    log_.write(asks_only ? LogLevel::debug : LogLevel::info, "command received",
-               {{"command", request.command}, {"uid", request.uid}, {"pid", request.pid}});
+    if (request.peer.empty()) {  // HttpCommands logs the others.
+      log_.write(asks_only ? LogLevel::debug : LogLevel::info, "command received",
+                 {{"command", request.command}, {"uid", request.uid}, {"pid", request.pid}});
+    }
     if (Result<> begun = begin(request, now); !begun) {
       server_.finish(request.session, control_error_line(begun.error()));
     }
@@ -224,7 +237,7 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
     return begin_letters(request, *command, now);
   }
   if ((request.command == "trace" || request.command == "tail") && events_ != nullptr) {
-    return answer_about_events(request);
+    return answer_about_events(request, now);
   }
   if (request.command == "log-level") {
     return set_log_level(request);
@@ -284,13 +297,19 @@ bool ControlCommands::answer_status(const AskedStatus& asked, Now now) {
   return true;
 }
 
-Result<> ControlCommands::answer_about_events(const ControlRequest& request) {
+Result<> ControlCommands::answer_about_events(const ControlRequest& request, Now now) {
   OUTRIDER_TRY(const std::vector<ControlTarget*> targets, targets_of(request));
-  const std::vector<const ControlTarget*> asked(targets.begin(), targets.end());
-  OUTRIDER_TRY(const std::string result, request.command == "tail"
-                                             ? tail_json(*events_, request.arguments)
-                                             : trace_json(asked, request.arguments));
-  server_.finish(request.session, "{\"result\":" + result + "}");
+  if (request.command == "tail") {
+    OUTRIDER_TRY(const std::string result, tail_json(*events_, request.arguments));
+    server_.finish(request.session, "{\"result\":" + result + "}");
+    return {};
+  }
+  OUTRIDER_TRY(const auto trace, trace_request_of(request.arguments, table_search_));
+  if (targets.empty()) server_.finish(request.session, R"({"result":{"pipelines":[]}})");
+  for (ControlTarget* target : targets) {
+    running_.push_back(
+        {target, request.session, make_trace_job(server_, request.session, *target, trace, now)});
+  }
   return {};
 }
 
@@ -334,7 +353,8 @@ void ControlCommands::set_paused(const ControlRequest& request,
         LogLevel::warn,
         paused ? "paused by an operator: events wait in PostgreSQL until you run outrider resume"
                : "resumed by an operator",
-        {{"pipeline", target->name()}, {"uid", request.uid}});
+        {{"pipeline", target->name()},
+         request.peer.empty() ? LogField("uid", request.uid) : LogField("peer", request.peer)});
     json.open_object().name("name").text(target->name());
     json.name("paused_by_operator").boolean(paused).close_object();
   }
@@ -369,6 +389,10 @@ Result<> ControlCommands::begin_letters(const ControlRequest& request, LetterCom
   ControlTarget& target = *only;
   if (target.letters() == nullptr) {
     return fail(target.no_letters());
+  }
+  if (!order.filter.topic.empty() && !target.letters()->names_rows()) {
+    return fail(ErrorKind::configuration, "the refused rows of a polled table record no topic",
+                "select them by event type, reason or time instead");
   }
   if (!target.letters()->ready()) {
     const std::string trouble = describe(target.letters()->trouble());

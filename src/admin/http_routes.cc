@@ -9,7 +9,6 @@
 #include "outrider/base/hex.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
 #include "outrider/observe/bearer_token.h"
 
 namespace outrider {
@@ -30,42 +29,7 @@ HttpResponse json_response(const Result<std::string>& json) {
               : HttpResponse{400, kText, json.error().message + "\n"};
 }
 
-bool is_open(const std::string& path) {
-  return path == "/" || path == "/livez" || path == "/readyz" || path == "/readyz/any";
-}
-
 }  // namespace
-
-Result<std::string> http_token(const HttpConfig& config) {
-  if (config.token.empty()) {
-    return std::string();
-  }
-  OUTRIDER_TRY(std::string token, resolve_secret(config.token));
-  if (!is_bearer_token(token)) {
-    return fail(ErrorKind::configuration,
-                token.empty() ? "http.token is set, but its variable or file is empty"
-                              : "http.token holds a blank or a character that no header can carry",
-                "make it of printable ASCII without blanks, for example by: openssl rand -hex 32");
-  }
-  return token;
-}
-
-std::optional<HttpResponse> refusal_of(const HttpRequest& request,
-                                       const Result<std::string>& token) {
-  if (is_open(request.path)) {
-    return std::nullopt;
-  }
-  if (!token) {
-    return HttpResponse{503, kText, "the token of http.token cannot be read; the log says why\n"};
-  }
-  if (token->empty() || bearer_matches(request.authorization, *token)) {
-    return std::nullopt;
-  }
-  return HttpResponse{401,
-                      kText,
-                      "a bearer token is needed (http.token)\n",
-                      {{"WWW-Authenticate", "Bearer realm=\"outrider\""}}};
-}
 
 HttpResponse status_page_response() {
   const std::string nonce = random_hex(16);  // Nobody can guess it, and each answer has its own.
@@ -106,10 +70,23 @@ HttpRoutes::HttpRoutes(HttpEndpoint& http, const HttpConfig& config, Log& log, c
 
 void HttpRoutes::show_events(const RecentEvents& events) {
   http_.add_route("/events", [&events](const HttpRequest& request) {
-    return json_response(tail_json(events, request.query));
+    return request.query.contains("key")
+               ? HttpResponse{400, kText, "a key does not belong in a URL; use POST /command\n"}
+               : json_response(tail_json(events, request.query));
   });
-  http_.add_route("/trace", [this](const HttpRequest& request) {
-    return json_response(trace_json(targets(), request.query));
+}
+
+void HttpRoutes::take_commands(ControlServer& server) {
+  commands_.emplace(config_, server, log_, clock_);
+  http_.add_slow_route("/trace", false,
+                       [this](const HttpRequest& request) { return commands_->trace(request); });
+  http_.add_slow_route("/command", true, [this](const HttpRequest& request) {
+    return commands_->post(request, is_admin(request));
+  });
+  http_.add_route("/access", [this](const HttpRequest& request) {
+    JsonWriter json;
+    json.open_object().name("has_admin_token").boolean(!config_.admin_token.empty());
+    return json_response(json.name("admin").boolean(is_admin(request)).close_object().json());
   });
 }
 
@@ -185,8 +162,21 @@ std::vector<const ControlTarget*> HttpRoutes::targets() const {
   return all;
 }
 
+bool HttpRoutes::is_admin(const HttpRequest& request) {
+  if (config_.admin_token.empty() || request.authorization.empty()) {
+    return false;
+  }
+  const Result<std::string> token = http_admin_token(config_);
+  if (!token) {
+    log_.write_limited(LogLevel::error, "http.admin_token", clock_.now(), kRepeatInterval,
+                       "the admin token is not accepted for now; events are relayed as usual",
+                       {{"error", token.error().message}, {"hint", token.error().hint}});
+  }
+  return token && bearer_matches(request.authorization, *token);
+}
+
 std::optional<HttpResponse> HttpRoutes::guard(const HttpRequest& request) {
-  if (config_.token.empty() || is_open(request.path)) {
+  if (config_.token.empty() || is_open_path(request.path) || is_admin(request)) {
     return std::nullopt;
   }
   const Result<std::string> token = http_token(config_);
@@ -218,10 +208,13 @@ HttpResponse HttpRoutes::readyz(bool any) const {
     const Pipeline::Readiness readiness = each.pipeline->readiness();
     ready += readiness.ready ? 1 : 0;
     const std::string& name = each.pipeline->name();
-    body += readiness.ready
-                ? name + ": ready: " + readiness.reason +
-                      table_problem_words(each.pipeline->current().table_problems())
-                : one_line_of(name + ": not ready: " + readiness.reason, kUnreadyLineBytesMax);
+    // The cause is cut short, but a part of a hint would be of no use.
+    const std::string line = name + ": not ready: " + readiness.reason;
+    const std::size_t hint = std::min(line.find("; hint: "), line.size());
+    body += readiness.ready ? name + ": ready: " + readiness.reason +
+                                  table_problem_words(each.pipeline->current().table_problems())
+                            : one_line_of(line.substr(0, hint), kUnreadyLineBytesMax) +
+                                  one_line_of(line.substr(hint), line.size());
     body += '\n';
   }
   const bool enough = any ? ready > 0 : ready == watched_.size();

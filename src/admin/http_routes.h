@@ -1,10 +1,9 @@
-// HttpRoutes: what the relay answers over HTTP, by path. Reads only.
+// HttpRoutes: what the relay answers over HTTP, by path.
 //
 // /livez, /readyz and /readyz/any are for probes and open to all who reach the port; so is the
-// status page at /, which holds no figure. All other paths ask for http.token where one is
-// set; it is read anew for each request, so a rotated one counts at once. Owns what /livez
-// remembers of each pipeline. Endpoint, registry, log, pipelines and targets outlive it. Thread:
-// loop.
+// status page at /, which holds no figure. All other paths ask for http.token, or the admin token,
+// where http.token is set. Only /command changes anything. Owns what /livez remembers of each
+// pipeline. Endpoint, registry, log, pipelines and targets outlive it. Thread: loop.
 #pragma once
 
 #include <memory>
@@ -17,6 +16,8 @@
 #include "admin/control_target.h"
 #include "admin/event_queries.h"
 #include "admin/graph_history.h"
+#include "admin/http_access.h"
+#include "admin/http_commands.h"
 #include "outrider/config/config.h"
 #include "outrider/observe/http_endpoint.h"
 #include "outrider/observe/log.h"
@@ -25,14 +26,6 @@
 #include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
-
-/// The token, read now; empty: none is asked for. Errors: it cannot be read, or no header can
-/// carry it.
-Result<std::string> http_token(const HttpConfig& config);
-
-/// The answer to someone who may not ask for that; nothing: go on.
-std::optional<HttpResponse> refusal_of(const HttpRequest& request,
-                                       const Result<std::string>& token);
 
 /// The status page with the headers that keep it to itself.
 HttpResponse status_page_response();
@@ -43,8 +36,10 @@ class HttpRoutes {
              MetricsRegistry& registry, CommandAccess access = {},
              ConfigControl* settings = nullptr);
 
-  /// Adds /events and /trace. The events outlive every request.
+  /// Adds /events. The events outlive every request.
   void show_events(const RecentEvents& events);
+  /// Adds /command and /trace. The server outlives the endpoint's last drive().
+  void take_commands(ControlServer& server);
   /// From now on the pipeline is part of every answer.
   void add(const SupervisedPipeline& pipeline, const ControlTarget& target);
   void remove(const SupervisedPipeline& pipeline);
@@ -64,6 +59,7 @@ class HttpRoutes {
 
   LifeWatch life_watch_of(const SupervisedPipeline& pipeline) const;
   std::optional<HttpResponse> guard(const HttpRequest& request);
+  bool is_admin(const HttpRequest& request);
   HttpResponse livez() const;
   /// `any`: one ready pipeline is enough.
   HttpResponse readyz(bool any) const;
@@ -80,6 +76,7 @@ class HttpRoutes {
   MonoTime started_;
   const CommandAccess access_;
   ConfigControl* const settings_;
+  std::optional<HttpCommands> commands_;
   std::vector<Watched> watched_;
   MonoTime sampled_at_{};
 };

@@ -14,6 +14,8 @@ namespace outrider {
 namespace {
 
 constexpr std::uint32_t kBatch = 200;
+/// The letters that a filter examines for one page. New letters wait behind its statement.
+constexpr std::uint32_t kPageExaminedMax = 50'000;
 /// Removals that may wait for the table before more is read.
 constexpr std::size_t kUnresolvedMax = 1'000;
 /// Letters that are counted before a retry; more are "more than".
@@ -28,8 +30,15 @@ class LetterCursor {
  public:
   enum class State : std::uint8_t { waiting, letter, end };
 
-  LetterCursor(DeadLetterReader& place, DeadLetterFilter filter)
-      : place_(place), filter_(std::move(filter)) {}
+  LetterCursor(DeadLetterReader& place, const LetterOrder& order)
+      : place_(place), filter_(order.filter), after_(order.after) {
+    filter_.without_content = order.command != LetterCommand::show;
+    if (order.limit > 0) {
+      filter_.examined_max = kPageExaminedMax;
+      // One more than a page tells whether another page follows.
+      count_ = std::min(kBatch, static_cast<std::uint32_t>(order.limit) + 1);
+    }
+  }
 
   /// Whether current() is a letter, the end is reached, or the table has not answered yet.
   State look(Now now) {
@@ -41,7 +50,7 @@ class LetterCursor {
     }
     if (!reading_) {
       reading_ = true;
-      place_.fetch(filter_, after_, kBatch, now);
+      place_.fetch(filter_, after_, count_, now);
     }
     std::optional<std::vector<StoredLetter>> letters = place_.take_fetched();
     if (!letters) {
@@ -58,6 +67,7 @@ class LetterCursor {
     after_ = batch_[next_].number;
     ++next_;
   }
+  std::int64_t after() const { return after_; }
   /// A fetch is under way; until it is answered no other may begin.
   bool reading() const { return reading_; }
   void take_rest() { reading_ = reading_ && !place_.take_fetched(); }
@@ -67,7 +77,8 @@ class LetterCursor {
   DeadLetterFilter filter_;
   std::vector<StoredLetter> batch_;
   std::size_t next_ = 0;
-  std::int64_t after_ = 0;
+  std::int64_t after_;
+  std::uint32_t count_ = kBatch;
   bool reading_ = false;
   bool end_ = false;
 };
@@ -80,7 +91,7 @@ class BaseJob : public LetterJob {
       : LetterJob(server, session, now),
         target_(target),
         order_(std::move(order)),
-        cursor_(*target.letters(), order_.filter) {}
+        cursor_(*target.letters(), order_) {}
 
   bool step(bool at_place, Now now) final {
     if (!server_.is_open(session_)) {
@@ -113,7 +124,7 @@ class BaseJob : public LetterJob {
   void write_row(const StoredLetter& letter, bool whole) {
     JsonWriter json;
     json.open_object().name("row");
-    append_letter(json, letter, whole);
+    append_letter(json, letter, whole, static_cast<std::size_t>(order_.bytes_max));
     server_.write_line(session_, json.close_object().json());
   }
 
@@ -130,25 +141,26 @@ class ListJob final : public BaseJob {
  private:
   void advance(Now now) override {
     while (server_.has_room(session_)) {
-      switch (cursor_.look(now)) {
-        case LetterCursor::State::waiting:
-          return;
-        case LetterCursor::State::letter:
-          write_row(cursor_.current(), order_.command == LetterCommand::show);
-          cursor_.step();
-          ++matched_;
-          break;
-        case LetterCursor::State::end:
-          finish_with([this](JsonWriter& json) {
-            json.name("matched").number(matched_).name("dry_run").boolean(order_.dry_run);
-          });
-          return;
-      }
+      const LetterCursor::State state = cursor_.look(now);
+      if (state == LetterCursor::State::waiting) return;
+      if (state == LetterCursor::State::end) return finish(false);
+      if (order_.limit > 0 && matched_ == order_.limit) return finish(true);
+      const StoredLetter& letter = cursor_.current();
+      cursor_.step();
+      if (!letter.matches) return finish(true);
+      write_row(letter, order_.command == LetterCommand::show);
+      ++matched_;
     }
+  }
+  void finish(bool more) {
+    finish_with([&](JsonWriter& json) {
+      json.name("matched").number(matched_).name("dry_run").boolean(order_.dry_run);
+      if (more) json.name("next").number(cursor_.after());
+    });
   }
   void progress(JsonWriter& json) const override { json.name("matched").number(matched_); }
 
-  std::uint64_t matched_ = 0;
+  std::int64_t matched_ = 0;
 };
 
 class DiscardJob final : public BaseJob {
@@ -332,25 +344,33 @@ std::string time_text(WallTime time) {
 
 namespace {
 
-/// {"text": …} or {"hex": …}, or null.
-void append_bytes(JsonWriter& json, std::optional<std::string_view> bytes) {
+/// {"text": …} or {"hex": …}, or null. A value that is cut has its whole `size` too.
+void append_bytes(JsonWriter& json, std::optional<std::string_view> bytes, std::size_t most) {
   if (!bytes) {
     json.null();
-  } else if (is_utf8(*bytes)) {
-    json.open_object().name("text").text(*bytes).close_object();
-  } else {
-    json.open_object().name("hex").text(to_hex(*bytes)).close_object();
+    return;
   }
+  std::size_t end = most == 0 ? bytes->size() : std::min(most, bytes->size());
+  // A cut within a character, which has at most three continuation bytes, would make text binary.
+  for (int i = 0; i < 3 && end > 0 && end < bytes->size() && is_continuation((*bytes)[end]); ++i) {
+    --end;
+  }
+  const std::string_view shown = bytes->substr(0, end);
+  json.open_object();
+  is_utf8(shown) ? json.name("text").text(shown) : json.name("hex").text(to_hex(shown));
+  if (end < bytes->size()) json.name("size").number(std::uint64_t{bytes->size()});
+  json.close_object();
 }
 
-void append_pair(JsonWriter& json, std::string_view name, std::optional<std::string_view> value) {
+void append_pair(JsonWriter& json, std::string_view name, std::optional<std::string_view> value,
+                 std::size_t most) {
   json.open_array().text(name);
-  append_bytes(json, value);
+  append_bytes(json, value, most);
   json.close_array();
 }
 
 /// A row's columns, or a message's prefix and content; null for bytes that were never decoded.
-void append_columns(JsonWriter& json, const std::string& raw_row) {
+void append_columns(JsonWriter& json, const std::string& raw_row, std::size_t most) {
   json.name("columns");
   const Result<std::unique_ptr<RawRow>> decoded = RawRow::decode(raw_row);
   if (!decoded) {
@@ -360,47 +380,48 @@ void append_columns(JsonWriter& json, const std::string& raw_row) {
   RawRow& row = **decoded;
   json.open_array();
   if (const std::optional<LogicalMessage>& message = row.message()) {
-    append_pair(json, "prefix", message->prefix);
-    append_pair(json, "content", message->content);
+    append_pair(json, "prefix", message->prefix, most);
+    append_pair(json, "content", message->content, most);
   }
   const std::span<const ColumnValue> values = row.insert(0).values;
   for (std::size_t i = 0; i < values.size(); ++i) {
     const bool null = values[i].state != ColumnValue::State::text;
     append_pair(json, row.relation().columns[i].name,
-                null ? std::nullopt : std::optional(values[i].text));
+                null ? std::nullopt : std::optional(values[i].text), most);
   }
   json.close_array().name("headers").open_array();
   for (const RecordHeader& header : row.annotations()) {
-    append_pair(json, header.name, header.value);
+    append_pair(json, header.name, header.value, most);
   }
   json.close_array();
 }
 
-void append_content(JsonWriter& json, const StoredLetter& letter) {
+void append_content(JsonWriter& json, const StoredLetter& letter, std::size_t most) {
   json.name("mapped").boolean(letter.mapped);
   if (!letter.mapped) {
     json.name("raw_row");
-    append_bytes(json, letter.raw_row);
-    append_columns(json, letter.raw_row);
+    append_bytes(json, letter.raw_row, most);
+    append_columns(json, letter.raw_row, most);
     return;
   }
   json.name("partition");
   letter.partition ? json.number(std::int64_t{*letter.partition}) : json.null();
   json.name("timestamp_ms").number(letter.timestamp_ms);
   json.name("key");
-  append_bytes(json, letter.key);
+  append_bytes(json, letter.key, most);
   json.name("value");
-  append_bytes(json, letter.value);
+  append_bytes(json, letter.value, most);
   json.name("headers").open_array();
   for (const auto& [name, value] : letter.headers) {
-    append_pair(json, name, value);
+    append_pair(json, name, value, most);
   }
   json.close_array();
 }
 
 }  // namespace
 
-void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole) {
+void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
+                   std::size_t bytes_max) {
   json.open_object().name("number").number(letter.number);
   json.name("reason").text(to_string(letter.reason)).name("code").text(letter.code);
   json.name("message").text(letter.message);
@@ -418,7 +439,7 @@ void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole) {
   json.name("commit_lsn").text(letter.row.commit_lsn.to_string());
   json.name("row_index").number(letter.row.index);
   if (whole) {
-    append_content(json, letter);
+    append_content(json, letter, bytes_max);
   }
   json.close_object();
 }

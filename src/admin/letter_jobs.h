@@ -23,6 +23,10 @@ struct LetterOrder {
   DeadLetterFilter filter;
   std::string topic;     ///< Of retry: send there.
   bool dry_run = false;  ///< List what would be done.
+
+  std::int64_t limit = 0;      ///< Of list: the size of a page, or 0 for all letters.
+  std::int64_t after = 0;      ///< Of list: the `next` of the page before.
+  std::int64_t bytes_max = 0;  ///< Of show: longer values are cut; 0 for none.
 };
 
 class LetterJob {
@@ -77,7 +81,9 @@ std::unique_ptr<LetterJob> make_letter_job(ControlServer& server, std::uint64_t 
 /// "2026-02-03T04:05:06.789Z"
 std::string time_text(WallTime time);
 
-/// One letter as JSON; `whole`: with key, payload, headers and the columns as they came.
-void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole);
+/// One letter as JSON; `whole`: with key, payload, headers and the columns as they came, each cut
+/// to `bytes_max` unless that is 0.
+void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
+                   std::size_t bytes_max = 0);
 
 }  // namespace outrider

@@ -1,4 +1,4 @@
-// The status page: src/admin/status_page.html as it is in the binary (see CMakeLists.txt).
+// The status page: the files of src/admin/page as they are in the binary (see CMakeLists.txt).
 //
 // One page without outside resources; it holds no figure, and reads /status each second in the
 // browser. "{{nonce}}" in it stands for the number that its policy lets run. Thread: any.

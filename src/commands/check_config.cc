@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "admin/http_routes.h"
+#include "admin/http_access.h"
 #include "commands/start_check.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/config/secrets.h"
@@ -80,8 +80,9 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
   if (const Result<> apart = check_polled_tables_apart(report->loaded.config); !apart) {
     add_problem(apart.error());
   }
-  if (const Result<std::string> token = http_token(report->loaded.config.http); !token) {
-    const bool missing_only = !resolve_secret(report->loaded.config.http.token);
+  const HttpConfig& http = report->loaded.config.http;
+  if (const Result<std::string> token = http_admin_token(http); !token) {
+    const bool missing_only = !resolve_secret(http.token) || !resolve_secret(http.admin_token);
     if (missing_only) {
       ++missing;
       warn_missing(token.error());

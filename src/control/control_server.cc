@@ -72,10 +72,12 @@ Result<std::unique_ptr<ControlServer>> ControlServer::create(EventLoop& loop,
 ControlServer::ControlServer(EventLoop& loop, std::unique_ptr<Place> place)
     : loop_(loop), place_(std::move(place)) {}
 
+ControlServer::ControlServer(EventLoop& loop) : loop_(loop) {}
+
 ControlServer::~ControlServer() = default;
 
 Result<bool> ControlServer::restore() {
-  if (place_->file.is_in_place()) {
+  if (!place_ || place_->file.is_in_place()) {
     return false;
   }
   OUTRIDER_TRY(SocketFile file, SocketFile::open(place_->file.path()));
@@ -87,7 +89,7 @@ Result<bool> ControlServer::restore() {
 }
 
 void ControlServer::drive(Now now) {
-  accept_clients(now);
+  if (place_) accept_clients(now);
   for (auto& [number, session] : sessions_) {
     if (session->watch->readable() && !session->gone) {
       read_from(*session);
@@ -259,6 +261,24 @@ ControlServer::Session* ControlServer::find(std::uint64_t session) const {
   return found == sessions_.end() || found->second->gone ? nullptr : found->second.get();
 }
 
+std::shared_ptr<ControlAnswer> ControlServer::find_submitted(std::uint64_t session) const {
+  const auto found = submitted_.find(session);
+  return found == submitted_.end() ? nullptr : found->second.lock();
+}
+
+std::shared_ptr<const ControlAnswer> ControlServer::submit(ControlRequest request) {
+  auto answer = std::make_shared<ControlAnswer>();
+  request.session = next_session_++;
+  submitted_.emplace(request.session, answer);
+  requests_.push_back(std::move(request));
+  return answer;
+}
+
+std::size_t ControlServer::submitted() {
+  std::erase_if(submitted_, [](const auto& each) { return each.second.expired(); });
+  return submitted_.size();
+}
+
 bool ControlServer::take_request(ControlRequest& request) {
   while (!requests_.empty()) {
     request = std::move(requests_.front());
@@ -271,17 +291,28 @@ bool ControlServer::take_request(ControlRequest& request) {
 }
 
 bool ControlServer::is_open(std::uint64_t session) const {
+  if (const auto answer = find_submitted(session)) return !answer->finished;
   const Session* found = find(session);
   return found != nullptr && !found->answered;
 }
 
 bool ControlServer::has_room(std::uint64_t session) const {
   const Session* found = find(session);
-  return found != nullptr && !found->answered && found->waiting() < kControlRoomBytes;
+  return is_open(session) && (found == nullptr || found->waiting() < kControlRoomBytes);
 }
 
 void ControlServer::write_line(std::uint64_t session, std::string_view json) {
   if (!is_open(session)) {
+    return;
+  }
+  if (const auto answer = find_submitted(session)) {
+    answer->bytes += json.size();
+    answer->finished = answer->bytes > kSubmittedAnswerBytesMax;
+    answer->lines.push_back(answer->finished
+                                ? control_error_line(client_fault(
+                                      "the answer is longer than 2 MiB",
+                                      "ask for less, or run the command on the relay's host"))
+                                : std::string(json));
     return;
   }
   Session& open = *find(session);
@@ -293,11 +324,13 @@ void ControlServer::finish(std::uint64_t session, std::string_view json) {
   write_line(session, json);
   if (Session* open = find(session)) {
     open->answered = true;
+  } else if (const auto answer = find_submitted(session)) {
+    answer->finished = true;
   }
 }
 
 std::optional<MonoTime> ControlServer::deadline() const {
-  std::optional<MonoTime> due = accept_again_;
+  std::optional<MonoTime> due = requests_.empty() ? accept_again_ : MonoTime{};
   for (const auto& [number, session] : sessions_) {
     if (!session->asked && !session->answered) {
       due = earliest(due, session->accepted_at + kControlRequestMax);

@@ -81,7 +81,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
   // A dry run has no port: it is run by hand, often beside the relay that has it.
   if (!config.http.listen.empty() && !request.dry_run) {
     OUTRIDER_TRY(app->http_, HttpEndpoint::create(*app->loop_, config.http.listen));
-    OUTRIDER_TRY(http_token(config.http));
+    OUTRIDER_TRY(http_admin_token(config.http));
     app->routes_ = std::make_unique<HttpRoutes>(*app->http_, config.http, log, clock,
                                                 app->registry_, access, &app->reloader_);
     app->pipelines_.show_in(*app->routes_);
@@ -89,7 +89,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
   for (const PipelineConfig& pipeline : config.pipelines) {
     OUTRIDER_TRY(app->pipelines_.add(pipeline, false));
   }
-  if (!access.control_socket.empty() && !request.dry_run) {
+  if (!request.dry_run) {
     OUTRIDER_TRY(app->open_control(access));
   }
   if (!request.dry_run) {
@@ -100,7 +100,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
       {{"version", kVersion},
        {"pipelines", config.pipelines.size()},
        {"http_port", app->http_ ? std::to_string(app->http_->port()) : "off"},
-       {"control_socket", app->control_ ? access.control_socket : "off"},
+       {"control_socket", app->control_socket_.empty() ? "off" : access.control_socket},
        {"delivery", request.dry_run ? "dry run, nothing is confirmed" : guarantees_of(config)}});
   return app;
 }
@@ -120,14 +120,19 @@ std::string Application::open_automatic_control(const LoadRequest& load) {
 }
 
 Result<> Application::open_control(const CommandAccess& access) {
-  if (!control_) {
-    OUTRIDER_TRY(control_, ControlServer::create(*loop_, access.control_socket));
-  }
   control_socket_ = access.control_socket;
-  remove_exit_note(control_socket_);
+  if (control_socket_.empty()) {
+    control_ = std::make_unique<ControlServer>(*loop_);
+  } else {
+    if (!control_) {
+      OUTRIDER_TRY(control_, ControlServer::create(*loop_, control_socket_));
+    }
+    remove_exit_note(control_socket_);
+  }
+  if (routes_) routes_->take_commands(*control_);
   commands_ = std::make_unique<ControlCommands>(*control_, log_, std::vector<ControlTarget*>{},
                                                 access, &reloader_);
-  pipelines_.take_commands(commands_.get());
+  pipelines_.take_commands(commands_.get(), !control_socket_.empty());
   return {};
 }
 
@@ -192,12 +197,12 @@ std::optional<MonoTime> Application::next_deadline(Now now) const {
 
 ExitCode Application::run() {
   const ExitCode code = turn_until_stopped();
-  if (control_) {
+  if (!control_socket_.empty()) {
     control_->drive(clock_.now());  // Sends the answers of the last turn.
     leave_exit_note();
   }
   // The process ends without destructors, and the socket's file has to go.
-  pipelines_.take_commands(nullptr);
+  pipelines_.take_commands(nullptr, false);
   commands_.reset();
   control_.reset();
   if (pipelines_.over()) {

@@ -26,7 +26,8 @@ Result<> check_until(const PipelineConfig& pipeline, const RunUntil& until) {
 
 }  // namespace
 
-void PipelineSet::take_commands(ControlCommands* commands) {
+void PipelineSet::take_commands(ControlCommands* commands, bool has_socket) {
+  has_socket_ = has_socket;
   commands_ = commands;
   if (commands_ != nullptr) {
     commands_->show_events(events_);
@@ -138,10 +139,9 @@ void PipelineSet::release(Member& member, Now now) {
     log_.write(LogLevel::error, "pipeline failed, the others go on",
                {{"pipeline", name},
                 {"error", member.pipeline.error().value_or(Error{}).message},
-                {"hint", commands_ != nullptr
-                             ? "remove the cause, then: outrider restart --pipeline " + name
-                             : "remove the cause and restart the process; with "
-                               "control.socket set, one pipeline can be restarted"}});
+                {"hint", has_socket_ ? "remove the cause, then: outrider restart --pipeline " + name
+                                     : "remove the cause and restart the process; with "
+                                       "control.socket set, one pipeline can be restarted"}});
   }
 }
 

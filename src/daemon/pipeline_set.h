@@ -57,7 +57,7 @@ class PipelineSet {
     routes.show_events(events_);
   }
   /// Registers the pipelines with the control socket's `commands`. Null detaches them.
-  void take_commands(ControlCommands* commands);
+  void take_commands(ControlCommands* commands, bool has_socket);
 
   /// Checks that a pipeline can be created from these settings, without connecting.
   Result<> check(const PipelineConfig& config) const;
@@ -99,6 +99,7 @@ class PipelineSet {
   const Options options_;
   HttpRoutes* routes_ = nullptr;
   ControlCommands* commands_ = nullptr;
+  bool has_socket_ = false;
   RecentEvents events_;
   std::list<Member> members_;  ///< The pipelines, in the order in which they were added.
   bool stopping_ = false;

@@ -1,9 +1,12 @@
 #include "outrider/observe/http_endpoint.h"
 
 #include <microhttpd.h>
+#include <netdb.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <map>
@@ -12,6 +15,7 @@
 #include <utility>
 
 #include "observe/listen_socket.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -26,30 +30,62 @@ struct ResponseDeleter {
 
 /// Connections over kHttpConnectionsMax while the library closes older ones.
 constexpr unsigned kComing = 8;
+/// How often a connection that waits for its answer is looked at, at least.
+constexpr std::chrono::milliseconds kWaitingLook{500};
+constexpr char kPlain[] = "text/plain; charset=utf-8";
 
 /// The library's own words about clients are of no use to an operator.
 void discard_library_log(void*, const char*, va_list) {}
 
-bool add_headers(MHD_Response* response, const HttpResponse& answer, bool allowed) {
+bool add_headers(MHD_Response* response, const HttpResponse& answer) {
   const auto add = [response](const char* name, const char* value) {
     return MHD_add_response_header(response, name, value) == MHD_YES;
   };
   // One request a connection: then the age of a connection is the age of its request.
   return add("Content-Type", answer.content_type.c_str()) && add("Cache-Control", "no-store") &&
          add("X-Content-Type-Options", "nosniff") && add("Connection", "close") &&
-         (allowed || add("Allow", "GET, HEAD")) &&
          std::all_of(answer.headers.begin(), answer.headers.end(), [&add](const auto& header) {
            return add(header.first.c_str(), header.second.c_str());
          });
 }
 
-std::string authorization_of(MHD_Connection* connection) {
-  const char* value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Authorization");
-  return value == nullptr ? std::string() : std::string(value);
+MHD_Result reply(MHD_Connection* connection, const HttpResponse& answer) {
+  const std::unique_ptr<MHD_Response, ResponseDeleter> response(MHD_create_response_from_buffer(
+      answer.body.size(), const_cast<char*>(answer.body.data()), MHD_RESPMEM_MUST_COPY));
+  if (response == nullptr || !add_headers(response.get(), answer)) {
+    return MHD_NO;
+  }
+  return MHD_queue_response(connection, static_cast<unsigned>(answer.status), response.get());
+}
+
+int descriptor_of(MHD_Connection* connection) {
+  const auto* info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+  return info == nullptr ? -1 : info->connect_fd;
+}
+
+/// The library does not watch a connection while it is suspended.
+bool has_left(MHD_Connection* connection) {
+  pollfd look{descriptor_of(connection), POLLRDHUP, 0};
+  return poll(&look, 1, 0) > 0;
+}
+
+std::string peer_of(MHD_Connection* connection) {
+  const auto* info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+  std::array<char, NI_MAXHOST> host{};
+  const bool known =
+      info != nullptr && getnameinfo(info->client_addr, sizeof(sockaddr_in6), host.data(),
+                                     host.size(), nullptr, 0, NI_NUMERICHOST) == 0;
+  return known ? host.data() : "unknown";
 }
 
 HttpRequest read_request(MHD_Connection* connection, const char* method, const char* url) {
-  HttpRequest request{method, url, authorization_of(connection)};
+  HttpRequest request{.method = method, .path = url, .peer = peer_of(connection)};
+  const auto add_header = [](void* to, MHD_ValueKind, const char* name, const char* value) {
+    static_cast<HttpRequest*>(to)->headers.emplace(to_lower(name), value == nullptr ? "" : value);
+    return MHD_YES;
+  };
+  MHD_get_connection_values(connection, MHD_HEADER_KIND, add_header, &request);
+  request.authorization = request.header("authorization");
   const auto add = [](void* to, MHD_ValueKind, const char* name, const char* value) {
     static_cast<HttpRequest*>(to)->query[name].emplace_back(value == nullptr ? "" : value);
     return MHD_YES;
@@ -60,14 +96,35 @@ HttpRequest read_request(MHD_Connection* connection, const char* method, const c
 
 }  // namespace
 
+std::string HttpRequest::header(std::string_view name) const {
+  const auto found = headers.find(name);
+  return found == headers.end() ? std::string() : found->second;
+}
+
+HttpAnswer at_once(HttpResponse response) {
+  return [kept = std::move(response)](Now) mutable { return std::optional(std::move(kept)); };
+}
+
 struct HttpEndpoint::Server {
+  struct Route {
+    bool post = false;
+    std::function<HttpAnswer(const HttpRequest&)> handler;
+  };
+  /// A request that takes more than one call of on_request().
+  struct Exchange {
+    std::string body;
+    HttpAnswer awaited;  ///< Set exactly while the connection is suspended.
+    std::optional<HttpResponse> response;
+  };
+
   std::unique_ptr<MHD_Daemon, DaemonDeleter> daemon;
   std::unique_ptr<FdWatch> watch;
   std::uint16_t port = 0;
-  std::map<std::string, std::function<HttpResponse(const HttpRequest&)>, std::less<>> routes;
+  std::map<std::string, Route, std::less<>> routes;
   std::function<std::optional<HttpResponse>(const HttpRequest&)> guard;
   std::unordered_map<MHD_Connection*, MonoTime> open_since;
-  MonoTime now{};
+  std::unordered_map<MHD_Connection*, Exchange> exchanges;
+  Now now{};
   std::optional<MonoTime> library_deadline;
   bool closed_one = false;  ///< During this run.
 
@@ -77,7 +134,8 @@ struct HttpEndpoint::Server {
   static void on_connection(void* self, MHD_Connection* connection, void** context,
                             MHD_ConnectionNotificationCode code);
 
-  HttpResponse answer(const HttpRequest& request) const;
+  HttpAnswer answer(const HttpRequest& request) const;
+  bool resume_answered();
   HttpResponse not_found() const;
   void cut_off(MHD_Connection* connection);
   void cut_off_old();
@@ -85,27 +143,49 @@ struct HttpEndpoint::Server {
 };
 
 MHD_Result HttpEndpoint::Server::on_request(void* self, MHD_Connection* connection, const char* url,
-                                            const char* method, const char*, const char*, size_t*,
-                                            void**) {
-  const Server& server = *static_cast<Server*>(self);
+                                            const char* method, const char*, const char* upload,
+                                            size_t* upload_size, void**) {
+  Server& server = *static_cast<Server*>(self);
+  const auto route = server.routes.find(std::string_view(url));
+  const bool post = route != server.routes.end() && route->second.post;
   const std::string_view verb(method);
-  const bool allowed = verb == "GET" || verb == "HEAD";
-  const HttpResponse answer =
-      allowed ? server.answer(read_request(connection, method, url))
-              : HttpResponse{405, "text/plain; charset=utf-8", "only GET and HEAD\n"};
-  const std::unique_ptr<MHD_Response, ResponseDeleter> response(MHD_create_response_from_buffer(
-      answer.body.size(), const_cast<char*>(answer.body.data()), MHD_RESPMEM_MUST_COPY));
-  if (response == nullptr || !add_headers(response.get(), answer, allowed)) {
-    return MHD_NO;
+  if (post ? verb != "POST" : verb != "GET" && verb != "HEAD") {
+    return reply(connection, {405,
+                              kPlain,
+                              post ? "only POST\n" : "only GET and HEAD\n",
+                              {{"Allow", post ? "POST" : "GET, HEAD"}}});
   }
-  return MHD_queue_response(connection, static_cast<unsigned>(answer.status), response.get());
+  const auto [entry, is_new] = server.exchanges.try_emplace(connection);
+  Exchange& exchange = entry->second;
+  // The library calls after the headers, with each piece of the body, and after the last piece.
+  if ((post && is_new) || *upload_size > 0) {
+    if (exchange.body.size() + *upload_size > kHttpBodyBytesMax) {
+      exchange.response = HttpResponse{413, kPlain, "the body is longer than 64 KiB\n"};
+    } else if (*upload_size > 0) {
+      exchange.body.append(upload, *upload_size);
+    }
+    *upload_size = 0;
+    return MHD_YES;
+  }
+  if (!exchange.response) {
+    HttpRequest request = read_request(connection, method, url);
+    request.body = std::move(exchange.body);
+    HttpAnswer answer = server.answer(request);
+    exchange.response = answer(server.now);
+    if (!exchange.response) {
+      exchange.awaited = std::move(answer);
+      MHD_suspend_connection(connection);
+      return MHD_YES;
+    }
+  }
+  return reply(connection, *std::exchange(exchange.response, std::nullopt));
 }
 
 void HttpEndpoint::Server::on_connection(void* self, MHD_Connection* connection, void**,
                                          MHD_ConnectionNotificationCode code) {
   Server& server = *static_cast<Server*>(self);
   if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-    server.open_since.emplace(connection, server.now);
+    server.open_since.emplace(connection, server.now.mono);
     if (server.open_since.size() > kHttpConnectionsMax) {
       server.cut_off(std::min_element(server.open_since.begin(), server.open_since.end(),
                                       [](const auto& left, const auto& right) {
@@ -115,18 +195,38 @@ void HttpEndpoint::Server::on_connection(void* self, MHD_Connection* connection,
     }
   } else {
     server.open_since.erase(connection);
+    server.exchanges.erase(connection);
     server.closed_one = true;
   }
 }
 
-HttpResponse HttpEndpoint::Server::answer(const HttpRequest& request) const {
+HttpAnswer HttpEndpoint::Server::answer(const HttpRequest& request) const {
   if (guard) {
     if (std::optional<HttpResponse> refusal = guard(request)) {
-      return std::move(*refusal);
+      return at_once(std::move(*refusal));
     }
   }
   auto route = routes.find(request.path);
-  return route != routes.end() ? route->second(request) : not_found();
+  return route != routes.end() ? route->second.handler(request) : at_once(not_found());
+}
+
+/// True if a connection was resumed, for which the library has to run.
+bool HttpEndpoint::Server::resume_answered() {
+  bool resumed = false;
+  for (auto& [connection, exchange] : exchanges) {
+    if (!exchange.awaited) continue;
+    open_since[connection] = now.mono;  // The wait is not the client's fault.
+    exchange.response = exchange.awaited(now);
+    if (!exchange.response && has_left(connection)) {
+      exchange.response = HttpResponse{400, kPlain, "the client has closed the connection\n"};
+    }
+    if (exchange.response) {
+      exchange.awaited = nullptr;
+      MHD_resume_connection(connection);
+      resumed = true;
+    }
+  }
+  return resumed;
 }
 
 HttpResponse HttpEndpoint::Server::not_found() const {
@@ -134,22 +234,19 @@ HttpResponse HttpEndpoint::Server::not_found() const {
   for (const auto& route : routes) {
     body += route.first + "\n";
   }
-  return HttpResponse{404, "text/plain; charset=utf-8", std::move(body)};
+  return HttpResponse{404, kPlain, std::move(body)};
 }
 
 /// The library sees the end of the stream and closes; the descriptor stays its own.
 void HttpEndpoint::Server::cut_off(MHD_Connection* connection) {
-  const auto* info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-  if (info != nullptr) {
-    (void)shutdown(info->connect_fd, SHUT_RDWR);
-  }
-  open_since[connection] = now;  // Not again, should it take the library more than this turn.
+  (void)shutdown(descriptor_of(connection), SHUT_RDWR);
+  open_since[connection] = now.mono;  // Not again, should it take the library more than this turn.
 }
 
 /// The library knows only silence; a client that sends one byte a second would stay for ever.
 void HttpEndpoint::Server::cut_off_old() {
   for (const auto& [connection, since] : open_since) {
-    if (now - since >= kHttpConnectionAgeMax) {
+    if (now.mono - since >= kHttpConnectionAgeMax) {
       cut_off(connection);
     }
   }
@@ -163,7 +260,7 @@ void HttpEndpoint::Server::run() {
   if (closed_one) {
     // At its limit of connections the library stops listening; it begins again only in the run
     // after the one that closed a connection, and does not ask for that run.
-    library_deadline = now;
+    library_deadline = now.mono;
     return;
   }
   MHD_UNSIGNED_LONG_LONG timeout_ms = 0;
@@ -173,7 +270,7 @@ void HttpEndpoint::Server::run() {
         std::chrono::milliseconds(static_cast<std::int64_t>(
             std::min<unsigned long long>(timeout_ms, static_cast<unsigned long long>(INT32_MAX)))),
         kHttpIdleMax);
-    library_deadline = now + timeout;
+    library_deadline = now.mono + timeout;
   }
 }
 
@@ -187,12 +284,12 @@ Result<std::unique_ptr<HttpEndpoint>> HttpEndpoint::create(EventLoop& loop,
   };
   // From here the descriptor is the library's, also when the start fails.
   server->daemon.reset(MHD_start_daemon(
-      MHD_USE_EPOLL | MHD_USE_ERROR_LOG, 0, nullptr, nullptr, &Server::on_request, server.get(),
-      MHD_OPTION_EXTERNAL_LOGGER, &discard_library_log, nullptr, MHD_OPTION_LISTEN_SOCKET,
-      socket.fd, MHD_OPTION_CONNECTION_LIMIT, kHttpConnectionsMax + kComing,
-      MHD_OPTION_CONNECTION_TIMEOUT, seconds(kHttpIdleMax), MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-      kHttpConnectionBytesMax, MHD_OPTION_NOTIFY_CONNECTION, &Server::on_connection, server.get(),
-      MHD_OPTION_END));
+      MHD_USE_EPOLL | MHD_USE_ERROR_LOG | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr,
+      &Server::on_request, server.get(), MHD_OPTION_EXTERNAL_LOGGER, &discard_library_log, nullptr,
+      MHD_OPTION_LISTEN_SOCKET, socket.fd, MHD_OPTION_CONNECTION_LIMIT,
+      kHttpConnectionsMax + kComing, MHD_OPTION_CONNECTION_TIMEOUT, seconds(kHttpIdleMax),
+      MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHttpConnectionBytesMax, MHD_OPTION_NOTIFY_CONNECTION,
+      &Server::on_connection, server.get(), MHD_OPTION_END));
   if (server->daemon == nullptr) {
     return fail(ErrorKind::fatal, "cannot start the web server on \"" + listen + "\"",
                 "raise the limits on open files and memory for this process and start it again");
@@ -212,12 +309,22 @@ HttpEndpoint::~HttpEndpoint() {
   // The watch leaves the loop before the library closes its descriptor, and the connections are
   // closed while the server that hears of it is whole.
   server_->watch.reset();
+  for (const auto& [connection, exchange] : server_->exchanges) {
+    if (exchange.awaited) MHD_resume_connection(connection);  // Or the library aborts.
+  }
   server_->daemon.reset();
 }
 
 void HttpEndpoint::add_route(std::string path,
                              std::function<HttpResponse(const HttpRequest&)> handler) {
-  server_->routes.insert_or_assign(std::move(path), std::move(handler));
+  add_slow_route(std::move(path), false, [quick = std::move(handler)](const HttpRequest& request) {
+    return at_once(quick(request));
+  });
+}
+
+void HttpEndpoint::add_slow_route(std::string path, bool post,
+                                  std::function<HttpAnswer(const HttpRequest&)> handler) {
+  server_->routes.insert_or_assign(std::move(path), Server::Route{post, std::move(handler)});
 }
 
 void HttpEndpoint::set_guard(std::function<std::optional<HttpResponse>(const HttpRequest&)> guard) {
@@ -225,9 +332,10 @@ void HttpEndpoint::set_guard(std::function<std::optional<HttpResponse>(const Htt
 }
 
 void HttpEndpoint::drive(Now now) {
-  server_->now = now.mono;
+  server_->now = now;
+  const bool resumed = server_->resume_answered();
   const std::optional<MonoTime> due = deadline();
-  if (server_->watch->readable() || (due && *due <= now.mono)) {
+  if (resumed || server_->watch->readable() || (due && *due <= now.mono)) {
     server_->run();
   }
 }
@@ -236,6 +344,9 @@ std::optional<MonoTime> HttpEndpoint::deadline() const {
   std::optional<MonoTime> due = server_->library_deadline;
   for (const auto& entry : server_->open_since) {
     due = earliest(due, entry.second + kHttpConnectionAgeMax);
+  }
+  for (const auto& [connection, exchange] : server_->exchanges) {
+    if (exchange.awaited) due = earliest(due, server_->now.mono + kWaitingLook);
   }
   return due;
 }

@@ -105,6 +105,7 @@ REPETITIONS = {
     "prove_isolation.py": ("test_isolation.py",),
     "prove_messages.py": ("test_messages.py",),
     "prove_nats_audit.py": ("test_nats.py", "test_nats_cluster.py"),
+    "prove_page_load.py": ("test_incident.py", "test_http_rights.py"),
     "prove_partitions.py": ("test_schema_changes.py", "prove_ddl_sequences.py"),
     "prove_poison.py": ("test_refused_rows.py",),
     "prove_polling.py": ("test_polling.py",),

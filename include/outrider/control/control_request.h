@@ -35,6 +35,7 @@ struct ControlRequest {
   std::int32_t pid = 0;
   std::string command;
   ControlArguments arguments;
+  std::string peer = {};  ///< The address of a client over HTTP, which has no uid and pid.
 };
 
 /// What comes back owns its texts.

@@ -6,7 +6,8 @@
 // blocks, but create() may for kFolderLockMax. Errors: create() says why the path cannot be had; a
 // client's faults stay with it. Limits: the constants below; a client over one of them is dropped.
 // Access: the file has mode 0600, and only the process's own user and root are served, whatever
-// becomes of the mode.
+// becomes of the mode. submit() takes requests from within the process, whose caller decides who
+// may ask.
 #pragma once
 
 #include <chrono>
@@ -18,6 +19,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
@@ -39,8 +41,20 @@ inline constexpr std::size_t kControlPathBytesMax = 107;
 /// Longest wait while another process looks at the same folder for its own socket.
 inline constexpr std::chrono::milliseconds kFolderLockMax{1'000};
 
+/// A submitted request whose answer would grow beyond this ends with an error.
+inline constexpr std::size_t kSubmittedAnswerBytesMax = std::size_t{2} * 1024 * 1024;
+
+/// The answer to a submitted request, so far.
+struct ControlAnswer {
+  std::vector<std::string> lines;
+  std::size_t bytes = 0;
+  bool finished = false;
+};
+
 class ControlServer {
  public:
+  /// A server without a socket, for submit() alone.
+  explicit ControlServer(EventLoop& loop);
   /// The socket of a process that is gone is replaced, one that is answered is refused.
   static Result<std::unique_ptr<ControlServer>> create(EventLoop& loop, const std::string& path);
   ~ControlServer();
@@ -53,6 +67,11 @@ class ControlServer {
 
   /// Accept, read and write what can be, drop who is over a limit. Each turn.
   void drive(Now now);
+
+  /// Queues a request. To let go of the answer is to close the connection.
+  std::shared_ptr<const ControlAnswer> submit(ControlRequest request);
+  /// The submitted requests whose clients are still there.
+  std::size_t submitted();
 
   /// The next request, once; false when there is none.
   bool take_request(ControlRequest& request);
@@ -85,10 +104,12 @@ class ControlServer {
   void judge_time(Session& session, Now now) const;
   void set_interest(Session& session) const;
   Session* find(std::uint64_t session) const;
+  std::shared_ptr<ControlAnswer> find_submitted(std::uint64_t session) const;
 
   EventLoop& loop_;
   std::unique_ptr<Place> place_;
   std::map<std::uint64_t, std::unique_ptr<Session>> sessions_;
+  std::map<std::uint64_t, std::weak_ptr<ControlAnswer>> submitted_;
   std::uint64_t next_session_ = 1;
   std::deque<ControlRequest> requests_;
   std::optional<MonoTime> accept_again_;  ///< The process was out of descriptors.

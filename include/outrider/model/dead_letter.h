@@ -114,6 +114,7 @@ struct StoredLetter {
   std::string message;
   std::optional<WallTime> failed_at;    ///< Of the last refusal.
   std::optional<WallTime> retry_after;  ///< Earliest automatic retry.
+  bool matches = true;                  ///< False: it only marks where a bounded fetch ended.
 };
 
 }  // namespace outrider

@@ -42,6 +42,12 @@ struct DeadLetterFilter {
   /// a restore several can share a row position; a page has all of them, even beyond its limits.
   std::optional<RowPlace> rows_from;
   Lsn rows_before;  ///< With rows_from: of transactions that were committed before this.
+  std::string topic = {};        ///< Where it was to go. Polled rows keep none, and never match.
+  bool newest_first = false;     ///< Descending numbers, below `after` unless that is 0.
+  bool without_content = false;  ///< Key, payload, headers and raw row may be left empty.
+  /// If not 0, a fetch may end at the letter so far from `after`, and gives it even if it does not
+  /// match (StoredLetter::matches). That bounds the work of a filter that has no index.
+  std::uint32_t examined_max = 0;
 };
 
 /// What became of one letter that was sent again.

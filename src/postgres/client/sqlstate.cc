@@ -191,7 +191,14 @@ Error classify_server_error(std::string_view what, const ServerError& error,
   }
   out.code = error.sqlstate;
   out.message = std::string(what) + ": " + one_line(error.message);
-  if (!error.detail.empty()) {
+  // The status and the log show the message. Errors about data quote a value, and the detail of a
+  // violated constraint has the whole row. 22023 is about a setting.
+  const bool about_data = error.sqlstate.starts_with("22") && error.sqlstate != "22023";
+  if (const std::size_t quote = out.message.find('"', what.size());
+      about_data && quote != std::string::npos) {
+    out.message.replace(quote, out.message.rfind('"') + 1 - quote, "(value withheld)");
+  }
+  if (!error.detail.empty() && !about_data && !error.sqlstate.starts_with("23")) {
     out.message += " (" + one_line(error.detail) + ")";
   }
   out.hint = one_line(error.hint);

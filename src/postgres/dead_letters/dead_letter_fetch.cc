@@ -11,9 +11,14 @@ namespace {
 
 constexpr char kFetchedColumns[] =
     "d.number, d.commit_lsn, d.index_in_transaction, d.commit_time, d.table_name, d.event_id, "
-    "d.event_type, d.aggregate_id, d.mapped, d.topic, d.partition, d.key, d.payload, "
-    "d.header_names, d.header_values, d.timestamp_ms, d.raw_row, d.reason, d.parked_key, "
-    "d.attempts, d.code, d.message, d.last_failure, d.retry_after";
+    "d.event_type, d.aggregate_id, d.mapped, d.topic, d.partition, d.timestamp_ms, d.reason, "
+    "d.parked_key, d.attempts, d.code, d.message, d.last_failure, d.retry_after, ";
+constexpr char kContentColumns[] = "d.key, d.payload, d.header_names, d.header_values, d.raw_row";
+constexpr char kEmptyContentColumns[] =
+    "NULL::bytea AS key, NULL::bytea AS payload, '{}'::bytea[] AS header_names, "
+    "'{}'::bytea[] AS header_values, ''::bytea AS raw_row";
+constexpr char kBytesWithoutContent[] =
+    "d.bytes - coalesce(octet_length(d.payload), 0) - octet_length(d.raw_row)";
 
 std::string bytea_list(Statement& statement, const std::vector<std::string>& items) {
   const std::vector<std::optional<std::string_view>> views(items.begin(), items.end());
@@ -32,6 +37,7 @@ std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
   }
   equals("event_type", filter.event_type);
   equals("aggregate_id", filter.aggregate_id);
+  equals("topic", filter.topic);
   if (!filter.parked_key.empty()) {
     equals("parked_key", filter.parked_key);
     // The index holds digests: a key may be longer than an index entry.
@@ -119,6 +125,8 @@ std::optional<StoredLetter> read_letter(const QueryResult& rows, std::size_t row
   letter.message = rows.text(row, "message");
   letter.failed_at = read_timestamptz(rows.text(row, "last_failure"));
   letter.retry_after = read_timestamptz(rows.text(row, "retry_after"));
+  letter.matches = std::ranges::count(rows.columns, "matches") == 0 ||
+                   rows.text(row, "matches") == std::string_view("\1", 1);
   return letter;
 }
 
@@ -128,9 +136,24 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
   Statement statement;
   const std::string own = own_letters(statement, identity);
   const std::string after = statement.own(kInt8Oid, binary_int8(fetch.after));
+  const DeadLetterFilter& filter = fetch.filter;
+  const std::string by_number = filter.newest_first ? "d.number DESC" : "d.number";
+  const std::string order = filter.rows_from ? "d.commit_lsn, d.index_in_transaction" : by_number;
+  const std::string range =
+      own + (filter.newest_first && fetch.after > 0 ? " AND d.number < " : " AND d.number > ") +
+      after;
+  const std::string wanted = conditions(statement, filter);
+  std::string columns = kFetchedColumns;
+  columns += filter.without_content ? kEmptyContentColumns : kContentColumns;
   std::string from = "outrider.dead_letters d";
-  std::string where = own + " AND d.number > " + after + conditions(statement, fetch.filter);
-  if (fetch.filter.due_only) {
+  std::string where = range + wanted;
+  if (filter.examined_max > 0 && !wanted.empty() && filter.numbers.empty()) {
+    const std::string most = std::to_string(filter.examined_max);
+    from = "(SELECT d.*, row_number() OVER (ORDER BY " + order + ") AS examined FROM " + from +
+           " WHERE " + range + " ORDER BY " + order + " LIMIT " + most + ") AS d";
+    where = "d.examined = " + most + " OR true" + wanted;
+    columns += ", true" + wanted + " AS matches";
+  } else if (filter.due_only) {
     const std::string due =
         "(coalesce(d.retry_after <= statement_timestamp(), true) AND d.attempts < " +
         statement.own(kInt8Oid, binary_int8(fetch.attempts_max)) + ")";
@@ -141,16 +164,15 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
         " GROUP BY d.parked_key) AS waiting ON waiting.parked_key = d.parked_key";
     where += " AND " + due + " AND coalesce(d.number < waiting.number, true)";
   }
-  const std::string order =
-      fetch.filter.rows_from ? "d.commit_lsn, d.index_in_transaction" : "d.number";
   // Sizes are added up before any payload is read. Dead letters of one row position tie in rank
   // and running total, so neither limit separates them.
   statement.sql =
-      std::string("SELECT ") + kFetchedColumns +
+      "SELECT " + columns +
       " FROM (SELECT number, sum(bytes) OVER (ORDER BY place) AS total, place FROM (SELECT "
-      "d.number, d.bytes, rank() OVER (ORDER BY " +
-      order + ") AS place FROM " + from + " WHERE " + where + " ORDER BY " + order +
-      " FETCH FIRST " + std::to_string(fetch.count) +
+      "d.number, " +
+      (filter.without_content ? kBytesWithoutContent : "d.bytes") +
+      " AS bytes, rank() OVER (ORDER BY " + order + ") AS place FROM " + from + " WHERE " + where +
+      " ORDER BY " + order + " FETCH FIRST " + std::to_string(fetch.count) +
       " ROWS WITH TIES) AS fitting) AS chosen "
       "JOIN outrider.dead_letters d ON d.number = chosen.number "
       "WHERE chosen.total <= " +

@@ -22,6 +22,7 @@ constexpr std::chrono::seconds kStatementTimeout{60};
 constexpr std::uint64_t kSlowestBytesPerSecond = 256 * 1024;
 /// Counting the letters may take one part of so many of the session's time.
 constexpr int kSummaryCost = 50;
+constexpr std::chrono::seconds kSummaryRest{1};
 /// Later than this it goes before the work.
 constexpr std::chrono::seconds kSummaryOverdue{30};
 
@@ -369,7 +370,8 @@ Result<> DeadLetterTable::on_parked_keys(const QueryResult& rows, Now now) {
 Result<> DeadLetterTable::on_summary(const QueryResult& rows, Now now) {
   summary_ = read_summary(rows);
   summary_at_ = asked_at_;
-  next_summary_ = std::max(next_summary_, now.mono + kSummaryCost * (now.mono - asked_at_));
+  summary_affordable_at_ = now.mono + kSummaryRest + kSummaryCost * (now.mono - asked_at_);
+  next_summary_ = std::max(next_summary_, summary_affordable_at_);
   // A read says nothing about the writes that are waiting.
   return has_work() ? Result<>() : recovered(now);
 }
@@ -406,6 +408,8 @@ void DeadLetterTable::finish(Work& work) {
     waiting_bytes_ -= store->letter.bytes;
   } else if (!std::holds_alternative<LetterFetch>(work)) {
     --unresolved_;
+    // The operator who removed a letter should see the count follow.
+    next_summary_ = std::min(next_summary_, summary_affordable_at_);
   }
 }
 

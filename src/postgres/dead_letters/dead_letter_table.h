@@ -152,6 +152,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   std::optional<LetterSummary> summary_;
   MonoTime summary_at_{};
   MonoTime next_summary_{};
+  MonoTime summary_affordable_at_{};
   Trouble trouble_;
   std::uint64_t reconnects_ = 0;
 };

@@ -74,6 +74,7 @@ void PollingLetters::fetch(const DeadLetterFilter& filter, std::int64_t after, s
     return;
   }
   found_.clear();
+  newest_first_ = filter.newest_first;
   for (const auto& entry : source_.tables().all()) {
     const TableRotation::Table& table = entry.second;
     if (!table.sql) continue;
@@ -151,6 +152,8 @@ Result<> PollingLetters::drive(Now now) {
 
 // A discard that did not happen must not count as done, unless its row is gone anyway.
 bool PollingLetters::passes_over(const Work& work, const ServerError& refusal) const {
+  // A text that the database's encoding lacks is in no row, and must not block the queue.
+  if (refusal.sqlstate == "22P05" && !work.is_discard) return true;
   const TableRotation::Table* table = source_.tables().find(work.table);
   return source_.tables().several() && (table == nullptr || refusal.sqlstate == kTableIsGone ||
                                         (table->has_problem() && !work.is_discard));
@@ -188,6 +191,7 @@ void PollingLetters::on_fetched(const QualifiedName& table, const QueryResult& r
   }
   if (!rows.rows.empty()) {
     std::ranges::stable_sort(found_, {}, [](const Found& each) { return each.letter.number; });
+    if (newest_first_) std::ranges::reverse(found_);
     found_.resize(std::min<std::size_t>(found_.size(), count));
   }
   if (--fetches_ > 0) {

@@ -77,6 +77,7 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::size_t discards_ = 0;
   std::size_t retries_ = 0;  ///< Tables that are still to be asked.
   std::size_t fetches_ = 0;
+  bool newest_first_ = false;
   std::vector<Found> found_;  ///< By the last fetch, in the order of their numbers.
   std::uint64_t retried_ = 0;
   std::optional<std::vector<StoredLetter>> fetched_;

@@ -56,7 +56,8 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
     sql += " AND o." + id_ + "::text IN (" + join(filter.event_ids, ", ", quote_literal) + ")";
   }
   // A row of unknown age matches no time, or a discard of the old rows would take all of them.
-  if (!table_.created_at && (filter.older_than || filter.since_ms || filter.until_ms)) {
+  const bool by_time = filter.older_than || filter.since_ms || filter.until_ms;
+  if ((by_time && !table_.created_at) || !filter.topic.empty()) {
     return sql + " AND false";
   }
   for (const auto& [comparison, ms] :
@@ -86,8 +87,10 @@ std::string PollingSql::refused(const DeadLetterFilter& filter, std::int64_t aft
          " AS raw_row, o.attempts::bigint AS attempts, " +
          (table_.created_at ? microseconds("o.created_at") : "NULL::bigint") + " AS since, " +
          microseconds("o.retry_after") + " AS retry_after, " + last_error_of(table_.book) +
-         " AS last_error" + refused_rows("o") + meant(filter) + " AND " + number() + " > " +
-         std::to_string(after) + " ORDER BY 1 LIMIT " + std::to_string(count);
+         " AS last_error" + refused_rows("o") + meant(filter) + " AND " + number() +
+         (filter.newest_first && after > 0 ? " < " : " > ") + std::to_string(after) +
+         (filter.newest_first ? " ORDER BY 1 DESC LIMIT " : " ORDER BY 1 LIMIT ") +
+         std::to_string(count);
 }
 
 // A row that a relay has at hand is waited for, and judged as it is then. Where the order has ties,

@@ -84,6 +84,7 @@ class Browser:
         self._process = subprocess.Popen(
             ["/bin/bash", "-c", f'exec "$@" 3<&{to_read} 4>&{to_write}', "browser", fetch(),
              "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+             "--disable-lcd-text",
              "--no-first-run", "--disable-background-networking", "--disable-component-update",
              "--remote-debugging-pipe", f"--user-data-dir={self._directory}",
              f"--window-size={width},{height}", "about:blank"],

@@ -1,6 +1,9 @@
 """What the tests of the status page share."""
 
+import json
 import os
+
+from support.cleanup import wait_until
 
 # The texts whose contrast is below WCAG 2.1 AA.
 CONTRAST = """
@@ -37,3 +40,70 @@ def keep(browser, name):
     if folder:
         os.makedirs(folder, exist_ok=True)
         browser.screenshot(os.path.join(folder, name + ".png"))
+
+
+def click(browser, selector):
+    """With the mouse, once the element can be seen, is enabled and is covered by nothing."""
+    place = f"""(e => {{
+      if (!e?.checkVisibility() || e.disabled) return null;
+      e.scrollIntoView({{ block: "center" }});
+      const box = e.getBoundingClientRect();
+      const [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
+      return e.contains(document.elementFromPoint(x, y)) ? {{ x, y }} : null;
+    }})(document.querySelector({json.dumps(selector)}))"""
+    browser.script("addEventListener('click', e => { window.hit = e.target; }, true)")
+    hit = f"window.hit?.closest({json.dumps(selector)}) != null"
+
+    def clicked():
+        point = browser.script("window.hit = null; " + place)
+        for kind in ("mousePressed", "mouseReleased") if point else ():
+            browser.ask("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **point)
+        # The live page may have moved meanwhile, and then the click went elsewhere.
+        return point and browser.script("window.hit?.isConnected === false || " + hit)
+
+    wait_until(clicked, 30, f"a click on {selector}")
+
+
+def enter(browser, selector, text):
+    """Replaces the text of an input, and presses Enter."""
+    browser.script(f"(e => {{ e.focus(); e.select(); }})(document.querySelector('{selector}'))")
+    browser.ask("Input.insertText", text=text)
+    for kind, typed in (("keyDown", "\r"), ("keyUp", "")):
+        browser.ask(
+            "Input.dispatchKeyEvent", type=kind, key="Enter", text=typed, windowsVirtualKeyCode=13
+        )
+
+
+def choose(browser, selector, value):
+    """For the inputs whose pickers a headless browser does not draw."""
+    browser.script(
+        f"(e => {{ e.value = {json.dumps(value)};"
+        " e.dispatchEvent(new Event('change', { bubbles: true })); })"
+        f"(document.querySelector('{selector}'))"
+    )
+
+
+def resize(browser, width, height=800):
+    browser.ask("Emulation.setScrollbarsHidden", hidden=True)
+    browser.ask(
+        "Emulation.setDeviceMetricsOverride",
+        width=width,
+        height=height,
+        deviceScaleFactor=1,
+        mobile=False,
+    )
+    wait_until(lambda: browser.script("innerWidth") == width, 20, "the new width")
+
+
+def assert_fits(browser, name):
+    """On a phone and a desktop, light and dark: nothing sticks out, and all text has contrast."""
+    sticking_out = (
+        "[...document.querySelectorAll('body *')].filter(e => e.checkVisibility() &&"
+        " e.getBoundingClientRect().right > innerWidth).map(e => e.outerHTML.slice(0, 80))"
+    )
+    for width in (375, 1200):
+        resize(browser, width)
+        for dark in (True, False):
+            browser.dark(dark)
+            keep(browser, f"{name}-{width}-{'dark' if dark else 'light'}")
+            assert browser.script(sticking_out) == [] and browser.script(CONTRAST) == []

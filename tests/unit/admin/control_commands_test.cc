@@ -471,6 +471,18 @@ TEST_F(ControlCommandsTest, ASlowClientDoesNotMakeTheRelayGatherLetters) {
   EXPECT_GT(rows, 15'000U);  // Lines cut by this reader's blocks are not counted.
 }
 
+TEST_F(ControlCommandsTest, ASubmittedAnswerIsBounded) {
+  const auto answer = server_->submit({.command = "status", .arguments = {}});
+  ControlRequest request;
+  ASSERT_TRUE(server_->take_request(request));
+  for (int i = 0; i < 5; ++i) {
+    server_->write_line(request.session, std::string(kSubmittedAnswerBytesMax / 2, ' '));
+  }
+  EXPECT_FALSE(server_->is_open(request.session));
+  ASSERT_EQ(answer->lines.size(), 3U);
+  EXPECT_THAT(answer->lines.back(), HasSubstr("longer than 2 MiB"));
+}
+
 TEST_F(ControlCommandsTest, SaysWhyThereAreNoLetters) {
   orders_.has_place = false;
   EXPECT_THAT(answer("dead-letters.list")[0], HasSubstr("no table"));

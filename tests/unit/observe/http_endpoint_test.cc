@@ -177,6 +177,33 @@ TEST_F(HttpEndpointTest, RefusesToChangeAnything) {
   }
 }
 
+TEST_F(HttpEndpointTest, ASlowRouteGetsTheWholeBodyAndMayTakeLongerThanAClient) {
+  endpoint_->add_slow_route("/slow", true, [this](const HttpRequest& request) -> HttpAnswer {
+    return [request, due = now().mono + 2 * kHttpConnectionAgeMax, this](Now at) {
+      skipped_ += at.mono < due ? seconds(6) : seconds(0);
+      const HttpResponse echo{200, "a/b", request.peer + request.header("x-a") + request.body};
+      return at.mono < due ? std::nullopt : std::optional(echo);
+    };
+  });
+  EXPECT_THAT(exchange("POST /slow HTTP/1.1\r\nHost: a\r\nX-A: b\r\nTransfer-Encoding: chunked"
+                       "\r\n\r\n1\r\nc\r\n1\r\nd\r\n0\r\n\r\n"),
+              EndsWith("127.0.0.1bcd"));
+  EXPECT_THAT(exchange("GET /slow HTTP/1.1\r\nHost: a\r\n\r\n"), HasSubstr("Allow: POST\r\n"));
+}
+
+TEST_F(HttpEndpointTest, LetsGoOfAnAwaitedAnswerWhenItEnds) {
+  const auto held = std::make_shared<int>();
+  endpoint_->add_slow_route("/slow", false, [&held](const HttpRequest&) -> HttpAnswer {
+    return [held](Now) { return std::optional<HttpResponse>(); };
+  });
+  Client client(*loop_, endpoint_->port());
+  client.say("GET /slow HTTP/1.1\r\nHost: a\r\n\r\n");
+  for (int i = 0; i < 20 && held.use_count() == 1; ++i) turn(client);
+  EXPECT_EQ(held.use_count(), 2);
+  endpoint_.reset();
+  EXPECT_EQ(held.use_count(), 1);
+}
+
 TEST_F(HttpEndpointTest, ListsItsPathsForAnUnknownOne) {
   const std::string answer = exchange("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
   EXPECT_THAT(answer, HasSubstr(" 404 "));

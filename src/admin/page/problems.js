@@ -1,0 +1,207 @@
+// What is wrong, most urgent first.
+// Each is { level, title, side, since, text, safety, hint, detail, steps, action }. A step is
+// [purpose, command], and the action names a button in ACTIONS.
+
+const PROBLEMS_SHOWN = 5;   // The others are folded.
+const ACTIONS = { "Show them": (names) => goToLetters(names[0]),
+                  "Resume": (names) => names.forEach((name) => setPaused(name, false)) };
+
+const shellWord = (word) =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+const commandLine = (...words) => ["outrider", ...words.flat()].map(shellWord).join(" ");
+function commandsFor(status, p) {
+  const pipeline = p.name.startsWith("-") ? ["--pipeline=" + p.name] : ["--pipeline", p.name];
+  const socket = status.control_socket;
+  return {
+    offline: (name) => commandLine(name, status.config_args, pipeline),
+    // Null without a control socket.
+    control: (...words) => socket && commandLine(words, "--socket", socket, pipeline),
+    reload: socket && commandLine("reload", "--socket", socket),
+  };
+}
+function flowProblems(p, run) {
+  const doctor = ["Check the database and the broker", run.offline("doctor")];
+  const fault = p.fault;
+  const problems = [];
+  if (!p.ready && fault && fault.state !== "paused") {
+    const title = p.restarting ? "Restarting" : p.failed ? "Failed"
+      : fault.state !== "not_ready" ? "Stopping" : p.stall ? "Stalled" : "Not ready";
+    const restart = p.failed ? [["Then start it again", run.control("restart")]] : [];
+    problems.push({ level: "act", title, side: fault.side === "relay" ? "" : fault.side,
+      since: fault.seconds > 0 && "for " + duration(fault.seconds), text: fault.cause,
+      safety: fault.safety, hint: fault.remedy, detail: p.detail,
+      steps: p.restarting ? [] : [doctor, ...restart] });
+  }
+  if (p.paused_by_operator) {
+    problems.push({ level: "watch", title: "Paused by an operator",
+      text: "No rows are published, and the backlog grows.",
+      safety: fault?.state === "paused" && fault.safety,
+      action: access.admin && "Resume",
+      steps: access.admin ? [] : [["Resume it", run.control("resume")]] });
+  }
+  return problems;
+}
+// A polled row is refused once for each attempt, and is still one dead letter.
+const distinctLetters = (p) => p.dead_letters.recent.filter((each, i, all) =>
+  p.mode !== "polling" ||
+  i === all.findIndex((other) => other.table === each.table && other.event_id === each.event_id));
+// The table is counted only now and then, so the letters that came since are added.
+function deadLetterCount(p) {
+  const l = p.dead_letters;
+  if (l.place === "topic" || l.in_table === null) return l.stored;
+  const newer = distinctLetters(p).filter((each) => !each.counted).length;
+  return p.mode === "polling" ? Math.max(l.in_table, newer) : l.in_table + newer;
+}
+function letterProblems(p, run) {
+  const l = p.dead_letters;
+  const letters = deadLetterCount(p);
+  if (letters === 0) return [];
+  const newest = l.recent.length === 0 ? "" : ` The newest: ${l.recent[0].message}`;
+  if (l.place === "topic") {
+    return [{ level: "act", title: counted(letters, "dead letter") + " since the start", steps: [],
+              text: `Read them from the topic ${l.topic}.${newest}` }];
+  }
+  const parked = l.parked_keys === 0 ? ""
+    : ` Later events of ${counted(l.parked_keys, "key")} wait behind them.`;
+  return [{ level: "act", title: counted(letters, "dead letter"),
+    text: `${letters === 1 ? "This event was" : "These events were"} not delivered.` +
+      `${parked}${newest}`,
+    action: "Show them",
+    steps: access.admin ? [] : [
+      ["See why", run.control("dead-letters", "list")],
+      ["If you changed the configuration, apply it", run.reload],
+      ["Once the cause is fixed, send them again", run.control("dead-letters", "retry", "--all")]] }];
+}
+function tableProblems({ table_problems: { count, first } }, run) {
+  const steps = [["Check every outbox table", run.offline("doctor")]];
+  const problems = first.map(({ message, hint }) => ({
+    level: "act", title: "Outbox table", side: "database", text: message, hint, steps }));
+  return count === first.length ? problems : [...problems, {
+    level: "act", title: counted(count - first.length, "more outbox table"), side: "database",
+    text: `${whole(count)} outbox tables have a problem.`, steps }];
+}
+function cleanupProblems({ cleanup_blocked: { first } }, run) {
+  const steps = [["Count the rows that clean-up would remove", run.offline(["cleanup", "--dry-run"])]];
+  return first.map(({ message, hint }) => ({
+    level: "watch", title: "Old rows stay", side: "database", text: message, hint, steps }));
+}
+function slotProblems(p, run) {
+  const worries = (verdict) => verdict.concern === "act" || verdict.concern === "watch";
+  const problems = p.slot_verdicts.filter(worries).map((verdict) => ({
+    level: verdict.concern, title: "Replication slot", side: "database", text: verdict.text,
+    steps: [["Check the slot and the server's settings", run.offline("doctor")]] }));
+  const gap = p.recent_errors.find((error) => error.events_may_be_missing);
+  if (gap) {
+    problems.push({ level: "watch", title: "Events may be missing", text: gap.message,
+      steps: [p.sink === "kafka" ? ["Compare the outbox with Kafka", run.offline("verify")]
+        : ["Count the rows to send again, since the TIME at which the gap began",
+           run.control("republish", "--dry-run", "--since", "TIME")]] });
+  }
+  // A pipeline that is not ready stands still too, and has said why.
+  if (p.ready && p.role === "active" && worries(p.catch_up)) {
+    problems.push({ level: "watch", title: "Behind", text: p.catch_up.text,
+                    steps: [["Watch it", run.control("status", "--watch")]] });
+  }
+  return problems;
+}
+// Of the process, so it names no pipeline.
+function fileProblems({ config_file: file, control_socket: socket }) {
+  if (file?.state === "invalid") {
+    return [{ level: "watch", title: "The configuration file is invalid", names: [], steps: [],
+      text: `The relay keeps running, but would fail at its next start: ${file.error}` }];
+  }
+  if (file?.state !== "differs") return [];
+  const live = [...file.pipelines.map((p) => `pipeline ${p.name} would be ${p.action}`),
+                ...file.settings.map((name) => `${name} would be applied`)];
+  const later = file.needs_process_restart.map((name) => `${name} needs a restart of the process`);
+  return [{ level: "watch", title: "The configuration file differs from what runs", names: [],
+    text: `${file.path}: ${[...live, ...later].join("; ")}.`,
+    steps: live.length === 0 ? []
+      : [["Apply it", socket && commandLine("reload", "--socket", socket)]] }];
+}
+function problemsOf(status, p) {
+  const run = commandsFor(status, p);
+  return [flowProblems, tableProblems, letterProblems, slotProblems, cleanupProblems]
+    .flatMap((find) => find(p, run));
+}
+const levelOf = (problems) => problems.length === 0 ? "good"
+  : problems.some((problem) => problem.level === "act") ? "act" : "watch";
+const byLevel = (a, b) =>
+  ["act", "watch", "good"].indexOf(a.level) - ["act", "watch", "good"].indexOf(b.level);
+
+// One outage of a server is one problem, however many pipelines it stops.
+function grouped(pipelines) {
+  const groups = new Map();
+  for (const { p, problems } of pipelines) {
+    for (const problem of problems) {
+      const key = JSON.stringify([problem.title, problem.side, problem.text,
+                                  problem.safety && p.fault.events]);
+      if (!groups.has(key)) groups.set(key, { ...problem, names: [] });
+      groups.get(key).names.push(p.name);
+    }
+  }
+  return [...groups.values()].sort(byLevel);
+}
+function stepViews(steps) {
+  const views = steps.filter(([, command]) => command).map(([purpose, command]) =>
+    make("div", { class: "step" }, make("span", { class: "soft" }, purpose),
+         make("code", {}, command)));
+  return views.length === steps.length ? views : [...views, make("p", { class: "step soft" },
+    "The commands for a running relay need control.socket: set it, and restart the process.")];
+}
+function showProblem(root, problem) {
+  const { level, names } = problem;
+  root.dataset.level = level;
+  put(root, "title", MARKS[level] + " " + problem.title, level);
+  replace(root, "side", problem.side || "", (name) => name ? [side(name)] : []).hidden =
+    !problem.side;
+  put(root, "where", names.length === 0 ? "" : names.length === 1 ? "pipeline " + names[0]
+    : `${names.length} pipelines: ${clip(names.join(", "), 2 * NAME_CHARS)}`);
+  put(root, "since", problem.since || "");
+  put(root, "text", clip(problem.text, TEXT_CHARS));
+  put(root, "hint", problem.hint ? "To do: " + clip(problem.hint, TEXT_CHARS) : "");
+  put(root, "safety", problem.safety ? problem.safety + "." : "");
+  put(root, "detail", problem.detail || "").parentElement.hidden = !problem.detail;
+  replace(root, "action", [problem.action, names], ([label]) =>
+    label ? [button(label, () => ACTIONS[label](names))] : []);
+  const each = names.length <= 1 ? "" : " (likewise for the other pipelines)";
+  replace(root, "steps", problem.steps.map(([purpose, command]) => [purpose + each, command]),
+          stepViews);
+}
+let problemViews = new Map();
+function showProblems(problems) {
+  const views = new Map();
+  for (const problem of problems) {
+    // Not by the text, whose figures change: a command stays selected meanwhile.
+    let key = problem.names[0] + " " + problem.title.replace(/[\d,]+/, "");
+    while (views.has(key)) key += "+";
+    const root = problemViews.get(key) || make("section", { class: "card problem" },
+      make("div", { class: "head" }, field("title", "h3"), field("side"), field("where"),
+           field("since", "span", { class: "soft" }), field("action", "span", { class: "end" })),
+      field("text", "p"), field("safety", "p"), field("hint", "p"), field("steps", "div"),
+      make("details", { class: "step soft" }, make("summary", {}, "Original error"),
+           field("detail", "p")));
+    showProblem(root, problem);
+    views.set(key, root);
+  }
+  problemViews = views;
+  const all = [...views.values()];
+  arrange(byId("first-problems"), all.slice(0, PROBLEMS_SHOWN));
+  arrange(byId("more-problems"), all.slice(PROBLEMS_SHOWN));
+  byId("more").hidden = all.length <= PROBLEMS_SHOWN;
+  byId("more-title").textContent = counted(all.length - PROBLEMS_SHOWN, "more problem");
+  byId("problems").hidden = all.length === 0;
+}
+function showOverall(pipelines, ofFile) {
+  const all = pipelines.map(({ p }) => p);
+  const share = (test, word) => {
+    const n = all.filter(test).length;
+    return n > 0 && (all.length === 1 ? word : `${n} of ${all.length} ${word}`);
+  };
+  const problems = [...pipelines.flatMap((each) => each.problems), ...ofFile];
+  const letters = all.reduce((sum, p) => sum + deadLetterCount(p), 0);
+  const words = [share((p) => p.failed, "failed"), share((p) => !p.ready && !p.failed, "not ready"),
+                 letters > 0 && counted(letters, "dead letter")].filter(Boolean).join(", ");
+  overall(words || (problems.length === 0 ? "ready" : counted(problems.length, "problem")),
+          levelOf(problems));
+}

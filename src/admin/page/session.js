@@ -1,0 +1,164 @@
+// Tokens, requests to the relay, and the refresh of the whole page. This part starts the others.
+
+const POLL_MS = 1000;       // From one answer to the next question.
+const PATIENCE_MS = 5000;   // For one answer.
+const COMMAND_PATIENCE_MS = 20000;   // The relay answers a command within 15 s.
+
+let lastStatus = null;
+let access = { admin: false, has_admin_token: false };
+let shownProcess = null;
+let answeredAt = 0;
+function show(status) {
+  answeredAt = performance.now();
+  lastStatus = status;
+  const pipelines = status.pipelines.map((p) => {
+    const problems = problemsOf(status, p);
+    const root = document.querySelector(`[data-pipeline="${CSS.escape(p.name)}"]`) ||
+      pipelineView(p.name, status.pipelines.length <= PIPELINES_OPEN);
+    showHead(root, p, problems);
+    for (const part of [showGraphs, showSlot, showFlight, showLists]) part(root, p);
+    return { p, problems, root, level: levelOf(problems) };
+  }).sort((a, b) => b.p.failed - a.p.failed || byLevel(a, b));
+  arrange(byId("pipelines"), pipelines.map(({ root }) => root));
+  for (const name of histories.keys()) {
+    if (!status.pipelines.some((p) => p.name === name)) histories.delete(name);
+  }
+  const ofFile = fileProblems(status);
+  showProblems([...grouped(pipelines), ...ofFile]);
+  showOverall(pipelines, ofFile);
+  byId("process").textContent =
+    `version ${status.version}, process ${status.pid}, up ${duration(status.uptime_s)}`;
+  byId("fresh").textContent = "live";
+  byId("pipelines").className = byId("problems").className = "";
+  for (const id of ["events", "dead-letters"]) byId(id).classList.remove("stale");
+  byId("events").hidden = false;
+  showLetters(status);
+  showSearch();
+  refreshSearch();
+  byId("sign-in").hidden = access.admin || !access.has_admin_token;
+  byId("role").hidden = !access.admin;
+  byId("rights").textContent = access.admin ? "Actions are logged."
+    : "Read only. " + adminHint("open, retry and discard dead letters, and to pause");
+}
+function overall(word, kind) {
+  const element = byId("overall");
+  const text = MARKS[kind] + " " + word;
+  if (element.textContent !== text) element.textContent = text;
+  element.className = "badge " + kind;
+  document.title = word + " – Outrider";
+}
+
+// Asking ------------------------------------------------------------------------------------------
+
+const KEY = "outrider.token";
+let token = "";
+try { token = sessionStorage.getItem(KEY) || ""; } catch { /* Then only in this variable. */ }
+function keep(value) {
+  token = value;
+  try {
+    if (value) sessionStorage.setItem(KEY, value); else sessionStorage.removeItem(KEY);
+  } catch { /* The same. */ }
+  byId("forget").hidden = !value;
+}
+let asking = null;          // "reader" while nothing can be shown, or "admin".
+function ask(whom) {
+  asking = whom;
+  byId("ask").hidden = !whom;
+  byId("token-cancel").hidden = whom !== "admin";
+  byId("ask-title").textContent = whom === "admin" ? "Sign in" : "This relay asks for a token";
+  byId("ask-option").textContent = whom === "admin" ? "http.admin_token" : "http.token";
+  byId("token-send").textContent = whom === "admin" ? "Sign in" : "Show the status";
+  if (whom) byId("token").focus(); else byId("token-said").textContent = "";
+}
+function askForToken() {
+  byId("token-said").textContent = token ? "That token is not accepted." : "";
+  keep("");
+  byId("pipelines").replaceChildren();
+  showProblems([]);
+  for (const id of ["events", "dead-letters", "sign-in", "role"]) byId(id).hidden = true;
+  search = null;
+  forgetLetters();
+  for (const name of ["recent", "trace"]) replace(byId("events"), name, null, () => []);
+  overall("a token is needed", "unknown");
+  byId("process").textContent = byId("fresh").textContent = "";
+  if (asking !== "reader") ask("reader");
+}
+function noAnswer(why) {
+  overall("no answer", "act");
+  const since = answeredAt ? ` for ${duration((performance.now() - answeredAt) / 1000)}` : "";
+  byId("fresh").textContent = `no answer from the relay${since} (${why}); ` +
+    "what is shown below is old";
+  byId("pipelines").className = byId("problems").className = "stale";
+  for (const id of ["events", "dead-letters"]) byId(id).classList.add("stale");
+}
+const bearer = (value) => value ? { Authorization: "Bearer " + value } : {};
+async function get(path, withToken = token) {
+  const answer = await fetch(path, { headers: bearer(withToken), cache: "no-store",
+                                     signal: AbortSignal.timeout(PATIENCE_MS) });
+  if (!answer.ok) throw new Error("status " + answer.status, { cause: answer.status });
+  return answer.json();
+}
+// Runs a command of the control protocol, and returns its { rows, result }.
+async function command(name, args) {
+  const answer = await fetch("command", { method: "POST", headers: bearer(token),
+    body: JSON.stringify({ v: 1, command: name, arguments: args }),
+    signal: AbortSignal.timeout(COMMAND_PATIENCE_MS) });
+  if (answer.headers.get("Content-Type") !== "application/x-ndjson") {
+    throw new Error("status " + answer.status);
+  }
+  // A letter's number may have 63 bits, and as a JavaScript number could name another letter.
+  const lines = (await answer.text()).split("\n").filter(Boolean).map((line) =>
+    JSON.parse(line.replace(/"(number|next)":(\d+)/g, '"$1":"$2"')));
+  const { result, error, progress = {} } = lines.at(-1) || {};
+  if (result) return { result, rows: lines.map((line) => line.row).filter(Boolean) };
+  if (error) throw new Error(error.message + (error.hint ? `. To do: ${error.hint}.` : "."));
+  const why = progress.waiting ? ` (${progress.waiting})` : "";
+  throw Object.assign(new Error(`The relay has not finished yet${why}.`), { progress });
+}
+async function poll() {
+  const asked = token;
+  try {
+    const [status, rights, recent] = await Promise.all(
+      [get("status"), get("access"), get("events?last=" + eventsShown)]);
+    if (recent.process !== shownProcess) {
+      histories.clear();
+      historyUntil = 0;
+      shownProcess = recent.process;
+    }
+    remember(await get("history?after=" + historyUntil));
+    if (asked !== token) return;
+    if (asking === "reader") ask(null);
+    if (rights.admin !== access.admin) forgetLetters();
+    access = rights;
+    show(status);
+    showRecent(status, recent.events);
+  } catch (error) {
+    if (asked !== token) return;
+    if (error.cause === 401) askForToken();
+    else noAnswer(error.name === "TimeoutError" ? "it took too long" : error.message);
+  }
+}
+async function pollForEver() {
+  if (asking !== "reader" || token) await poll();
+  setTimeout(pollForEver, POLL_MS);
+}
+byId("token-form").addEventListener("submit", async (event) => {
+  event.preventDefault();
+  const given = byId("token").value.trim();
+  byId("token").value = "";
+  // A mistyped admin token must not replace the reader's.
+  const accepted = /^[!-~]+$/.test(given) &&
+    (asking !== "admin" || await get("access", given).then(({ admin }) => admin, () => false));
+  if (!accepted) {
+    byId("token-said").textContent = "That token is not accepted.";
+    return;
+  }
+  if (asking === "admin") ask(null);
+  keep(given);
+  poll();
+});
+byId("sign-in").addEventListener("click", () => ask("admin"));
+byId("token-cancel").addEventListener("click", () => ask(null));
+byId("forget").addEventListener("click", () => { keep(""); forgetLetters(); poll(); });
+byId("forget").hidden = !token;
+pollForEver();
