@@ -182,7 +182,7 @@ class StepRunner {
   const char* leave(const InitStatement& statement) {
     left_ += psql_text(statement);
     if (statement.part == InitPart::role) {
-      left_ += "-- Set one: \\password " + as_comment_text(quote_identifier(flags_.role)) + "\n";
+      left_ += "-- Then run: \\password " + as_comment_text(quote_identifier(flags_.role)) + "\n";
     }
     return "left for an administrator";
   }
