@@ -18,10 +18,6 @@ constexpr std::size_t kKeyShownMax = 60;
 constexpr std::size_t kPipelinesMax = 1'000;
 constexpr char kVersion[] = "version";
 
-std::string path_of(std::string_view section, std::string_view key) {
-  return section.empty() ? std::string(key) : std::string(section) + "." + std::string(key);
-}
-
 /// It may be a piece of a connection string that YAML has cut at a comma or a colon.
 std::string shown_key(const std::string& key) {
   const std::size_t cut = key.find_first_of("=:@");
@@ -154,7 +150,7 @@ class FileLayer {
     }
     auto [first, is_new] = seen.emplace(key.text, key.line);
     if (!is_new) {
-      problem(key, path_of(path, shown_key(key.text)),
+      problem(key, join({path, shown_key(key.text)}, "."),
               "is written twice, first in line " + std::to_string(first->second) +
                   "; keep one of them");
     }
@@ -163,8 +159,8 @@ class FileLayer {
 
   void entry(const Node& key, const Node& value, const std::string& pattern,
              const std::string& path, const Scope& scope) {
-    std::string child_pattern = path_of(pattern, key.text);
-    std::string child_path = path_of(path, key.text);
+    std::string child_pattern = join({pattern, key.text}, ".");
+    std::string child_path = join({path, key.text}, ".");
     if (child_path == kVersion) {
       return;  // Was judged first.
     }
@@ -195,13 +191,13 @@ class FileLayer {
     }
     if (std::optional<ValueFault> fault = assign(option, field, value)) {
       problems_.add(Origin{OriginKind::file, name_, fault->line, fault->column}.place(),
-                    fault->map_key.empty() ? path : path_of(path, fault->map_key), fault->what);
+                    fault->map_key.empty() ? path : join({path, fault->map_key}, "."), fault->what);
       return;
     }
     loaded_.origins[path] = origin(value);
     if (is_map(field)) {
       for (const Node& key : value.keys) {
-        loaded_.origins[path_of(path, key.text)] = origin(key);
+        loaded_.origins[join({path, key.text}, ".")] = origin(key);
       }
     }
   }

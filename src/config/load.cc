@@ -24,7 +24,7 @@ Result<std::string> read_config_file(const std::string& path, bool may_wait) {
   const auto cannot_read = [&path] {
     return fail(ErrorKind::configuration,
                 "cannot read the configuration \"" + path + "\": " + std::strerror(errno),
-                "give the file's path with -c, or see that the relay's user may read it");
+                "give the file's path with -c, or see that the user of this process may read it");
   };
   struct stat info {};
   if (!may_wait && ::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode)) {
@@ -176,12 +176,21 @@ Result<ConfigReport> report_config(const LoadRequest& given) {
                   problems, request, {});
   }
   OUTRIDER_TRY(const std::string text, read_config_file(*path, request.may_wait));
+  const std::string ascii = replace_all(text, std::string(1, '\0'), "");  // It may be UTF-16.
+  const bool is_ours = ascii.find("pipelines") != std::string::npos;
+  const bool is_connector = ascii.find("io.debezium.") != std::string::npos;
   // Of a file that is too large only the beginning was read, which must not be translated.
   if (!request.translate || text.size() > kConfigBytesMax) {
-    return report_text(*path, text, request, text);
+    ConfigReport report = report_text(*path, text, request, text);
+    if (report.problem_count == 0 || request.translate || is_ours || !is_connector) return report;
+    return fail(ErrorKind::configuration, *path + " is a Debezium connector's file",
+                "give it with --debezium in place of -c, or convert it with outrider "
+                "import-debezium " +
+                    shell_word(*path));
   }
   Result<std::string> yaml = request.translate(text);
   if (!yaml) {
+    if (is_ours && !is_connector) yaml.error().hint = "give this file with -c";
     yaml.error().message = *path + ": " + yaml.error().message;
     return fail(std::move(yaml).error());
   }

@@ -1,6 +1,4 @@
-#include <fmt/format.h>
 #include <algorithm>
-
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,6 +22,7 @@ struct Override {
   std::vector<std::string> segments;
   std::string value;
   bool referenced = false;  ///< A variable that some ${env:NAME} stands for.
+  bool is_short = false;    ///< Was written without its pipeline, so there must be only one.
 
   bool from_environment() const { return origin.kind == OriginKind::environment; }
 };
@@ -34,19 +33,9 @@ struct Target {
   std::string map_key;  ///< One entry of a map.
 };
 
-std::vector<std::string> split(std::string_view text, std::string_view separator) {
-  std::vector<std::string> parts;
-  std::size_t from = 0;
-  for (std::size_t at = 0; (at = text.find(separator, from)) != std::string_view::npos;) {
-    parts.emplace_back(text.substr(from, at - from));
-    from = at + separator.size();
-  }
-  parts.emplace_back(text.substr(from));
-  return parts;
-}
-
-std::string join_segments(const std::vector<std::string>& parts, std::string_view separator) {
-  return fmt::to_string(fmt::join(parts, separator));
+std::vector<std::string> split(std::string_view path) {
+  const std::vector<std::string_view> parts = split_at(path, '.');
+  return {parts.begin(), parts.end()};
 }
 
 bool is_number(std::string_view text) {
@@ -57,11 +46,21 @@ std::size_t number_of(std::string_view text) { return parse_number<std::size_t>(
 
 // pipelines[0].source.slot, as errors write it, is understood too.
 std::vector<std::string> segments_of(std::string_view path) {
-  return split(replace_all(replace_all(std::string(path), "[", "."), "]", ""), ".");
+  return split(replace_all(replace_all(std::string(path), "[", "."), "]", ""));
 }
 
 bool names_pipeline(const std::vector<std::string>& segments) {
   return segments.size() >= 2 && segments[0] == "pipelines";
+}
+
+/// Turns "source.slot" into "pipelines.0.source.slot", and returns whether it did.
+bool add_pipeline(std::vector<std::string>& segments) {
+  const std::string first = "pipelines[]." + segments.front() + ".";
+  const bool is_short = std::ranges::any_of(options(), [&first](const Option& option) {
+    return (std::string(option.path) + ".").starts_with(first);
+  });
+  if (is_short) segments.insert(segments.begin(), {"pipelines", "0"});
+  return is_short;
 }
 
 /// As the table of options has it: "pipelines[].source.slot".
@@ -70,7 +69,7 @@ std::string table_path(std::vector<std::string> segments) {
     segments.erase(segments.begin());
     segments[0] = "pipelines[]";
   }
-  return join_segments(segments, ".");
+  return join(segments, ".");
 }
 
 // Any map counts, since its keys are somebody else's: Debezium's converters have passwords too.
@@ -176,6 +175,15 @@ class OverrideLayer {
   }
 
   std::optional<Target> resolve(const Override& each) {
+    if (each.is_short && loaded_.config.pipelines.size() > 1) {
+      const std::string form = each.from_environment() ? "OUTRIDER_PIPELINES__NAME__" +
+                                                             each.origin.name.substr(kPrefix.size())
+                                                       : "--set pipelines.NAME." + each.origin.name;
+      problem(each, "",
+              "does not say which pipeline; write " + form + "=…, where NAME is one of " +
+                  join(loaded_.config.pipelines, ", ", &PipelineConfig::name));
+      return {};
+    }
     const bool in_pipeline = names_pipeline(each.segments);
     const std::string path = table_path(each.segments);
     Target target;
@@ -253,18 +261,18 @@ class OverrideLayer {
       if (option.rule.file_only) {
         continue;
       }
-      std::vector<std::string> parts = split(option.path, ".");
+      std::vector<std::string> parts = split(option.path);
       if (option.in_pipeline()) {
         parts[0] = pipeline;
         parts.insert(parts.begin(), "pipelines");
       }
       candidates.push_back(each.from_environment()
-                               ? std::string(kPrefix) + to_upper(join_segments(parts, "__"))
-                               : join_segments(parts, "."));
+                               ? std::string(kPrefix) + to_upper(join(parts, "__"))
+                               : join(parts, "."));
     }
-    std::string near = nearest(
-        each.from_environment() ? to_upper(each.origin.name) : join_segments(each.segments, "."),
-        candidates);
+    std::string near =
+        nearest(each.from_environment() ? to_upper(each.origin.name) : join(each.segments, "."),
+                candidates);
     problem(each, "",
             std::string("names no option") +
                 (near.empty() ? "; every option is in docs/reference/configuration.md"
@@ -301,10 +309,11 @@ std::vector<Override> environment_overrides(const LoadRequest& request,
     Override& added = overrides.emplace_back();
     added.origin = {OriginKind::environment, name, 0, 0};
     if (is_upper) {
-      added.segments = split(to_lower(rest), "__");
+      added.segments = split(replace_all(to_lower(rest), "__", "."));
     }
     added.value = value;
     added.referenced = is_referenced(name, request, file_text);
+    added.is_short = is_upper && !added.referenced && add_pipeline(added.segments);
   }
   // Numbered pipelines first: they may give the names that others go by.
   std::stable_partition(overrides.begin(), overrides.end(), names_pipeline_by_number);
@@ -319,12 +328,13 @@ std::vector<Override> set_overrides(const LoadRequest& request, Problems& proble
     if (equals == std::string::npos || equals == 0) {
       // The text itself may be a secret that lost its name.
       problems.add("--set number " + std::to_string(i + 1), "",
-                   "has no \"path=value\" in it; write --set pipelines.0.source.slot=name");
+                   "has no \"path=value\" in it; write --set source.slot=name");
       continue;
     }
     std::string path = text.substr(0, equals);
     Override& added = overrides.emplace_back();
     added.segments = segments_of(path);
+    added.is_short = add_pipeline(added.segments);
     added.origin = {OriginKind::set, std::move(path), 0, 0};
     added.value = text.substr(equals + 1);
   }
@@ -334,7 +344,9 @@ std::vector<Override> set_overrides(const LoadRequest& request, Problems& proble
 }  // namespace
 
 bool override_may_be_secret(std::string_view path) {
-  const Option* option = find_option(table_path(segments_of(path)));
+  std::vector<std::string> segments = segments_of(path);
+  add_pipeline(segments);
+  const Option* option = find_option(table_path(segments));
   return option == nullptr || holds_secrets(*option);
 }
 

@@ -4,12 +4,13 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <memory>
 #include <span>
 #include <utility>
 #include <vector>
@@ -18,26 +19,25 @@
 #include "config/references.h"
 #include "outrider/base/java_properties.h"
 #include "outrider/base/text.h"
-#include "outrider/base/unique_fd.h"
 #include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
 
-using Entries = std::vector<std::pair<std::string, std::string>>;
-
 tl::unexpected<Error> unreadable(const std::string& path, const std::string& why) {
   return fail(ErrorKind::configuration, "cannot read the secret file \"" + path + "\": " + why,
-              "put the secret there and let the relay's user read it");
+              "put the secret there, and let the user of this process read it");
 }
 
 /// One entry of a Java properties file, as Kafka's own file provider reads it.
 Result<std::string> read_entry(const std::string& path, const std::string& key) {
   OUTRIDER_TRY(const std::string content, read_secret_file(path));
-  const auto entries = parse_java_properties(content).value_or(Entries{});
-  const auto found = std::find_if(entries.rbegin(), entries.rend(),
+  const auto entries = parse_java_properties(content);
+  if (!entries)
+    return unreadable(path, "a \\u in it has no four digits; write \\\\ for a backslash");
+  const auto found = std::find_if(entries->rbegin(), entries->rend(),
                                   [&key](const auto& each) { return each.first == key; });
-  if (found == entries.rend()) {
+  if (found == entries->rend()) {
     return fail(
         ErrorKind::configuration, "the secret file \"" + path + "\" has no entry \"" + key + "\"",
         "write \"" + key + "=…\" there, or refer to the whole file as ${file:" + path + "}");
@@ -55,7 +55,8 @@ Result<std::string> read_reference(const Glyph& glyph) {
   const char* value = std::getenv(name.c_str());
   if (value == nullptr) {
     return fail(ErrorKind::configuration, "the environment variable \"" + name + "\" is not set",
-                "set \"" + name + "\" for the relay's process, or change the reference to it");
+                "set it where this command runs (export " + name +
+                    "=…); each terminal and each service has variables of its own");
   }
   return std::string(value);
 }
@@ -182,36 +183,28 @@ std::vector<Range> secret_ranges(const Glyphs& glyphs) {
 
 Result<std::string> read_secret_file(const std::string& path) {
   // O_NONBLOCK: a pipe put there by mistake must not hang the relay.
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(fd < 0 ? nullptr : ::fdopen(fd, "r"),
+                                                             std::fclose);
   struct stat info {};
-  if (file.get() < 0 || ::fstat(file.get(), &info) != 0) {
+  if (!file || ::fstat(fd, &info) != 0) {
     return unreadable(path, std::strerror(errno));
   }
   if (!S_ISREG(info.st_mode)) {
     return unreadable(path, "not a regular file");
   }
   std::string content(kSecretBytesMax + 1, '\0');
-  std::size_t size = 0;
-  while (size < content.size()) {
-    ssize_t got = ::read(file.get(), content.data() + size, content.size() - size);
-    if (got < 0 && errno == EINTR) {
-      continue;
-    }
-    if (got < 0) {
-      return unreadable(path, std::strerror(errno));
-    }
-    if (got == 0) {
-      break;
-    }
-    size += static_cast<std::size_t>(got);
-  }
+  const std::size_t size = std::fread(content.data(), 1, content.size(), file.get());
+  if (std::ferror(file.get()) != 0) return unreadable(path, std::strerror(errno));
   if (size > kSecretBytesMax) {
     return unreadable(path, "larger than " + std::to_string(kSecretBytesMax) + " bytes");
   }
   content = without_byte_order_mark(std::string_view(content).substr(0, size));
-  content.erase(content.find_last_not_of("\r\n") + 1);
+  // Blank lines at the end go, but spaces that end the last line may be part of a password.
+  const std::size_t blank = content.find_first_of("\r\n", content.find_last_not_of(" \t\r\n") + 1);
+  content.resize(std::min(blank, content.size()));
   if (content.find('\0') != std::string::npos) {
-    return unreadable(path, "it holds a zero byte");
+    return unreadable(path, "it holds a zero byte; if it is UTF-16, save it as UTF-8");
   }
   return content;
 }

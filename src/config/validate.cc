@@ -322,22 +322,17 @@ class Validator {
 
   // The names of the other sinks are judged with the route (pipeline/pipeline_check.h).
   void kafka_topics(const PipelineConfig& config) {
-    const DeadLetterConfig& letters = config.dead_letters;
-    if (!config.route.topic.empty() && config.route.topic == config.delivery.position_topic) {
-      problem(at_ + ".route.topic",
-              "\"" + config.route.topic +
-                  "\" is delivery.position_topic, which is compacted: events would be deleted; "
-                  "name another topic");
-    }
-    if (letters.topic.empty()) {
-      return;
-    }
-    topic_name(".dead_letters.topic", letters.topic);
-    if (letters.topic == config.delivery.position_topic) {
-      problem(at_ + ".dead_letters.topic", "\"" + letters.topic +
-                                               "\" is delivery.position_topic, which is compacted: "
-                                               "dead letters would be deleted; name another topic");
-    }
+    const std::string& letters = config.dead_letters.topic;
+    if (!letters.empty()) topic_name(".dead_letters.topic", letters);
+    apart_from_positions(config, ".route.topic", config.route.topic, "events");
+    apart_from_positions(config, ".dead_letters.topic", letters, "dead letters");
+  }
+
+  void apart_from_positions(const PipelineConfig& config, const char* key, const std::string& topic,
+                            const char* content) {
+    if (topic.empty() || topic != config.delivery.position_topic) return;
+    problem(at_ + key, "\"" + topic + "\" is delivery.position_topic, which is compacted: " +
+                           content + " would be deleted; name another topic");
   }
 
   void topic_name(const std::string& key, const std::string& name) {

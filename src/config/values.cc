@@ -163,9 +163,21 @@ Fault take(const Option& option, std::vector<HeaderColumn>& field, const Node& n
     if (colon == 0 || colon + 1 == texts[i].size()) {
       return mismatch(option, node.items[i], false);
     }
-    headers.push_back(colon == std::string::npos
-                          ? HeaderColumn{texts[i], {}}
-                          : HeaderColumn{texts[i].substr(0, colon), texts[i].substr(colon + 1)});
+    std::string name = colon == std::string::npos ? "" : texts[i].substr(colon + 1);
+    // Debezium writes column:placement:name:required, of which the last two are optional.
+    const std::vector<std::string_view> parts = split_at(name, ':');
+    const std::string placement = folded_name(parts.front());
+    if (placement == "header") {
+      const bool has_flag = parts.size() == 3 && truth_of(parts.back());
+      name = parts.size() == 1
+                 ? ""
+                 : join(std::vector(parts.begin() + 1, parts.end() - (has_flag ? 1 : 0)), ":");
+    } else if (parts.size() > 1 && (placement == "envelope" || placement == "partition")) {
+      return mismatch(
+          option, node.items[i], false,
+          "Debezium's placement \"" + placement + "\" needs its connector file (--debezium)");
+    }
+    headers.push_back({texts[i].substr(0, colon), std::move(name)});
   }
   field = std::move(headers);
   return {};
@@ -236,7 +248,9 @@ struct Renderer {
   std::string operator()(const std::vector<HeaderColumn>* headers) const {
     std::vector<std::string> texts;
     for (const HeaderColumn& each : *headers) {
-      texts.push_back(each.header.empty() ? each.column : each.column + ":" + each.header);
+      const std::string first = folded_name(each.header.substr(0, each.header.find(':')));
+      const char* colon = first == "header" ? ":header:" : ":";
+      texts.push_back(each.header.empty() ? each.column : each.column + colon + each.header);
     }
     return list_text(texts);
   }

@@ -57,16 +57,22 @@ std::string invisible_cause(std::string_view text, const YAML::Mark& mark) {
   if (mark.line < 0 || mark.line >= std::ssize(lines)) {
     return {};
   }
-  const std::string_view line = trim(lines[static_cast<std::size_t>(mark.line)], " \r");
+  const std::string_view line = trim(lines[static_cast<std::size_t>(mark.line)], " ");
   if (line.starts_with('\t')) {
     return "; the line is indented with a tab, use spaces";
   }
-  if (line.find('\r') != std::string_view::npos) {
-    return "; lines end in CR alone, save the file with LF or CRLF";
-  }
-  // After a key it is no separator, which shows only in the next line.
-  const bool no_break = text.find("\xC2\xA0") != std::string_view::npos;
+  if (line.starts_with("```")) return "; remove the Markdown fence around the text";
+  // After a key it is no separator, which shows only in a later line.
+  const bool no_break = std::any_of(lines.begin(), lines.begin() + mark.line + 1, [](auto each) {
+    return each.find("\xC2\xA0") < each.find('#');
+  });
   return no_break ? "; the file has a no-break space (U+00A0), replace it with a space" : "";
+}
+
+/// A lone CR ends a line in YAML, but not for the library. UTF-16, which has zero bytes, stays.
+std::string with_line_feeds(const std::string& text) {
+  if (text.find('\0') != std::string::npos) return text;
+  return replace_all(replace_all(text, "\r\n", "\n"), "\r", "\n");
 }
 
 // Builds the tree from the parser's events. Line and column of a Mark begin at zero.
@@ -182,7 +188,8 @@ class TreeBuilder final : public YAML::EventHandler {
 
 }  // namespace
 
-tl::expected<Node, YamlFault> parse_yaml(const std::string& text, YamlDocuments documents) {
+tl::expected<Node, YamlFault> parse_yaml(const std::string& written, YamlDocuments documents) {
+  const std::string text = with_line_feeds(written);
   if (has_too_many_tokens(text)) {
     return tl::unexpected(YamlFault{"has too many values, or is nested too deeply: more than " +
                                     std::to_string(2 * kYamlNodesMax) + " brackets and commas"});

@@ -27,7 +27,7 @@ struct YamlFault {
 enum class YamlDocuments : std::uint8_t { one, all };
 
 /// The document, a Node of kind nothing if there is none; or a list of all documents.
-tl::expected<Node, YamlFault> parse_yaml(const std::string& text,
+tl::expected<Node, YamlFault> parse_yaml(const std::string& written,
                                          YamlDocuments documents = YamlDocuments::one);
 
 }  // namespace outrider

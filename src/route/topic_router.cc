@@ -23,12 +23,16 @@ void fill_in_source(std::string_view topic, const EventSource& source, std::stri
 
 /// `sample`: the topic for some source whose names are allowed.
 Result<> check_fixed_topic(const std::string& topic, const std::string& sample, SinkKind sink) {
-  if (std::string fault = topic_name_fault(sample, sink); !fault.empty()) {
-    return fail(ErrorKind::configuration,
-                "route.topic \"" + shown(topic) + "\" is not a valid topic name: " + fault,
-                std::string("set route.topic to a name that ") + words_of(sink).name + " allows");
+  std::string fault = topic_name_fault(sample, sink);
+  if (fault.empty()) return {};
+  std::string hint =
+      std::string("set route.topic to a name that ") + words_of(sink).name + " allows";
+  if (sample.find("${") != std::string::npos) {
+    fault = "it can refer only to ${schema} and ${table}";
+    hint = "write route.replacement instead, with ${routedByValue} for the column in route.by";
   }
-  return {};
+  return fail(ErrorKind::configuration,
+              "route.topic \"" + shown(topic) + "\" is not a valid topic name: " + fault, hint);
 }
 
 /// Text that is in every topic must be allowed in a topic: better said now than at each row.

@@ -52,6 +52,11 @@ std::vector<Error> event_warnings(const Case& known) {
   };
   add(skipped_messages_warning(known.facts.has_emit_message, known.source, known.outbox,
                                known.route));
+  for (const HeaderColumn& each : known.outbox.headers) {
+    if (each.header != "envelope" && each.header != "partition") continue;
+    add(transient("outbox.headers sends a header that is named \"" + each.header + "\"",
+                  "Debezium's placement of that name needs its connector file (--debezium)"));
+  }
   for (const OutboxTable& table : usable_tables(known)) {
     const OutboxFacts& facts = *table.facts;
     auto warning = large_object_warning(facts.name, facts.columns, known.outbox, known.route);

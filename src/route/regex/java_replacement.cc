@@ -10,7 +10,8 @@ namespace {
 
 tl::unexpected<Error> refuse(const std::string& reason) {
   return fail(ErrorKind::configuration, "route.replacement: " + reason,
-              "use ${name} or $1 for a group of route.pattern, and \\$ for a plain dollar sign");
+              "write ${routedByValue} for the value of the column that route.by names; with a "
+              "route.pattern of your own, ${name} or $1 for a group of it; \\$ for a dollar sign");
 }
 
 /// A reference to a group, `text` beginning after the dollar sign.
@@ -22,7 +23,7 @@ struct Reference {
 
 Result<Reference> parse_name(std::string_view text, const JavaPattern& pattern, bool with_source) {
   std::size_t end = 1;
-  while (end < text.size() && is_alnum(text[end])) {
+  while (end < text.size() && (is_alnum(text[end]) || text[end] == '_')) {
     ++end;
   }
   std::string_view name = text.substr(1, end - 1);

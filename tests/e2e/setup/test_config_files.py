@@ -86,7 +86,7 @@ def test_a_configuration_past_a_limit_is_refused(tmp_path, case):
 
 @pytest.mark.parametrize(
     ("old", "new", "wanted"),
-    [("  - ", "\t- ", "a tab"), ("\n", "\r", "CR alone"), (": 1", ":\u00a01", "no-break space")],
+    [("  - ", "\t- ", "a tab"), (": 1", ":\u00a01", "no-break space")],
 )
 def test_an_invisible_mistake_is_named(tmp_path, old, new, wanted):
     path = tmp_path / "outrider.yaml"
