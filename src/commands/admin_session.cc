@@ -139,4 +139,15 @@ void unblock_signals() {
   static_cast<void>(sigprocmask(SIG_UNBLOCK, &signals, nullptr));
 }
 
+bool agreed(std::FILE* screen) {
+  unblock_signals();
+  std::fputs("Go on? Type yes: ", screen);
+  std::fflush(screen);
+  std::string answer;
+  for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar()) {
+    answer += static_cast<char>(c);
+  }
+  return answer == "yes";
+}
+
 }  // namespace outrider

@@ -5,6 +5,7 @@
 // Blocks; for the main thread only.
 #pragma once
 
+#include <cstdio>
 #include <memory>
 #include <string>
 
@@ -35,5 +36,8 @@ Result<std::string> with_prompted_password(const std::string& dsn);
 
 /// A session's loop keeps SIGINT and SIGTERM to itself. After this they end the process again.
 void unblock_signals();
+
+/// Asks on `screen` whether to go on. Only "yes" on standard input agrees; signals end the wait.
+bool agreed(std::FILE* screen);
 
 }  // namespace outrider

@@ -285,7 +285,7 @@ Result<> cleanup_command(const LoadRequest& request, const std::string& name) {
   OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, name));
   if (pipeline->cleanup.retention_ms == 0) {
     return fail(ErrorKind::configuration, "cleanup.retention_ms is 0: no row is ever removed",
-                "set it, in the file or with --set pipelines.0.cleanup.retention_ms=604800000 for "
+                "set it, in the file or with --set cleanup.retention_ms=604800000 for "
                 "a week");
   }
   const PipelineConfig known = with_native_columns(*pipeline);

@@ -16,6 +16,7 @@
 
 #include "admin/control_commands.h"
 #include "admin/republish_job.h"
+#include "commands/admin_session.h"
 #include "commands/check_config.h"
 #include "commands/control_text.h"
 #include "commands/status_text.h"
@@ -138,9 +139,34 @@ Result<Line> ask_or_explain(const std::string& path, const CommandFlags& flags,
   return line;
 }
 
+/// Asks a person before a discard by --all or a filter, and again if more have come meanwhile.
+Result<> confirm_discard(const std::string& path, const CommandFlags& flags,
+                         ControlArguments arguments) {
+  const LetterFlags& letters = flags.letters;
+  if (flags.command != "dead-letters.discard" || letters.yes || letters.dry_run ||
+      !letters.numbers.empty() || !letters.ids.empty() || isatty(STDIN_FILENO) == 0 ||
+      isatty(STDERR_FILENO) == 0) {
+    return {};
+  }
+  arguments["dry_run"] = {"true"};
+  for (std::uint64_t agreed_to = 0;;) {
+    const MonoTime deadline = SystemClock().now().mono + kSilenceMax;
+    OUTRIDER_TRY(const RelayReply reply, query_relay(path, flags.command, arguments, deadline, 0));
+    const std::uint64_t count = reply.result["matched"].as_uint64().value_or(0);
+    if (count <= std::exchange(agreed_to, count)) return {};
+    std::fprintf(stderr, "This deletes %s dead letter%s. Each may be its event's only copy.\n",
+                 std::to_string(count).c_str(), count == 1 ? "" : "s");
+    if (!agreed(stderr)) {
+      return fail(ErrorKind::configuration, "nothing was discarded",
+                  "--dry-run lists them, and --yes skips the question");
+    }
+  }
+}
+
 Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
   OUTRIDER_TRY(const ControlArguments arguments, control_arguments(flags));
   OUTRIDER_TRY(const std::string path, control_socket_path(request, flags));
+  OUTRIDER_TRY(confirm_discard(path, flags, arguments));
   OUTRIDER_TRY(Line line, ask_or_explain(path, flags, arguments));
   const char* file_option = request.translate ? "--debezium " : "-c ";
   ControlText text(flags, request.path ? file_option + shell_word(*request.path) : "");
@@ -267,9 +293,9 @@ Result<RelayReply> query_relay(const std::string& socket, std::string_view comma
       return fail(usage ? ErrorKind::configuration : ErrorKind::fatal,
                   shown_text(error["message"].text()), shown_text(error["hint"].text()));
     }
-    if (answer.has("row")) reply.rows.push_back(answer["row"]);
+    if (answer.has("row") && rows_max > 0) reply.rows.push_back(answer["row"]);
     reply.result = answer["result"];
-    if (answer.has("result") || reply.rows.size() == rows_max) return reply;
+    if (answer.has("result") || (rows_max > 0 && reply.rows.size() == rows_max)) return reply;
     if (!answer.has("row") && SystemClock().now().mono >= deadline) break;
   }
   return fail(ErrorKind::fatal, "the relay did not finish its answer",
@@ -295,6 +321,7 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   put(arguments, "aggregate_id", letters.aggregate_id);
   put(arguments, "key", letters.key);
   put(arguments, "topic", letters.topic);
+  put(arguments, "for_topic", letters.for_topic);
   put(arguments, "all", letters.all ? "true" : "");
   put(arguments, "dry_run", letters.dry_run ? "true" : "");
   if (!letters.reason.empty() && !parse_dead_letter_reason(letters.reason)) {

@@ -34,8 +34,10 @@ struct LetterFlags {
   std::string key;
   std::string older_than;  ///< "90s", "10m", "2h", "7d"
   std::string topic;
+  std::string for_topic;
   bool all = false;
   bool dry_run = false;
+  bool yes = false;   ///< Of `discard`: do not ask.
   bool full = false;  ///< Of `show`: long values are not shortened.
 };
 
@@ -86,6 +88,7 @@ struct RelayReply {
   JsonDom result;  ///< Null if the answer was cut off at `rows_max`.
 };
 /// Sends one request. An answer that the relay reports as unfinished after `deadline` is an error.
+/// With `rows_max` 0 the rows are skipped.
 Result<RelayReply> query_relay(const std::string& socket, std::string_view command,
                                const ControlArguments& arguments, MonoTime deadline = {},
                                std::size_t rows_max = 1);

@@ -6,6 +6,7 @@
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/sharing/pipeline_traces.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "postgres/client/conninfo.h"
 
@@ -25,7 +26,9 @@ Result<const PipelineConfig*> pipeline_named(const Config& config, const std::st
     return fail(ErrorKind::configuration,
                 name.empty() ? "the configuration has several pipelines"
                              : "there is no pipeline \"" + name + "\"",
-                "name one with --pipeline");
+                config.pipelines.empty() ? "give a configuration with -c"
+                                         : "name one with --pipeline: " +
+                                               join(config.pipelines, ", ", &PipelineConfig::name));
   }
   return &*found;
 }

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "commands/forget_command.h"
 #include "config/references.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
@@ -94,6 +95,7 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
   for (std::size_t i = 0; i < config.pipelines.size(); ++i) {
     InitTarget& target = targets.emplace_back();
     target.pipeline = with_native_columns(config.pipelines[i]);
+    target.siblings = config.pipelines;
     SourceConfig& source = target.pipeline.source;
     source.failover_slot = source.failover_slot || flags.failover;
     target.conninfo = admin_conninfo;
@@ -199,21 +201,9 @@ Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags) 
 }
 
 Result<PipelineConfig> choose_pipeline(const Config& config, const InitFlags& flags) {
-  const std::vector<PipelineConfig>& pipelines = config.pipelines;
-  if (pipelines.empty() && flags.pipeline.empty()) {
-    return PipelineConfig{};
-  }
-  for (const PipelineConfig& pipeline : pipelines) {
-    if (flags.pipeline.empty() ? pipelines.size() == 1 : pipeline.name == flags.pipeline) {
-      return with_native_columns(pipeline);
-    }
-  }
-  const std::string names = join(pipelines, ", ", &PipelineConfig::name);
-  return fail(
-      ErrorKind::configuration,
-      flags.pipeline.empty() ? "the configuration has several pipelines"
-                             : "there is no pipeline \"" + flags.pipeline + "\"",
-      names.empty() ? "give a configuration with -c" : "name one with --pipeline: " + names);
+  if (config.pipelines.empty() && flags.pipeline.empty()) return PipelineConfig{};
+  OUTRIDER_TRY(const PipelineConfig* named, pipeline_named(config, flags.pipeline));
+  return with_native_columns(*named);
 }
 
 Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags) {
@@ -223,6 +213,7 @@ Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFla
   std::vector<InitTarget> targets(1);
   InitTarget& target = targets.front();
   OUTRIDER_TRY(target.pipeline, choose_pipeline(config, flags));
+  target.siblings = config.pipelines;
   const SecretText dsn = flags.dsn.empty() ? target.pipeline.source.dsn : SecretText{flags.dsn};
   OUTRIDER_TRY(target.conninfo, resolve_conninfo(dsn));
   return targets;

@@ -5,6 +5,7 @@
 // wrong database. Nothing here opens a connection. Errors are of kind `configuration`.
 #pragma once
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,7 @@ struct InitTarget {
   /// Identifies the target's database, as a conninfo without credentials. It is empty if all
   /// targets share one database.
   std::string database = {};
+  std::span<const PipelineConfig> siblings = {};  ///< All pipelines of the configuration.
 };
 
 /// Loads the configuration, which may be incomplete. The slot, publication and table names in

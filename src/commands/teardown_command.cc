@@ -281,21 +281,9 @@ void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, boo
   std::fflush(stdout);
 }
 
-/// Only "yes" is an agreement; the signals end the wait, as the session keeps them to itself.
-bool agreed() {
-  unblock_signals();
-  std::printf("Go on? Type yes: ");
-  std::fflush(stdout);
-  std::string answer;
-  for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar()) {
-    answer += static_cast<char>(c);
-  }
-  return answer == "yes";
-}
-
 Result<> confirm(const PipelineConfig& pipeline) {
   const bool can_ask = isatty(STDIN_FILENO) != 0;
-  if (can_ask && agreed()) return {};
+  if (can_ask && agreed(stdout)) return {};
   return left_behind(
       pipeline,
       can_ask ? "nothing was dropped"

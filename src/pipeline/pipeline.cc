@@ -49,9 +49,8 @@ RelayOptions relay_options(const PipelineConfig& config, EventSink& sink, bool d
   options.random_seed = std::random_device{}();
   options.confirm = !dry_run;
   options.retry_configuration_errors = !dry_run;
-  options.slot = SlotPolicy{
-      config.delivery.witness && !dry_run, config.delivery.on_slot_lost, makes_slot(config.source),
-      config.sink(), uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty()};
+  options.slot = slot_policy(config);
+  options.slot.witness = options.slot.witness && !dry_run;
   options.dead_letters = config.dead_letters;
   if (polls(config)) {
     poll(config, sink, options);
@@ -74,6 +73,11 @@ std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
 }
 
 }  // namespace
+
+SlotPolicy slot_policy(const PipelineConfig& config) {
+  return {config.delivery.witness, config.delivery.on_slot_lost, makes_slot(config.source),
+          config.sink(), uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty()};
+}
 
 bool needs_dead_letter_table(const PipelineConfig& config) {
   const DeadLetterConfig& letters = config.dead_letters;

@@ -45,6 +45,7 @@ Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, 
 /// Whether the policy keeps dead letters in a table of their own; else in a topic, or in the outbox
 /// table itself (polling), or there are none.
 bool needs_dead_letter_table(const PipelineConfig& config);
+SlotPolicy slot_policy(const PipelineConfig& config);
 
 inline bool polls(const PipelineConfig& config) {
   return config.source.mode == SourceMode::polling;
@@ -142,6 +143,7 @@ class Pipeline {
 
   const std::string& name() const { return config_.name; }
   const PipelineConfig& config() const { return config_; }
+  EventLoop& loop() const { return loop_; }
   Relay& relay() { return *relay_; }
   const Relay& relay() const { return *relay_; }
   /// One of the two is null.

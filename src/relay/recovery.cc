@@ -52,6 +52,7 @@ Result<> Recovery::create_slot(Now now) {
           "the replication slot was not found; checking once more before treating it as lost");
     }
     if (verdict.error().code == "SLOT_MISSING") record_missing_slot(now);
+    if (stored && !*stored) verdict.error().hint.insert(0, slot_->other_slots_hint());
     return fail(std::move(verdict).error());
   }
   // Checkpoint the pending snapshot before creating the slot. Otherwise a crash in between would

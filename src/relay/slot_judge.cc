@@ -15,10 +15,11 @@ std::string missing_in(SinkKind sink) {
 
 // The slot first: what is written again before there is one to see it would be lost a second time.
 constexpr const char* kRepublishHint =
-    "start once with delivery.on_slot_lost: recreate, which creates a new slot if there is none; "
-    "wait until the relay streams, then resend the rows of the gap (\"outrider republish\", "
-    "docs/operations/troubleshooting.md, \"Lost slot\"); Patroni drops a slot that is not listed "
-    "under \"slots:\" (\"outrider doctor\" prints the setting)";
+    "start once with --set delivery.on_slot_lost=recreate, which creates a new slot if there is "
+    "none; wait until the relay streams, then resend the rows of the gap (\"outrider republish\", "
+    "docs/operations/troubleshooting.md, \"Lost slot\"); to start afresh after a teardown, run "
+    "\"outrider forget-position\" instead; Patroni drops a slot that is not listed under "
+    "\"slots:\" (\"outrider doctor\" prints the setting)";
 
 /// A position of another server, or of a history that this server does not have.
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
@@ -90,8 +91,7 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
                 named(identity) +
                     " does not exist, and with delivery.witness off the relay cannot tell whether "
                     "it is new or was lost",
-                "make it by hand (\"outrider init\" prints the statement), or set "
-                "delivery.witness: true",
+                "create it with \"outrider init --apply\", or set delivery.witness: true",
                 "SLOT_MISSING");
   }
   if (!used) {

@@ -41,6 +41,8 @@ class SlotRecovery {
   virtual void replay_from(Lsn lsn) { static_cast<void>(lsn); }
   /// How far the server's clock is ahead of the relay's. Valid after StreamStart.
   virtual std::chrono::microseconds clock_ahead() const { return {}; }
+  /// Begins the hint about a missing slot with the slots that the user may have meant, if any.
+  virtual std::string other_slots_hint() const { return {}; }
 
   /// Converts a position from this source to the one to store in the checkpoint and confirm to the
   /// slot. They differ only during a snapshot, whose rows get made-up LSNs below the slot's.

@@ -23,14 +23,13 @@ Outcome run_check(const CheckRow& row, const DoctorInput& input) {
   return row.judge(input);
 }
 
-std::vector<CheckRow> common_checks(bool with_checkpoint_table) {
+std::vector<CheckRow> common_checks() {
   std::vector<CheckRow> rows;
   for (const std::span<const CheckRow> some :
        {configuration_checks(), relay_checks(), server_checks(), slot_checks(), outbox_checks(),
-        neighbour_checks()}) {
+        neighbour_checks(), checkpoint_checks()}) {
     rows.insert(rows.end(), some.begin(), some.end());
   }
-  if (with_checkpoint_table) std::ranges::copy(checkpoint_checks(), std::back_inserter(rows));
   return rows;
 }
 
@@ -38,7 +37,7 @@ std::vector<CheckRow> common_checks(bool with_checkpoint_table) {
 
 std::vector<Check> all_checks() {
   std::vector<Check> checks;
-  for (const CheckRow& row : common_checks(true)) {
+  for (const CheckRow& row : common_checks()) {
     checks.push_back({row.number, row.group, row.name, {}});
   }
   for (const SinkKind sink : kSinkKinds) {
@@ -51,18 +50,24 @@ std::vector<Check> all_checks() {
 std::vector<Check> judge_all(const DoctorInput& input) {
   // What these ask for, only a relay that reads the log needs. Number 42 would have rows deleted
   // that nobody has published yet.
-  constexpr std::array kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31,
-                                    32, 33, 34, 35, 36, 37, 38, 41, 42, 50, 51};
+  constexpr std::array kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31, 32,
+                                    33, 34, 35, 36, 37, 38, 41, 42, 44, 50, 51, 69};
   const bool polling = input.pipeline.source.mode == SourceMode::polling;
   std::vector<Check> checks;
-  for (const CheckRow& row :
-       common_checks(!capabilities_of(input.pipeline.sink()).position_topic)) {
+  for (const CheckRow& row : common_checks()) {
     const bool skip =
         polling && std::find(kOfTheLog.begin(), kOfTheLog.end(), row.number) != kOfTheLog.end();
     checks.push_back({row.number, row.group, row.name,
                       skip ? skipped("source.mode is polling") : run_check(row, input)});
   }
   checks.insert(checks.end(), input.sink_checks.begin(), input.sink_checks.end());
+  // A configuration problem, such as a secret that this shell lacks, is no fault of a server.
+  for (Check& check : checks) {
+    if (check.number != kConfigurationCheck && check.outcome.verdict == Verdict::fail &&
+        std::ranges::count(input.config_problems, check.outcome.fix.note, &Error::hint) > 0) {
+      check.outcome = skipped("not checked: the configuration has a problem (check 1)");
+    }
+  }
   return checks;
 }
 

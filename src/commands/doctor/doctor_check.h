@@ -23,6 +23,7 @@ enum class Needs : std::uint8_t { nothing, server, slot };
 inline constexpr char kNoServer[] = "not checked: the server was not reached (check 10)";
 inline constexpr char kNoSlot[] = "there is no slot yet (check 30)";
 
+inline constexpr int kConfigurationCheck = 1;
 inline constexpr int kRelayCheck = 5;
 
 struct CheckRow {

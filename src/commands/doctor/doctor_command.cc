@@ -5,6 +5,7 @@
 
 #include "commands/check_config.h"
 #include "commands/doctor/doctor_report.h"
+#include "commands/forget_command.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "pipeline/pipeline_check.h"
@@ -31,15 +32,12 @@ std::vector<Error> problems_of(const ConfigReport& report, const PipelineConfig&
 }
 
 Result<std::vector<PipelineConfig>> chosen(const ConfigReport& report, const std::string& name) {
-  std::vector<PipelineConfig> pipelines;
-  for (const PipelineConfig& pipeline : report.loaded.config.pipelines) {
-    if (name.empty() || pipeline.name == name) pipelines.push_back(pipeline);
-  }
-  if (!pipelines.empty()) return pipelines;
+  const Config& config = report.loaded.config;
   if (!name.empty()) {
-    return fail(ErrorKind::configuration, "there is no pipeline \"" + name + "\"",
-                "name one of the configuration with --pipeline");
+    OUTRIDER_TRY(const PipelineConfig* named, pipeline_named(config, name));
+    return std::vector{*named};
   }
+  if (!config.pipelines.empty()) return config.pipelines;
   return fail(problems_error(report.problems, report.problem_count));
 }
 

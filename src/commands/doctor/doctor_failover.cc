@@ -18,10 +18,8 @@ constexpr char kNameAllHosts[] =
 
 using CopyCheck = Outcome (*)(const StandbyFacts&, const DoctorInput&);
 
-std::string the_slot(const DoctorInput& in) { return "slot \"" + in.pipeline.source.slot + "\""; }
-
 std::string the_copy(const StandbyFacts& standby, const DoctorInput& in) {
-  return the_slot(in) + " on standby \"" + standby.address + "\"";
+  return in.slot_name() + " on standby \"" + standby.address + "\"";
 }
 
 bool is_invalidated(const SlotFacts& slot) {
@@ -50,8 +48,7 @@ Outcome check_copies(const DoctorInput& in, CopyCheck check) {
 
 Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
   const std::string copy = the_copy(standby, in);
-  const std::string drop =
-      "SELECT pg_drop_replication_slot(" + quote_literal(in.pipeline.source.slot) + ")";
+  const std::string drop = drop_slot_sql(in.pipeline.source.slot);
   if (!standby.slot) {
     Outcome missing =
         failed(copy + " does not exist: a failover loses it",
@@ -119,7 +116,7 @@ Outcome check_failover_slot(const DoctorInput& in) {
   }
   if (in.server.slot->failover) {
     if (!in.standbys.empty()) return check_copies(in, synced_copy);
-    return warned(the_slot(in) + " is a failover slot, and source.dsn names no standby to check",
+    return warned(in.slot_name() + " is a failover slot, and source.dsn names no standby to check",
                   kNameAllHosts);
   }
   if (!wanted && in.server.platform == Platform::patroni) {
@@ -129,7 +126,7 @@ Outcome check_failover_slot(const DoctorInput& in) {
     return skipped("no standby is known, and the slot is not a failover slot");
   }
   return {Verdict::warn,
-          the_slot(in) + " is not a failover slot: the promotion of a standby loses it",
+          in.slot_name() + " is not a failover slot: the promotion of a standby loses it",
           {FixKind::shell, make_failover_slot_command(in.server, in.pipeline.source.slot),
            "with the relay stopped, as a role with REPLICATION, at the primary"}};
 }
@@ -162,12 +159,12 @@ Outcome check_patroni(const DoctorInput& in) {
         "Patroni 4.1 leaves a failover slot alone (check 34); do not list it under slots:");
   }
   if (!in.server.slot) {
-    return {Verdict::warn, "Patroni drops " + the_slot(in) + " unless it is listed under slots:",
+    return {Verdict::warn, "Patroni drops " + in.slot_name() + " unless it is listed under slots:",
             keep_slot(in, "as soon as the slot exists, with the plugin that it then has")};
   }
   if (!in.standbys.empty()) return check_copies(in, patroni_copy);
   return {Verdict::warn,
-          "Patroni drops " + the_slot(in) +
+          "Patroni drops " + in.slot_name() +
               " unless it is listed under slots:, and source.dsn names no standby to show that",
           keep_slot(in, std::string("unless it is listed; for a real check, ") + kNameAllHosts)};
 }

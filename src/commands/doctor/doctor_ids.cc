@@ -63,7 +63,7 @@ std::vector<NumberedOutbox> numbered_outboxes(const DoctorInput& in, const Query
     NumberedOutbox& one = found.emplace_back();
     one.pipeline = in.pipeline.name;
     one.table = quote_table_name(table.name);
-    one.counter = fmt::format("{}\n{}\n{}", in.system_id, in.server.database,
+    one.counter = fmt::format("{}\n{}\n{}", in.identity.system_id, in.server.database,
                               sequence->second.empty() ? table.oid : sequence->second);
     one.topic = router->topics_of(EventSource::of(table.name));
     one.audience = fmt::format("{}\n{}\n{}\n{}", destination, one.topic, outbox.cloudevents.source,

@@ -57,11 +57,14 @@ struct DoctorInput {
   std::map<std::string, std::string> connection;
   std::optional<Error> server_fault;  ///< Not reached, or lost while it was asked.
   ServerFacts server;
-  std::string system_id;  ///< Empty if it is not known.
+  SlotIdentity identity;  ///< Its system_id is empty if it is not known.
+  Lsn wal_end;            ///< This and the forks come from the replication connection.
+  std::map<std::uint32_t, Lsn> forks;
   DoctorFacts more;
   std::vector<OutboxAccess> access;
   std::optional<Error> other_slots;  ///< What the clean-up waits for in vain, or fails to heed.
   std::vector<Error> near_matches;
+  std::vector<Error> overlooked;        ///< See existing_outbox.h.
   std::optional<Error> snapshot_fault;  ///< Why a snapshot that is due cannot read a listed table.
   std::vector<NumberedOutbox> numbered;
   std::vector<NumberedOutbox> numbered_before;  ///< Of the pipelines that were looked at earlier.
@@ -73,13 +76,14 @@ struct DoctorInput {
   std::int64_t clock_ahead_ms = 0;  ///< The server's clock against this machine's.
   std::vector<StandbyFacts> standbys;
   std::optional<LetterFacts> letters;
-  Result<std::optional<StoredPosition>> checkpoint;  ///< In the checkpoint table.
+  Result<std::optional<StoredPosition>> checkpoint;
   /// Of the source's database, then of those that hold dead letters or checkpoints.
   std::vector<Neighbours> neighbours;
 
   std::vector<Check> sink_checks;  ///< Already evaluated by the sink's driver.
 
   bool has_server() const { return !server_fault; }
+  std::string slot_name() const { return "slot \"" + pipeline.source.slot + "\""; }
   Case known() const { return {server, pipeline.source, pipeline.outbox, pipeline.route}; }
 };
 
@@ -107,6 +111,7 @@ Outcome check_awaited_standbys(const DoctorInput& in);
 
 /// Of check 44: why an installed event trigger cannot do its work (doctor_trigger.cc).
 std::optional<Outcome> trigger_fault(const DoctorInput& in);
+Fix install_trigger();
 
 /// Check 37 (doctor_spills.cc).
 Outcome check_spills(const DoctorInput& in);

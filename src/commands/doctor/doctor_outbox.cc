@@ -4,6 +4,7 @@
 
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
+#include "config/suggest.h"
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
@@ -16,12 +17,6 @@ namespace outrider {
 namespace {
 
 constexpr std::int64_t kManyRows = 100'000;
-
-std::string slot_name(const DoctorInput& in) { return "slot \"" + in.pipeline.source.slot + "\""; }
-
-std::string drop_sql(const DoctorInput& in) {
-  return "SELECT pg_drop_replication_slot(" + quote_literal(in.pipeline.source.slot) + ")";
-}
 
 /// The plugin of the slot, or the one a new slot would get; its fault if it cannot be used.
 std::pair<StartPlan, std::optional<Error>> plugin_plan(const DoctorInput& in) {
@@ -56,29 +51,32 @@ Outcome slot_exists(const DoctorInput& in) {
     return failed(judged.error());
   }
   if (in.server.slot) {
-    return passed(slot_name(in) + ", confirmed up to " +
+    return passed(in.slot_name() + ", confirmed up to " +
                   in.server.slot->confirmed_flush_lsn.to_string());
   }
+  // A slot that has a checkpoint is lost, and not misspelt.
+  const bool is_new = !in.checkpoint || !*in.checkpoint;
+  const std::vector<std::string>& others = in.server.logical_slots;
   if (makes_slot(in.pipeline.source)) {
-    return passed(slot_name(in) + " does not exist yet; the relay creates it when it starts");
+    const std::optional<Error> idle = idle_slots_warning(in.server, in.pipeline.source);
+    if (is_new && idle) return as_warning(failed(*idle));
+    return passed(in.slot_name() + " does not exist yet; the relay creates it when it starts");
+  }
+  if (is_new && !others.empty()) {
+    const std::string near = nearest(in.pipeline.source.slot, others);
+    return failed(in.slot_name() + " does not exist",
+                  other_slots_hint(near.empty() ? others : std::vector{near}) +
+                      "run outrider init --apply, whose new slot sees no earlier event");
   }
   return {Verdict::fail,
-          slot_name(in) + " does not exist",
+          in.slot_name() + " does not exist",
           {FixKind::sql, create_sql(in, plugin_by_hand(in)),
            "a new slot sees only what is committed after it was made; if there was one before, see "
            "docs/operations/troubleshooting.md, \"Lost slot\""}};
 }
 
 Outcome slot_fits(const DoctorInput& in) {
-  // The rules look at the health after the fit; this is about the first half.
-  ServerFacts healthy = in.server;
-  healthy.slot->wal_status = "reserved";
-  healthy.slot->invalidation_reason.clear();
-  healthy.in_recovery = healthy.slot->temporary = false;
-  healthy.slot->active = true;
-  healthy.spare_slots.clear();
-  const Case known{healthy, in.pipeline.source, in.pipeline.outbox, in.pipeline.route};
-  if (auto judged = check_slot(known); !judged) return failed(judged.error());
+  if (auto fits = check_slot_fit(*in.server.slot, in.known()); !fits) return failed(fits.error());
   return passed("logical, plugin " + in.server.slot->plugin + ", database \"" +
                 in.server.slot->database + "\"");
 }
@@ -98,7 +96,7 @@ Outcome slot_free(const DoctorInput& in) {
                               ? "another role"
                               : "\"" + in.more.holder_application + "\"";
   return {Verdict::fail,
-          slot_name(in) + " is in use by " + who + " (" + holder +
+          in.slot_name() + " is in use by " + who + " (" + holder +
               "), which is not a relay of this pipeline",
           {FixKind::sql, "SELECT pg_terminate_backend(" + std::to_string(slot.active_pid) + ")",
            "stop that reader for good, or it comes back; if it is meant to stay, choose another "
@@ -114,10 +112,11 @@ Outcome slot_health(const DoctorInput& in) {
     ServerFacts facts = in.server;
     facts.in_recovery = facts.slot->temporary = false;
     const Case known{facts, in.pipeline.source, in.pipeline.outbox, in.pipeline.route};
-    Outcome outcome{Verdict::fail, slot_name(in) + " was invalidated by the server"};
+    Outcome outcome{Verdict::fail, in.slot_name() + " was invalidated by the server"};
     if (auto judged = check_slot(known); !judged) outcome.found = judged.error().message;
     const Plugin plugin = slot.plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
-    outcome.fix = {FixKind::sql, drop_sql(in) + "; " + create_sql(in, plugin),
+    outcome.fix = {FixKind::sql,
+                   drop_slot_sql(in.pipeline.source.slot) + "; " + create_sql(in, plugin),
                    "then send what was committed and not relayed again: "
                    "docs/operations/troubleshooting.md, \"Lost slot\""};
     return outcome;
@@ -179,13 +178,7 @@ Outcome outbox_tables(const DoctorInput& in) {
   if (faults.empty()) {
     return failed("no outbox table is configured", "set outbox.tables to at least one table");
   }
-  Outcome outcome = failed(faults.front());
-  for (std::size_t i = 1; i < faults.size(); ++i) {
-    outcome.found += "; " + faults[i].message;
-    const std::string& more = faults[i].fix;
-    if (outcome.fix.kind == FixKind::sql && !more.empty()) outcome.fix.text += "; " + more;
-  }
-  return outcome;
+  return failed(faults, "");
 }
 
 Outcome publication(const DoctorInput& in) {
@@ -226,16 +219,12 @@ Outcome polled_table(const DoctorInput& in) {
 }
 
 Outcome ddl_recorded(const DoctorInput& in) {
-  if (in.pipeline.source.mode == SourceMode::polling) return skipped("source.mode is polling");
-  if (!in.has_server()) return skipped(kNoServer);
   if (in.server.rule.empty()) return skipped("no outbox table is configured");
   if (in.more.trigger_is_old) {
     return {Verdict::warn,
             "the event trigger is from an earlier release: it slows all DDL in this database, and "
             "the text of a statement can mislead it into hiding rows",
-            {FixKind::shell, "outrider init --apply --role '' -c FILE --dsn DSN",
-             "with this configuration's file and a superuser's DSN; this upgrades the trigger and "
-             "keeps its log, and the relay may go on running"}};
+            install_trigger()};
   }
   if (std::optional<Outcome> fault = trigger_fault(in)) return std::move(*fault);
   if (in.more.records_ddl && !in.server.in_recovery) {
@@ -255,9 +244,7 @@ Outcome ddl_recorded(const DoctorInput& in) {
   }
   return {Verdict::warn,
           "the event trigger is missing, disabled or does not watch every outbox table" + without,
-          {FixKind::shell, "outrider init --apply --role '' -c FILE --dsn DSN",
-           "with this configuration's file and a superuser's DSN; sql/event_trigger.sql does the "
-           "same"}};
+          install_trigger()};
 }
 
 /// The first column that evidently holds headers, and that the pipeline does not send. Every new
@@ -304,8 +291,8 @@ Error sent_twice(const MovingKey& key) {
 }
 
 Outcome events_arrive(const DoctorInput& in) {
-  if (!in.has_server()) return skipped(kNoServer);
   std::vector<Error> warnings = event_warnings(in.known());
+  warnings.insert(warnings.end(), in.overlooked.begin(), in.overlooked.end());
   if (std::optional<Error> unsent = unsent_header_column(in)) warnings.push_back(*unsent);
   for (const MovingKey& key : in.more.moving_keys) warnings.push_back(sent_twice(key));
   if (warnings.empty()) {
@@ -445,8 +432,8 @@ constexpr std::array kOutboxRows = {
     CheckRow{41, kOutbox, "publication", publication, Needs::server},
     CheckRow{42, kOutbox, "old rows are removed", old_rows, Needs::server},
     CheckRow{43, kOutbox, "table can be polled", polled_table},
-    CheckRow{44, kOutbox, "DDL is recorded", ddl_recorded},
-    CheckRow{45, kOutbox, "events are sent whole", events_arrive},
+    CheckRow{44, kOutbox, "DDL is recorded", ddl_recorded, Needs::server},
+    CheckRow{45, kOutbox, "events are sent whole", events_arrive, Needs::server},
     CheckRow{46, kOutbox, "ids do not collide", check_ids_differ, Needs::server},
     CheckRow{47, kOutbox, "matching tables", check_matches, Needs::server},
     CheckRow{48, kOutbox, "grants on the outbox", check_grants, Needs::server},

@@ -6,9 +6,11 @@
 #include <utility>
 
 #include "commands/admin_session.h"
+#include "commands/existing_outbox.h"
 #include "commands/forget_command.h"
 #include "commands/init_targets.h"
 #include "commands/match_faults.h"
+#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/control/automatic_socket.h"
@@ -20,6 +22,7 @@
 #include "postgres/client/sql_session.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/preflight.h"
+#include "postgres/replication/replication_protocol.h"
 #include "postgres/schema/event_trigger.h"
 #include "postgres/snapshot/table_pages.h"
 #include "postgres/tenants/near_matches.h"
@@ -49,6 +52,7 @@ class Reader {
 
   Result<> postgres();
   void sink();
+  Result<> walsender();
 
  private:
   using Take = void (*)(const QueryResult&, DoctorFacts&);
@@ -59,7 +63,6 @@ class Reader {
   Result<> access(SqlSession& session);
   Result<> trigger(SqlSession& session);
   Result<> more(SqlSession& session, const std::string& statement, Take take);
-  Result<> walsender(const std::string& conninfo);
   void standbys(const std::map<std::string, std::string>& parameters);
   Result<bool> read_standby(const std::string& conninfo, StandbyFacts& facts) const;
   void neighbours(SqlSession& session, const InitOptions& plan);
@@ -128,7 +131,7 @@ Result<> Reader::source_facts(SqlSession& session) {
   const ServerFacts& server = in_.server;
   OUTRIDER_TRY(read_catalogue(session, in_.pipeline, in_.server));
   OUTRIDER_TRY(clock(session));
-  in_.system_id = system_identifier_of(session);
+  in_.identity = {system_identifier_of(session), server.database, in_.pipeline.source.slot, 0};
   if (reads_wal() && server.version_num >= kHasSlotStatistics) {
     // Only adds an estimate to one check, so a server may refuse it.
     static_cast<void>(more(session, doctor_wal_rate_statement(), take_doctor_wal_rate));
@@ -153,6 +156,7 @@ Result<> Reader::source_facts(SqlSession& session) {
   }
   OUTRIDER_TRY(const QueryResult columns, session.query(numeric_columns_statement(in_)));
   in_.numbered = numbered_outboxes(in_, columns);
+  warn_of_overlooked_events(session, in_.pipeline, server, {}, in_.overlooked);
   return {};
 }
 
@@ -178,7 +182,7 @@ Result<> Reader::postgres() {
   }
   if (!reads_wal()) return {};
   if (in_.server.may_replicate) {
-    if (const Result<> opened = walsender(conninfo); !opened) in_.walsender_fault = opened.error();
+    if (const Result<> opened = walsender(); !opened) in_.walsender_fault = opened.error();
   }
   if (!in_.server.in_recovery) standbys(parameters);
   return {};
@@ -201,10 +205,17 @@ void Reader::neighbours_elsewhere(const SecretText& dsn, const char* helper) {
   }
 }
 
-Result<> Reader::walsender(const std::string& conninfo) {
+Result<> Reader::walsender() {
   in_.walsender_asked = true;
-  OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, as_the_relay(in_.pipeline, true)));
-  OUTRIDER_TRY(session->query("IDENTIFY_SYSTEM"));
+  OUTRIDER_TRY(const auto session,
+               open_dsn(in_.pipeline.source.dsn, as_the_relay(in_.pipeline, true)));
+  OUTRIDER_TRY(const QueryResult rows, session->query("IDENTIFY_SYSTEM"));
+  in_.identity.system_id = rows.text(0, "systemid");
+  in_.identity.timeline = parse_number<std::uint32_t>(rows.text(0, "timeline")).value_or(0);
+  in_.wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
+  if (in_.identity.timeline <= 1) return {};
+  const auto history = session->query("TIMELINE_HISTORY " + rows.text(0, "timeline"));
+  if (history) in_.forks = parse_timeline_history(history->text(0, "content"));
   return {};
 }
 
@@ -282,8 +293,8 @@ std::vector<std::string> Reader::event_topics() const {
 }
 
 void Reader::sink() {
-  const SlotIdentity slot{in_.system_id, in_.server.database, in_.pipeline.source.slot, 0};
-  in_.sink_checks = driver_of(in_.pipeline.sink()).run_doctor({in_.pipeline, event_topics(), slot});
+  const SinkQuestion question{in_.pipeline, event_topics(), in_.identity, &in_.checkpoint};
+  in_.sink_checks = driver_of(in_.pipeline.sink()).run_doctor(question);
 }
 
 }  // namespace
@@ -313,9 +324,18 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
   input.config_problems = std::move(problems);
   Reader reader(input, flags);
   if (const Result<> read = reader.postgres(); !read) input.server_fault = read.error();
+  for (const PipelineConfig& other : config.pipelines) {
+    std::erase(input.server.logical_slots, other.source.slot);
+    std::erase(input.server.idle_slots, other.source.slot);
+  }
   read_checkpoint_table(input);
   unblock_signals();
   reader.sink();
+  // A running relay may have passed the end of the WAL that was read before its checkpoint.
+  const std::optional<StoredPosition> stored = input.checkpoint.value_or(std::nullopt);
+  const bool is_behind = input.wal_end.is_valid() && stored && input.wal_end < stored->flushed;
+  if (is_behind && !reader.walsender()) input.wal_end = {};
+  unblock_signals();
   return input;
 }
 

@@ -9,11 +9,6 @@
 namespace outrider {
 namespace {
 
-Fix install_trigger_again() {
-  return {FixKind::shell, "outrider init --apply --role '' -c FILE --dsn DSN",
-          "with this configuration's file and a superuser's DSN; the relay may go on running"};
-}
-
 // The trigger's functions are not handed to a superuser as they are, since their present owner may
 // have changed them.
 Fix trigger_rights_fix(const QueryResult& state) {
@@ -30,6 +25,11 @@ Fix trigger_rights_fix(const QueryResult& state) {
 
 }  // namespace
 
+Fix install_trigger() {
+  return {FixKind::shell, "outrider init --apply --role '' -c FILE --dsn DSN",
+          "with this configuration's file and a superuser's DSN; the relay may go on running"};
+}
+
 std::optional<Outcome> trigger_fault(const DoctorInput& in) {
   const QueryResult& state = in.more.trigger;
   if (state.rows.empty() || in.server.in_recovery) return std::nullopt;
@@ -43,10 +43,10 @@ std::optional<Outcome> trigger_fault(const DoctorInput& in) {
                    std::move(fix)};
   };
   if (const std::string missing = state.text(0, "missing"); !missing.empty()) {
-    return fault("it lacks " + missing, install_trigger_again());
+    return fault("it lacks " + missing, install_trigger());
   }
   if (const std::string disabled = state.text(0, "disabled"); !disabled.empty()) {
-    return fault(disabled + " is disabled, or enabled only for replicas", install_trigger_again());
+    return fault(disabled + " is disabled, or enabled only for replicas", install_trigger());
   }
   if (state.text(0, "switched_off") == "t") {
     return fault("the setting event_triggers is off",
@@ -63,7 +63,7 @@ std::optional<Outcome> trigger_fault(const DoctorInput& in) {
   }
   if (state.text(0, "outdated") != "t" || !in.more.records_ddl) return std::nullopt;
   return Outcome{Verdict::warn, "the event trigger's functions are not those of this release",
-                 install_trigger_again()};
+                 install_trigger()};
 }
 
 }  // namespace outrider

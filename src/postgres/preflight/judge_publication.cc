@@ -198,7 +198,7 @@ Result<> check_row_filter(const Case& known, const std::string& name, bool is_ou
   }
   return hides_rows(known, what + ", the rows it hides would be skipped",
                     (is_outbox ? "if that is meant, set source.allow_row_filter: true (--set "
-                                 "pipelines.0.source.allow_row_filter=true); else "
+                                 "source.allow_row_filter=true); else "
                                : "") +
                         add_again(known, name));
 }

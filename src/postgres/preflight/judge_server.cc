@@ -1,6 +1,7 @@
 // Server-wide rules: version, settings, role, slot, capacity.
 #include <algorithm>
 
+#include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
@@ -14,47 +15,6 @@ constexpr int kOldestServer = 140000;
 constexpr int kDecodesPrepared = 150000;
 constexpr int kDecodesOnStandby = 160000;
 constexpr char kUsePrimary[] = "point source.dsn at the primary (target_session_attrs=read-write)";
-
-Advice drop_slot_sql(const std::string& slot) {
-  return Advice::sql("SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")");
-}
-
-Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
-  const std::string name = "replication slot \"" + known.source.slot + "\"";
-  if (slot.type != "logical") {
-    return fail(ErrorKind::configuration, name + " is physical, a logical one is needed",
-                "choose another source.slot");
-  }
-  if (slot.database != known.facts.database) {
-    return fail(ErrorKind::configuration,
-                name + " belongs to database \"" + slot.database + "\", not to \"" +
-                    known.facts.database + "\"",
-                "correct the database in source.dsn or choose another source.slot (slot names are "
-                "shared by all databases of a server)");
-  }
-  if (has_foreign_plugin(slot)) {
-    return fail(ErrorKind::configuration,
-                name + " was made with output plugin \"" + slot.plugin +
-                    "\", not with wal2json or pgoutput",
-                std::string(kTakeOverHint) +
-                    "; if it is somebody else's, choose another source.slot");
-  }
-  const char* wanted = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
-  if (known.source.plugin != PluginChoice::automatic && slot.plugin != wanted) {
-    return fail(ErrorKind::configuration,
-                name + " was made with output plugin \"" + slot.plugin + "\", source.plugin is \"" +
-                    wanted + "\"",
-                "set source.plugin: " + slot.plugin + ", or " + kTakeOverHint);
-  }
-  if (sends_at_prepare(slot, known.facts.version_num)) {
-    return fail(ErrorKind::configuration,
-                name +
-                    " was made with two_phase: it sends the rows of a prepared transaction "
-                    "before it is known to commit",
-                kTakeOverHint);
-  }
-  return {};
-}
 
 /// What keeps a new slot from the same end. The reasons are the server's since 17 (manual,
 /// "pg_replication_slots"); of 16 only the conflict is known.
@@ -86,7 +46,7 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
         slot.invalidation_reason.empty() ? "wal_status lost" : slot.invalidation_reason;
     const Advice advice =
         "look into the table for events that were not relayed, then recreate the slot: " +
-        drop_slot_sql(known.source.slot) + ", and so that it does not happen again " +
+        Advice::sql(drop_slot_sql(known.source.slot)) + ", and so that it does not happen again " +
         prevention(why);
     return fail(with_lost_slot(
         advice.error(ErrorKind::fatal, name + " was invalidated by the server (" + why + ")",
@@ -102,8 +62,9 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
                 "wait until that session ends, or choose another source.slot");
   }
   if (!slot.confirmed_flush_lsn.is_valid() && !slot.active) {
-    return fail(ErrorKind::fatal, name + " was never completed",
-                "remove it and let it be made again: " + drop_slot_sql(known.source.slot));
+    return fail(
+        ErrorKind::fatal, name + " was never completed",
+        "remove it and let it be made again: " + Advice::sql(drop_slot_sql(known.source.slot)));
   }
   return {};
 }
@@ -155,6 +116,10 @@ bool may_be_polled(const Case& known) {
 // wal2json and the pgoutput of 14 cannot decode at PREPARE, so the server ignores the flag.
 bool sends_at_prepare(const SlotFacts& slot, int version_num) {
   return slot.two_phase && slot.plugin == "pgoutput" && version_num >= kDecodesPrepared;
+}
+
+std::string drop_slot_sql(const std::string& slot) {
+  return "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")";
 }
 
 bool has_foreign_plugin(const SlotFacts& slot) {
@@ -251,6 +216,56 @@ Result<> check_no_take_over(const ServerFacts& facts, const SourceConfig& source
               "run outrider take-over --apply again, with the same file");
 }
 
+std::string other_slots_hint(const std::vector<std::string>& slots) {
+  if (slots.empty()) return {};
+  return "this database has the slot" + std::string(slots.size() == 1 ? " \"" : "s \"") +
+         join(slots, "\", \"") + "\"; if this pipeline's unsent events are there, keep that slot " +
+         "(--set source.slot=" + (slots.size() == 1 ? slots.front() : "NAME") + "); otherwise ";
+}
+
+std::optional<Error> idle_slots_warning(const ServerFacts& facts, const SourceConfig& source) {
+  if (facts.slot || facts.idle_slots.empty() || source.mode != SourceMode::wal) return std::nullopt;
+  return transient("new slot \"" + source.slot + "\" sees nothing that was committed before it",
+                   other_slots_hint(facts.idle_slots) + "nothing is to be done");
+}
+
+Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
+  const std::string name = "replication slot \"" + known.source.slot + "\"";
+  if (slot.type != "logical") {
+    return fail(ErrorKind::configuration, name + " is physical, a logical one is needed",
+                "choose another source.slot");
+  }
+  if (slot.database != known.facts.database) {
+    return fail(ErrorKind::configuration,
+                name + " belongs to database \"" + slot.database + "\", not to \"" +
+                    known.facts.database + "\"",
+                "correct the database in source.dsn or choose another source.slot (slot names are "
+                "shared by all databases of a server)");
+  }
+  if (has_foreign_plugin(slot)) {
+    return fail(
+        ErrorKind::configuration,
+        name + " was made with output plugin \"" + slot.plugin +
+            "\", not with wal2json or pgoutput",
+        std::string(kTakeOverHint) + "; if it is somebody else's, choose another source.slot");
+  }
+  const char* wanted = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
+  if (known.source.plugin != PluginChoice::automatic && slot.plugin != wanted) {
+    return fail(ErrorKind::configuration,
+                name + " was made with output plugin \"" + slot.plugin + "\", source.plugin is \"" +
+                    wanted + "\"",
+                "set source.plugin: " + slot.plugin + ", or " + kTakeOverHint);
+  }
+  if (sends_at_prepare(slot, known.facts.version_num)) {
+    return fail(ErrorKind::configuration,
+                name +
+                    " was made with two_phase: it sends the rows of a prepared transaction "
+                    "before it is known to commit",
+                kTakeOverHint);
+  }
+  return {};
+}
+
 Result<> check_slot(const Case& known) {
   OUTRIDER_TRY(check_no_take_over(known.facts, known.source));
   if (known.facts.slot) {
@@ -268,8 +283,9 @@ Result<> check_slot(const Case& known) {
     const char* plugin = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
     return fail(ErrorKind::configuration,
                 "replication slot \"" + known.source.slot + "\" does not exist",
-                "set source.create_slot: true, run outrider init, or run SELECT "
-                "pg_create_logical_replication_slot(" +
+                other_slots_hint(known.facts.logical_slots) +
+                    "set source.create_slot: true, run outrider init --apply, or run SELECT "
+                    "pg_create_logical_replication_slot(" +
                     quote_literal(known.source.slot) + ", '" + plugin +
                     "'); a new slot sees only what is committed after it was made");
   }
@@ -298,6 +314,9 @@ void add_warnings(const Case& known, StartPlan& plan) {
     plan.warnings.push_back(
         "max_slot_wal_keep_size is unlimited: while the relay is down its slot keeps WAL until the "
         "disk is full; set a limit above the longest outage you want to survive");
+  }
+  if (const std::optional<Error> idle = idle_slots_warning(facts, known.source)) {
+    plan.warnings.push_back(idle->message + "; " + idle->hint);
   }
   if (!facts.slot && known.source.snapshot == SnapshotMode::never && may_be_polled(known)) {
     plan.warnings.push_back(

@@ -51,6 +51,7 @@ struct StartPlan {
   std::vector<std::string> statements;
 
   bool create_slot = false;
+  std::string other_slots_hint;  ///< As in preflight_judge.h.
   bool failover = false;     ///< A slot that is created is a failover slot.
   bool slot_active = false;  ///< Held by another process: wait as standby.
   int slot_active_pid = 0;

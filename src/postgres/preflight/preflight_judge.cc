@@ -258,6 +258,7 @@ Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
   OUTRIDER_TRY(check_capacity(known));
   OUTRIDER_TRY(plan_stream(known, tables, plan));
   plan.create_slot = !known.facts.slot;
+  plan.other_slots_hint = other_slots_hint(known.facts.logical_slots);
   plan.failover = known.source.failover_slot;
   if (known.facts.slot) {
     plan.slot_active = known.facts.slot->active;

@@ -41,6 +41,7 @@ inline constexpr char kTakeOverHint[] =
 bool sends_at_prepare(const SlotFacts& slot, int version_num);
 /// Made with a plugin that the relay cannot read, such as Debezium's decoderbufs.
 bool has_foreign_plugin(const SlotFacts& slot);
+std::string drop_slot_sql(const std::string& slot);
 
 Result<> check_wal_level(const ServerFacts& facts);
 Result<> check_server(const Case& known);
@@ -48,6 +49,12 @@ Result<> check_synchronous(const Case& known);
 Result<> check_new_failover_slot(const ServerFacts& facts);
 /// A slot that anybody made or read meanwhile would be replaced, or would pass events over.
 Result<> check_no_take_over(const ServerFacts& facts, const SourceConfig& source);
+/// Begins the hint about a missing slot, whose name may be a mistake for one of `slots`: a new slot
+/// would skip that one's backlog. Ends with "; otherwise ", or is empty.
+std::string other_slots_hint(const std::vector<std::string>& slots);
+/// For a slot that is about to be created beside one that nobody reads.
+std::optional<Error> idle_slots_warning(const ServerFacts& facts, const SourceConfig& source);
+Result<> check_slot_fit(const SlotFacts& slot, const Case& known);
 Result<> check_slot(const Case& known);
 Result<> check_capacity(const Case& known);
 

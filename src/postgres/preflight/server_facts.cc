@@ -51,6 +51,12 @@ std::string role_exists(std::string_view name) {
          ")";
 }
 
+std::string slot_names(const std::string& condition) {
+  return "(SELECT pg_catalog.string_agg(slot_name::text, ',' ORDER BY slot_name) FROM "
+         "pg_catalog.pg_replication_slots WHERE " +
+         condition + ")";
+}
+
 // Patroni keeps a session open, and passes these settings on the command line of each server that
 // it starts. Managed services are known by their administrative roles.
 std::string platform_sql() {
@@ -81,6 +87,7 @@ std::string spare_slot_name(const std::string& slot) {
 }
 
 std::string server_statement(const std::string& own_application_name) {
+  const std::string here = "database = pg_catalog.current_database() AND NOT temporary";
   return std::string(kSettings) +
          "SELECT pg_catalog.current_setting('server_version_num') AS version_num, " +
          setting("wal_level") + " AS wal_level, " + setting("max_replication_slots") +
@@ -116,12 +123,12 @@ std::string server_statement(const std::string& own_application_name) {
          "pg_catalog.pg_proc r, pg_catalog.pg_class s WHERE f.oid = evtfoid AND r.proname IN "
          "('rules', 'newest', 'epoch') AND r.pronamespace = f.pronamespace AND s.relname = "
          "'unrecorded' AND s.relnamespace = f.pronamespace AND pg_catalog.has_schema_privilege("
-         "r.pronamespace, 'USAGE') HAVING pg_catalog.count(*) = 3)) AS has_event_trigger, "
-         "(SELECT pg_catalog.string_agg(slot_name::text, ',') FROM "
-         "pg_catalog.pg_replication_slots WHERE pg_catalog.starts_with(slot_name::text, " +
-         quote_literal(kSpareSlotPrefix) +
-         ")) AS spare_slots "
-         "FROM pg_catalog.pg_roles r WHERE r.rolname = current_user";
+         "r.pronamespace, 'USAGE') HAVING pg_catalog.count(*) = 3)) AS has_event_trigger, " +
+         slot_names("pg_catalog.starts_with(slot_name::text, " + quote_literal(kSpareSlotPrefix) +
+                    ")") +
+         " AS spare_slots, " + slot_names(here) + " AS logical_slots, " +
+         slot_names(here + " AND NOT active") +
+         " AS idle_slots FROM pg_catalog.pg_roles r WHERE r.rolname = current_user";
 }
 
 void take_server(const QueryResult& rows, ServerFacts& facts) {
@@ -150,6 +157,8 @@ void take_server(const QueryResult& rows, ServerFacts& facts) {
   facts.max_slot_wal_keep_mb = number<std::int64_t>(rows, 0, "max_slot_wal_keep_mb", -1);
   facts.idle_slot_timeout = rows.text(0, "idle_slot_timeout");
   facts.spare_slots = split_setting_list(rows.text(0, "spare_slots"));
+  facts.logical_slots = split_setting_list(rows.text(0, "logical_slots"));
+  facts.idle_slots = split_setting_list(rows.text(0, "idle_slots"));
   facts.has_event_trigger = flag(rows, 0, "has_event_trigger");
   facts.has_emit_message = flag(rows, 0, "has_emit_message");
 }

@@ -108,7 +108,9 @@ struct ServerFacts {
   bool log_knows_matches = false;
   bool has_emit_message = false;  ///< The helpers of sql/messages.sql are installed.
 
-  std::vector<std::string> spare_slots;  ///< Of take-overs that are unfinished.
+  std::vector<std::string> spare_slots;    ///< Of take-overs that are unfinished.
+  std::vector<std::string> logical_slots;  ///< The permanent ones of this database.
+  std::vector<std::string> idle_slots;     ///< Those of them that nobody reads.
 
   std::optional<SlotFacts> slot;
   std::optional<PublicationFacts> publication;

@@ -364,7 +364,7 @@ Result<> SlotOpener::require_slot(Now now) {
          "slot \"" + source_.slot + "\" has disappeared while the relay was running",
          "find out who dropped it (Patroni drops a slot that is not listed under "
          "\"slots:\"; a failover slot that was still temporary goes at a promotion), start "
-         "once with delivery.on_slot_lost: recreate, wait until the relay streams, then "
+         "once with --set delivery.on_slot_lost=recreate, wait until the relay streams, then "
          "resend the rows of the gap (\"outrider republish\")",
          "SLOT_MISSING"},
         "; rows committed between " + resume_from_->to_string() + " and " +

@@ -83,6 +83,7 @@ class WalSource final : public SlotSource {
   Lsn wal_end() const override { return latest().server_wal_end; }
   bool on_standby_server() const override { return latest().in_recovery; }
   void allow_creation() override;
+  std::string other_slots_hint() const override { return latest().plan.other_slots_hint; }
   SourceState state() const override;
   bool has_buffered() const override;
   std::optional<MonoTime> deadline() const override;

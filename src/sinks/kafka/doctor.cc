@@ -309,23 +309,6 @@ const TopicFacts* positions(const KafkaDoctorInput& in) {
   return nullptr;
 }
 
-void judge_checkpoint(const KafkaDoctorInput& in, Gathered& gathered) {
-  if (const std::optional<Error>& fault = in.kafka.checkpoint_fault) {
-    gathered.add(fault->kind == ErrorKind::transient ? Verdict::warn : Verdict::fail,
-                 fault->message, "", fault->hint);
-  }
-  const std::string& system_id = in.kafka.checkpoint_system_id;
-  if (system_id.empty() || system_id == in.system_id) return;
-  gathered.add(
-      in.pipeline.delivery.on_slot_lost == OnSlotLost::stop ? Verdict::fail : Verdict::warn,
-      "the checkpoint under these database and slot names belongs to another server (system "
-      "identifier " +
-          system_id + ", this one has " + in.system_id + ")",
-      "",
-      "if both servers are in use, give this one a source.name; only if it replaces the other, "
-      "run outrider forget-position");
-}
-
 Outcome position_topic(const KafkaDoctorInput& in) {
   if (!stores_positions(in.pipeline)) return skipped("delivery.witness is false");
   if (!in.has_kafka()) return skipped(kNoKafka);
@@ -346,7 +329,6 @@ Outcome position_topic(const KafkaDoctorInput& in) {
                      (topic->settings_fault ? ": " + topic->settings_fault->message : ""),
                  refused ? grant(in, {"DescribeConfigs"}, on_topic(*topic)) : "");
   }
-  judge_checkpoint(in, gathered);
   if (topic->exists && topic->partitions > 1) {
     gathered.add(Verdict::warn,
                  quoted_topic(topic->name) + " has " + std::to_string(topic->partitions) +
@@ -447,7 +429,6 @@ std::span<const KafkaCheck> kafka_checks() { return kKafkaRows; }
 KafkaDoctorInput read_kafka(const SinkQuestion& question) {
   KafkaDoctorInput in;
   in.pipeline = question.pipeline;
-  in.system_id = question.slot.system_id;
   const auto& properties = in.pipeline.kafka.properties;
   if (const auto user = properties.find("sasl.username"); user != properties.end()) {
     if (auto name = resolve_secret(user->second)) in.kafka_user = "User:" + *name;
@@ -463,6 +444,7 @@ KafkaDoctorInput read_kafka(const SinkQuestion& question) {
   }
   in.bootstrap_servers = settings->bootstrap_servers;
   in.kafka = probe_kafka(kafka_question(question, std::move(*settings)));
+  if (question.checkpoint != nullptr) *question.checkpoint = in.kafka.checkpoint;
   return in;
 }
 

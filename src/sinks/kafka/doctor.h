@@ -16,7 +16,6 @@ struct KafkaDoctorInput {
   bool has_kafka() const { return !kafka.unreachable; }
 
   PipelineConfig pipeline;
-  std::string system_id;  ///< The database server's identifier; empty if unknown.
   std::string bootstrap_servers;
   std::string kafka_user;  ///< The principal, "User:NAME"; empty if unknown.
   bool kafka_login = false;

@@ -387,17 +387,10 @@ std::optional<Error> read_fault(const ProducerSettings& settings, const std::str
   return fault;
 }
 
-void read_checkpoint(const KafkaQuestion& question, KafkaFacts& facts) {
-  const Result<PositionSearch> search =
-      read_position(question.settings, PositionSearch(question.slot, question.settings.source_name),
-                    kCheckpointReadLimit);
-  if (!search) {
-    facts.checkpoint_fault = search.error();
-  } else if (const auto stored = search->checkpoint(); !stored) {
-    facts.checkpoint_fault = stored.error();
-  } else if (*stored) {
-    facts.checkpoint_system_id = (*stored)->identity.system_id;
-  }
+Result<std::optional<StoredPosition>> read_checkpoint(const KafkaQuestion& question) {
+  const PositionSearch own(question.slot, question.settings.source_name);
+  OUTRIDER_TRY(const auto search, read_position(question.settings, own, kCheckpointReadLimit));
+  return search.checkpoint();
 }
 
 KafkaFacts probe_once(const KafkaQuestion& question) {
@@ -428,7 +421,9 @@ KafkaFacts probe_once(const KafkaQuestion& question) {
   for (TopicFacts& topic : facts.topics) {
     if (topic.use != TopicUse::positions || !topic.exists) continue;
     topic.read = read_fault(question.settings, topic.name);
-    if (!topic.read && !question.slot.system_id.empty()) read_checkpoint(question, facts);
+    if (!topic.read && !question.slot.system_id.empty()) {
+      facts.checkpoint = read_checkpoint(question);
+    }
   }
   return facts;
 }
@@ -438,7 +433,8 @@ bool may_pass(const KafkaFacts& facts) {
   const auto passing = [](const std::optional<Error>& fault) {
     return fault && fault->kind == ErrorKind::transient;
   };
-  return passing(facts.producer_id_fault) || passing(facts.checkpoint_fault) ||
+  return passing(facts.producer_id_fault) ||
+         (!facts.checkpoint && passing(facts.checkpoint.error())) ||
          std::ranges::any_of(facts.topics, [&passing](const TopicFacts& topic) {
            return passing(topic.fault) || passing(topic.creation) || passing(topic.write) ||
                   passing(topic.read) || passing(topic.settings_fault);

@@ -67,8 +67,7 @@ struct KafkaFacts {
   bool mock = false;
   bool redpanda = false;
   std::string compression;
-  std::string checkpoint_system_id;  ///< Of the slot's checkpoint; empty if none was found.
-  std::optional<Error> checkpoint_fault = {};
+  Result<std::optional<StoredPosition>> checkpoint;
   bool producer_id = false;                     ///< The brokers gave one: idempotence works.
   std::optional<Error> producer_id_fault = {};  ///< Why not.
   std::int64_t client_message_bytes_max = 0;

@@ -31,12 +31,16 @@ Result<std::string> ask_nats(NatsLink& link, MessagePtr request, const NatsConfi
   return fail(transient("NATS does not answer", "check that most of its servers run"));
 }
 
-/// Adds a finding. The gravest verdict stands, with its first hint.
+/// Adds a finding. The gravest verdict stands, with the hints of all that have it.
 void add_nats_finding(Outcome& outcome, Verdict verdict, const std::string& found,
                       const std::string& hint = {}) {
   if (outcome.verdict == Verdict::not_applicable) outcome = {};
   outcome.found += (outcome.found.empty() ? "" : "; ") + found;
-  if (verdict > outcome.verdict) outcome = {verdict, outcome.found, {FixKind::none, {}, hint}};
+  if (verdict > outcome.verdict) outcome = {verdict, outcome.found};
+  std::string& note = outcome.fix.note;
+  if (verdict == outcome.verdict && verdict != Verdict::pass && note.find(hint) == note.npos) {
+    note = join({note, hint}, "; ");
+  }
 }
 
 void judge_nats_stream(const std::string& name, const JsonDom& info, Outcome& kept,

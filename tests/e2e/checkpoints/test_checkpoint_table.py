@@ -65,7 +65,7 @@ def test_a_dropped_slot_is_noticed_after_a_crash(rig):
     assert refused_start(rig) == EXIT_FATAL
     assert "SLOT_MISSING" in rig.relay.log_text()
     assert rig.slot_state() is None
-    assert "the slot is missing" in check_69(rig)["found"]
+    assert "is missing, but was used before" in check_69(rig)["found"]
 
 
 def test_a_slot_advanced_by_one_row_is_noticed_until_the_checkpoint_is_forgotten(rig):

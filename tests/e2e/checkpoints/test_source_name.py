@@ -56,7 +56,7 @@ def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, deliv
     relayed(r)
     r.start()
     second = twin(r)
-    check = doctor_checks(second)[66]
+    check = doctor_checks(second)[69]
     assert check["verdict"] == "fail" and "source.name" in check["fix"]["note"]
     assert second.start(wait_ready=False).wait() == EXIT_FATAL
     assert "source.name" in second.log_text()

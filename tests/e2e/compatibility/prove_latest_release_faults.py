@@ -114,7 +114,60 @@ INFERENCES = {
         "test_sign_ups.py::test_a_parallel_restore_of_tenants_works_under_the_trigger",
     ],
 }
-TESTS = _DELIVERY | INFERENCES
+#: Advice that failed or did harm when it was followed, and habits that were misread.
+_ADVICE = {
+    "init makes a second outbox without a word": [
+        "test_existing_outbox.py::"
+        "test_an_outbox_of_another_name_is_offered_and_its_waiting_rows_are_sent",
+    ],
+    "nothing mentions the rows that wait in an outbox": [
+        "test_existing_outbox.py::test_doctor_names_waiting_rows_until_the_relay_has_run",
+        "test_existing_outbox.py::test_a_snapshot_that_is_asked_for_too_late_is_warned_of",
+    ],
+    "init without the rights takes several runs": [
+        "test_missing_rights.py::"
+        "test_one_script_for_the_administrator_and_the_next_run_completes[owner]",
+    ],
+    "emit() refuses json": [
+        "test_emit_arguments.py::test_json_and_keys_of_psycopg_and_asyncpg_arrive",
+    ],
+    "a misspelt slot is answered with a new one": [
+        "test_advice.py::test_a_misspelt_slot_leads_to_the_existing_one_and_its_backlog",
+    ],
+    "the option that the hint of a lost slot names is refused by --set": [
+        "test_advice.py::test_the_flag_in_the_hint_of_a_lost_slot_is_accepted",
+        "test_advice_spelling.py::test_an_override_may_leave_out_the_only_pipeline",
+    ],
+    "doctor passes what run refuses": [
+        "test_advice.py::test_doctor_and_run_agree_after_teardown_and_init",
+        "test_advice.py::test_doctor_knows_that_run_creates_no_slot_without_checkpoints",
+    ],
+    "doctor blames the server for this shell's missing password": [
+        "test_advice.py::test_a_secret_that_this_shell_lacks_is_not_blamed_on_a_server",
+    ],
+    "a wrong broker port is blamed on a record": [
+        "test_advice.py::test_a_port_that_is_not_kafkas_is_named_and_the_hint_arrives_whole",
+    ],
+    "Debezium's placement becomes part of a header's name": [
+        "test_advice.py::test_a_header_may_be_written_as_debezium_places_it",
+    ],
+    "a connector's file under -c is not recognised": [
+        "test_advice_spelling.py::test_a_connectors_file_under_the_wrong_flag_is_recognised",
+    ],
+    "a column's name in a topic gets an unreadable error": [
+        "test_advice_spelling.py::test_a_column_in_a_topic_leads_to_the_routed_value",
+    ],
+    "a discard of all dead letters asks nothing": [
+        "test_advice.py::test_a_discard_of_many_asks_on_a_terminal",
+    ],
+    "a file with CR line ends is called empty": [
+        "test_advice_spelling.py::test_lines_may_end_in_cr",
+    ],
+    "a badly saved file gets a wrong cause": [
+        "test_advice_spelling.py::test_a_file_that_was_pasted_or_saved_badly_gets_its_true_cause",
+    ],
+}
+TESTS = _ADVICE | _DELIVERY | INFERENCES
 
 
 def prove(short):

@@ -47,7 +47,8 @@ def test_a_broker_that_is_down_takes_one_short_line(init_rig):
     wait_until(lambda: "unreachable" in status(r)["message"], PATIENCE_S, "the outage", 0.2)
     wait_until(lambda: status(r)["stall"], PATIENCE_S, "the stall", 0.2)
     code, body = r.relay.get("/readyz")
-    assert code == 503 and len(body.rstrip("\n")) <= LINE_BYTES_MAX, body
+    cause, _, hint = body.rstrip("\n").partition("; hint: ")
+    assert code == 503 and len(cause) <= LINE_BYTES_MAX and "..." not in hint, body
     assert "Kafka is unreachable" in body and r.kafka.bootstrap_servers in body
     assert "brokers are down" not in body + r.relay.log_text()
     r.kafka.start()

@@ -29,6 +29,8 @@ struct SinkQuestion {
   std::vector<std::string> event_topics;
   /// The pipeline's slot. Its system identifier is empty if the database was unreachable.
   SlotIdentity slot;
+  /// A sink that stores the slot's checkpoint itself reads it into this.
+  Result<std::optional<StoredPosition>>* checkpoint = nullptr;
 };
 
 template <typename Facts>

@@ -63,7 +63,6 @@ constexpr KafkaErrorRow kTable[] = {
     // Older brokers say this for a null key in a compacted topic; a batch damaged on the way passes
     // when it is sent again record by record.
     {RD_KAFKA_RESP_ERR_INVALID_MSG, kPoison, kBadRecord},
-    {RD_KAFKA_RESP_ERR__BAD_MSG, kPoison, kBadRecord},
     {RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, kPoison, kPartitionHint},
 
     {RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED, kConfiguration, kTopicAcl},
@@ -122,6 +121,8 @@ constexpr KafkaErrorRow kTable[] = {
     {RD_KAFKA_RESP_ERR_NOT_COORDINATOR, kTransient, kWait},
     {RD_KAFKA_RESP_ERR__QUEUE_FULL, kTransient, kWait},
     {RD_KAFKA_RESP_ERR__TRANSPORT, kTransient, kNetwork},
+    {RD_KAFKA_RESP_ERR__BAD_MSG, kTransient,
+     "check the port in kafka.bootstrap_servers, and security.protocol in kafka.properties"},
     {RD_KAFKA_RESP_ERR__RESOLVE, kTransient, kNetwork},
     {RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN, kTransient, kNetwork},
     {RD_KAFKA_RESP_ERR__TIMED_OUT, kTransient, kNetwork},
@@ -257,6 +258,9 @@ Error connection_error(rd_kafka_resp_err_t code, std::string_view text) {
     error.hint = login_hint(text);
     error.summary = "Kafka refuses the relay's login";
     return caused_by(ErrorCause::login, std::move(error));
+  }
+  if (code == RD_KAFKA_RESP_ERR__BAD_MSG) {
+    return unreachable("Kafka", address, "it answers in another protocol", error);
   }
   for (const auto& [theirs, ours] : kConnectionFailures) {
     if (rest.find(theirs) != rest.npos) return unreachable("Kafka", address, ours, error);

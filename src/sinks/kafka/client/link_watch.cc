@@ -205,7 +205,9 @@ Error LinkWatch::outage() const {
     const Error& last = last_failure_->error;
     error.message += "; last: " + last.message;
     if (!last.summary.empty()) error.summary = last.summary;
-    if (last.cause == ErrorCause::tls || last.cause == ErrorCause::login) error.hint = last.hint;
+    const bool answered = last.cause == ErrorCause::tls || last.cause == ErrorCause::login ||
+                          last.code == rd_kafka_err2name(RD_KAFKA_RESP_ERR__BAD_MSG);
+    if (answered) error.hint = last.hint;
   }
   return error;
 }

@@ -114,6 +114,8 @@ struct FakeCatalog {
                 {"slots_max", "10"},
                 {"slots_used", "1"},
                 {"spare_slots", std::nullopt},
+                {"logical_slots", std::nullopt},
+                {"idle_slots", std::nullopt},
                 {"has_emit_message", "f"},
                 {"has_event_trigger", "t"},
                 {"senders_max", "10"},
