@@ -7,7 +7,6 @@
 
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
-#include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
 
 namespace outrider {

@@ -335,7 +335,6 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
   const std::optional<StoredPosition> stored = input.checkpoint.value_or(std::nullopt);
   const bool is_behind = input.wal_end.is_valid() && stored && input.wal_end < stored->flushed;
   if (is_behind && !reader.walsender()) input.wal_end = {};
-  unblock_signals();
   return input;
 }
 

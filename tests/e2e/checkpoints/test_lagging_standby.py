@@ -9,6 +9,7 @@ import concurrent.futures
 import pytest
 
 from support.cleanup import wait_until
+from support.rigs.control import command
 from support.rigs.failovers import PATIENCE_S, failover_rig, reported_gaps
 from support.servers.elasticmq import CREDENTIALS, SqsDestination
 
@@ -52,6 +53,8 @@ def commit_backlog_and_cut_off(rig):
 def copy_position_and_fail_over(rig):
     on_standby(rig, "SELECT pg_replication_slot_advance(%s, pg_last_wal_replay_lsn())")
     rig.fail_over()
+    checks = command(rig.relay, "doctor")[1][0]["checks"]
+    assert [check["verdict"] for check in checks if check["number"] == 69] == ["warn"], checks
     rig.start(wait_ready=False)
     assert not rig.stops(), rig.relay.log_text()[-2000:]
     rig.commit(3)

@@ -149,7 +149,7 @@ def web_server():
 
 def test_a_port_that_is_not_kafkas_is_named_and_the_hint_arrives_whole(web_server, rig):
     r = rig(over={"kafka": {"bootstrap_servers": web_server}}).start(wait_ready=False)
-    wait_until(lambda: "; hint: " in r.relay.get("/readyz")[1], 60, "a hint")
+    wait_until(lambda: web_server in r.relay.get("/readyz")[1], 60, "the cause")
     hint = r.relay.get("/readyz")[1].partition("; hint: ")[2]
     for told in (hint, doctor_checks(r.relay)[60]["fix"]["note"]):
         assert "the port in kafka.bootstrap_servers" in told and "..." not in told
