@@ -5,7 +5,6 @@
 #include <chrono>
 #include <utility>
 
-#include "admin/http_access.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -42,6 +41,28 @@ constexpr std::array<OfferedCommand, 9> kOfferedCommands = {{
 constexpr std::array<std::string_view, 12> kReadableFields = {
     "number",     "reason", "code",         "attempts",  "table",       "event_id",
     "event_type", "topic",  "committed_at", "failed_at", "retry_after", "commit_lsn"};
+
+/// Whether a browser sent the request for a page that the relay did not serve.
+bool is_from_another_origin(const HttpRequest& request) {
+  if (const std::string site = request.header("sec-fetch-site"); !site.empty()) {
+    return site != "same-origin";
+  }
+  // Browsers send that header only to HTTPS and loopback. A page of another origin cannot forge
+  // X-Forwarded-Host, because the preflight request for it is refused.
+  const std::string origin = to_lower(request.header("origin"));
+  const auto names = [&](const char* header) {
+    const std::string host = to_lower(request.header(header));
+    return origin == "http://" + host || origin == "https://" + host;
+  };
+  return !origin.empty() && !names("host") && !names("x-forwarded-host");
+}
+
+/// Whether "host" or "host:port" means this machine whatever DNS says.
+bool is_loopback_host(std::string_view host) {
+  const std::string name = to_lower(host.substr(0, host.find(':')));
+  const bool numeric = name.find_first_not_of("0123456789.") == std::string::npos;
+  return name == "localhost" || (numeric && name.starts_with("127.")) || host.starts_with("[::1]");
+}
 
 std::string readable_row(const JsonDom& row) {
   JsonWriter json;

@@ -9,6 +9,7 @@
 #include "outrider/base/hex.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "outrider/config/secrets.h"
 #include "outrider/observe/bearer_token.h"
 
 namespace outrider {
@@ -29,7 +30,57 @@ HttpResponse json_response(const Result<std::string>& json) {
               : HttpResponse{400, kText, json.error().message + "\n"};
 }
 
+bool is_open_path(std::string_view path) {
+  return path == "/" || path == "/livez" || path == "/readyz" || path == "/readyz/any";
+}
+
+Result<std::string> read_token(const SecretText& secret, const std::string& option) {
+  if (secret.empty()) {
+    return std::string();
+  }
+  OUTRIDER_TRY(std::string token, resolve_secret(secret));
+  if (!is_bearer_token(token)) {
+    return fail(ErrorKind::configuration,
+                option + (token.empty() ? " is set, but its variable or file is empty"
+                                        : " holds a blank or a character that no header can carry"),
+                "make it of printable ASCII without blanks, for example by: openssl rand -hex 32");
+  }
+  return token;
+}
+
 }  // namespace
+
+Result<std::string> http_token(const HttpConfig& config) {
+  return read_token(config.token, "http.token");
+}
+
+Result<std::string> http_admin_token(const HttpConfig& config) {
+  OUTRIDER_TRY(const std::string readers, http_token(config));
+  OUTRIDER_TRY(std::string token, read_token(config.admin_token, "http.admin_token"));
+  if (!token.empty() && token == readers) {
+    return fail(ErrorKind::configuration,
+                "http.admin_token is the same as http.token, which must only read",
+                "give it a value of its own, for example by: openssl rand -hex 32");
+  }
+  return token;
+}
+
+std::optional<HttpResponse> refusal_of(const HttpRequest& request,
+                                       const Result<std::string>& token) {
+  if (is_open_path(request.path)) {
+    return std::nullopt;
+  }
+  if (!token) {
+    return HttpResponse{.status = 503,
+                        .body = "the token of http.token cannot be read; the log says why\n"};
+  }
+  if (token->empty() || bearer_matches(request.authorization, *token)) {
+    return std::nullopt;
+  }
+  return HttpResponse{.status = 401,
+                      .body = "a bearer token is needed (http.token)\n",
+                      .headers = {{"WWW-Authenticate", "Bearer realm=\"outrider\""}}};
+}
 
 HttpResponse status_page_response() {
   const std::string nonce = random_hex(16);  // Nobody can guess it, and each answer has its own.
@@ -153,39 +204,24 @@ Result<std::string> HttpRoutes::history_json(const HttpRequest& request) const {
   return json.close_object().json();
 }
 
-std::vector<const ControlTarget*> HttpRoutes::targets() const {
-  std::vector<const ControlTarget*> all;
-  all.reserve(watched_.size());
-  for (const Watched& each : watched_) {
-    all.push_back(each.target);
+Result<std::string> HttpRoutes::logged(Result<std::string> token, const std::string& option) {
+  if (!token) {
+    log_.write_limited(LogLevel::error, option, clock_.now(), kRepeatInterval,
+                       "an HTTP request is refused: the token cannot be read or used",
+                       {{"error", token.error().message}, {"hint", token.error().hint}});
   }
-  return all;
+  return token;
 }
 
 bool HttpRoutes::is_admin(const HttpRequest& request) {
-  if (config_.admin_token.empty() || request.authorization.empty()) {
-    return false;
-  }
-  const Result<std::string> token = http_admin_token(config_);
-  if (!token) {
-    log_.write_limited(LogLevel::error, "http.admin_token", clock_.now(), kRepeatInterval,
-                       "the admin token is not accepted for now; events are relayed as usual",
-                       {{"error", token.error().message}, {"hint", token.error().hint}});
-  }
+  if (config_.admin_token.empty() || request.authorization.empty()) return false;
+  const Result<std::string> token = logged(http_admin_token(config_), "http.admin_token");
   return token && bearer_matches(request.authorization, *token);
 }
 
 std::optional<HttpResponse> HttpRoutes::guard(const HttpRequest& request) {
-  if (config_.token.empty() || is_open_path(request.path) || is_admin(request)) {
-    return std::nullopt;
-  }
-  const Result<std::string> token = http_token(config_);
-  if (!token) {
-    log_.write_limited(LogLevel::error, "http.token", clock_.now(), kRepeatInterval,
-                       "an HTTP request is refused: the token cannot be read",
-                       {{"error", token.error().message}, {"hint", token.error().hint}});
-  }
-  return refusal_of(request, token);
+  if (config_.token.empty() || is_open_path(request.path) || is_admin(request)) return std::nullopt;
+  return refusal_of(request, logged(http_token(config_), "http.token"));
 }
 
 HttpResponse HttpRoutes::livez() const {
@@ -226,8 +262,10 @@ HttpResponse HttpRoutes::status() const {
   if (settings_ != nullptr) {
     settings_->look_at_file(now);  // An answer cannot wait, so this look serves the next one.
   }
+  std::vector<const ControlTarget*> targets(watched_.size());
+  std::ranges::transform(watched_, targets.begin(), &Watched::target);
   JsonWriter json;
-  append_process_status(json, started_, targets(), now, access_, settings_);
+  append_process_status(json, started_, targets, now, access_, settings_);
   return HttpResponse{200, "application/json", json.json() + "\n"};
 }
 

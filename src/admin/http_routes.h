@@ -16,7 +16,6 @@
 #include "admin/control_target.h"
 #include "admin/event_queries.h"
 #include "admin/graph_history.h"
-#include "admin/http_access.h"
 #include "admin/http_commands.h"
 #include "outrider/config/config.h"
 #include "outrider/observe/http_endpoint.h"
@@ -26,6 +25,18 @@
 #include "pipeline/supervised_pipeline.h"
 
 namespace outrider {
+
+/// The token, read now; empty: none is asked for. Errors: it cannot be read, or no header can
+/// carry it.
+Result<std::string> http_token(const HttpConfig& config);
+
+/// The admin token, read now; empty: there is none. Errors: those of either token, or both are the
+/// same, which would give readers the admin's rights.
+Result<std::string> http_admin_token(const HttpConfig& config);
+
+/// The answer to someone who may not ask for that; nothing: go on.
+std::optional<HttpResponse> refusal_of(const HttpRequest& request,
+                                       const Result<std::string>& token);
 
 /// The status page with the headers that keep it to itself.
 HttpResponse status_page_response();
@@ -59,6 +70,7 @@ class HttpRoutes {
 
   LifeWatch life_watch_of(const SupervisedPipeline& pipeline) const;
   std::optional<HttpResponse> guard(const HttpRequest& request);
+  Result<std::string> logged(Result<std::string> token, const std::string& option);
   bool is_admin(const HttpRequest& request);
   HttpResponse livez() const;
   /// `any`: one ready pipeline is enough.
@@ -67,7 +79,6 @@ class HttpRoutes {
   Result<std::string> history_json(const HttpRequest& request) const;
   void sample_graphs(Now now);
   std::chrono::milliseconds uptime() const;
-  std::vector<const ControlTarget*> targets() const;
 
   HttpEndpoint& http_;
   HttpConfig config_;

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "admin/http_access.h"
+#include "admin/http_routes.h"
 #include "commands/start_check.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/config/secrets.h"

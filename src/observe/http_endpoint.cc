@@ -7,9 +7,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
-#include <map>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
@@ -20,40 +17,27 @@
 namespace outrider {
 namespace {
 
-struct DaemonDeleter {
-  void operator()(MHD_Daemon* daemon) const { MHD_stop_daemon(daemon); }
-};
-
-struct ResponseDeleter {
-  void operator()(MHD_Response* response) const { MHD_destroy_response(response); }
-};
-
 /// Connections over kHttpConnectionsMax while the library closes older ones.
 constexpr unsigned kComing = 8;
 /// How often a connection that waits for its answer is looked at, at least.
 constexpr std::chrono::milliseconds kWaitingLook{500};
 constexpr char kPlain[] = "text/plain; charset=utf-8";
 
-/// The library's own words about clients are of no use to an operator.
-void discard_library_log(void*, const char*, va_list) {}
-
-bool add_headers(MHD_Response* response, const HttpResponse& answer) {
-  const auto add = [response](const char* name, const char* value) {
-    return MHD_add_response_header(response, name, value) == MHD_YES;
-  };
+MHD_Result reply(MHD_Connection* connection, HttpResponse answer) {
+  const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> response(
+      MHD_create_response_from_buffer(answer.body.size(), answer.body.data(),
+                                      MHD_RESPMEM_MUST_COPY),
+      &MHD_destroy_response);
   // One request a connection: then the age of a connection is the age of its request.
-  return add("Content-Type", answer.content_type.c_str()) && add("Cache-Control", "no-store") &&
-         add("X-Content-Type-Options", "nosniff") && add("Connection", "close") &&
-         std::all_of(answer.headers.begin(), answer.headers.end(), [&add](const auto& header) {
-           return add(header.first.c_str(), header.second.c_str());
-         });
-}
-
-MHD_Result reply(MHD_Connection* connection, const HttpResponse& answer) {
-  const std::unique_ptr<MHD_Response, ResponseDeleter> response(MHD_create_response_from_buffer(
-      answer.body.size(), const_cast<char*>(answer.body.data()), MHD_RESPMEM_MUST_COPY));
-  if (response == nullptr || !add_headers(response.get(), answer)) {
-    return MHD_NO;
+  answer.headers.insert(answer.headers.begin(), {{"Content-Type", answer.content_type},
+                                                 {"Cache-Control", "no-store"},
+                                                 {"X-Content-Type-Options", "nosniff"},
+                                                 {"Connection", "close"}});
+  if (response == nullptr) return MHD_NO;
+  for (const auto& [name, value] : answer.headers) {
+    if (MHD_add_response_header(response.get(), name.c_str(), value.c_str()) != MHD_YES) {
+      return MHD_NO;
+    }
   }
   return MHD_queue_response(connection, static_cast<unsigned>(answer.status), response.get());
 }
@@ -110,19 +94,18 @@ struct HttpEndpoint::Server {
     bool post = false;
     std::function<HttpAnswer(const HttpRequest&)> handler;
   };
-  /// A request that takes more than one call of on_request().
   struct Exchange {
+    MonoTime since;
+    bool has_headers = false;
     std::string body;
     HttpAnswer awaited;  ///< Set exactly while the connection is suspended.
     std::optional<HttpResponse> response;
   };
 
-  std::unique_ptr<MHD_Daemon, DaemonDeleter> daemon;
+  std::unique_ptr<MHD_Daemon, void (*)(MHD_Daemon*)> daemon{nullptr, &MHD_stop_daemon};
   std::unique_ptr<FdWatch> watch;
-  std::uint16_t port = 0;
   std::map<std::string, Route, std::less<>> routes;
   std::function<std::optional<HttpResponse>(const HttpRequest&)> guard;
-  std::unordered_map<MHD_Connection*, MonoTime> open_since;
   std::unordered_map<MHD_Connection*, Exchange> exchanges;
   Now now{};
   std::optional<MonoTime> library_deadline;
@@ -136,9 +119,7 @@ struct HttpEndpoint::Server {
 
   HttpAnswer answer(const HttpRequest& request) const;
   bool resume_answered();
-  HttpResponse not_found() const;
   void cut_off(MHD_Connection* connection);
-  void cut_off_old();
   void run();
 };
 
@@ -155,10 +136,9 @@ MHD_Result HttpEndpoint::Server::on_request(void* self, MHD_Connection* connecti
                               post ? "only POST\n" : "only GET and HEAD\n",
                               {{"Allow", post ? "POST" : "GET, HEAD"}}});
   }
-  const auto [entry, is_new] = server.exchanges.try_emplace(connection);
-  Exchange& exchange = entry->second;
+  Exchange& exchange = server.exchanges[connection];
   // The library calls after the headers, with each piece of the body, and after the last piece.
-  if ((post && is_new) || *upload_size > 0) {
+  if ((post && !std::exchange(exchange.has_headers, true)) || *upload_size > 0) {
     if (exchange.body.size() + *upload_size > kHttpBodyBytesMax) {
       exchange.response = HttpResponse{413, kPlain, "the body is longer than 64 KiB\n"};
     } else if (*upload_size > 0) {
@@ -185,16 +165,12 @@ void HttpEndpoint::Server::on_connection(void* self, MHD_Connection* connection,
                                          MHD_ConnectionNotificationCode code) {
   Server& server = *static_cast<Server*>(self);
   if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-    server.open_since.emplace(connection, server.now.mono);
-    if (server.open_since.size() > kHttpConnectionsMax) {
-      server.cut_off(std::min_element(server.open_since.begin(), server.open_since.end(),
-                                      [](const auto& left, const auto& right) {
-                                        return left.second < right.second;
-                                      })
-                         ->first);
+    server.exchanges[connection].since = server.now.mono;
+    if (server.exchanges.size() > kHttpConnectionsMax) {
+      const auto since = [](const auto& each) { return each.second.since; };
+      server.cut_off(std::ranges::min_element(server.exchanges, {}, since)->first);
     }
   } else {
-    server.open_since.erase(connection);
     server.exchanges.erase(connection);
     server.closed_one = true;
   }
@@ -206,8 +182,10 @@ HttpAnswer HttpEndpoint::Server::answer(const HttpRequest& request) const {
       return at_once(std::move(*refusal));
     }
   }
-  auto route = routes.find(request.path);
-  return route != routes.end() ? route->second.handler(request) : at_once(not_found());
+  const auto route = routes.find(request.path);
+  if (route != routes.end()) return route->second.handler(request);
+  const std::string paths = join(routes, "\n", [](const auto& each) { return each.first; });
+  return at_once({404, kPlain, "not found; there are:\n" + paths + "\n"});
 }
 
 /// True if a connection was resumed, for which the library has to run.
@@ -215,7 +193,7 @@ bool HttpEndpoint::Server::resume_answered() {
   bool resumed = false;
   for (auto& [connection, exchange] : exchanges) {
     if (!exchange.awaited) continue;
-    open_since[connection] = now.mono;  // The wait is not the client's fault.
+    exchange.since = now.mono;  // The wait is not the client's fault.
     exchange.response = exchange.awaited(now);
     if (!exchange.response && has_left(connection)) {
       exchange.response = HttpResponse{400, kPlain, "the client has closed the connection\n"};
@@ -229,32 +207,18 @@ bool HttpEndpoint::Server::resume_answered() {
   return resumed;
 }
 
-HttpResponse HttpEndpoint::Server::not_found() const {
-  std::string body = "not found; there are:\n";
-  for (const auto& route : routes) {
-    body += route.first + "\n";
-  }
-  return HttpResponse{404, kPlain, std::move(body)};
-}
-
 /// The library sees the end of the stream and closes; the descriptor stays its own.
 void HttpEndpoint::Server::cut_off(MHD_Connection* connection) {
   (void)shutdown(descriptor_of(connection), SHUT_RDWR);
-  open_since[connection] = now.mono;  // Not again, should it take the library more than this turn.
-}
-
-/// The library knows only silence; a client that sends one byte a second would stay for ever.
-void HttpEndpoint::Server::cut_off_old() {
-  for (const auto& [connection, since] : open_since) {
-    if (now.mono - since >= kHttpConnectionAgeMax) {
-      cut_off(connection);
-    }
-  }
+  exchanges[connection].since = now.mono;  // Not again, should the library take another turn.
 }
 
 void HttpEndpoint::Server::run() {
   watch->clear();
-  cut_off_old();
+  // The library knows only silence; a client that sends one byte a second would stay for ever.
+  for (const auto& [connection, exchange] : exchanges) {
+    if (now.mono - exchange.since >= kHttpConnectionAgeMax) cut_off(connection);
+  }
   closed_one = false;
   (void)MHD_run(daemon.get());  // Fails only for a daemon with threads of its own.
   if (closed_one) {
@@ -266,39 +230,28 @@ void HttpEndpoint::Server::run() {
   MHD_UNSIGNED_LONG_LONG timeout_ms = 0;
   library_deadline.reset();
   if (MHD_get_timeout(daemon.get(), &timeout_ms) == MHD_YES) {
-    const auto timeout = std::min<std::chrono::milliseconds>(
-        std::chrono::milliseconds(static_cast<std::int64_t>(
-            std::min<unsigned long long>(timeout_ms, static_cast<unsigned long long>(INT32_MAX)))),
-        kHttpIdleMax);
-    library_deadline = now.mono + timeout;
+    const auto capped = std::min<MHD_UNSIGNED_LONG_LONG>(timeout_ms, 1'000 * kHttpIdleMax.count());
+    library_deadline = now.mono + std::chrono::milliseconds(static_cast<std::int64_t>(capped));
   }
 }
 
 Result<std::unique_ptr<HttpEndpoint>> HttpEndpoint::create(EventLoop& loop,
                                                            const std::string& listen) {
-  OUTRIDER_TRY(const ListenSocket socket, open_listen_socket(listen));
+  OUTRIDER_TRY(const int socket, open_listen_socket(listen));
   auto server = std::make_unique<Server>();
-  server->port = socket.port;
-  const auto seconds = [](std::chrono::seconds value) {
-    return static_cast<unsigned>(value.count());
-  };
   // From here the descriptor is the library's, also when the start fails.
   server->daemon.reset(MHD_start_daemon(
-      MHD_USE_EPOLL | MHD_USE_ERROR_LOG | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr,
-      &Server::on_request, server.get(), MHD_OPTION_EXTERNAL_LOGGER, &discard_library_log, nullptr,
-      MHD_OPTION_LISTEN_SOCKET, socket.fd, MHD_OPTION_CONNECTION_LIMIT,
-      kHttpConnectionsMax + kComing, MHD_OPTION_CONNECTION_TIMEOUT, seconds(kHttpIdleMax),
-      MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHttpConnectionBytesMax, MHD_OPTION_NOTIFY_CONNECTION,
-      &Server::on_connection, server.get(), MHD_OPTION_END));
+      MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr, &Server::on_request,
+      server.get(), MHD_OPTION_LISTEN_SOCKET, socket, MHD_OPTION_CONNECTION_LIMIT,
+      kHttpConnectionsMax + kComing, MHD_OPTION_CONNECTION_TIMEOUT,
+      static_cast<unsigned>(kHttpIdleMax.count()), MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+      kHttpConnectionBytesMax, MHD_OPTION_NOTIFY_CONNECTION, &Server::on_connection, server.get(),
+      MHD_OPTION_END));
   if (server->daemon == nullptr) {
     return fail(ErrorKind::fatal, "cannot start the web server on \"" + listen + "\"",
-                "raise the limits on open files and memory for this process and start it again");
+                "raise the process's limits on open files and memory; libmicrohttpd needs epoll");
   }
   const MHD_DaemonInfo* info = MHD_get_daemon_info(server->daemon.get(), MHD_DAEMON_INFO_EPOLL_FD);
-  if (info == nullptr || info->epoll_fd < 0) {
-    return fail(ErrorKind::fatal, "cannot start the web server on \"" + listen + "\": no epoll",
-                "install a libmicrohttpd that was built with epoll");
-  }
   server->watch = loop.watch(info->epoll_fd, true, false);
   return std::unique_ptr<HttpEndpoint>(new HttpEndpoint(std::move(server)));
 }
@@ -342,15 +295,14 @@ void HttpEndpoint::drive(Now now) {
 
 std::optional<MonoTime> HttpEndpoint::deadline() const {
   std::optional<MonoTime> due = server_->library_deadline;
-  for (const auto& entry : server_->open_since) {
-    due = earliest(due, entry.second + kHttpConnectionAgeMax);
-  }
   for (const auto& [connection, exchange] : server_->exchanges) {
-    if (exchange.awaited) due = earliest(due, server_->now.mono + kWaitingLook);
+    due = earliest(due, exchange.since + (exchange.awaited ? kWaitingLook : kHttpConnectionAgeMax));
   }
   return due;
 }
 
-std::uint16_t HttpEndpoint::port() const { return server_->port; }
+std::uint16_t HttpEndpoint::port() const {
+  return MHD_get_daemon_info(server_->daemon.get(), MHD_DAEMON_INFO_BIND_PORT)->port;
+}
 
 }  // namespace outrider

@@ -1,7 +1,6 @@
 #include "observe/listen_socket.h"
 
 #include <netdb.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -39,22 +38,6 @@ const char* hint_for(int error) {
 tl::unexpected<Error> cannot_listen(const std::string& listen, int error) {
   return fail(ErrorKind::configuration,
               "cannot listen on \"" + listen + "\": " + std::strerror(error), hint_for(error));
-}
-
-std::uint16_t bound_port(int fd) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof(address);
-  if (getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) {
-    return 0;
-  }
-  if (address.ss_family == AF_INET6) {
-    sockaddr_in6 v6{};
-    std::memcpy(&v6, &address, sizeof(v6));
-    return ntohs(v6.sin6_port);
-  }
-  sockaddr_in v4{};
-  std::memcpy(&v4, &address, sizeof(v4));
-  return ntohs(v4.sin_port);
 }
 
 /// The descriptor, or the negative error number.
@@ -97,7 +80,7 @@ Result<ListenAddress> parse_listen_address(const std::string& listen) {
   return address;
 }
 
-Result<ListenSocket> open_listen_socket(const std::string& listen) {
+Result<int> open_listen_socket(const std::string& listen) {
   OUTRIDER_TRY(const ListenAddress address, parse_listen_address(listen));
   addrinfo wanted{};
   wanted.ai_family = AF_UNSPEC;
@@ -118,7 +101,7 @@ Result<ListenSocket> open_listen_socket(const std::string& listen) {
   for (const addrinfo* candidate = found; candidate != nullptr; candidate = candidate->ai_next) {
     const int fd = try_listen(*candidate);
     if (fd >= 0) {
-      return ListenSocket{fd, bound_port(fd)};
+      return fd;
     }
     first_error = first_error == 0 ? -fd : first_error;
   }

@@ -4,7 +4,6 @@
 // name is looked up with getaddrinfo, which may block. Thread: before the loop turns.
 #pragma once
 
-#include <cstdint>
 #include <string>
 
 #include "outrider/base/result.h"
@@ -19,11 +18,7 @@ struct ListenAddress {
 /// "host:port", "[v6 address]:port" or ":port".
 Result<ListenAddress> parse_listen_address(const std::string& listen);
 
-struct ListenSocket {
-  int fd = -1;  ///< Listening, non-blocking; the caller closes it.
-  std::uint16_t port = 0;
-};
-
-Result<ListenSocket> open_listen_socket(const std::string& listen);
+/// The descriptor is listening and non-blocking; the caller closes it.
+Result<int> open_listen_socket(const std::string& listen);
 
 }  // namespace outrider
