@@ -166,16 +166,11 @@ Fault take(const Option& option, std::vector<HeaderColumn>& field, const Node& n
     std::string name = colon == std::string::npos ? "" : texts[i].substr(colon + 1);
     // Debezium writes column:placement:name:required, of which the last two are optional.
     const std::vector<std::string_view> parts = split_at(name, ':');
-    const std::string placement = folded_name(parts.front());
-    if (placement == "header") {
+    if (folded_name(parts.front()) == "header") {
       const bool has_flag = parts.size() == 3 && truth_of(parts.back());
       name = parts.size() == 1
                  ? ""
                  : join(std::vector(parts.begin() + 1, parts.end() - (has_flag ? 1 : 0)), ":");
-    } else if (parts.size() > 1 && (placement == "envelope" || placement == "partition")) {
-      return mismatch(
-          option, node.items[i], false,
-          "Debezium's placement \"" + placement + "\" needs its connector file (--debezium)");
     }
     headers.push_back({texts[i].substr(0, colon), std::move(name)});
   }

@@ -53,7 +53,8 @@ std::vector<Error> event_warnings(const Case& known) {
   add(skipped_messages_warning(known.facts.has_emit_message, known.source, known.outbox,
                                known.route));
   for (const HeaderColumn& each : known.outbox.headers) {
-    if (each.header != "envelope" && each.header != "partition") continue;
+    const std::string placement = each.header.substr(0, each.header.find(':'));
+    if (placement != "envelope" && placement != "partition") continue;
     add(transient("outbox.headers sends a header that is named \"" + each.header + "\"",
                   "Debezium's placement of that name needs its connector file (--debezium)"));
   }

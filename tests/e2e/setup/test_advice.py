@@ -231,3 +231,11 @@ def test_a_header_may_be_written_as_debezium_places_it(rig):
     (record,) = r.records(1)
     sent = [record.header(name) for name in ("eventType", "aggregate_type", "header")]
     assert sent == [b"made", b"order", b"k"]
+
+
+def test_other_placements_of_debezium_keep_working_with_a_warning(rig):
+    r = rig(over={"outbox": {"headers": ["event_type:envelope:type", "aggregate_id:partition"]}})
+    r.start().insert("1")
+    (record,) = r.records(1)
+    assert [record.header(name) for name in ("envelope:type", "partition")] == [b"made", b"k"]
+    assert r.relay.log_text().count("needs its connector file (--debezium)") == 2

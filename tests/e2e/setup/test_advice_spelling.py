@@ -75,12 +75,6 @@ def test_a_column_in_a_topic_leads_to_the_routed_value(check, option):
     check(FILE + "    route:\n      replacement: shop.${routedByValue}\n")
 
 
-@pytest.mark.parametrize("placement", ["envelope", "partition"])
-def test_other_placements_of_debezium_are_refused(check, placement):
-    flag = f"pipelines.0.outbox.headers=kind:{placement}:k"
-    assert "--debezium" in check(FILE, "--set", flag, code=EXIT_CONFIGURATION)
-
-
 def test_lines_may_end_in_cr(check):
     assert check(FILE.replace("\n", "\r")) == check(FILE.replace("\n", "\r\n")) == check(FILE)
 
