@@ -693,7 +693,8 @@ void add_commands(CLI::App& app, CommandLine& line) {
   });
 #endif
   CLI::App* listing = app.add_subcommand("options", "list the configuration's options");
-  const CLI::Option* all = listing->group(kDocumentation)->add_flag("--all", "also advanced ones");
+  const CLI::Option* all =
+      listing->group(kDocumentation)->add_flag("--all")->description("also advanced ones");
   listing->callback([all] { std::fputs(options_help(all->count() > 0).c_str(), stdout); });
   add_page(app, "config-docs", "print docs/reference/configuration.md", configuration_markdown);
   add_page(app, "metrics-docs", "print docs/reference/metrics.md", metrics_markdown);
