@@ -97,9 +97,11 @@ void FoundEvents::merge(const FoundEvents& other) {
     if (const auto known = find(each); known != events.rend()) {
       --known_ahead;
       next = std::max(next, events.rend() - known);
-      const std::string type = each.type.empty() ? known->type : each.type;
-      if (authority_of(each) >= authority_of(*known)) *known = each;
-      known->type = type;
+      EventAnswer lesser = each;
+      if (authority_of(each) >= authority_of(*known)) std::swap(*known, lesser);
+      for (const auto fact : {&EventAnswer::type, &EventAnswer::topic, &EventAnswer::time}) {
+        if (((*known).*fact).empty()) (*known).*fact = lesser.*fact;
+      }
       continue;
     }
     // A row that the relay has not read comes after all that it has.

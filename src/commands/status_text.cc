@@ -78,10 +78,11 @@ std::string counter_rows(const JsonDom& counters) {
                                               with_noun(counters["producer_restarts"], "time")));
 }
 
-std::string dead_letter_row(const JsonDom& letters) {
+std::string dead_letter_row(const JsonDom& letters, bool polled) {
   if (letters["place"].text() == "none") return status_row("dead letters", "none are kept");
-  std::string out = fmt::format("{} written to the {} since the start", letters["stored"].text(),
-                                letters["place"].text());
+  const std::string what =
+      polled ? "refusals noted in the outbox" : "written to the " + letters["place"].text();
+  std::string out = fmt::format("{} {} since the start", letters["stored"].text(), what);
   if (!letters["in_table"].text().empty()) {
     out += ", " + letters["in_table"].text() + " there at the last count";
   }
@@ -131,7 +132,8 @@ std::string problem_rows(const JsonDom& problems, const char* label, const char*
 
 std::string pipeline_rows(const JsonDom& pipeline) {
   return source_rows(pipeline) + backlog_rows(pipeline) + counter_rows(pipeline["counters"]) +
-         dead_letter_row(pipeline["dead_letters"]) + trouble_rows(pipeline) +
+         dead_letter_row(pipeline["dead_letters"], pipeline["mode"].text() == "polling") +
+         trouble_rows(pipeline) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
                       " in all; see outrider doctor") +
          problem_rows(pipeline["cleanup_blocked"], "clean-up", "clean-up",

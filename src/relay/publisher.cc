@@ -517,6 +517,9 @@ Result<bool> Publisher::answer(const TurnedDown& report, Now now) {
   if (is_retry(report.sequence)) {
     producer_.isolator.accepted(report.sequence);
     answers_->drop(report.sequence, now);
+    // The journal forgets the attempt, so that the event shows as a dead letter again.
+    EventJournal* const journal = ports_.journal;
+    if (journal != nullptr) journal->note(report.sequence, EventStage::none, {}, {}, now.wall);
     retry_rejected(error, now);
     return true;
   }

@@ -39,7 +39,8 @@ let search = null;          // The text, what was found by id and by key, and wh
 
 function letterButton(e) {
   const p = lastStatus.pipelines.find((each) => each.name === e.pipeline);
-  const stored = e.state === "dead_letter" || e.reason === "key_parked";
+  // Under polling, a row that waits behind a refused one has no dead letter of its own.
+  const stored = e.state === "dead_letter" || (e.reason === "key_parked" && p?.mode !== "polling");
   return !stored || p?.dead_letters.place !== "table" ? ""
     : button("Open", () => openLetter(e.pipeline, e.number ? { number: e.number } : { id: e.id }),
              { "aria-label": "Open the dead letter of event " + e.id });
@@ -78,13 +79,15 @@ function nothingView({ text, since, cause }) {
      ...(access.admin ? [] : [["Or for this key", trace("--key=")]])]);
 }
 function searchViews(s) {
-  const views = s.ofId.map((e) => answerView(e));
-  if (s.ofKey.length > 0) views.push(keyView(s));
+  // With serial ids, one number can be a key and also the id of another key's event.
+  const views = s.ofKey.length > 0 ? [keyView(s)] : [];
+  if (s.ofId.length > 0) views.push(make("h3", {}, "With the id ", userText(s.text, NAME_CHARS)));
+  views.push(...s.ofId.map((e) => answerView(e)));
   if (views.length === 0 && s.since) views.push(nothingView(s));
   views.push(...s.notes.map((note) => make("p", { class: "watch" }, userText(note, TEXT_CHARS))));
   if (s.table === "searching") {
     views.push(make("p", { class: "soft" }, "Searching the outbox table…"));
-  } else if (access.admin && s.ofId.length === 0) {
+  } else if (access.admin) {
     views.push(make("p", { class: "head soft" },
       button("Search the outbox table too", () => runSearch(s, true), { id: "search-table" }),
       s.table ? "It has been searched for this key." : "Without an index, that reads every row."));
@@ -121,7 +124,8 @@ async function runSearch(s, inTable = false) {
     s.notes = [...new Set([...gaps, ...s.tableGaps].map((gap) => "Not searched: " + gap.message))];
     if (ofKey.some((p) => p.more)) s.notes.push("The key has older events too.");
     s.since = ofKey.map((p) => p.complete_since).sort().at(-1);
-    s.cause = ofKey.find((p) => p.cause)?.cause;
+    s.cause = ofKey.filter((p) => p.cause).map((p) =>
+      ofKey.length > 1 ? `If it is for pipeline ${p.name}: ${p.cause}` : p.cause).join(" ");
   } catch (error) {
     if (turn !== s.turn) return;
     s.notes = ["The search failed: " + error.message];

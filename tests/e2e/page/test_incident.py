@@ -70,6 +70,36 @@ def test_order_17_is_found_explained_retried_and_delivered(postgres, kafka, brow
         assert all(url.startswith((shop.url, "data:", "about:")) for url in browser.requests)
 
 
+def test_a_retry_that_is_refused_again_leaves_a_dead_letter(shop):
+    shop.restart(admin_token=ADMIN)
+    event = shop.emit("17", "OrderPlaced", REFUSED)
+    number = shop.letter_of(event)
+
+    def retry_and_trace():
+        assert shop.command("dead-letters.retry", ADMIN, number=number)[0] == 200
+        answers = [
+            shop.command("trace", **asked)[1][-1] for asked in ({"key": "17"}, {"id": event})
+        ]
+        return [[e["state"] for e in one["result"]["pipelines"][0]["events"]] for one in answers]
+
+    assert retry_and_trace() == [["dead_letter"]] * 2
+    shop.mend()
+    assert retry_and_trace() == [["delivered"]] * 2
+
+
+def test_a_key_that_is_also_another_events_id_comes_first(shop, browser):
+    shop.restart(admin_token=ADMIN)
+    both = shop.emit("18", "OrderPlaced", REFUSED)
+    shop.letter_of(both)
+    shop.emit(both, "OrderPaid", "paid")
+    wait_until(shop.arrived, PATIENCE_S, "the event", 0.1)
+    shop.open_page(browser, ADMIN)
+    enter(browser, "#event-id", both)
+    click(browser, "#search-table")
+    of_key, of_id = browser.wait_text(FOUND, "has been searched", PATIENCE_S).split("With the id")
+    assert (states(of_key), states(of_id)) == (["delivered"], ["dead letter"])
+
+
 def test_discard_asks_first_and_a_pause_holds_events_back(shop, browser):
     shop.restart(token=READER, admin_token=ADMIN)
     key = "customer-4711"
@@ -196,6 +226,10 @@ def test_polled_rows_and_parked_keys_are_retried_too(postgres, browser, values, 
         shop.open_page(browser, ADMIN)
         enter(browser, "#event-id", "17")
         browser.wait_text(FOUND, "✖ dead letter", PATIENCE_S)
+        click(browser, "#search-table")
+        found = browser.wait_text(FOUND, "has been searched", PATIENCE_S)
+        assert states(found) == ["dead letter", "waiting"]
+        assert found.count("Open") == (1 if shop.setup.polls else 2)
         click(browser, FOUND + " td button")
         browser.wait_text("#letter-content pre", REFUSED)
         shop.mend()
