@@ -99,8 +99,11 @@ def test_the_flags_for_the_table_of_each_framework_relay_its_event(starter):
     own = """CREATE TABLE my_outbox (event_id uuid PRIMARY KEY, topic text, "Key" text, body text);
       -- An event:
       INSERT INTO my_outbox VALUES (gen_random_uuid(), 'placed', '17', '{"total":4990}')"""
+    queue = """CREATE TABLE event_queue (seq bigserial PRIMARY KEY, kind text, body jsonb);
+      -- An event:
+      INSERT INTO event_queue (kind, body) VALUES ('placed', '{"total":4990}')"""
     dsn = starter.cluster.dsn(starter.database)
-    for number, script in enumerate([own, *(each["sql"] for each in recipes().values())]):
+    for number, script in enumerate([own, queue, *(each["sql"] for each in recipes().values())]):
         table, event = script.split("-- An event:")
         starter.sql(table.partition("CREATE PUBLICATION")[0])
         file = starter.file.with_name(f"{number}.yaml")
