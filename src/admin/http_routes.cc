@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "admin/control_status.h"
+#include "admin/status_fault.h"
 #include "admin/status_page.h"
 #include "admin/table_problems.h"
 #include "outrider/base/hex.h"
@@ -22,8 +23,6 @@ constexpr std::chrono::minutes kRepeatInterval{1};
 constexpr std::chrono::milliseconds kSampleInterval{950};
 /// All pipelines share this limit, so with hundreds of them the graphs are shorter.
 constexpr std::size_t kGraphPointsMax = 30'000;
-/// Probes put the line into their own logs and events. /status has the whole text.
-constexpr std::size_t kUnreadyLineBytesMax = 200;
 
 HttpResponse json_response(const Result<std::string>& json) {
   return json ? HttpResponse{200, "application/json", *json + "\n"}
@@ -244,13 +243,9 @@ HttpResponse HttpRoutes::readyz(bool any) const {
     const Pipeline::Readiness readiness = each.pipeline->readiness();
     ready += readiness.ready ? 1 : 0;
     const std::string& name = each.pipeline->name();
-    // The cause is cut short, but a part of a hint would be of no use.
-    const std::string line = name + ": not ready: " + readiness.reason;
-    const std::size_t hint = std::min(line.find("; hint: "), line.size());
     body += readiness.ready ? name + ": ready: " + readiness.reason +
                                   table_problem_words(each.pipeline->current().table_problems())
-                            : one_line_of(line.substr(0, hint), kUnreadyLineBytesMax) +
-                                  one_line_of(line.substr(hint), line.size());
+                            : unready_line(*each.pipeline);
     body += '\n';
   }
   const bool enough = any ? ready > 0 : ready == watched_.size();

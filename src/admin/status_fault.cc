@@ -5,6 +5,7 @@
 
 #include "admin/fault.h"
 #include "admin/letter_jobs.h"
+#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {
@@ -91,6 +92,18 @@ std::string unready_cause(const SupervisedPipeline& supervised) {
   const FaultFacts facts = fault_facts(supervised, Now{});
   const std::optional<PipelineFault> fault = facts.ready ? std::nullopt : explain_fault(facts);
   return fault ? fault->cause + ". To do: " + fault->remedy : std::string();
+}
+
+// A long line loses its hint, since a part of one could mislead, and then the end of its cause.
+std::string unready_line(const SupervisedPipeline& supervised) {
+  constexpr std::size_t kBytesMax = 200;
+  const FaultFacts facts = fault_facts(supervised, Now{});
+  std::string line = facts.pipeline + ": not ready: " + facts.reason;
+  if (line.size() > kBytesMax) line.resize(std::min(line.find("; hint: "), line.size()));
+  const std::string code = explain_fault(facts).value_or(PipelineFault()).code;
+  const bool cuts_code = !code.empty() && one_line_of(line, kBytesMax).find(code) == line.npos;
+  const std::string end = cuts_code ? one_line_of(" (" + code + ")", kBytesMax / 2) : "";
+  return one_line_of(line, kBytesMax - end.size()) + end;
 }
 
 void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now now, bool exiting) {

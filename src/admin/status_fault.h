@@ -12,6 +12,9 @@ namespace outrider {
 /// Returns why the pipeline is not ready, and what to do; empty if it is ready.
 std::string unready_cause(const SupervisedPipeline& supervised);
 
+/// Returns the line of /readyz for a pipeline that is not ready. Probes log it, so it is short.
+std::string unready_line(const SupervisedPipeline& supervised);
+
 /// Writes the JSON members `message`, `detail` and `fault`. If the process is `exiting`, the remedy
 /// does not suggest `outrider restart`.
 void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now now,
