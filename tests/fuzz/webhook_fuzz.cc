@@ -79,7 +79,8 @@ void as_record(const std::string& text, WebhookAccess access) {
         ++own;
       }
     }
-    OUTRIDER_CHECK(own == 4, "a row adds nothing to Expect, Content-Type, the id and the time");
+    const std::size_t expected = parts.front().size() < 1'024 ? 3 : 4;
+    OUTRIDER_CHECK(own == expected, "a row adds nothing to Content-Type, id, time and Expect");
   }
   access.config.batch_events_max = 2;
   const std::string body(composer.compose(twice, access, {}).body);
