@@ -60,6 +60,8 @@ class TraceJob final : public LetterJob {
   }
 
   bool step(bool at_place, Now now) override {
+    // Clients that leave are not counted against any limit, so their jobs must not queue up.
+    if (!server_.is_open(session_)) wants_letters_ = false;
     if (at_place) read_letters(now);
     if (wants_letters_ && now.mono >= began_.mono + request_->timeout) {
       wants_letters_ = false;
@@ -92,7 +94,7 @@ class TraceJob final : public LetterJob {
       const std::optional<std::vector<StoredLetter>> page = target_.letters()->take_fetched();
       fetching_ = !page;
       if (!page || !wants_letters_) return;
-      wants_letters_ = !page->empty() && server_.is_open(session_);
+      wants_letters_ = !page->empty();
       for (const StoredLetter& letter : *page) add_letter(letter);
       stored_.keep_newest();
     }

@@ -159,6 +159,27 @@ def test_a_search_that_is_slow_or_denied_says_so_and_delays_nothing(traced):
     assert PRIVATE not in s.relay.log_text()
 
 
+def test_searches_whose_clients_have_left_do_not_queue_up(traced):
+    s = traced()
+    s.expect_delivered(s.emit(), source="relay")
+    wait_until(lambda: gaps(ask(s, key=KEY)) == [], PATIENCE_S, "the dead letters")
+    abandoned = 200
+    with contextlib.closing(psycopg2.connect(s.dsn())) as holder:
+        holder.cursor().execute("LOCK TABLE outrider.dead_letters")
+        for _ in range(abandoned):
+            with asking(s, key=KEY, timeout_s="600"):
+                # This answer shows that the relay has taken the request before it.
+                assert ask(s, key="")["kind"] == "configuration"
+    assert gaps(ask(s, key=KEY, timeout_s="600")) == []
+    # A session reports its scans when it ends, at the latest.
+    s.relay.stop()
+    sessions = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND {}"
+    relays = sessions.format("starts_with(application_name, 'outrider')")
+    wait_until(lambda: s.sql(relays) == [], PATIENCE_S, "the relay's sessions to end")
+    scans = "SELECT seq_scan + idx_scan FROM pg_stat_user_tables WHERE relname = 'dead_letters'"
+    assert s.sql(scans)[0][0] < abandoned / 2
+
+
 @pytest.mark.parametrize(
     ("column", "key", "source"),
     [("bigint", "17", "polling"), ("uuid", "0a0b0c0d-0000-4000-8000-00000000000f", "pgoutput")],
