@@ -23,11 +23,7 @@ constexpr std::int64_t kSecondsMax = 10LL * 365 * 24 * 3600;
 /// Past this a status is answered with what was last seen of the configuration file.
 constexpr std::chrono::seconds kFileLookWait{2};
 
-struct CommandRow {
-  std::string_view name;
-  LetterCommand command;
-};
-
+using CommandRow = std::pair<std::string_view, LetterCommand>;
 constexpr std::array<CommandRow, 5> kLetterCommands = {{
     {"dead-letters.list", LetterCommand::list},
     {"dead-letters.show", LetterCommand::show},
@@ -98,8 +94,8 @@ Result<> take_filter(DeadLetterFilter& filter, const std::string& name,
 }  // namespace
 
 std::optional<LetterCommand> letter_command_of(std::string_view name) {
-  const auto* row = std::ranges::find(kLetterCommands, name, &CommandRow::name);
-  return row == kLetterCommands.end() ? std::nullopt : std::optional(row->command);
+  const auto* row = std::ranges::find(kLetterCommands, name, &CommandRow::first);
+  return row == kLetterCommands.end() ? std::nullopt : std::optional(row->second);
 }
 
 Result<LogLevel> log_level_of(const ControlArguments& arguments) {

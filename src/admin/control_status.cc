@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "admin/reload_job.h"
 #include "admin/status_fault.h"
@@ -14,13 +15,8 @@
 namespace outrider {
 namespace {
 
-struct CounterRow {
-  const char* name;
-  std::uint64_t RelayCounters::*member;
-};
-
 /// The names are those of the metrics without prefix and suffix.
-constexpr CounterRow kCounters[] = {
+constexpr std::pair<const char*, std::uint64_t RelayCounters::*> kCounters[] = {
     {"events_published", &RelayCounters::acknowledged},
     {"events_produced", &RelayCounters::events},
     {"events_failed", &RelayCounters::refused},
@@ -130,8 +126,8 @@ void PipelineTarget::append_snapshot(JsonWriter& json) const {
 
 void PipelineTarget::append_counters(JsonWriter& json) const {
   json.name("counters").open_object();
-  for (const CounterRow& row : kCounters) {
-    json.name(row.name).number(current().relay().counters().*row.member);
+  for (const auto& [label, member] : kCounters) {
+    json.name(label).number(current().relay().counters().*member);
   }
   json.close_object();
 }

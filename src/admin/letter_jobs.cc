@@ -25,325 +25,6 @@ constexpr std::chrono::seconds kStartPatience{3};
 constexpr char kRetryRunningHint[] =
     "try again when it has finished; outrider status shows whether it waits for the broker";
 
-/// The letters of a filter, one after the other, read in batches.
-class LetterCursor {
- public:
-  enum class State : std::uint8_t { waiting, letter, end };
-
-  LetterCursor(DeadLetterReader& place, const LetterOrder& order)
-      : place_(place), filter_(order.filter), after_(order.after) {
-    filter_.without_content = order.command != LetterCommand::show;
-    if (order.limit > 0) {
-      filter_.examined_max = kPageExaminedMax;
-      // One more than a page tells whether another page follows.
-      count_ = std::min(kBatch, static_cast<std::uint32_t>(order.limit) + 1);
-    }
-  }
-
-  /// Whether current() is a letter, the end is reached, or the table has not answered yet.
-  State look(Now now) {
-    if (next_ < batch_.size()) {
-      return State::letter;
-    }
-    if (end_) {
-      return State::end;
-    }
-    if (!reading_) {
-      reading_ = true;
-      place_.fetch(filter_, after_, count_, now);
-    }
-    std::optional<std::vector<StoredLetter>> letters = place_.take_fetched();
-    if (!letters) {
-      return State::waiting;
-    }
-    reading_ = false;
-    batch_ = std::move(*letters);
-    next_ = 0;
-    end_ = batch_.empty();
-    return end_ ? State::end : State::letter;
-  }
-  const StoredLetter& current() const { return batch_[next_]; }
-  void step() {
-    after_ = batch_[next_].number;
-    ++next_;
-  }
-  std::int64_t after() const { return after_; }
-  /// A fetch is under way; until it is answered no other may begin.
-  bool reading() const { return reading_; }
-  void take_rest() { reading_ = reading_ && !place_.take_fetched(); }
-
- private:
-  DeadLetterReader& place_;
-  DeadLetterFilter filter_;
-  std::vector<StoredLetter> batch_;
-  std::size_t next_ = 0;
-  std::int64_t after_;
-  std::uint32_t count_ = kBatch;
-  bool reading_ = false;
-  bool end_ = false;
-};
-
-/// What list, discard and retry have in common: client, cursor, progress once a second.
-class BaseJob : public LetterJob {
- public:
-  BaseJob(ControlServer& server, std::uint64_t session, ControlTarget& target, LetterOrder order,
-          Now now)
-      : LetterJob(server, session, now),
-        target_(target),
-        order_(std::move(order)),
-        cursor_(*target.letters(), order_) {}
-
-  bool step(bool at_place, Now now) final {
-    if (!server_.is_open(session_)) {
-      cursor_.take_rest();
-      return !cursor_.reading();
-    }
-    if (at_place) {
-      advance(now);
-    }
-    tell_progress(now, [&](JsonWriter& json) {
-      progress(json);
-      std::string reason = at_place ? wait_reason() : BaseJob::wait_reason();
-      if (!at_place && reason.empty()) {
-        reason = "another command is reading the dead letters";
-      }
-      if (!reason.empty()) {
-        json.name("waiting").text(reason);
-      }
-    });
-    return !server_.is_open(session_) && !cursor_.reading();
-  }
-
-  bool reads() const override { return true; }
-
- protected:
-  virtual void advance(Now now) = 0;
-  virtual void progress(JsonWriter& json) const = 0;
-  virtual std::string wait_reason() { return describe(target_.letters()->trouble()); }
-
-  void write_row(const StoredLetter& letter, bool whole) {
-    JsonWriter json;
-    json.open_object().name("row");
-    append_letter(json, letter, whole, static_cast<std::size_t>(order_.bytes_max));
-    server_.write_line(session_, json.close_object().json());
-  }
-
-  ControlTarget& target_;
-  const LetterOrder order_;
-  LetterCursor cursor_;
-};
-
-/// list, show, and --dry-run of the others.
-class ListJob final : public BaseJob {
- public:
-  using BaseJob::BaseJob;
-
- private:
-  void advance(Now now) override {
-    while (server_.has_room(session_)) {
-      const LetterCursor::State state = cursor_.look(now);
-      if (state == LetterCursor::State::waiting) return;
-      if (state == LetterCursor::State::end) return finish(false);
-      if (order_.limit > 0 && matched_ == order_.limit) return finish(true);
-      const StoredLetter& letter = cursor_.current();
-      cursor_.step();
-      if (!letter.matches) return finish(true);
-      write_row(letter, order_.command == LetterCommand::show);
-      ++matched_;
-    }
-  }
-  void finish(bool more) {
-    finish_with([&](JsonWriter& json) {
-      json.name("matched").number(matched_).name("dry_run").boolean(order_.dry_run);
-      if (more) json.name("next").number(cursor_.after());
-    });
-  }
-  void progress(JsonWriter& json) const override { json.name("matched").number(matched_); }
-
-  std::int64_t matched_ = 0;
-};
-
-class DiscardJob final : public BaseJob {
- public:
-  using BaseJob::BaseJob;
-  ~DiscardJob() override {
-    if (holds_) {
-      target_.hold_retries(false);
-    }
-  }
-
- private:
-  void advance(Now now) override {
-    // The core's retry and a removal of the same letter must not cross.
-    if (discarded_ == 0 && target_.retry_progress().running) {
-      fail_with({ErrorKind::transient, "a retry is running", kRetryRunningHint, {}});
-      return;
-    }
-    DeadLetterReader& place = *target_.letters();
-    holds_ = true;
-    // A letter that was just delivered is in the table until its outcome is written.
-    if (!target_.hold_retries(true) || (discarded_ == 0 && place.unresolved() > 0)) {
-      return;
-    }
-    while (!all_read_ && place.unresolved() < kUnresolvedMax) {
-      const LetterCursor::State state = cursor_.look(now);
-      if (state == LetterCursor::State::waiting) {
-        return;
-      }
-      if (state == LetterCursor::State::end) {
-        all_read_ = true;
-        break;
-      }
-      place.discard(cursor_.current().number, now);
-      cursor_.step();
-      ++discarded_;
-    }
-    if (all_read_ && place.unresolved() == 0) {
-      finish_with([this](JsonWriter& json) {
-        json.name("matched").number(discarded_).name("discarded").number(discarded_);
-      });
-    }
-  }
-  void progress(JsonWriter& json) const override { json.name("discarded").number(discarded_); }
-
-  std::uint64_t discarded_ = 0;
-  bool all_read_ = false;
-  bool holds_ = false;
-};
-
-/// retry and release: count what is meant, then let the core send it.
-class RetryJob final : public BaseJob {
- public:
-  using BaseJob::BaseJob;
-  bool reads() const override { return !started_; }
-
- private:
-  bool releases() const { return order_.command == LetterCommand::release; }
-
-  void advance(Now now) override {
-    if (!counted_) {
-      count(now);
-    }
-    if (counted_ && !started_ && server_.is_open(session_)) {
-      start(now);
-    }
-    if (started_) {
-      follow();
-    }
-  }
-
-  std::string wait_reason() override {
-    std::string trouble = BaseJob::wait_reason();
-    const RetryProgress progress = target_.retry_progress();
-    const std::uint64_t done = progress.delivered + progress.refused + progress.queued;
-    if (!trouble.empty() || !started_ || std::exchange(reported_, done) != done) {
-      return trouble;
-    }
-    const ControlTarget::Health health = target_.health();
-    return health.ready ? "the retry has not been acknowledged yet" : health.cause;
-  }
-
-  void count(Now now) {
-    while (matched_ < kCountMax) {
-      const LetterCursor::State state = cursor_.look(now);
-      if (state == LetterCursor::State::waiting) {
-        return;
-      }
-      if (state == LetterCursor::State::end) {
-        exact_ = true;
-        break;
-      }
-      cursor_.step();
-      ++matched_;
-    }
-    counted_ = true;
-  }
-
-  void start(Now now) {
-    if (matched_ == 0 && !releases()) {
-      finish_with([](JsonWriter& json) { json.name("matched").number(std::uint64_t{0}); });
-      return;
-    }
-    give_up_at_ = give_up_at_.value_or(now.mono + kStartPatience);
-    started_ = target_.start_retry({order_.filter, order_.topic, releases()});
-    // One letter that an automatic retry has on its way is soon done; a whole run is not.
-    if (!started_ && now.mono >= *give_up_at_) {
-      fail_with({ErrorKind::transient, "another retry is running", kRetryRunningHint, {}});
-    }
-  }
-
-  void follow() {
-    const RetryProgress now_at = target_.retry_progress();
-    if (now_at.running) {
-      return;
-    }
-    if (now_at.error) {
-      Error error = *now_at.error;
-      if (now_at.delivered + now_at.refused > 0) {
-        error.message += "; of the other dead letters " + std::to_string(now_at.delivered) +
-                         " were delivered and " + std::to_string(now_at.refused) + " refused again";
-      }
-      fail_with(error);
-      return;
-    }
-    finish_with([&](JsonWriter& json) {
-      matched(json);
-      counts(json, now_at);
-      refusals(json, now_at);
-    });
-  }
-
-  static void refusals(JsonWriter& json, const RetryProgress& progress) {
-    if (progress.refusals.empty()) {
-      return;
-    }
-    json.name("refusals").open_array();
-    for (const auto& [number, event_id, error] : progress.refusals) {
-      json.open_object().name("number").number(number).name("event_id").text(event_id);
-      json.name("code").text(error.code).name("message").text(error.message);
-      json.name("hint").text(error.hint).close_object();
-    }
-    json.close_array();
-  }
-
-  void matched(JsonWriter& json) const {
-    json.name("matched").number(matched_).name("matched_exactly").boolean(exact_);
-  }
-
-  static void counts(JsonWriter& json, const RetryProgress& progress) {
-    json.name("sent").number(progress.delivered + progress.refused + progress.skipped);
-    json.name("delivered").number(progress.delivered);
-    json.name("refused").number(progress.refused);
-    json.name("skipped").number(progress.skipped);
-    if (progress.queued > 0) {
-      json.name("queued").number(progress.queued);
-    }
-  }
-
-  void progress(JsonWriter& json) const override {
-    matched(json);
-    if (started_) {
-      counts(json, target_.retry_progress());
-    }
-  }
-
-  std::uint64_t matched_ = 0;
-  std::uint64_t reported_ = 0;  ///< Dead letters that were done at the last progress line.
-  bool exact_ = false;  ///< Counted to the end.
-  bool counted_ = false;
-  bool started_ = false;
-  std::optional<MonoTime> give_up_at_;
-};
-
-}  // namespace
-
-std::string time_text(WallTime time) {
-  const auto ms = std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch());
-  return rfc3339_text(ms.count()).value_or("");
-}
-
-namespace {
-
 /// {"text": …} or {"hex": …}, or null. A value that is cut has its whole `size` too.
 void append_bytes(JsonWriter& json, std::optional<std::string_view> bytes, std::size_t most) {
   if (!bytes) {
@@ -418,8 +99,8 @@ void append_content(JsonWriter& json, const StoredLetter& letter, std::size_t mo
   json.close_array();
 }
 
-}  // namespace
-
+/// One letter as JSON; `whole`: with key, payload, headers and the columns as they came, each cut
+/// to `bytes_max` unless that is 0.
 void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
                    std::size_t bytes_max) {
   json.open_object().name("number").number(letter.number);
@@ -442,6 +123,282 @@ void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
     append_content(json, letter, bytes_max);
   }
   json.close_object();
+}
+
+/// The letters of a filter, one after the other, read in batches.
+class LetterCursor {
+ public:
+  LetterCursor(DeadLetterReader& place, const LetterOrder& order)
+      : place_(place), filter_(order.filter), after_(order.after) {
+    filter_.without_content = order.command != LetterCommand::show;
+    if (order.limit > 0) {
+      filter_.examined_max = kPageExaminedMax;
+      // One more than a page tells whether another page follows.
+      count_ = std::min(kBatch, static_cast<std::uint32_t>(order.limit) + 1);
+    }
+  }
+
+  /// Null at the end, and while the table has not answered. Valid until the next call.
+  const StoredLetter* next(Now now) {
+    if (next_ == batch_.size() && !end_) {
+      if (!std::exchange(reading_, true)) place_.fetch(filter_, after_, count_, now);
+      std::optional<std::vector<StoredLetter>> letters = place_.take_fetched();
+      if (!letters) return nullptr;
+      reading_ = false;
+      batch_ = std::move(*letters);
+      next_ = 0;
+      end_ = batch_.empty();
+    }
+    if (end_) return nullptr;
+    after_ = batch_[next_].number;
+    return &batch_[next_++];
+  }
+  bool ended() const { return end_; }
+  std::int64_t after() const { return after_; }
+  /// A fetch is under way; until it is answered no other may begin.
+  bool reading() const { return reading_; }
+  void take_rest() { reading_ = reading_ && !place_.take_fetched(); }
+
+ private:
+  DeadLetterReader& place_;
+  DeadLetterFilter filter_;
+  std::vector<StoredLetter> batch_;
+  std::size_t next_ = 0;
+  std::int64_t after_;
+  std::uint32_t count_ = kBatch;
+  bool reading_ = false;
+  bool end_ = false;
+};
+
+/// What list, discard and retry have in common: client, cursor, progress once a second.
+class BaseJob : public LetterJob {
+ public:
+  BaseJob(ControlServer& server, std::uint64_t session, ControlTarget& target, LetterOrder order,
+          Now now)
+      : LetterJob(server, session, now),
+        target_(target),
+        order_(std::move(order)),
+        cursor_(*target.letters(), order_) {}
+
+  bool step(bool at_place, Now now) final {
+    if (!server_.is_open(session_)) {
+      cursor_.take_rest();
+      return !cursor_.reading();
+    }
+    if (at_place) {
+      advance(now);
+    }
+    tell_progress(now, [&](JsonWriter& json) {
+      progress(json);
+      std::string reason = at_place ? wait_reason() : BaseJob::wait_reason();
+      if (!at_place && reason.empty()) {
+        reason = "another command is reading the dead letters";
+      }
+      if (!reason.empty()) {
+        json.name("waiting").text(reason);
+      }
+    });
+    return !server_.is_open(session_) && !cursor_.reading();
+  }
+
+  bool reads() const override { return true; }
+
+ protected:
+  virtual void advance(Now now) = 0;
+  virtual void progress(JsonWriter& json) const = 0;
+  virtual std::string wait_reason() { return describe(target_.letters()->trouble()); }
+
+  ControlTarget& target_;
+  const LetterOrder order_;
+  LetterCursor cursor_;
+};
+
+/// list, show, and --dry-run of the others.
+class ListJob final : public BaseJob {
+ public:
+  using BaseJob::BaseJob;
+
+ private:
+  void advance(Now now) override {
+    while (server_.has_room(session_)) {
+      const std::int64_t before = cursor_.after();
+      const StoredLetter* letter = cursor_.next(now);
+      if (cursor_.ended()) return finish(std::nullopt);
+      if (letter == nullptr) return;
+      if (order_.limit > 0 && matched_ == order_.limit) return finish(before);
+      if (!letter->matches) return finish(letter->number);
+      write_row(*letter);
+      ++matched_;
+    }
+  }
+  void write_row(const StoredLetter& letter) {
+    JsonWriter json;
+    json.open_object().name("row");
+    append_letter(json, letter, order_.command == LetterCommand::show,
+                  static_cast<std::size_t>(order_.bytes_max));
+    server_.write_line(session_, json.close_object().json());
+  }
+  void finish(std::optional<std::int64_t> next) {
+    finish_with([&](JsonWriter& json) {
+      json.name("matched").number(matched_).name("dry_run").boolean(order_.dry_run);
+      if (next) json.name("next").number(*next);
+    });
+  }
+  void progress(JsonWriter& json) const override { json.name("matched").number(matched_); }
+
+  std::int64_t matched_ = 0;
+};
+
+class DiscardJob final : public BaseJob {
+ public:
+  using BaseJob::BaseJob;
+  ~DiscardJob() override {
+    if (holds_) {
+      target_.hold_retries(false);
+    }
+  }
+
+ private:
+  void advance(Now now) override {
+    // The core's retry and a removal of the same letter must not cross.
+    if (discarded_ == 0 && target_.retry_progress().running) {
+      fail_with({ErrorKind::transient, "a retry is running", kRetryRunningHint, {}});
+      return;
+    }
+    DeadLetterReader& place = *target_.letters();
+    holds_ = true;
+    // A letter that was just delivered is in the table until its outcome is written.
+    if (!target_.hold_retries(true) || (discarded_ == 0 && place.unresolved() > 0)) {
+      return;
+    }
+    while (place.unresolved() < kUnresolvedMax) {
+      const StoredLetter* letter = cursor_.next(now);
+      if (letter == nullptr) break;
+      place.discard(letter->number, now);
+      ++discarded_;
+    }
+    if (cursor_.ended() && place.unresolved() == 0) {
+      finish_with([this](JsonWriter& json) {
+        json.name("matched").number(discarded_).name("discarded").number(discarded_);
+      });
+    }
+  }
+  void progress(JsonWriter& json) const override { json.name("discarded").number(discarded_); }
+
+  std::uint64_t discarded_ = 0;
+  bool holds_ = false;
+};
+
+/// retry and release: count what is meant, then let the core send it.
+class RetryJob final : public BaseJob {
+ public:
+  using BaseJob::BaseJob;
+  bool reads() const override { return !started_; }
+
+ private:
+  bool releases() const { return order_.command == LetterCommand::release; }
+
+  void advance(Now now) override {
+    while (matched_ < kCountMax && cursor_.next(now) != nullptr) ++matched_;
+    const bool counted = matched_ == kCountMax || cursor_.ended();
+    if (counted && !started_ && server_.is_open(session_)) {
+      start(now);
+    }
+    if (started_) {
+      follow();
+    }
+  }
+
+  std::string wait_reason() override {
+    std::string trouble = BaseJob::wait_reason();
+    const RetryProgress progress = target_.retry_progress();
+    const std::uint64_t done = progress.delivered + progress.refused + progress.queued;
+    if (!trouble.empty() || !started_ || std::exchange(reported_, done) != done) {
+      return trouble;
+    }
+    const ControlTarget::Health health = target_.health();
+    return health.ready ? "the retry has not been acknowledged yet" : health.cause;
+  }
+
+  void start(Now now) {
+    if (matched_ == 0 && !releases()) {
+      finish_with([](JsonWriter& json) { json.name("matched").number(std::uint64_t{0}); });
+      return;
+    }
+    give_up_at_ = give_up_at_.value_or(now.mono + kStartPatience);
+    started_ = target_.start_retry({order_.filter, order_.topic, releases()});
+    // One letter that an automatic retry has on its way is soon done; a whole run is not.
+    if (!started_ && now.mono >= *give_up_at_) {
+      fail_with({ErrorKind::transient, "another retry is running", kRetryRunningHint, {}});
+    }
+  }
+
+  void follow() {
+    const RetryProgress now_at = target_.retry_progress();
+    if (now_at.running) {
+      return;
+    }
+    if (now_at.error) {
+      Error error = *now_at.error;
+      if (now_at.delivered + now_at.refused > 0) {
+        error.message += "; of the other dead letters " + std::to_string(now_at.delivered) +
+                         " were delivered and " + std::to_string(now_at.refused) + " refused again";
+      }
+      fail_with(error);
+      return;
+    }
+    finish_with([&](JsonWriter& json) {
+      matched(json);
+      counts(json, now_at);
+      refusals(json, now_at);
+    });
+  }
+
+  static void refusals(JsonWriter& json, const RetryProgress& progress) {
+    if (progress.refusals.empty()) {
+      return;
+    }
+    json.name("refusals").open_array();
+    for (const auto& [number, event_id, error] : progress.refusals) {
+      json.open_object().name("number").number(number).name("event_id").text(event_id);
+      json.name("code").text(error.code).name("message").text(error.message);
+      json.name("hint").text(error.hint).close_object();
+    }
+    json.close_array();
+  }
+
+  void matched(JsonWriter& json) const {
+    json.name("matched").number(matched_).name("matched_exactly").boolean(cursor_.ended());
+  }
+
+  static void counts(JsonWriter& json, const RetryProgress& progress) {
+    json.name("sent").number(progress.delivered + progress.refused + progress.skipped);
+    json.name("delivered").number(progress.delivered);
+    json.name("refused").number(progress.refused);
+    json.name("skipped").number(progress.skipped);
+    if (progress.queued > 0) {
+      json.name("queued").number(progress.queued);
+    }
+  }
+
+  void progress(JsonWriter& json) const override {
+    matched(json);
+    if (started_) {
+      counts(json, target_.retry_progress());
+    }
+  }
+
+  std::uint64_t matched_ = 0;
+  std::uint64_t reported_ = 0;  ///< Dead letters that were done at the last progress line.
+  bool started_ = false;
+  std::optional<MonoTime> give_up_at_;
+};
+
+}  // namespace
+
+std::string time_text(WallTime time) {
+  const auto ms = std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch());
+  return rfc3339_text(ms.count()).value_or("");
 }
 
 std::unique_ptr<LetterJob> make_letter_job(ControlServer& server, std::uint64_t session,

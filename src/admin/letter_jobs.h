@@ -81,9 +81,4 @@ std::unique_ptr<LetterJob> make_letter_job(ControlServer& server, std::uint64_t 
 /// "2026-02-03T04:05:06.789Z"
 std::string time_text(WallTime time);
 
-/// One letter as JSON; `whole`: with key, payload, headers and the columns as they came, each cut
-/// to `bytes_max` unless that is 0.
-void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
-                   std::size_t bytes_max = 0);
-
 }  // namespace outrider

@@ -5,6 +5,8 @@
 #include <chrono>
 #include <utility>
 
+#include "outrider/base/exit_code.h"
+
 namespace outrider {
 namespace {
 
@@ -34,50 +36,9 @@ void append_reloaded(JsonWriter& json, const ReloadedPipeline& pipeline) {
   json.close_object();
 }
 
-std::string reload_result_line(const ReloadReport& report) {
-  JsonWriter json;
-  json.open_object().name("result").open_object().name("file").text(report.file);
-  json.name("pipelines").open_array();
-  for (const ReloadedPipeline& pipeline : report.pipelines) {
-    append_reloaded(json, pipeline);
-  }
-  json.close_array();
-  append_process_changes(json, report.process);
-  append_texts(json, "warnings", report.warnings);
-  json.name("exit_code").number(std::int64_t{reload_exit_code(report)});
-  return json.close_object().close_object().json();
-}
-
-class ReloadJob final : public LetterJob {
- public:
-  ReloadJob(ControlServer& server, std::uint64_t session,
-            std::shared_ptr<const ReloadReport> report, Now now)
-      : LetterJob(server, session, now), report_(std::move(report)) {}
-
-  bool step(bool /*at_place*/, Now now) override {
-    if (!server_.is_open(session_)) {
-      return true;
-    }
-    if (report_->done) {
-      const std::optional<Error>& error = report_->error;
-      server_.finish(session_, error ? control_error_line(*error) : reload_result_line(*report_));
-      return true;
-    }
-    tell_progress(now, [this](JsonWriter& json) { json.name("waiting").text(report_->waiting); });
-    return false;
-  }
-
- private:
-  const std::shared_ptr<const ReloadReport> report_;
-};
-
-}  // namespace
-
-std::unique_ptr<LetterJob> make_reload_job(ControlServer& server, std::uint64_t session,
-                                           std::shared_ptr<const ReloadReport> report, Now now) {
-  return std::make_unique<ReloadJob>(server, session, std::move(report), now);
-}
-
+/// Returns the exit code for the reload's worst outcome. From worst to mildest: a pipeline failed
+/// to start, a pipeline stopped with unconfirmed events, a change is not in effect yet. Pipelines
+/// that the reload left running do not count.
 ExitCode reload_exit_code(const ReloadReport& report) {
   bool unconfirmed = false;
   bool incomplete = !paths_of(report.process, false).empty();
@@ -93,6 +54,47 @@ ExitCode reload_exit_code(const ReloadReport& report) {
     return kExitUnconfirmed;
   }
   return incomplete ? kExitIncomplete : kExitOk;
+}
+
+void append_report(JsonWriter& json, const ReloadReport& report) {
+  json.name("file").text(report.file).name("pipelines").open_array();
+  for (const ReloadedPipeline& pipeline : report.pipelines) {
+    append_reloaded(json, pipeline);
+  }
+  json.close_array();
+  append_process_changes(json, report.process);
+  append_texts(json, "warnings", report.warnings);
+  json.name("exit_code").number(std::int64_t{reload_exit_code(report)});
+}
+
+class ReloadJob final : public LetterJob {
+ public:
+  ReloadJob(ControlServer& server, std::uint64_t session,
+            std::shared_ptr<const ReloadReport> report, Now now)
+      : LetterJob(server, session, now), report_(std::move(report)) {}
+
+  bool step(bool /*at_place*/, Now now) override {
+    if (!server_.is_open(session_)) {
+      return true;
+    }
+    if (report_->done) {
+      const auto fill = [this](JsonWriter& json) { append_report(json, *report_); };
+      report_->error ? fail_with(*report_->error) : finish_with(fill);
+      return true;
+    }
+    tell_progress(now, [this](JsonWriter& json) { json.name("waiting").text(report_->waiting); });
+    return false;
+  }
+
+ private:
+  const std::shared_ptr<const ReloadReport> report_;
+};
+
+}  // namespace
+
+std::unique_ptr<LetterJob> make_reload_job(ControlServer& server, std::uint64_t session,
+                                           std::shared_ptr<const ReloadReport> report, Now now) {
+  return std::make_unique<ReloadJob>(server, session, std::move(report), now);
 }
 
 void append_file_status(JsonWriter& json, const std::optional<FileStatus>& file, Now now) {

@@ -12,17 +12,11 @@
 
 #include "admin/config_control.h"
 #include "admin/letter_jobs.h"
-#include "outrider/base/exit_code.h"
 
 namespace outrider {
 
 std::unique_ptr<LetterJob> make_reload_job(ControlServer& server, std::uint64_t session,
                                            std::shared_ptr<const ReloadReport> report, Now now);
-
-/// Returns the exit code for the reload's worst outcome. From worst to mildest: a pipeline failed
-/// to start, a pipeline stopped with unconfirmed events, a change is not in effect yet. Pipelines
-/// that the reload left running do not count.
-ExitCode reload_exit_code(const ReloadReport& report);
 
 void append_file_status(JsonWriter& json, const std::optional<FileStatus>& file, Now now);
 

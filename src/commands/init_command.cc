@@ -92,14 +92,17 @@ class StepRunner {
       : session_(session), facts_(facts), flags_(flags), total_(total) {}
 
   Result<> run(const Step& step, std::size_t number) {
-    const InitStatement& statement = step.statement;
-    if (number > told_ && !line_open_) begin_line(statement, number);
-    if (step.is_there) {
-      end_line(number, "already there");
-      return {};
+    const bool is_new = number > told_;
+    if (is_new && !std::exchange(line_open_, true)) {
+      std::printf("[%zu/%zu] %s ... ", number, total_, step.statement.purpose.c_str());
+      std::fflush(stdout);
     }
-    OUTRIDER_TRY(const char* outcome, attempt(statement));
-    end_line(number, outcome);
+    OUTRIDER_TRY(const char* outcome, step.is_there ? "already there" : attempt(step.statement));
+    if (!is_new) return {};
+    std::printf("%s\n", outcome);
+    std::fflush(stdout);
+    told_ = number;
+    line_open_ = false;
     return {};
   }
 
@@ -130,20 +133,6 @@ class StepRunner {
   }
 
  private:
-  void begin_line(const InitStatement& statement, std::size_t number) {
-    std::printf("[%zu/%zu] %s ... ", number, total_, statement.purpose.c_str());
-    std::fflush(stdout);
-    line_open_ = true;
-  }
-
-  void end_line(std::size_t number, const char* outcome) {
-    if (number <= told_) return;
-    std::printf("%s\n", outcome);
-    std::fflush(stdout);
-    told_ = number;
-    line_open_ = false;
-  }
-
   /// Returns the outcome to print. A statement that lacks a privilege is undone by itself.
   Result<const char*> attempt(const InitStatement& statement) {
     const InitPart part = statement.part;
@@ -308,20 +297,18 @@ void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& f
   } else {
     std::printf("  - put the relay's password in the variable %s\n", kRelayPasswordVariable);
   }
+  const auto elsewhere = [&flags](const char* dsn, const char* helper) {
+    std::printf(
+        "  - in the database of %s: outrider init --only %s --role %s --dsn ADMINISTRATOR "
+        "--apply\n",
+        dsn, helper, shell_word(flags.role).c_str());
+  };
   if (any([](const PipelineConfig& each) {
         return !each.dead_letters.dsn.empty() && each.dead_letters.topic.empty();
       })) {
-    std::printf(
-        "  - in the database of dead_letters.dsn: outrider init --only dead_letters --role %s "
-        "--dsn ADMINISTRATOR --apply\n",
-        shell_word(flags.role).c_str());
+    elsewhere("dead_letters.dsn", "dead_letters");
   }
-  if (any(keeps_checkpoints_elsewhere)) {
-    std::printf(
-        "  - in the database of delivery.checkpoint_dsn: outrider init --only checkpoints --role "
-        "%s --dsn ADMINISTRATOR --apply\n",
-        shell_word(flags.role).c_str());
-  }
+  if (any(keeps_checkpoints_elsewhere)) elsewhere("delivery.checkpoint_dsn", "checkpoints");
   if (flags.app_role.empty()) {
     if (any([](const PipelineConfig& each) { return !each.outbox.tables.empty(); })) {
       std::printf(

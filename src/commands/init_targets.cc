@@ -21,9 +21,8 @@ namespace {
 std::string quoted_yaml(const std::string& text) { return quote_doubling(text, '\''); }
 
 /// Converts --slot, --publication and --table to --set overrides, to reuse the validation of --set.
-std::vector<std::string> sets_of(const InitFlags& flags) {
+void add_sets(const InitFlags& flags, std::vector<std::string>& sets) {
   const std::string pipeline = "pipelines." + (flags.pipeline.empty() ? "0" : flags.pipeline);
-  std::vector<std::string> sets;
   if (!flags.slot.empty()) {
     sets.push_back(pipeline + ".source.slot=" + flags.slot);
   }
@@ -36,7 +35,6 @@ std::vector<std::string> sets_of(const InitFlags& flags) {
   if (!flags.tables.empty()) {
     sets.push_back(pipeline + ".outbox.tables=[" + join(flags.tables, ", ", quoted_yaml) + "]");
   }
-  return sets;
 }
 
 ConninfoParameters only_keys(const ConninfoParameters& all,
@@ -193,9 +191,7 @@ std::string conninfo_text(const ConninfoParameters& parameters) {
 }
 
 Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags) {
-  for (std::string& set : sets_of(flags)) {
-    request.sets.push_back(std::move(set));
-  }
+  add_sets(flags, request.sets);
   request.complete = false;
   return load_config(request);
 }

@@ -63,14 +63,18 @@ struct ControlServer::Session {
 
 Result<std::unique_ptr<ControlServer>> ControlServer::create(EventLoop& loop,
                                                              const std::string& path) {
-  OUTRIDER_TRY(SocketFile file, SocketFile::open(path));
-  std::unique_ptr<Place> place(new Place{std::move(file), nullptr});
-  place->watch = loop.watch(place->file.fd(), true, false);
-  return std::unique_ptr<ControlServer>(new ControlServer(loop, std::move(place)));
+  auto server = std::make_unique<ControlServer>(loop);
+  OUTRIDER_TRY(server->listen_at(path));
+  return server;
 }
 
-ControlServer::ControlServer(EventLoop& loop, std::unique_ptr<Place> place)
-    : loop_(loop), place_(std::move(place)) {}
+Result<> ControlServer::listen_at(const std::string& path) {
+  OUTRIDER_TRY(SocketFile file, SocketFile::open(path));
+  std::unique_ptr<FdWatch> watch = loop_.watch(file.fd(), true, false);
+  place_ = std::unique_ptr<Place>(new Place{std::move(file), std::move(watch)});
+  accept_again_.reset();
+  return {};
+}
 
 ControlServer::ControlServer(EventLoop& loop) : loop_(loop) {}
 
@@ -80,11 +84,7 @@ Result<bool> ControlServer::restore() {
   if (!place_ || place_->file.is_in_place()) {
     return false;
   }
-  OUTRIDER_TRY(SocketFile file, SocketFile::open(place_->file.path()));
-  std::unique_ptr<Place> place(new Place{std::move(file), nullptr});
-  place->watch = loop_.watch(place->file.fd(), true, false);
-  place_ = std::move(place);
-  accept_again_.reset();
+  OUTRIDER_TRY(listen_at(place_->file.path()));
   return true;
 }
 

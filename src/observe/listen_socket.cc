@@ -35,11 +35,6 @@ const char* hint_for(int error) {
   }
 }
 
-tl::unexpected<Error> cannot_listen(const std::string& listen, int error) {
-  return fail(ErrorKind::configuration,
-              "cannot listen on \"" + listen + "\": " + std::strerror(error), hint_for(error));
-}
-
 /// The descriptor, or the negative error number.
 int try_listen(const addrinfo& candidate) {
   const int fd = socket(candidate.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -105,7 +100,9 @@ Result<int> open_listen_socket(const std::string& listen) {
     }
     first_error = first_error == 0 ? -fd : first_error;
   }
-  return cannot_listen(listen, first_error);
+  return fail(ErrorKind::configuration,
+              "cannot listen on \"" + listen + "\": " + std::strerror(first_error),
+              hint_for(first_error));
 }
 
 }  // namespace outrider

@@ -93,8 +93,8 @@ class ControlServer {
  private:
   struct Session;
   struct Place;
-  ControlServer(EventLoop& loop, std::unique_ptr<Place> place);
 
+  Result<> listen_at(const std::string& path);
   void accept_clients(Now now);
   bool accept_one(Now now);
   void read_from(Session& session);

@@ -17,8 +17,7 @@ namespace outrider {
 namespace {
 
 Outcome run_check(const CheckRow& row, const DoctorInput& input) {
-  const bool needs_server = row.needs == Needs::server || row.needs == Needs::slot;
-  if (needs_server && !input.has_server()) return skipped(kNoServer);
+  if (row.needs != Needs::nothing && !input.has_server()) return skipped(kNoServer);
   if (row.needs == Needs::slot && !input.server.slot) return skipped(kNoSlot);
   return row.judge(input);
 }

@@ -164,30 +164,29 @@ std::string change_plugin(const Case& known, const char* plugin) {
          " and convert the slot with outrider take-over";
 }
 
+Error plugin_obstacle(std::string message, std::string hint) {
+  return {ErrorKind::configuration, std::move(message), std::move(hint), {}};
+}
+
 std::optional<Error> wal2json_obstacle(const Case& known, const std::vector<OutboxTable>& tables) {
   if (known.route.router == RouterKind::debezium) {
-    return Error{ErrorKind::configuration,
-                 "route.router: debezium needs output plugin pgoutput, as Debezium does",
-                 change_plugin(known, "pgoutput"),
-                 {}};
+    return plugin_obstacle("route.router: debezium needs output plugin pgoutput, as Debezium does",
+                           change_plugin(known, "pgoutput"));
   }
   if (known.facts.encoding != "UTF8") {
-    return Error{ErrorKind::configuration,
-                 "database \"" + known.facts.database + "\" has encoding " + known.facts.encoding +
-                     ", which wal2json sends unconverted",
-                 change_plugin(known, "pgoutput"),
-                 {}};
+    return plugin_obstacle("database \"" + known.facts.database + "\" has encoding " +
+                               known.facts.encoding + ", which wal2json sends unconverted",
+                           change_plugin(known, "pgoutput"));
   }
   for (const OutboxTable& table : tables) {
     for (const Column& column : table.used_columns) {
       if (is_inexact_in_wal2json(column.type_oid)) {
-        return Error{ErrorKind::configuration,
-                     "column \"" + column.name + "\" of outbox table " +
-                         quote_table_name(table.facts->name) +
-                         " is a float or numeric column, whose NaN and Infinity wal2json sends as "
-                         "null",
-                     change_plugin(known, "pgoutput") + ", or store the value as text",
-                     {}};
+        return plugin_obstacle(
+            "column \"" + column.name + "\" of outbox table " +
+                quote_table_name(table.facts->name) +
+                " is a float or numeric column, whose NaN and Infinity wal2json sends as "
+                "null",
+            change_plugin(known, "pgoutput") + ", or store the value as text");
       }
     }
   }
@@ -202,15 +201,14 @@ std::optional<Error> pgoutput_obstacle(const Case& known, const std::vector<Outb
   for (const OutboxTable& table : tables) {
     for (const Column& column : table.used_columns) {
       if (table.facts->generated.count(column.name) > 0) {
-        return Error{ErrorKind::configuration,
-                     "column \"" + column.name + "\" of outbox table " +
-                         quote_table_name(table.facts->name) +
-                         " is a generated column, which pgoutput leaves out before PostgreSQL 18",
-                     (known.route.router == RouterKind::debezium
-                          ? std::string()
-                          : change_plugin(known, "wal2json") + ", or ") +
-                         "make it an ordinary column that the application or a trigger fills",
-                     {}};
+        return plugin_obstacle(
+            "column \"" + column.name + "\" of outbox table " +
+                quote_table_name(table.facts->name) +
+                " is a generated column, which pgoutput leaves out before PostgreSQL 18",
+            (known.route.router == RouterKind::debezium
+                 ? std::string()
+                 : change_plugin(known, "wal2json") + ", or ") +
+                "make it an ordinary column that the application or a trigger fills");
       }
     }
   }
