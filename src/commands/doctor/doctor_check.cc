@@ -62,8 +62,9 @@ std::vector<Check> judge_all(const DoctorInput& input) {
   checks.insert(checks.end(), input.sink_checks.begin(), input.sink_checks.end());
   // A configuration problem, such as a secret that this shell lacks, is no fault of a server.
   for (Check& check : checks) {
+    const std::string& advice = check.outcome.fix.note;
     if (check.number != kConfigurationCheck && check.outcome.verdict == Verdict::fail &&
-        std::ranges::count(input.config_problems, check.outcome.fix.note, &Error::hint) > 0) {
+        !advice.empty() && std::ranges::count(input.config_problems, advice, &Error::hint) > 0) {
       check.outcome = skipped("not checked: the configuration has a problem (check 1)");
     }
   }
