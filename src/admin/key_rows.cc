@@ -32,7 +32,7 @@ std::string spelled_sql(const std::vector<Column>& columns, const OutboxLayout& 
 /// Returns a condition on the key $1 that can use an index. It never casts a key that does not fit
 /// the column, because the server would write that key to its log.
 std::string indexed_sql(const ColumnTraits& column, std::string key) {
-  const std::string equals = "o." + quote_always(column.name) + " = $1";
+  std::string equals = "o." + quote_always(column.name) + " = $1";
   if (column.is_integer()) return parse_number(key) ? equals + "::int8" : "false";
   if (column.type == kTextOid || column.type == kVarcharOid) return equals;
   std::ranges::replace_if(

@@ -39,10 +39,10 @@ Result<> Recovery::create_slot(Now now) {
   if (!checkpoints.is_open()) {
     return {};
   }
-  auto stored = checkpoint_in_this_history();
+  const auto stored = checkpoint_in_this_history();
   auto verdict =
       stored ? judge_missing_slot(ports_.source.identity(), slot_->wal_end(), *stored, policy_)
-             : Result<SlotVerdict>(fail(std::move(stored).error()));
+             : Result<SlotVerdict>(fail(stored.error()));
   if (!verdict) {
     // A checkpoint without a slot suggests that the slot was lost. But another relay may have
     // created both since we looked for the slot, so look once more before failing.
