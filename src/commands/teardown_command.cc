@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include "commands/admin_session.h"
@@ -200,12 +201,24 @@ constexpr const char* kDropSchemaIfEmpty =
     "; DO $$ BEGIN DROP SCHEMA outrider; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; "
     "END $$";
 
-/// Inheritance children belong to the outbox. CASCADE would also take views and foreign keys.
+/// Inheritance children belong to the outbox. CASCADE would also take views and foreign keys. A
+/// sequence stays if another table, such as a detached partition, has a default that uses it.
 std::string drop_with_children_sql(const QualifiedName& table) {
+  constexpr std::string_view kBlock = R"(DECLARE members pg_catalog.regclass[] := {1};
+      shared pg_catalog.regclass;
+    BEGIN
+      IF {0} IS NULL THEN RETURN; END IF;
+      FOR shared IN SELECT DISTINCT owned.objid FROM pg_catalog.pg_depend owned
+        JOIN pg_catalog.pg_class s ON s.oid = owned.objid AND s.relkind = 'S'
+        JOIN pg_catalog.pg_depend used ON used.refobjid = s.oid AND used.refclassid = s.tableoid
+        JOIN pg_catalog.pg_attrdef d ON d.oid = used.objid AND d.tableoid = used.classid
+        WHERE owned.classid = s.tableoid AND owned.refclassid = s.tableoid AND owned.deptype = 'a'
+          AND owned.refobjid = ANY (members) AND d.adrelid <> ALL (members)
+      LOOP EXECUTE 'ALTER SEQUENCE ' || shared || ' OWNED BY NONE'; END LOOP;
+      EXECUTE 'DROP TABLE ' || pg_catalog.array_to_string(members, ', ');
+    END)";
   const std::string root = "pg_catalog.to_regclass(" + quote_literal(quote_table_name(table)) + ")";
-  const std::string members = table_tree_sql(root) + "::pg_catalog.regclass[]";
-  return "DO " + quote_literal("BEGIN IF " + root + " IS NOT NULL THEN EXECUTE 'DROP TABLE ' || " +
-                               "pg_catalog.array_to_string(" + members + ", ', '); END IF; END");
+  return "DO " + quote_literal(fmt::format(kBlock, root, table_tree_sql(root)));
 }
 
 // The slot first: it is what keeps WAL, and the rest is of no use without it.

@@ -100,6 +100,21 @@ def test_tables_go_when_asked_for_but_not_letters_that_wait(postgres, database, 
                           database) == []
 
 
+def test_a_detached_partition_outlives_its_outbox_with_serial_ids(postgres, database, made):
+    name, dsn = made
+    postgres.psql("DROP TABLE outbox; CREATE TABLE outbox (id bigserial, n serial, payload jsonb)"
+                  " PARTITION BY RANGE (id);"
+                  " CREATE TABLE archive PARTITION OF outbox FOR VALUES FROM (1) TO (10);"
+                  " CREATE TABLE recent PARTITION OF outbox DEFAULT;"
+                  " INSERT INTO outbox DEFAULT VALUES; ALTER TABLE outbox DETACH PARTITION archive;"
+                  " ALTER TABLE archive ALTER n DROP DEFAULT", database)
+    done = run_teardown(dsn, name, "--yes", "--tables")
+    assert done.returncode == 0, done.stderr
+    left = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace ORDER BY 1"
+    assert postgres.query(left, None, database) == [("archive",), ("outbox_id_seq",)]
+    assert postgres.query("SELECT id FROM archive", None, database) == [(1,)]
+
+
 def test_what_applications_use_is_left_alone(postgres, database, made):
     name, dsn = made
     postgres.install_dead_letters(database)
