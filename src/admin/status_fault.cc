@@ -94,16 +94,23 @@ std::string unready_cause(const SupervisedPipeline& supervised) {
   return fault ? fault->cause + ". To do: " + fault->remedy : std::string();
 }
 
-// A long line loses its hint, since a part of one could mislead, and then the end of its cause.
+// A long line loses its hint, clause by clause since half of one could mislead, and then the end of
+// its cause.
 std::string unready_line(const SupervisedPipeline& supervised) {
   constexpr std::size_t kBytesMax = 200;
+  constexpr std::string_view kMore = "; ...";
   const FaultFacts facts = fault_facts(supervised, Now{});
   std::string line = facts.pipeline + ": not ready: " + facts.reason;
-  if (line.size() > kBytesMax) line.resize(std::min(line.find("; hint: "), line.size()));
+  const std::size_t hint = line.find("; hint: ");
+  if (line.size() > kBytesMax && hint != line.npos) {
+    const std::size_t end = line.rfind("; ", kBytesMax - kMore.size());
+    line =
+        end > hint && end != line.npos ? line.substr(0, end).append(kMore) : line.substr(0, hint);
+  }
   const std::string code = explain_fault(facts).value_or(PipelineFault()).code;
   const bool cuts_code = !code.empty() && one_line_of(line, kBytesMax).find(code) == line.npos;
-  const std::string end = cuts_code ? one_line_of(" (" + code + ")", kBytesMax / 2) : "";
-  return one_line_of(line, kBytesMax - end.size()) + end;
+  const std::string tail = cuts_code ? one_line_of(" (" + code + ")", kBytesMax / 2) : "";
+  return one_line_of(line, kBytesMax - tail.size()) + tail;
 }
 
 void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now now, bool exiting) {

@@ -152,7 +152,8 @@ def test_a_port_that_is_not_kafkas_is_named_and_the_hint_arrives_whole(web_serve
     wait_until(lambda: web_server in r.relay.get("/readyz")[1], 60, "the cause")
     (line,) = r.relay.get("/readyz")[1].splitlines()
     hint = json.loads(r.relay.get("/status")[1])["pipelines"][0]["fault"]["remedy"]
-    assert len(line) <= 200 and (hint in line or "hint:" not in line), line
+    clauses = line.partition("; hint: ")[2].removesuffix("; ...")
+    assert len(line) <= 200 and (not clauses or f"{hint}; ".startswith(f"{clauses}; ")), line
     for told in (hint, doctor_checks(r.relay)[60]["fix"]["note"]):
         assert "the port in kafka.bootstrap_servers" in told and "..." not in told
     assert "compacted" not in r.relay.log_text()
