@@ -98,7 +98,10 @@ def test_kills_repeat_nothing_under_exactly_once(init_rig, snapshot):
         before = len(r.values())
         r.start(wait_ready=False).records(min(before + 300, len(wanted)), 60)
         r.relay.kill()
-    r.start().expect(wanted, 120)
+    r.start()
+    # expect() counts offsets, which the markers of transactions take too.
+    wait_until(lambda: len(r.values()) >= len(wanted), 120, "all committed records", 1)
+    r.expect(wanted)
 
 
 def test_debeziums_router_filters_by_its_type_column(init_rig):

@@ -27,7 +27,8 @@ def prove(short):
     assert mutants, "no broken core was built"
     for path in mutants:
         name = os.path.basename(path)[len("sim_"):].replace("_", " ")
-        _run([path, "--seeds", "3000", "--expect-breach"], f"caught: {name}")
+        sink = ["--keyed"] if name.startswith("keyed") else []
+        _run([path, *sink, "--seeds", "3000", "--expect-breach"], f"caught: {name}")
     say(f"{len(mutants)} broken cores, all caught")
 
 
