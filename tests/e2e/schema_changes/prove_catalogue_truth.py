@@ -110,6 +110,8 @@ class _Case:
             if self.other_name:
                 writer.names.append(self.other_name)
             writer.start()
+            # Without a stored look, the next start could only doubt which rows were sent.
+            wait_until(self._look_is_stored, 60, "the first look to be stored", 0.3)
             time.sleep(6 * self._interval_ms / 1_000)
             self.change()
             changed_at = time.monotonic()
@@ -131,6 +133,11 @@ class _Case:
             self._check(writer.rows, bounds)
             self._send_again(stop["hint"], writer.rows)
             stop_cleanly(relay)
+
+    def _look_is_stored(self):
+        topic = self._relay.config["pipelines"][0]["delivery"]["position_topic"]
+        positions = Consumer(self._kafka.bootstrap_servers).read(topic)
+        return any(json.loads(each.value).get("catalog") for each in positions)
 
     def _line(self, message):
         lines = [json.loads(line) for line in self._relay.log_text().splitlines()]
@@ -176,9 +183,12 @@ class _OutAndBack(_Case):
     bounded = True
 
     def change(self):
+        self._relay.freeze()  # Or a look could fall between the two statements.
+        time.sleep(0.2)
         self._cluster.query("ALTER PUBLICATION outrider DROP TABLE outbox")
-        time.sleep(0.05)
+        time.sleep(0.2)
         self._cluster.query("ALTER PUBLICATION outrider ADD TABLE outbox")
+        self._relay.thaw()
 
 
 class _OutForLonger(_Case):
