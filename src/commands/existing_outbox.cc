@@ -68,13 +68,13 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
   for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
     const std::string name = quote_table_name(facts.tables[i].name);
-    const auto oid = fmt::arg("oid", facts.tables[i].oid);
-    const QueryResult unsent = look(fmt::format(fmt::runtime(kUnsentSql), oid));
+    const auto& oid = facts.tables[i].oid;
+    const QueryResult unsent = look(fmt::format(fmt::runtime(kUnsentSql), fmt::arg("oid", oid)));
     const std::string waits = unsent.rows.empty() ? "true" : unsent.text(0, "waits");
-    const QueryResult rows =
-        look(fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits),
-                         fmt::arg("table", name), oid, fmt::arg("slot", quote_literal(source.slot)),
-                         fmt::arg("publication", quote_literal(source.publication))));
+    const QueryResult rows = look(
+        fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits), fmt::arg("table", name),
+                    fmt::arg("oid", oid), fmt::arg("slot", quote_literal(source.slot)),
+                    fmt::arg("publication", quote_literal(source.publication))));
     if (rows.rows.empty()) continue;
     const bool marked = rows.text(0, "marked") != "0";
     const bool has_more = rows.text(0, "has_more") == "t";
