@@ -70,6 +70,7 @@ def test_the_events_of_a_key_in_order_before_and_after_a_restart(traced, source)
     # In a polled table, a refused row holds back its key.
     follower, behind = ("waiting", poison) if source == "polling" else ("delivered", None)
     wanted = [(first, "delivered"), (poison, "dead_letter"), (third, follower)]
+    s.trace(poison, source="dead_letters")
     assert expect(s, KEY, wanted)[-1].get("behind") == behind
     s.run("pause")
     fourth = s.emit(key=ODD)

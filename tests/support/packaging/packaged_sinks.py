@@ -4,10 +4,12 @@ import contextlib
 import shlex
 import shutil
 import ssl
+import subprocess
 from pathlib import Path
 
 from support.packaging import clean_root
 from support.proofs import say, stop_cleanly
+from support.rigs.relay import environment
 from support.rigs.sink_rig import SinkRig
 from support.servers.certificates import Authority
 from support.servers.elasticmq import CREDENTIALS, ElasticMq, SqsDestination
@@ -22,6 +24,20 @@ EVENTS = 200
 def check_program(program):
     """On this machine; RabbitMQ and the webhook over TLS, which the bundled libcurl does."""
     _relay_to_each(lambda _relay: program, tls=True)
+    _look_at_an_existing_outbox(program)
+
+
+def _look_at_an_existing_outbox(program):
+    """The commands' texts and SQL go through the packages' fmt, which is newer than Debian's."""
+    with PostgresCluster() as postgres:
+        postgres.query(
+            "CREATE TABLE outbox AS SELECT 1 AS id, 'order' AS aggregate_type,"
+            " '17' AS aggregate_id, 'Placed' AS event_type, '{}' AS payload"
+        )
+        words = [program, "init", "--dsn", postgres.dsn(), "--apply"]
+        done = subprocess.run(words, capture_output=True, text=True, env=environment(), check=False)
+    assert done.returncode == 0 and "1 row(s) from before the slot" in done.stderr, done.stderr
+    say("init names the row that waits in an existing outbox")
 
 
 def check_root(root, program, uid, gid):
