@@ -47,6 +47,12 @@ def assert_each_arrived_once(rig, count):
     assert sorted(map(int, rig.values(count + 1))) == list(range(count + 1))
 
 
+def assert_holds_the_slot(rig, standby):
+    """The holder has no role for a moment when it reconnects to stream again."""
+    role = wait_until(lambda: rig.relay.role().replace("none", ""), 30, "the holder's role")
+    assert (role, standby.role()) == ("active", "standby")
+
+
 def test_other_partitions_flow_across_a_forced_reconnect_and_nothing_is_repeated(stuck_site):
     rig, job, outage = stuck_site
     with rig.another_relay() as standby, outage:
@@ -58,7 +64,7 @@ def test_other_partitions_flow_across_a_forced_reconnect_and_nothing_is_repeated
         rig.write("2001")
         rig.expect(range(1, 2_002))
         assert rig.relay.metric(SUSPENSIONS) == 1
-        assert (rig.relay.role(), standby.role()) == ("active", "standby")
+        assert_holds_the_slot(rig, standby)
     assert_each_arrived_once(rig, 2_001)
 
 
@@ -101,7 +107,7 @@ def test_the_holder_keeps_the_slot_from_its_standby_while_the_broker_is_frozen(s
         )
         rig.kafka.thaw()
         expect(rig, range(1, 2_001))
-        assert (rig.relay.role(), standby.role()) == ("active", "standby")
+        assert_holds_the_slot(rig, standby)
 
 
 @pytest.mark.parametrize("cause", ["planned", "terminated"])
