@@ -16,7 +16,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
-from support.rigs.log_messages import GAP_FOUND, PIPELINE_STOPS
+from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE, PIPELINE_STOPS
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly, wait_caught_up
@@ -110,7 +110,6 @@ class _Case:
             if self.other_name:
                 writer.names.append(self.other_name)
             writer.start()
-            # Without a stored look, the next start could only doubt which rows were sent.
             wait_until(self._look_is_stored, 60, "the first look to be stored", 0.3)
             time.sleep(6 * self._interval_ms / 1_000)
             self.change()
@@ -124,7 +123,9 @@ class _Case:
             bounds = self._put_back(stop)
             relay.start()
             if not self.bounded:
-                gap = wait_until(lambda: self._line(GAP_FOUND), 20, "the gap report")
+                # Without the trigger, a new process may not know which rows the last one sent.
+                gap = wait_until(lambda: self._line(GAP_FOUND) or self._line(GAP_POSSIBLE), 20,
+                                 "the gap report")
                 say(f"{self.title}: at the next start: {gap['what']}; {gap['rows']}")
                 bounds.append(_number(re.findall(_LSN, gap["rows"])[1]))
             time.sleep(1)
@@ -141,7 +142,7 @@ class _Case:
 
     def _line(self, message):
         lines = [json.loads(line) for line in self._relay.log_text().splitlines()]
-        found = [line for line in lines if line["message"] == message]
+        found = [line for line in lines if line["message"].startswith(message)]
         return found[-1] if found else None
 
     def _put_back(self, stop):
