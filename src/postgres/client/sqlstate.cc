@@ -94,6 +94,15 @@ std::string one_line(std::string_view text) {
   return join(parts, "; ");
 }
 
+/// Cuts the text at its first digit or sign, because the server quotes a value differently in each
+/// language, and some values not at all.
+std::string leading_words(std::string text) {
+  const auto end = std::ranges::find_if(text, [](char c) { return !is_letter(c) && c != ' '; });
+  if (end == text.end()) return text;
+  text.erase(end, text.end());
+  return text + (text.ends_with(' ') ? "" : " ") + "(value withheld)";
+}
+
 /// Refusals of libpq or of TLS that will be the same next time. A broken connection says
 /// "SSL SYSCALL error" or "unexpected eof" and is none of them.
 constexpr std::array<std::string_view, 14> kLastingFailures = {
@@ -190,14 +199,11 @@ Error classify_server_error(std::string_view what, const ServerError& error,
     out.cause = ErrorCause::lock;
   }
   out.code = error.sqlstate;
-  out.message = std::string(what) + ": " + one_line(error.message);
-  // The status and the log show the message. Errors about data quote a value, and the detail of a
+  // The status and the log show the message. Errors about data name a value, and the detail of a
   // violated constraint has the whole row. 22023 is about a setting.
   const bool about_data = error.sqlstate.starts_with("22") && error.sqlstate != "22023";
-  if (const std::size_t quote = out.message.find('"', what.size());
-      about_data && quote != std::string::npos) {
-    out.message.replace(quote, out.message.rfind('"') + 1 - quote, "(value withheld)");
-  }
+  const std::string text = one_line(error.message);
+  out.message = std::string(what) + ": " + (about_data ? leading_words(text) : text);
   if (!error.detail.empty() && !about_data && !error.sqlstate.starts_with("23")) {
     out.message += " (" + one_line(error.detail) + ")";
   }

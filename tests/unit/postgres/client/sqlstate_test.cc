@@ -125,6 +125,21 @@ TEST(ConnectFailure, TellsLastingTlsFailuresFromBrokenLinks) {
   }
 }
 
+TEST(ServerError, AnErrorAboutDataShowsNoValue) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"invalid input syntax for type uuid: \"secret\"", "invalid input syntax for type uuid"},
+      {"value \"4711\" is out of range for type integer", "value"},
+      {"date field value out of range: 1984-13-01", "date field value out of range"},
+      {"syntaxe invalide pour le type uuid : « secret »", "syntaxe invalide pour le type uuid"},
+  };
+  for (const auto& [theirs, shown] : cases) {
+    EXPECT_EQ(classify_server_error("cannot", {"22P02", theirs, "secret", ""}).message,
+              std::string("cannot: ") + shown + " (value withheld)");
+  }
+  EXPECT_EQ(classify_server_error("cannot", {"22012", "division by zero", "", ""}).message,
+            "cannot: division by zero");
+}
+
 TEST(ConnectFailure, ANameDecidesNothing) {
   for (const std::string name : {"certificates", "SCRAM", "not supported", "a:  28P01: b"}) {
     for (const char* end : {"Connection refused", "timeout expired"}) {
