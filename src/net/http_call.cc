@@ -37,8 +37,8 @@ HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::mill
   // Omit the CA directory if there is a CA file, or libcurl would parse the file for each
   // connection.
   const std::string& ca_file = tls.authorities.file;
-  set_curl_authorities(handle_, ca_file.empty() ? tls.authorities : CaCertificates{ca_file, {}});
-  if (!secure) set_curl_authorities(handle_, {});
+  const CaCertificates trusted = ca_file.empty() ? tls.authorities : CaCertificates{ca_file, {}};
+  set_curl_authorities(handle_, secure ? trusted : CaCertificates{});
   set_curl_client_certificate(handle_, tls.certificate_file, tls.key_file, tls.key_password);
   // A resumed TLS session would keep the certificate that has been replaced.
   curl_easy_setopt(handle_, CURLOPT_SSL_SESSIONID_CACHE, tls.certificate_file.empty() ? 1L : 0L);
