@@ -127,8 +127,11 @@ def test_the_pages_of_one_member_are_not_read_for_another(counted, layout):
     r.start().wait_first_round()
     rows, hours = (200_000, 1_100) if layout == "1000 partitions" else (10_000, 35)
     r.reset()
+    # A round that overlaps a load finds rows newer than its mark, and has to come back for them.
+    r.relay.freeze()
     for member in members:
         r.load(rows // len(members), age="1 hour", spread=f"{hours} hours", table=member)
+    r.relay.thaw()
     pages = r.pages()
     wait_until(
         lambda: r.relay.metric("outbox_cleanup_removed_rows_total") == rows,
