@@ -64,6 +64,20 @@ def test_the_two_versions_take_turns_without_a_duplicate(rig, release, delivery)
     assert r.relay.log_text().count("adopted") == 1, "a stored position was not found"
 
 
+@GUARANTEES
+def test_a_new_standby_takes_over_from_the_release(rig, release, delivery):
+    r = rig(over=delivery).start(program=release)
+    old, r.relay = r.relay, r.another_relay()
+    with old:
+        r.start()
+        r.singles(10)
+        r.wait_confirmed(90)
+        assert r.relay.role() == "standby"
+        assert old.stop() == EXIT_OK
+    r.singles(10, start=11)
+    ends_with(r, range(1, 21))
+
+
 @pytest.mark.parametrize(
     ("rollback", "delivery", "idle"),
     [
