@@ -7,6 +7,7 @@
 // the caller writes and tells what became of it. Rules: docs/adr/0013.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
