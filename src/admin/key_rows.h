@@ -11,6 +11,7 @@
 
 #include "admin/event_answer.h"
 #include "outrider/config/config.h"
+#include "outrider/model/change.h"
 #include "postgres/client/sql_runner.h"
 
 namespace outrider {

@@ -7,6 +7,7 @@
 
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
+#include "outrider/base/text.h"
 #include "postgres/preflight/platform.h"
 
 namespace outrider {
