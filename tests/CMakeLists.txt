@@ -23,7 +23,7 @@ function(outrider_unit_tests name)
   target_link_libraries(unit_${name} PRIVATE ${name}_tests)
   add_dependencies(suite unit_${name})
   add_test(NAME unit_${name} COMMAND unit_${name} WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  set_tests_properties(unit_${name} PROPERTIES LABELS unit TIMEOUT 180)
+  set_tests_properties(unit_${name} PROPERTIES LABELS unit TIMEOUT 600)
 endfunction()
 
 # tests/unit mirrors src, and every module's tests are built (no dead tests). The modules that

@@ -12,7 +12,8 @@ target_link_libraries(sim PRIVATE sim_objects)
 add_dependencies(suite sim)
 add_test(NAME sim_seeds COMMAND sim --seeds 10000)
 add_test(NAME sim_keyed_seeds COMMAND sim --keyed --seeds 3000)
-set_tests_properties(sim_seeds sim_keyed_seeds PROPERTIES LABELS sim TIMEOUT 600 COST 100)
+# The timeouts only end a hang. They allow for an unoptimised build that shares its core.
+set_tests_properties(sim_seeds sim_keyed_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 100)
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
 # ahead of the relay, an idle server that lacks a transaction in flight, a skipped message) and
 # beside a clone.
@@ -76,7 +77,7 @@ function(outrider_mutant name file from to)
     list(TRANSFORM sink PREPEND --)
     add_test(NAME ${test} COMMAND sim_${name} ${sink} --seeds 3000 --expect-breach)
   endif()
-  set_tests_properties(${test} PROPERTIES LABELS mutant TIMEOUT 300)
+  set_tests_properties(${test} PROPERTIES LABELS mutant TIMEOUT 900)
 endfunction()
 
 # An abort counts as a catch, so a broken link would pass every mutant. This control, which is built
