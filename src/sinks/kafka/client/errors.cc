@@ -180,6 +180,18 @@ ConnectionText split_connection_text(std::string_view text) {
   return parts;
 }
 
+/// Drops OpenSSL's source location and error number, which would fill a short status line.
+std::string without_openssl_place(std::string text) {
+  constexpr std::string_view kLibrary = ":SSL routines:";
+  const std::size_t library = text.find(kLibrary);
+  if (library == text.npos) return text;
+  const std::size_t function_end = text.find(':', library + kLibrary.size());
+  if (function_end == text.npos) return text;
+  const std::size_t clause = text.rfind(": ", library);
+  const std::size_t begin = clause == text.npos ? 0 : clause + 2;
+  return text.erase(begin, function_end + 1 - begin);
+}
+
 /// Under TLS 1.3 a broker refuses our certificate by an alert behind the handshake, and the library
 /// calls that a lost connection. The alerts about certificates and protocols: RFC 8446, 6.2.
 bool refuses_certificate(std::string_view text) {
@@ -248,7 +260,7 @@ Error connection_error(rd_kafka_resp_err_t code, std::string_view text) {
   code = connection_error_code(code, text);
   Error error = kafka_error(code, {});
   const auto [address, rest] = split_connection_text(text);
-  error.message = join({std::string(address), std::string(rest)}, ": ");
+  error.message = join({std::string(address), without_openssl_place(std::string(rest))}, ": ");
   if (is_login_failure(code)) error.kind = ErrorKind::configuration;
   if (code == RD_KAFKA_RESP_ERR__SSL) {
     error.summary = "the TLS handshake with Kafka fails";

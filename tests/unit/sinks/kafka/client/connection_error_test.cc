@@ -30,6 +30,17 @@ TEST(ConnectionError, ARefusalStaysOne) {
       RD_KAFKA_RESP_ERR__AUTHENTICATION);
 }
 
+TEST(ConnectionError, OpenSslsReasonComesWithoutItsSourceLocation) {
+  for (const std::string place :
+       {"../ssl/record/rec_layer_s3.c:1601:ssl3_read_bytes error:0A000416:SSL routines::",
+        "error:14094416:SSL routines:ssl3_read_bytes:", ""}) {
+    const std::string reason = "sslv3 alert certificate unknown: SSL alert number 46";
+    const std::string text = "ssl://k:9093/1: Receive failed: " + place + reason;
+    EXPECT_EQ(connection_error(RD_KAFKA_RESP_ERR__TRANSPORT, text).message,
+              "k:9093: Receive failed: " + reason);
+  }
+}
+
 TEST(ConnectionError, NamesTheBrokerAndTheFailureInAFewWords) {
   const Error error = connection_error(
       RD_KAFKA_RESP_ERR__RESOLVE,
