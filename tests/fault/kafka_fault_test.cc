@@ -403,9 +403,12 @@ TEST(KafkaFault, IdleSinkDrainsStatisticsAndRests) {
   SinkDriver driver(broker.bootstrap_servers(), {{"statistics.interval.ms", "10"}});
   ASSERT_TRUE(driver.produce_all(0, 1));
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 1; }));
+  // The statistics end these waits. If they did not, the waits would take 40 seconds.
+  const MonoTime began = std::chrono::steady_clock::now();
+  for (int turn = 0; turn < 40; ++turn) driver.turn(1s);
+  EXPECT_LT(std::chrono::steady_clock::now() - began, 10s);
   const int turns_before = driver.turns_;
   driver.turn_until([] { return false; }, 1s);
-  EXPECT_GT(driver.turns_ - turns_before, 40);
   EXPECT_LT(driver.turns_ - turns_before, 400);
 }
 
