@@ -197,11 +197,12 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
     OUTRIDER_TRY(const Lsn fork, fork_of(joined_identity_.timeline));
     // A promotion is fatal only if we had read past the timeline fork. In-flight rows from before
     // the fork are replayed unchanged by the new primary.
-    if (tracker_.furthest_lsn() > fork) {
+    // The history also has a transaction whose first event still waits for room in the tracker.
+    if (const Lsn read = std::max(tracker_.furthest_lsn(), history_.events_end()); read > fork) {
       return fail(ErrorKind::fatal,
                   "the server was promoted: timeline " + std::to_string(joined_identity_.timeline) +
                       " ended at " + fork.to_string() + ", this relay had read up to " +
-                      tracker_.furthest_lsn().to_string() +
+                      read.to_string() +
                       "; events after that point were published, but the new primary does not have "
                       "their rows (phantoms)",
                   "the next start continues from the new primary's slot", "SERVER_PROMOTED");
@@ -286,6 +287,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   joined_ = ever_streamed_ = true;
   joined_at_ = now.mono;
   joined_identity_ = source.identity();
+  joined_checkpoint_ = ports_.checkpoints.loaded();
   // Pass the table snapshot's progress to the checkpoint store before any row is read: after a
   // restart, a checkpoint without that progress would mean that the snapshot is complete. The
   // checkpoint's LSN must not predate the slot.
@@ -298,8 +300,16 @@ Result<Recovery::Joined> Recovery::join(Now now) {
 
 /// A relay writes a checkpoint with its own id before it advances the slot. So if the checkpoint
 /// is still ours, some other client advanced the slot, which AckTracker reports as an error.
+/// Until our first checkpoint lands, the same goes for the one from which we resumed. Only a
+/// transactional sink may advance the slot up to a checkpoint that it has not written.
 bool Recovery::moved_by_relay(const std::optional<StoredPosition>& stored) const {
-  return stored ? stored->writer != ports_.checkpoints.writer() : start_.after_standby;
+  if (!stored) return start_.after_standby;
+  if (stored->writer == ports_.checkpoints.writer()) return false;
+  const std::optional<StoredPosition>& before = joined_checkpoint_;
+  const bool unchanged = before && before->writer == stored->writer &&
+                         before->flushed == ports_.checkpoints.loaded()->flushed &&
+                         before->written_at == stored->written_at;
+  return !unchanged || start_.after_standby || ports_.sink.transactional() != nullptr;
 }
 
 void Recovery::resume(Now now) {

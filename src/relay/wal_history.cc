@@ -79,6 +79,8 @@ Lsn WalHistory::replay_from() const {
   return !marks_.empty() && marks_.front().kind == MarkKind::commit ? marks_.front().lsn : Lsn{};
 }
 
+Lsn WalHistory::events_end() const { return marks_.empty() ? Lsn{} : end_of(marks_.back()); }
+
 void WalHistory::stream_started(const StreamStart& start) {
   verified_ = start.slot_confirmed_lsn;
   checking_ = !marks_.empty() && verified_ < std::max(known_until_, stored_);

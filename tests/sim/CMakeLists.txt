@@ -16,8 +16,10 @@ add_test(NAME sim_keyed_seeds COMMAND sim --keyed --seeds 3000)
 set_tests_properties(sim_seeds sim_keyed_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 100)
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
 # ahead of the relay, an idle server that lacks a transaction in flight, a skipped message) and
-# beside a clone.
-foreach(seed 1065929 1066259 1223745 1025700 1003960 1011417 1147957)
+# beside a clone. The second line has a slot that is replaced before a process has signed the
+# checkpoint, and a failover that loses a transaction whose first event waits for room.
+foreach(seed 1065929 1066259 1223745 1025700 1003960 1011417 1147957
+             1122019 1167911 1106416 1159655)
   add_test(NAME sim_seed_${seed} COMMAND sim --seed ${seed})
   set_tests_properties(sim_seed_${seed} PROPERTIES LABELS sim TIMEOUT 60)
 endforeach()

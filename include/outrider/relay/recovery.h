@@ -131,6 +131,7 @@ class Recovery {
   MonoTime joined_at_{};
   bool ever_streamed_ = false;
   SlotIdentity joined_identity_;
+  std::optional<StoredPosition> joined_checkpoint_;
   GapRecorder gap_;
   WalHistory history_;
   ResumePoint resumed_;

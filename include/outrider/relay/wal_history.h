@@ -46,6 +46,8 @@ class WalHistory {
   Result<> passed(Lsn lsn);
   void forget_before(Lsn flushed);
 
+  /// Returns the first LSN after the last transaction in which an event was read.
+  Lsn events_end() const;
   /// Whether the stream is still replaying WAL that was relayed before and must be verified.
   bool checking() const { return checking_; }
   /// The highest position that may be confirmed to the slot.
