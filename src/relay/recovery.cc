@@ -300,8 +300,8 @@ Result<Recovery::Joined> Recovery::join(Now now) {
 
 /// A relay writes a checkpoint with its own id before it advances the slot. So if the checkpoint
 /// is still ours, some other client advanced the slot, which AckTracker reports as an error.
-/// Until our first checkpoint lands, the same goes for the one from which we resumed. Only a
-/// transactional sink may advance the slot up to a checkpoint that it has not written.
+/// The checkpoint from which we resumed counts as ours while it is unchanged, unless the sink is
+/// transactional: only such a relay advances the slot up to a checkpoint that it has not written.
 bool Recovery::moved_by_relay(const std::optional<StoredPosition>& stored) const {
   if (!stored) return start_.after_standby;
   if (stored->writer == ports_.checkpoints.writer()) return false;

@@ -94,8 +94,8 @@ std::string one_line(std::string_view text) {
   return join(parts, "; ");
 }
 
-/// Cuts the text at its first digit or sign, because the server quotes a value differently in each
-/// language, and some values not at all.
+/// Cuts the text at the first character that is neither an ASCII letter nor a space, because the
+/// server quotes a value differently in each language, and some values not at all.
 std::string leading_words(std::string text) {
   const auto end = std::ranges::find_if(text, [](char c) { return !is_letter(c) && c != ' '; });
   if (end == text.end()) return text;
