@@ -26,6 +26,10 @@ RATE = 25_000
 BACKLOG_ROWS = 4_000
 FAST_ROWS = 30_000
 TRANSACTION_ROWS = 100
+#A transaction starts once five sixths of the in - flight limit are free, and the relay counts less
+#than 500 bytes for a row beside its payload.Timeouts can lower the limit further than this, and
+#the relay then splits a transaction, so that it does not time out forever.
+WHOLE_TRANSACTION_BYTES = TRANSACTION_ROWS * (ROW_BYTES + 500) * 6 / 5
 
 
 @dataclasses.dataclass
@@ -39,6 +43,7 @@ class Case:
     path: SlowLink | Quota = None
     backlog: Backlog = None
     fast_rate: float = 0
+    lowest_limit: float = float("inf")
 
     def __str__(self):
         return (
@@ -73,7 +78,7 @@ def prove(short):
                 case.fast_rate = _drain(case, FAST_ROWS, TRANSACTION_ROWS)
         rates = _drain_slowly(cases)
         for case, rate in zip(cases, rates, strict=True):
-            say(f"{case}: {rate / 1000:.1f} KB/s")
+            say(f"{case}: {rate / 1000:.1f} KB/s, lowest limit {case.lowest_limit / 1000:.0f} KB")
         assert min(rates) >= RATE / 2
         for case in cases:
             _recover(case, cases)
@@ -82,7 +87,8 @@ def prove(short):
 def _set_up(case, name, cluster, kafka, stack):
     case.path = stack.enter_context(SlowLink(kafka) if case.by == "link" else Quota(kafka, name))
     delivery = {"guarantee": case.guarantee, "position_topic": f"{name}.positions"}
-    over = {"kafka": case.path.client(), "delivery": delivery}
+    over = {
+  "kafka" : case.path.client(), "delivery" : delivery}
     case.rig = Rig(cluster, kafka, partitions=case.partitions, over=over, tell=True)
     stack.callback(case.rig.close)
     case.backlog = Backlog(case.rig, keys=60)
@@ -100,6 +106,8 @@ def _drain(case, rows, transaction_rows):
     while not case.rig.sql(reached, (target, case.rig.slot))[0][0]:
         assert case.rig.relay.exit_code() is None, f"{case}: the relay has ended"
         assert time.monotonic() - began < limit_s, f"{case}: not drained in {limit_s:.0f} s"
+        if limit := case.rig.relay.metric("outbox_in_flight_bytes_limit"):
+            case.lowest_limit = min(case.lowest_limit, limit)
         time.sleep(0.05 if rows == FAST_ROWS else 0.5)
     return rows * ROW_BYTES / (time.monotonic() - began)
 
@@ -117,7 +125,7 @@ def _drain_slowly(cases):
 
 def _recover(case, cases):
     case.path.limit(None)
-    # A broker keeps a throttled connection muted for the time that it has announced.
+# A broker keeps a throttled connection muted for the time that it has announced.
     _drain(case, TRANSACTION_ROWS, TRANSACTION_ROWS)
     rate = _drain(case, FAST_ROWS, TRANSACTION_ROWS)
     before = next(
@@ -137,4 +145,6 @@ def _recover(case, cases):
         assert repeated == 0
         if case.partitions == 1 and case.transaction_rows == TRANSACTION_ROWS:
             splits = case.backlog.splits(records)
-            assert not splits, f"{case}: transactions were split after rows {sorted(splits)}"
+            assert not splits or case.lowest_limit < WHOLE_TRANSACTION_BYTES, (
+                f"{case}: transactions were split after rows {sorted(splits)}"
+            )
