@@ -84,6 +84,26 @@ def test_a_slot_advanced_by_one_row_is_noticed_until_the_checkpoint_is_forgotten
     rig.expect([1, 3])
 
 
+def test_a_slot_advanced_before_the_first_checkpoint_is_no_hand_over(rig):
+    relay_one(rig)
+#After a crash the checkpoint lies ahead of the slot, so it does not show a small gap.
+    rig.relay.kill()
+    wait_until(lambda: not rig.slot_state()["active"], TIMEOUT_S, "the slot to be free")
+    rig.sql("ALTER TABLE outrider.checkpoints ADD CONSTRAINT frozen CHECK (false) NOT VALID")
+    rig.relay.start(wait_ready=False)
+    rig.insert("2")
+    rig.expect([1, 2])
+    rig.relay.freeze()
+    rig.sql("SELECT pg_terminate_backend(%s, 30000)", (rig.slot_state()["active_pid"],))
+    rig.insert("3")
+    rig.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_insert_lsn())", (rig.slot,))
+    rig.relay.thaw()
+    rig.relay.wait_for_log("SLOT_ADVANCED", TIMEOUT_S)
+    rig.sql("ALTER TABLE outrider.checkpoints DROP CONSTRAINT frozen")
+    assert rig.relay.wait(TIMEOUT_S) == EXIT_FATAL
+    assert refused_start(rig) == EXIT_FATAL
+
+
 def test_a_standby_takes_over_and_nobody_overwrites_a_newer_checkpoint(rig):
     relay_one(rig)
     first, rig.relay = rig.relay, rig.another_relay()
