@@ -25,21 +25,16 @@ bool PollSchedule::may_take(Now now) const {
   return expects_rows_ && now.mono < checked_at_ + kCheckEvery;
 }
 
+// Only a check clears the time of a retry. The row falls due a little later on the server, so a
+// take at that time can miss it.
 void PollSchedule::pause(Now now, milliseconds delay) {
   expects_rows_ = false;
-  wake_at_ = now.mono + delay;
-  if (next_retry_ && *next_retry_ > now.mono) {
-    wake_at_ = std::min(wake_at_, *next_retry_);
-  } else if (next_retry_) {
-    next_retry_.reset();  // A rejected row is already due for its retry, so do not pause.
-    wake_at_ = now.mono;
-  }
+  wake_at_ = std::clamp(next_retry_.value_or(MonoTime::max()), now.mono, now.mono + delay);
 }
 
 void PollSchedule::retry_in(Now now, milliseconds delay) {
   refused_since_check_ = true;
-  const bool known = next_retry_ && *next_retry_ > now.mono;
-  next_retry_ = std::min(known ? *next_retry_ : MonoTime::max(), now.mono + delay);
+  next_retry_ = std::min(next_retry_.value_or(MonoTime::max()), now.mono + delay);
 }
 
 void PollSchedule::on_checked(const PollingLook& check, Now now) {

@@ -22,5 +22,25 @@ TEST(PollSchedule, RemembersARejectedRowUntilACheckFindsItGone) {
   EXPECT_FALSE(schedule.has_rows_left());
 }
 
+TEST(PollSchedule, ChecksAgainIfATakeAfterANotificationMissesTheRetry) {
+  PollSchedule schedule(std::chrono::hours(1), 1);
+  Now now{};
+  schedule.on_checked({}, now);
+  schedule.retry_in(now, std::chrono::milliseconds(1));
+  schedule.on_take_sent(now);
+  schedule.expect_rows();
+  now.mono += std::chrono::milliseconds(2);
+  schedule.on_taken({}, now);
+  ASSERT_TRUE(schedule.may_take(now));
+
+  schedule.on_take_sent(now);
+  schedule.on_taken({}, now);
+  EXPECT_EQ(schedule.due_at(), now.mono);
+  EXPECT_FALSE(schedule.may_take(now));
+
+  schedule.on_checked({}, now);
+  EXPECT_EQ(schedule.due_at(), now.mono + std::chrono::hours(1));
+}
+
 }  // namespace
 }  // namespace outrider
