@@ -86,7 +86,7 @@ def test_a_slot_advanced_by_one_row_is_noticed_until_the_checkpoint_is_forgotten
 
 def test_a_slot_advanced_before_the_first_checkpoint_is_no_hand_over(rig):
     relay_one(rig)
-#After a crash the checkpoint lies ahead of the slot, so it does not show a small gap.
+    # After a crash the checkpoint lies ahead of the slot, so it does not show a small gap.
     rig.relay.kill()
     wait_until(lambda: not rig.slot_state()["active"], TIMEOUT_S, "the slot to be free")
     rig.sql("ALTER TABLE outrider.checkpoints ADD CONSTRAINT frozen CHECK (false) NOT VALID")

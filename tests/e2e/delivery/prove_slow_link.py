@@ -26,9 +26,9 @@ RATE = 25_000
 BACKLOG_ROWS = 4_000
 FAST_ROWS = 30_000
 TRANSACTION_ROWS = 100
-#A transaction starts once five sixths of the in - flight limit are free, and the relay counts less
-#than 500 bytes for a row beside its payload.Timeouts can lower the limit further than this, and
-#the relay then splits a transaction, so that it does not time out forever.
+# A transaction starts once five sixths of the in-flight limit are free, and the relay counts less
+# than 500 bytes for a row beside its payload. Timeouts can lower the limit further than this, and
+# the relay then splits a transaction, so that it does not time out forever.
 WHOLE_TRANSACTION_BYTES = TRANSACTION_ROWS * (ROW_BYTES + 500) * 6 / 5
 
 
@@ -87,8 +87,7 @@ def prove(short):
 def _set_up(case, name, cluster, kafka, stack):
     case.path = stack.enter_context(SlowLink(kafka) if case.by == "link" else Quota(kafka, name))
     delivery = {"guarantee": case.guarantee, "position_topic": f"{name}.positions"}
-    over = {
-  "kafka" : case.path.client(), "delivery" : delivery}
+    over = {"kafka": case.path.client(), "delivery": delivery}
     case.rig = Rig(cluster, kafka, partitions=case.partitions, over=over, tell=True)
     stack.callback(case.rig.close)
     case.backlog = Backlog(case.rig, keys=60)
@@ -125,7 +124,7 @@ def _drain_slowly(cases):
 
 def _recover(case, cases):
     case.path.limit(None)
-# A broker keeps a throttled connection muted for the time that it has announced.
+    # A broker keeps a throttled connection muted for the time that it has announced.
     _drain(case, TRANSACTION_ROWS, TRANSACTION_ROWS)
     rate = _drain(case, FAST_ROWS, TRANSACTION_ROWS)
     before = next(

@@ -51,9 +51,8 @@ class Streams:
 
     def __init__(self, ports, login=None):
         self.addresses = [f"127.0.0.1:{port}" for port in ports]
-        self.options = {
-} self._login = login or {
-}
+        self.options = {}
+        self._login = login or {}
         self._nats = nats_tools.library()
         self._loop = asyncio.new_event_loop()
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
@@ -101,33 +100,26 @@ class Streams:
         """One request of JetStream's API; {} if nobody answers."""
         data = json.dumps(body).encode() if body else b""
         try:
-            answer
-          = self.call(self.client().request(f "$JS.API.{subject}", data, timeout_s))
-                except(OSError, self._nats.errors.Error)
-              : return {}
+            answer = self.call(self.client().request(f"$JS.API.{subject}", data, timeout_s))
+        except (OSError, self._nats.errors.Error):
+            return {}
         return json.loads(answer.data)
 
-                   def
-                   insist(self, subject, body = None)
-            : ""
-              "Asks until it succeeds, since a cluster answers only once it has leaders."
-              "" last = {}
+    def insist(self, subject, body=None):
+        """Asks until it succeeds, since a cluster answers only once it has leaders."""
+        last = {}
 
-               def
-               succeeds()
-            : last["answer"] = answer =
-                  self.ask(subject, body) return "error" not in answer and answer
+        def succeeds():
+            last["answer"] = answer = self.ask(subject, body)
+            return "error" not in answer and answer
 
-                  try:
-          return cleanup.wait_until(succeeds, PATIENCE_S, subject) except TimeoutError as error
-              : raise
-                TimeoutError(f "{error}: {last}") from None
+        try:
+            return cleanup.wait_until(succeeds, PATIENCE_S, subject)
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}: {last}") from None
 
-                    def
-                    section(self, _topic)
-              : return {
-            "nats" : { "servers" : ",".join(self.addresses), **self.options }
-          }
+    def section(self, _topic):
+        return {"nats": {"servers": ",".join(self.addresses), **self.options}}
 
     def declare(self, topic, **settings):
         name = stream_of(topic)
@@ -284,7 +276,7 @@ class NatsCluster(Streams):
                 except self._nats.js.errors.NotFoundError:
                     return None
                 except self._nats.js.errors.ServiceUnavailableError:
-#The servers are electing a leader; call() limits the wait.
+                    # The servers are electing a leader; call() limits the wait.
                     await asyncio.sleep(0.2)
                 else:
                     stored_at = raw.time.timestamp()
