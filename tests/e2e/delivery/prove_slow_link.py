@@ -26,10 +26,6 @@ RATE = 25_000
 BACKLOG_ROWS = 4_000
 FAST_ROWS = 30_000
 TRANSACTION_ROWS = 100
-# A transaction starts once five sixths of the in-flight limit are free, and the relay counts less
-# than 500 bytes for a row beside its payload. Timeouts can lower the limit further than this, and
-# the relay then splits a transaction, so that it does not time out forever.
-WHOLE_TRANSACTION_BYTES = TRANSACTION_ROWS * (ROW_BYTES + 500) * 6 / 5
 
 
 @dataclasses.dataclass
@@ -144,6 +140,4 @@ def _recover(case, cases):
         assert repeated == 0
         if case.partitions == 1 and case.transaction_rows == TRANSACTION_ROWS:
             splits = case.backlog.splits(records)
-            assert not splits or case.lowest_limit < WHOLE_TRANSACTION_BYTES, (
-                f"{case}: transactions were split after rows {sorted(splits)}"
-            )
+            assert not splits, f"{case}: transactions were split after rows {sorted(splits)}"
