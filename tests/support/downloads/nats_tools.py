@@ -27,9 +27,14 @@ def library(module="nats"):
     return importlib.import_module(module)
 
 
+def asked_for():
+    """The generation that this run of the tests is for, or None."""
+    return os.environ.get("TEST_NATS")
+
+
 def server(generation=None):
     """The path of the program."""
-    generation = generation or os.environ.get("TEST_NATS")
+    generation = generation or asked_for()
     installed = shutil.which("nats-server", path=f"{os.defpath}:/usr/sbin")
     if installed and (not generation or f"v{generation}." in run(installed, "--version")):
         return installed

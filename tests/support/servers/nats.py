@@ -12,6 +12,7 @@ import re
 import signal
 import socket
 import threading
+import time
 from pathlib import Path
 
 from support import cleanup
@@ -22,6 +23,9 @@ from support.process import OwnedProcess, start_server
 PATIENCE_S = 90
 _BATCH = 2_000
 _AT_ONCE = 200
+_PEERS_JOIN_S = 10
+_NO_SUITABLE_PEERS = 10005
+_NO_SUCH_STREAM = 10059
 
 
 @dataclasses.dataclass(frozen=True)
@@ -256,6 +260,34 @@ class NatsCluster(Streams):
         ]
         self.version = self.nodes[0].version
         super().__init__([node.port for node in self.nodes])
+        self._await_all_peers()
+
+    def _await_all_peers(self):
+        """A few new clusters of 2.10 in a hundred have no peers for a stream until a restart."""
+        probe = {"name": "probe", "num_replicas": self.replicas}
+        refused = []
+
+        def places_a_stream():
+            answer = self.ask("STREAM.CREATE.probe", probe)
+            if answer.get("error", {}).get("err_code") == _NO_SUITABLE_PEERS:
+                refused.append(time.monotonic())
+                if refused[-1] - refused[0] > _PEERS_JOIN_S:
+                    refused.clear()
+                    self._restart()
+            return "config" in answer
+
+        cleanup.wait_until(places_a_stream, PATIENCE_S, "a cluster of three")
+        cleanup.wait_until(self._probe_is_gone, PATIENCE_S, "the probe's deletion")
+
+    def _restart(self):
+        for node in self.nodes:
+            node.kill()
+        for node in self.nodes:
+            node.start()
+
+    def _probe_is_gone(self):
+        self.delete("probe")
+        return self.ask("STREAM.INFO.probe").get("error", {}).get("err_code") == _NO_SUCH_STREAM
 
     def running(self):
         return any(node.running() for node in self.nodes)
