@@ -41,7 +41,7 @@ def results(data, scenarios, full=None):
     for name, (scenario, figure, title) in plots.PLOTS.items():
         if plots.draw(data["runs"], scenario, figure, title):
             parts.append(f"![{title}](../images/{name}.svg)\n")
-    parts += _tables(data, scenarios) + capacity(data["runs"] + more)
+    parts += _tables(data, scenarios) + capacity(data["runs"] + more) + _missed(data["runs"])
     if more:
         others = [item.scenario for item in plans.full(*plans.SIZES["full"])]
         parts += ["## Other scenarios\n",
@@ -52,6 +52,12 @@ def results(data, scenarios, full=None):
 
 def _facts(data):
     return "".join(f"- {line}\n" for line in report.facts(data) if not line.startswith(_DETAILS))
+
+
+def _missed(runs):
+    missed = [f"- {what}: {reached}; wanted {limit}\n"
+              for what, limit, reached, holds in goals.lines(runs) if holds is False]
+    return ["### Limits that this run missed\n", "".join(missed)] if missed else []
 
 
 def _brief(table):

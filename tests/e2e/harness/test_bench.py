@@ -84,6 +84,16 @@ def test_what_was_done_is_not_done_again(tmp_path):
     assert report.failures(again.data) == ["b, single, round 1: it fell over"]
 
 
+@pytest.mark.parametrize("peak_mb, missed", [(48, False), (49, True)])
+def test_the_page_names_the_limits_that_its_run_missed(peak_mb, missed):
+    data = {"runs": [run("outrider-pgoutput", rows_per_s=9, peak_mb=peak_mb)], "obstacles": {},
+            "facts": {}}
+    text = docs.results(data, [Drain("single", "backlog", DataSet(1))])
+    assert ("this run missed" in text) == missed
+    assert (f"on loopback: {peak_mb}.0 MB (single, outrider-pgoutput); wanted at most 48 MB"
+            in text) == missed
+
+
 def test_page_and_pictures_come_from_the_figures():
     data = {"runs": some_runs(), "obstacles": {"debezium-stock": "no jars"},
             "facts": {"date": "today", "machine": "a small one"}}
