@@ -136,7 +136,10 @@ class CountedRig(Rig):
     def touched_a_round(self, meanwhile=lambda: None):
         self.reset()
         self.wait_rounds(4, meanwhile)
-        return self.touched() / (self.rounds() - 1)
+        touched, rounds = self.touched(), self.rounds()
+        each = f"SELECT calls, shared_blks_hit + shared_blks_read, left(query, 80) {_OF_ROLE}"
+        print(f"{rounds} rounds; calls and pages:", self.sql(f"{each} AND {_READS_ROWS}"))
+        return touched / (rounds - 1)
 
     def cache_neighbour(self, pages):
         """Another table, in the cache as one that the application uses; returns its pages there."""
