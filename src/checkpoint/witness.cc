@@ -12,9 +12,12 @@ void WitnessBook::open() {
   limit_ = wanted_when_written_ = Lsn{};
 }
 
+// Another relay may sign the checkpoint before this one has the slot again, and leave no trace in
+// the slot. So the next stream confirms nothing before its own witness is durable.
 void WitnessBook::withdraw() {
   wanted_ = Lsn{};
   exact_.reset();
+  hold();
 }
 
 void WitnessBook::reserve(Lsn lsn) { wanted_ = std::max(wanted_, lsn); }

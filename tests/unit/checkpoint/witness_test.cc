@@ -154,7 +154,7 @@ TEST(WitnessBook, EachSessionWritesOneOfItsOwnBeforeAnythingIsConfirmed) {
   EXPECT_EQ(book.due(MonoTime{} + 1h), at(106)) << "at once, and not from the earlier position";
 }
 
-TEST(WitnessBook, WhatIsWithdrawnIsNotWrittenAndWhatIsDurableStays) {
+TEST(WitnessBook, WhatIsWithdrawnIsNotWrittenAndTheNextStreamSignsBeforeItConfirms) {
   WitnessBook book;
   book.open();
   book.reserve(at(100));
@@ -164,7 +164,25 @@ TEST(WitnessBook, WhatIsWithdrawnIsNotWrittenAndWhatIsDurableStays) {
   book.withdraw();
   EXPECT_FALSE(book.due(MonoTime{} + 2h));
   EXPECT_FALSE(book.deadline());
+  book.reserve(at(100));
+  ASSERT_EQ(book.due(MonoTime{} + 2h), at(116)) << "although the old witness reaches as far";
+  book.written(at(116), MonoTime{} + 2h);
+  EXPECT_EQ(book.limit(), Lsn{});
+  book.durable();
   EXPECT_EQ(book.limit(), at(116));
+  EXPECT_FALSE(book.due(MonoTime{} + 3h));
+}
+
+TEST(WitnessBook, AWriteFromBeforeTheSlotWasLostDoesNotSignTheNextStream) {
+  WitnessBook book;
+  book.open();
+  book.reserve(at(100));
+  book.written(*book.due(MonoTime{} + 1h), MonoTime{} + 1h);
+  book.withdraw();
+  book.reserve(at(100));
+  book.durable();
+  EXPECT_EQ(book.limit(), Lsn{});
+  EXPECT_EQ(book.due(MonoTime{} + 2h), at(116));
 }
 
 TEST(WitnessBook, TheLastOneIsExactAndDoesNotWait) {
