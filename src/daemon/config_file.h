@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "outrider/config/load.h"
-#include "outrider/loop/detached_call.h"
+#include "outrider/loop/polled_call.h"
 
 namespace outrider {
 

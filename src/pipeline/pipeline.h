@@ -15,8 +15,8 @@
 
 #include "outrider/base/thread_time.h"
 #include "outrider/config/config.h"
-#include "outrider/loop/blocking_call.h"
 #include "outrider/loop/event_loop.h"
+#include "outrider/loop/polled_call.h"
 #include "outrider/observe/log.h"
 #include "outrider/relay/relay.h"
 #include "outrider/route/record_mapper.h"

@@ -15,7 +15,7 @@
 #include <unordered_map>
 
 #include "outrider/base/clock.h"
-#include "outrider/loop/detached_call.h"
+#include "outrider/loop/polled_call.h"
 #include "outrider/route/schema_ids.h"
 #include "registry/registry_http.h"
 

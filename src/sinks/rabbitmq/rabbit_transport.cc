@@ -12,7 +12,7 @@
 
 #include "outrider/base/backoff.h"
 #include "outrider/base/growing_timeout.h"
-#include "outrider/loop/detached_call.h"
+#include "outrider/loop/polled_call.h"
 #include "sinks/rabbitmq/confirm_channel.h"
 #include "sinks/rabbitmq/rabbit_socket.h"
 

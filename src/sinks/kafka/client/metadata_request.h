@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/loop/blocking_call.h"
+#include "outrider/loop/polled_call.h"
 #include "sinks/kafka/client/handles.h"
 
 namespace outrider {
