@@ -72,6 +72,17 @@ LATERAL (SELECT format('%I.%I', mn.nspname, m.relname) AS name,
   coalesce(mr.xmin, (SELECT xmin FROM pg_type WHERE oid = m.reltype)) AS published_by) x
 WHERE m.oid = ANY ({tree}))";
 
+// The log's history of outbox table `t`, and between which positions each table had its name.
+constexpr char kHistory[] = R"((SELECT *, (SELECT json_object_agg(root, span) FROM (
+  SELECT root, json_build_object('from', min(lsn), 'until', max(next)) AS span FROM (
+    SELECT state ->> 'root' AS root, lsn, lead(lsn, 1, 'FFFFFFFF/0') OVER (ORDER BY e.id) AS next
+    FROM outrider_ddl.watched x, LATERAL (SELECT {3} AS oldest OFFSET 0) o, outrider_ddl.log e
+    WHERE (x.slot, x.schema_name, x.table_name, x.publication) = ({0}, t.schema_name::text
+      COLLATE "default", t.table_name::text COLLATE "default", {1})
+      AND e.watched = x.id AND e.id >= oldest) e WHERE root IS NOT NULL GROUP BY 1) r
+  WHERE json_array_length(past_members) > 1) AS roots
+FROM outrider_ddl.history({0}, t.schema_name, t.table_name, {1}, {2})))";
+
 // OFFSET 0 keeps the planner from merging the parts; the reference to w in the second makes it run
 // after the first. A filter or list is compared as it is stored: printing it would lock the table.
 // So would its size, which is asked once in a pipeline's life and not of a table that is locked.
@@ -158,17 +169,22 @@ std::uint32_t xid_of(std::string_view text) {
   return static_cast<std::uint32_t>(parse_number<std::uint64_t>(text).value_or(0));
 }
 
+Lsn lsn_of(std::string_view text) { return Lsn::parse(text).value_or(Lsn()); }
+
 /// The objects that json_agg() makes of rows; none for NULL.
 std::vector<JsonDom> aggregated_rows(std::string_view json) {
   return JsonDom::parse(json).value_or(JsonDom()).elements();
 }
 
-std::vector<CatalogMember> take_members(std::string_view json) {
+std::vector<CatalogMember> take_members(std::string_view json, std::string_view roots = {}) {
+  const JsonDom spans = JsonDom::parse(roots).value_or(JsonDom());
   std::vector<CatalogMember> members;
   for (const JsonDom& row : aggregated_rows(json)) {
+    const JsonDom span = spans[row["oid"].text()];
     members.push_back({parse_number<std::uint32_t>(row["oid"].text()).value_or(0),
                        {row["schema"].text(), row["name"].text()},
-                       parse_number(row["entry"].text()).value_or(0)});
+                       parse_number(row["entry"].text()).value_or(0),
+                       {lsn_of(span["from"].text()), lsn_of(span["until"].text())}});
   }
   return members;
 }
@@ -177,7 +193,7 @@ std::vector<RecordedGap> take_gaps(std::string_view json) {
   std::vector<RecordedGap> gaps;
   for (const JsonDom& row : aggregated_rows(json)) {
     gaps.push_back({row["kind"].text(), row["what"].text(), row["omitted"].text(),
-                    Lsn::parse(row["lsn"].text()).value_or(Lsn()), xid_of(row["xid"].text())});
+                    lsn_of(row["lsn"].text()), xid_of(row["xid"].text())});
   }
   return gaps;
 }
@@ -221,7 +237,7 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
       .traces = std::move(traces),
       .attached = std::move(attached),
       .members = take_members(rows.text(row, "members")),
-      .past_members = take_members(rows.text(row, "past_members")),
+      .past_members = take_members(rows.text(row, "past_members"), rows.text(row, "roots")),
       .gaps = take_gaps(rows.text(row, "recorded_gaps")),
   };
 }
@@ -259,11 +275,13 @@ std::string catalog_statement(const CatalogQuestion& question) {
                          : "coalesce(slot.catalog_xmin, xid(w.oldest_xid))"));
   const std::string from =
       question.flushed.is_valid() ? std::to_string(question.flushed.to_wire()) : "";
+  // The trigger's first version does not grant this function.
+  const char* oldest = question.log == TriggerLog::current ? "outrider_ddl.oldest_needed(x)" : "0";
   const std::string history =
       !reads_log ? "(SELECT NULL AS recorded_since, NULL AS next_bookmark, NULL AS past_members, "
-                   "NULL AS recorded_gaps)"
-                 : fmt::format("outrider_ddl.history({}, t.schema_name, t.table_name, {}, {})",
-                               slot, publication, quote_literal(last ? last->bookmark : from));
+                   "NULL AS recorded_gaps, NULL AS roots)"
+                 : fmt::format(kHistory, slot, publication,
+                               quote_literal(last ? last->bookmark : from), oldest);
   const std::string resume = fmt::format(
       "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = off; DO {}; COMMIT; ",
       quote_literal("BEGIN PERFORM outrider_ddl.resume(" + slot +
@@ -287,7 +305,7 @@ CatalogFacts take_probe(const QueryResult& rows) {
   CatalogFacts facts;
   facts.snapshot = rows.text(0, "snapshot");
   facts.digest = rows.text(0, "digest");
-  facts.lsn = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn());
+  facts.lsn = lsn_of(rows.text(0, "lsn"));
   facts.oldest_xid = xid_of(rows.text(0, "oldest_xid"));
   return facts;
 }
@@ -299,7 +317,7 @@ CatalogFacts take_catalog(const QueryResult& rows) {
   facts.next_xid = xid_of(rows.text(0, "next_xid"));
   facts.moment = {rows.number(0, "next_xid").value_or(0), rows.number(0, "now_ms").value_or(0)};
   facts.slot_catalog_xmin = parse_number<std::uint32_t>(rows.text(0, "catalog_xmin"));
-  facts.slot_restart_lsn = Lsn::parse(rows.text(0, "restart_lsn")).value_or(Lsn());
+  facts.slot_restart_lsn = lsn_of(rows.text(0, "restart_lsn"));
   facts.other_slots = flag("other_slots");
   facts.publication = {rows.text(0, "publication"),
                        xid_of(rows.text(0, "publication_xmin")),

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "outrider/base/lsn.h"
@@ -35,6 +36,8 @@ struct CatalogMember {
   std::uint32_t oid = 0;
   QualifiedName name;
   std::int64_t entry = 0;  ///< The last one of the event trigger's log that lists it.
+  /// The log has it as the outbox table itself for rows from the first position up to the second.
+  std::pair<Lsn, Lsn> as_root = {};
 };
 
 /// The event trigger's record that rows written after `lsn` may have bypassed the stream.

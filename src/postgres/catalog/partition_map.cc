@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string_view>
+#include <tuple>
 
 #include "outrider/base/parse_number.h"
 #include "outrider/route/outbox_layout.h"
@@ -73,10 +74,13 @@ void PartitionMap::extend_filter(StartPlan& plan) {
 }
 
 Result<> PartitionMap::learn(const CatalogFacts& facts) {
-  for (const MemberKey* member : update_members(facts)) {
-    if (strangers_.erase(member->first) > 0 && last_stranger_ > passed_)
-      return outdated(member->first);
-  }
+  const std::set<MemberKey> found = update_members(facts);
+  const auto has_joined = [&found](const MemberKey& each) {
+    return found.contains(each.second == 0 ? each : MemberKey{{}, each.second});
+  };
+  const auto joined = std::ranges::find_if(strangers_, has_joined);
+  if (joined != strangers_.end() && last_stranger_ > passed_) return outdated(joined->first);
+  std::erase_if(strangers_, has_joined);
   by_layout_.clear();
   const CatalogCheckpoint& now = facts.checkpoint;
   recorded_since_ = now.recorded_since.is_valid() ? now.recorded_since : Lsn::max();
@@ -119,24 +123,25 @@ void PartitionMap::forget_oldest() {
   last_layout_.clear();
 }
 
-std::vector<const PartitionMap::MemberKey*> PartitionMap::update_members(
-    const CatalogFacts& facts) {
+std::set<PartitionMap::MemberKey> PartitionMap::update_members(const CatalogFacts& facts) {
   forget_oldest();
   const Lsn now = std::max(facts.lsn, passed_);  // The stream may have overtaken the look.
   for (auto& [key, member] : members_) {
     member.until = member.until == Lsn::max() ? now : member.until;  // Unless it is found below.
   }
-  std::vector<const MemberKey*> found;
+  std::set<MemberKey> found;
   for (const bool present : {false, true}) {
     for (const auto* tables : {&facts.tables, &facts.matches}) {
       for (const CatalogTable& table : *tables) {
         for (const CatalogMember& each : present ? table.members : table.past_members) {
-          auto& [key, member] = *members_.try_emplace({each.name, each.oid}).first;
+          Member& member = members_[{each.name, each.oid}];
+          if (!present) member.as_root = each.as_root;
           if (!present && std::exchange(member.entry, each.entry) == each.entry) continue;
           extend(member, &tables_.try_emplace(table.name).first->first, present ? Lsn::max() : now);
           member.is_plain_match = tables == &facts.matches && each.name == table.name &&
                                   table.kind == 'r' && table.leaves.empty();
-          found.push_back(&key);
+          member.is_partitioned |= present && each.name == table.name && table.kind == 'p';
+          found.insert({{each.name, 0}, {{}, each.oid}});
         }
       }
     }
@@ -205,7 +210,7 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
   if (rule_.matches(relation.name)) {
     layout.otherwise = all_tables_ || inherits_ ? Kind::matched : Kind::own;
   }
-  if (strangers_.contains(relation.name)) layout.otherwise = Kind::stranger;
+  if (strangers_.contains({relation.name, relation.oid})) layout.otherwise = Kind::stranger;
   for (const auto& [key, member] : members_) {
     const auto& [name, oid] = key;
     if (relation.oid == 0 ? name != relation.name : oid != relation.oid) {
@@ -213,11 +218,15 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
     }
     // The schema's name is not compared: pgoutput does not announce that it has changed. Under
     // another table name a member may have been a staging table, or retired by a swap; its rows
-    // count while it is a member and the event trigger cannot say otherwise.
+    // count while it is a member and the event trigger cannot say otherwise. A partitioned table's
+    // new name is not announced either, so there the position of the row decides.
     layout.memberships.push_back(member);
     layout.is_renamed = layout.is_renamed || (name != relation.name && member.until == Lsn::max());
     if (name.table != relation.name.table) {
-      layout.memberships.back().until = member.until == Lsn::max() ? recorded_since_ : Lsn();
+      const bool may_count = member.until == Lsn::max() || member.is_partitioned;
+      layout.memberships.back().until = may_count ? std::min(member.until, recorded_since_) : Lsn();
+      Member& logged = layout.memberships.emplace_back(member);
+      std::tie(logged.from, logged.until) = member.as_root;
     }
   }
   return layout;
@@ -239,7 +248,8 @@ Result<PartitionMap::Place> PartitionMap::place(const Relation& relation, Lsn ls
   }
   const Layout& layout = known->second;
   for (const Member& member : layout.memberships) {
-    if (lsn < member.until && (lsn < member.absent_from || commit_lsn > member.absent_through)) {
+    if (lsn >= member.from && lsn < member.until &&
+        (lsn < member.absent_from || commit_lsn > member.absent_through)) {
       return Place{Kind::leaf, member.root, changed};
     }
   }
@@ -259,7 +269,8 @@ Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn
       lsn >= members_unseen_until_ && has_only_plain_matches(relation.name.schema);
   // Otherwise a member's rows come under the outbox table's own name or OID.
   if (is_proven || was_member || is_namesake || is_beside_match || !(all_tables_ || inherits_)) {
-    if (!was_member && strangers_.size() < kLayoutsMax && strangers_.insert(relation.name).second) {
+    if (!was_member && strangers_.size() < kLayoutsMax &&
+        strangers_.insert({relation.name, relation.oid}).second) {
       by_layout_.erase(relation.layout_id);
     }
     return !is_proven && told_.size() < kLayoutsMax && told_.insert(relation.name).second;

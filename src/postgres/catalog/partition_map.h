@@ -81,6 +81,9 @@ class PartitionMap {
     Lsn absent_from;
     Lsn absent_through;
     bool is_plain_match = false;  ///< A pattern's match without a partition or child.
+    bool is_partitioned = false;
+    std::pair<Lsn, Lsn> as_root = {};  ///< CatalogMember::as_root.
+    Lsn from = {};                     ///< Earlier rows do not count.
   };
   struct Layout {
     std::vector<Member> memberships = {};
@@ -92,8 +95,8 @@ class PartitionMap {
   PartitionMap() = default;
   void extend(Member& member, const QualifiedName* root, Lsn until) const;
   void forget_oldest();
-  /// Returns the members that are there, or that the log has listed anew.
-  std::vector<const MemberKey*> update_members(const CatalogFacts& facts);
+  /// Returns the members that are there or that the log has listed anew, by name and by OID alone.
+  std::set<MemberKey> update_members(const CatalogFacts& facts);
   Result<Layout> judge(const Relation& relation) const;
   /// Whether every outbox table and member that was ever seen in this schema is a plain match.
   bool has_only_plain_matches(const std::string& schema) const;
@@ -113,7 +116,7 @@ class PartitionMap {
   std::function<bool(const Relation&)> fits_;
   bool has_filter_ = false;  ///< wal2json has add-tables: the rule's tables, and `filter_`.
   std::set<QualifiedName> filter_;
-  std::set<QualifiedName> strangers_;
+  std::set<MemberKey> strangers_;
   Lsn last_stranger_;  ///< The last transaction with a row of one.
   std::set<QualifiedName> told_;
   Lsn passed_;

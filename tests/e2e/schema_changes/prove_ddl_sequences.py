@@ -367,5 +367,6 @@ class _Sequence:
             }
         )
         assert not deleted, f"deleted unpublished: {deleted[:3]}"
+        assert "marker" in rig.values(), "no row arrived after the last migration"
         assert not silent, f"missing and not reported: {silent[:3]}, {gaps}"
         assert not (self._harmless and alarmed), "harmless DDL was reported as a gap"

@@ -78,6 +78,7 @@ inline Row healthy_catalog_row() {
           {"bad_child", std::nullopt},
           {"members", std::nullopt},
           {"past_members", std::nullopt},
+          {"roots", std::nullopt},
           {"recorded_gaps", std::nullopt},
           {"recorded_since", std::nullopt},
           {"next_bookmark", std::nullopt},

@@ -191,6 +191,42 @@ TEST_F(PartitionMapTest, KnowsTheTableByItsOidUnderAnyName) {
   EXPECT_EQ(map_->place({2, {"attic", "outbox"}, kColumns, nullptr, 2})->kind, Kind::unknown);
 }
 
+TEST_F(PartitionMapTest, TakesARowUnderAnOutdatedNameWhereTheLogHasItsTableAsTheOutbox) {
+  make();
+  CatalogFacts facts = look_with({});
+  facts.checkpoint.recorded_since = Lsn::from_wire(10);
+  facts.tables[0].past_members = {{7, kRoot, 1, {Lsn::from_wire(40), Lsn::from_wire(60)}}};
+  ASSERT_TRUE(map_->learn(facts));
+  const Relation staging{1, {"public", "next"}, kColumns, nullptr, 7};
+  EXPECT_EQ(map_->place(staging, Lsn::from_wire(39))->kind, Kind::unknown);
+  EXPECT_EQ(map_->place(staging, Lsn::from_wire(40))->kind, Kind::leaf);
+  EXPECT_EQ(map_->place(staging, Lsn::from_wire(60))->kind, Kind::unknown);
+}
+
+TEST_F(PartitionMapTest, WithoutTheLogAPartitionedTableThatIsGoneCountsUnderAnyName) {
+  make();
+  CatalogFacts facts = look_with({{7, kRoot}});
+  facts.tables[0].kind = 'p';
+  ASSERT_TRUE(map_->learn(facts));
+  ASSERT_TRUE(map_->learn(look_with({}, 200)));
+  const Relation staging{1, {"public", "next"}, kColumns, nullptr, 7};
+  EXPECT_EQ(map_->place(staging, Lsn::from_wire(199))->kind, Kind::leaf);
+  EXPECT_EQ(map_->place(staging, Lsn::from_wire(200))->kind, Kind::unknown);
+}
+
+TEST_F(PartitionMapTest, AsksForANewStreamIfASkippedTableHasJoinedUnderAnotherName) {
+  make();
+  CatalogFacts facts = look_with({});
+  facts.checkpoint.recorded_since = Lsn::from_wire(10);
+  ASSERT_TRUE(map_->learn(facts));
+  const Relation staging{1, {"public", "next"}, kColumns, nullptr, 7};
+  ASSERT_TRUE(map_->check_stranger(staging, Lsn::from_wire(20), Lsn::from_wire(30)));
+  ASSERT_EQ(map_->place(staging, Lsn::from_wire(110), Lsn::from_wire(120))->kind, Kind::stranger);
+  const Result<> learned = map_->learn(look_with({{7, kRoot}}, 200));
+  ASSERT_FALSE(learned);
+  EXPECT_EQ(learned.error().code, "FILTER_OUTDATED");
+}
+
 TEST_F(PartitionMapTest, SkipsALookalikeOnlyWhereTheEventTriggerHasListedAllMembers) {
   make();
   CatalogFacts facts = look_with({});
