@@ -309,12 +309,17 @@ TEST(KafkaFault, ForbiddenWriteIsAConfigurationErrorThatNamesTheTopicForAWhile) 
   SinkDriver driver(broker.bootstrap_servers());
   broker.push_errors(test::kProduceRequest, {RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED});
   ASSERT_TRUE(driver.produce_all(0, 1));
-  ASSERT_TRUE(driver.turn_until([&] { return !driver.lost_.empty(); }));
+  // The retry uses the time of the refusal, since a restart can outlast the denial.
+  Now refused_at = SinkDriver::now();
+  ASSERT_TRUE(driver.turn_until([&] {
+    if (driver.refused_.empty()) refused_at = SinkDriver::now();
+    return !driver.lost_.empty();
+  }));
   ASSERT_EQ(driver.refused_.size(), 1u);
   EXPECT_EQ(driver.refused_[0].error.kind, ErrorKind::configuration);
   EXPECT_THAT(driver.refused_[0].error.message, HasSubstr(kTopic));
-  driver.sink().restart(SinkDriver::now());
-  const auto denied = driver.try_produce(0);
+  driver.sink().restart(refused_at);
+  const auto denied = driver.try_produce(0, kTopic, {}, refused_at);
   ASSERT_FALSE(denied) << "the next try is not made at once";
   EXPECT_EQ(denied.error().kind, ErrorKind::configuration);
   EXPECT_THAT(describe(driver.sink().trouble()), HasSubstr(kTopic));

@@ -92,7 +92,7 @@ class SinkDriver {
   }
 
   ProduceResult try_produce(std::uint64_t sequence, std::string_view topic = kTopic,
-                            std::optional<std::int32_t> partition = {}) {
+                            std::optional<std::int32_t> partition = {}, Now at = now()) {
     const std::string number = std::to_string(sequence);
     KafkaRecord record;
     record.topic = topic;
@@ -101,7 +101,7 @@ class SinkDriver {
     record.headers = {{"id", number}};
     record.timestamp_ms = 1'700'000'000'000;
     record.partition = partition;
-    return sink().produce(record, sequence, {}, now());
+    return sink().produce(record, sequence, {}, at);
   }
 
   /// Hand over [from, to), waiting while the sink is busy.
