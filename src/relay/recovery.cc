@@ -315,9 +315,9 @@ bool Recovery::moved_by_relay(const std::optional<StoredPosition>& stored) const
 void Recovery::resume(Now now) {
   state_ = State::open;
   note_catalog(now);
-  // Sign the checkpoint even if nothing moves, which moved_by_relay() relies on. A transactional
-  // sink needs no signature, since its slot may never be past the checkpoint. The very first
-  // checkpoint waits for the stream, so that it includes the first check of the catalog.
+  // Each stream signs the checkpoint even if nothing moves, which moved_by_relay() relies on. A
+  // transactional sink needs no signature, since its slot may never be past the checkpoint. The
+  // very first checkpoint waits for the stream, to include the first check of the catalog.
   if (ports_.sink.transactional() == nullptr && ports_.checkpoints.loaded()) {
     save(SaveMode::lazy, now);
   }

@@ -28,7 +28,7 @@ class WitnessBook {
   /// witness of its own before anything is confirmed, so that its writer can be told from another.
   void open();
 
-  /// Nothing is due until the next reserve() or settle().
+  /// Nothing is due until the next reserve() or settle(), which signs the witness again.
   void withdraw();
 
   /// The slot shall be confirmed up to here.

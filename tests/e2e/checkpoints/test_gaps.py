@@ -10,7 +10,7 @@ import pytest
 from support.cleanup import wait_until
 from support.proxies.tcp_proxy import TcpProxy
 from support.rigs.control import forget_position
-from support.rigs.failovers import PATIENCE_S, failover_rig, refused_start, reported_gaps
+from support.rigs.failovers import PATIENCE_S, failover_rig, freeze_and_free_the_slot, refused_start, reported_gaps
 from support.rigs.matrix_site import KafkaDestination
 from support.rigs.published import CLEANING, plain
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
@@ -85,9 +85,7 @@ def test_the_clean_up_removes_nothing_on_a_new_primary_that_the_stream_has_not_r
 @contextlib.contextmanager
 def unseen(r):
     """The running relay is frozen and has lost its connection."""
-    r.relay.freeze()
-    r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
-    wait_until(lambda: not r.slot_state()["active"], 30, "the slot to be free")
+    freeze_and_free_the_slot(r)
     try:
         yield
     finally:

@@ -1,14 +1,8 @@
 """Two relays that hand the slot back and forth never take each other's progress for a gap."""
 
 from support.cleanup import wait_until
-from support.rigs.failovers import PATIENCE_S
+from support.rigs.failovers import PATIENCE_S, freeze_and_free_the_slot
 from support.rigs.rig import first_appearances
-
-
-def freeze_and_free_the_slot(r, relay):
-    relay.freeze()
-    r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
-    wait_until(lambda: not r.slot_state()["active"], PATIENCE_S, "the slot to be free")
 
 
 def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig):
@@ -17,7 +11,7 @@ def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig):
     first = r.relay
     r.insert("1")
     r.wait_confirmed(PATIENCE_S)
-    freeze_and_free_the_slot(r, first)
+    freeze_and_free_the_slot(r)
     with r.another_relay() as second:
         second.start()
         r.insert("2")

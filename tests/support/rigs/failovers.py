@@ -174,3 +174,9 @@ class FailoverRig(InitRig):
         """The commit record lies between the two positions that were read around it."""
         before, after = self._wal_of[number]
         return gap[0] < after and before < gap[1]
+
+
+def freeze_and_free_the_slot(r):
+    r.relay.freeze()
+    r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
+    wait_until(lambda: not r.slot_state()["active"], PATIENCE_S, "the slot to be free")
