@@ -10,7 +10,13 @@ import pytest
 from support.cleanup import wait_until
 from support.proxies.tcp_proxy import TcpProxy
 from support.rigs.control import forget_position
-from support.rigs.failovers import PATIENCE_S, failover_rig, freeze_and_free_the_slot, refused_start, reported_gaps
+from support.rigs.failovers import (
+    PATIENCE_S,
+    failover_rig,
+    freeze_and_free_the_slot,
+    refused_start,
+    reported_gaps,
+)
 from support.rigs.matrix_site import KafkaDestination
 from support.rigs.published import CLEANING, plain
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
