@@ -13,6 +13,8 @@
 namespace outrider {
 namespace {
 
+// pg_relation_size() may wait for a migration that the snapshot does not see. A file that was
+// dropped or replaced meanwhile is therefore not taken for an empty one.
 constexpr char kTableFacts[] = R"(
 SELECT n.nspname, c.relname, m.*, ({wal_end}) AS lsn, {rows} AS rows,
   pg_snapshot_xmin(pg_current_snapshot()) AS oldest_xid,
@@ -27,7 +29,8 @@ SELECT n.nspname, c.relname, m.*, ({wal_end}) AS lsn, {rows} AS rows,
     HAVING bool_or(relation = ANY ({members}) AND mode = 'RowExclusiveLock' AND granted)
        AND bool_or(granted AND age(transactionid) > age('{until}'::xid))) AS has_open_writer
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, LATERAL (
-  SELECT count(*) FILTER (WHERE pg_relation_size(oid) > 0) AS files_with_pages,
+  SELECT count(*) FILTER (WHERE CASE WHEN pg_relation_size(oid) = 0
+      THEN coalesce(pg_relation_filenode(oid), 0) <> relfilenode ELSE true END) AS files_with_pages,
     bool_and(relfilenode IN (0, oid) AND
       pg_stat_get_vacuum_count(oid) + pg_stat_get_autovacuum_count(oid) = 0) AS is_untouched,
     bool_or(relfilenode NOT IN (0, oid) AND {in_span}) AS is_rewritten,

@@ -307,3 +307,26 @@ def test_no_statement_is_offered_for_the_rows_of_an_attached_table(outbox, trigg
     r.sql("ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (1)")
     r.relay.wait_for_log("verify --republish-missing")
     assert "age(xmin)" not in r.relay.log_text()
+
+
+@pytest.mark.parametrize(
+    "removal", [f"DROP TABLE outbox; {PLAIN}", "TRUNCATE outbox"], ids=["drop", "truncate"]
+)
+def test_a_table_that_is_emptied_under_its_examination_does_not_pass_for_whole(outbox, removal):
+    """The examination takes its snapshot, and then waits for the migration's lock."""
+    r = checked(outbox(trigger=True, members="ALL TABLES").start())
+    r.relay.freeze()
+    r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'truncate')")
+    r.write("hidden")
+    r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'insert')")
+    r.sql(f"BEGIN; {removal}")
+    r.relay.thaw()
+    waiting = (
+        "SELECT FROM pg_stat_activity WHERE datname = %s AND wait_event_type = 'Lock'"
+        " AND application_name = 'outrider_examine'"
+    )
+    wait_until(lambda: r.cluster.observe(waiting, (r.dbname,)), 30, "the examination", 0.005)
+    r.sql("COMMIT")
+    verdicts = (GAP_POSSIBLE, "no row was missed")
+    wait_until(lambda: any(each in r.relay.log_text() for each in verdicts), 60, "the verdict")
+    assert GAP_POSSIBLE in r.relay.log_text()
