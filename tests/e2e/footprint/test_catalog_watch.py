@@ -6,7 +6,9 @@ import time
 import pytest
 
 from support.rigs.footprint import (
+    CATALOG_QUERY,
     COLUMNS,
+    STATE_QUERY,
     Installed,
     counting_cluster,
     idle_buffers,
@@ -22,12 +24,12 @@ def cluster():
         yield made
 
 
-def idle_cost(cluster, kafka, setup, **options):
+def idle_cost(cluster, kafka, setup, per=STATE_QUERY, **options):
     over = {"source": {"watch_interval_ms": 100}}
     with contextlib.closing(Installed(cluster, kafka, *setup, over=over, **options)) as r:
         r.start(timeout_s=120).insert("1")
         r.expect([1], 120)
-        return idle_buffers(r)
+        return idle_buffers(r, per)
 
 
 @pytest.mark.parametrize("plugin", ["wal2json", pytest.param("pgoutput", marks=pytest.mark.full)])
@@ -42,8 +44,11 @@ def test_with_the_trigger_an_idle_relay_costs_the_same_for_many_tables(cluster, 
 
 @pytest.mark.full
 def test_without_the_trigger_the_cost_is_linear_in_the_tables(cluster, kafka):
-    few, many = (idle_cost(cluster, kafka, many_tables(n), trigger=False) for n in (50, 200))
-    print(f"buffers a turn: 50 tables {few:.1f}, 200 tables {many:.1f}")
+    """Counts per check, since a check that outlasts three turns is due at every turn."""
+    few, many = (
+        idle_cost(cluster, kafka, many_tables(n), CATALOG_QUERY, trigger=False) for n in (50, 200)
+    )
+    print(f"buffers a check: 50 tables {few:.1f}, 200 tables {many:.1f}")
     assert many <= 1.5 * 4 * few
 
 

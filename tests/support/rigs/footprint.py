@@ -13,6 +13,9 @@ COLUMNS = """(id uuid DEFAULT gen_random_uuid(), aggregate_type text DEFAULT 'or
   aggregate_id text DEFAULT 'k', event_type text DEFAULT 'made', payload text,
   part int DEFAULT 0, created_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (id, part))"""
 
+STATE_QUERY = "%AS sync_state%"
+CATALOG_QUERY = "%SELECT w.lsn%"
+
 _USUAL = (
     "max_slot_wal_keep_size",
     "wal2json sends the inserts",
@@ -152,10 +155,9 @@ def added_by_trigger(r):
     return {statement: statistics.median(rounds[1:]) for statement, rounds in added.items()}
 
 
-def idle_buffers(r):
-    """Buffers that the running relay reads in each watch_interval_ms."""
-    state_query = "%AS sync_state%"
+def idle_buffers(r, per=STATE_QUERY):
+    """Buffers that the running relay reads in each watch_interval_ms, or for each query `per`."""
     for turns in (24, 30):  # The first turns warm the session.
         r.reset_counts()
-        wait_until(lambda t=turns: r.relay_counts(state_query)[0] >= t, 120, "turns", 0.2)
-    return r.relay_counts()[1] / r.relay_counts(state_query)[0]
+        wait_until(lambda t=turns: r.relay_counts(STATE_QUERY)[0] >= t, 120, "turns", 0.2)
+    return r.relay_counts()[1] / r.relay_counts(per)[0]
