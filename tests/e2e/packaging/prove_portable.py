@@ -21,8 +21,9 @@ from support.clients.workload import Workload
 from support.downloads import released
 from support.downloads.fetch import conda_installer
 from support.packaging import clean_root, packaged_sinks
+from support.packaging.portable_build import dev_in_turn
 from support.proofs import audit_topics, say, stop_cleanly, wait_caught_up
-from support.rigs.relay import EXIT_CONFIGURATION, ROOT, Relay, environment, pipeline
+from support.rigs.relay import EXIT_CONFIGURATION, ROOT, Relay, pipeline
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.secure_kafka import SecureKafka
@@ -67,7 +68,7 @@ def _release():
         return Path(folder).resolve()
     assert conda_installer(), "the portable build needs micromamba or conda"
     folder = cleanup.temporary_directory("outrider-release-")
-    subprocess.run([Path(ROOT, "dev"), "package", folder], env=environment(), check=True)
+    dev_in_turn("package", folder)
     return Path(folder)
 
 

@@ -6,7 +6,6 @@ with aws-c-auth, and make the portable build unless the one under test has it.
 
 import contextlib
 import os
-import subprocess
 
 import pytest
 
@@ -14,6 +13,7 @@ from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.downloads import aws_tools
 from support.downloads.fetch import conda_installer
+from support.packaging.portable_build import dev_in_turn
 from support.proofs import stop_cleanly
 from support.proxies.iam_gates import REGION, MskGate, RdsGate
 from support.rigs.relay import (
@@ -21,7 +21,6 @@ from support.rigs.relay import (
     EXIT_OK,
     ROOT,
     check_config,
-    environment,
     pipeline,
 )
 from support.rigs.rig import Rig, first_appearances
@@ -76,8 +75,7 @@ def gates(_victim_postgres):
         if not has_library():
             if not conda_installer():
                 pytest.skip("the portable build needs micromamba or conda on the PATH")
-            plain = {k: v for k, v in environment().items() if k != "LD_LIBRARY_PATH"}
-            subprocess.run(["./dev", "build", "conda", "outrider"], cwd=ROOT, env=plain, check=True)
+            dev_in_turn("build", "conda", "outrider")
             patch = stack.enter_context(pytest.MonkeyPatch.context())
             patch.setenv("OUTRIDER_BIN", os.path.join(ROOT, "build/conda/src/app/outrider"))
         signers = stack.enter_context(contextlib.closing(aws_tools.Signers()))
