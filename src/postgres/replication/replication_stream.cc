@@ -13,22 +13,27 @@
 namespace outrider {
 namespace {
 
-/// False, and nothing is changed, unless the link is TCP over loopback: with a round trip to wait
-/// for, a fixed window would be a limit on throughput.
-bool fix_receive_window(PGconn* conn) {
+/// SO_BUF_LOCK of Linux 5.14, which older headers lack.
+constexpr int kBufferLock = 72;
+
+/// With a round trip to wait for, a fixed receive buffer would be a limit on throughput.
+bool over_loopback(PGconn* conn) {
   const std::string_view address = PQhostaddr(conn);
-  const int bytes = BacklogRest::kReceiveBufferBytes;
-  return (address.starts_with("127.") || address == "::1") &&
-         setsockopt(PQsocket(conn), SOL_SOCKET, SO_RCVBUF, &bytes, sizeof(bytes)) == 0;
+  return address.starts_with("127.") || address == "::1";
+}
+
+/// The buffer is fixed only while it is read. When a fixed buffer overflows, Linux may ignore the
+/// server's TCP acknowledgements until the next read, and that holds back the status updates.
+void size_receive_buffer(PGconn* conn, bool reading) {
+  const int value = reading ? BacklogRest::kReceiveBufferBytes : 0;
+  setsockopt(PQsocket(conn), SOL_SOCKET, reading ? SO_RCVBUF : kBufferLock, &value, sizeof(value));
 }
 
 }  // namespace
 
-void ReplicationStream::FreeBuffer::operator()(char* buffer) const { PQfreemem(buffer); }
-
 ReplicationStream::ReplicationStream(EventLoop& loop, ConnectionOptions options,
                                      std::chrono::microseconds pause)
-    : connection_(loop, std::move(options)), pacer_(pause) {}
+    : connection_(loop, std::move(options)), pacer_(pause), buffer_(nullptr, PQfreemem) {}
 
 void ReplicationStream::begin(Now now) {
   OUTRIDER_CHECK(connection_.state() == Connection::State::copy_both, "the copy has begun");
@@ -36,8 +41,9 @@ void ReplicationStream::begin(Now now) {
   buffered_ = true;  // What came behind the answer is in libpq's buffer already.
   pacer_.reset();
   rest_.reset();
-  if (pacer_.pauses() && fix_receive_window(connection_.raw())) {
+  if (pacer_.pauses() && over_loopback(connection_.raw())) {
     rest_.emplace();
+    size_receive_buffer(connection_.raw(), reading_);
   }
   update_interest();
 }
@@ -73,6 +79,7 @@ void ReplicationStream::set_reading(bool on) {
   // Said in every turn: only a change may end a pause.
   if (std::exchange(reading_, on) != on && connection_.state() == Connection::State::copy_both) {
     pacer_.reset();
+    if (rest_) size_receive_buffer(connection_.raw(), on);
     update_interest();
   }
 }

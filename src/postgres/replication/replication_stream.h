@@ -66,10 +66,6 @@ class ReplicationStream {
   std::optional<MonoTime> deadline() const;
 
  private:
-  struct FreeBuffer {
-    void operator()(char* buffer) const;
-  };
-
   bool may_read(Now now) const;
   void read(Now now);
   Result<Pulled> resolve_end(Now now);
@@ -82,7 +78,7 @@ class ReplicationStream {
   ReadPacer pacer_;
   std::optional<BacklogRest> rest_;  ///< Only for a server on this host.
   std::size_t taken_bytes_ = 0;      ///< Of the messages since the last read.
-  std::unique_ptr<char, FreeBuffer> buffer_;
+  std::unique_ptr<char, void (*)(void*)> buffer_;
   std::size_t buffer_bytes_ = 0;
   std::optional<std::string> pending_status_;
   MonoTime last_heard_{};
