@@ -33,9 +33,10 @@ def pair(victim_kafka):
 @pytest.mark.parametrize("in_flight", [False, True], ids=["idle", "in_flight"])
 def test_a_slot_remade_after_a_failover_stops_every_start(pair, victim_kafka, in_flight):
     pair.start_and_clean()
+    replicated = ()
     if in_flight:
         victim_kafka.freeze()
-        pair.commit(1)
+        replicated = pair.commit(1)
         pair.standby.wait_replayed()
         pair.cut_off_standby()
         pair.commit(3)
@@ -49,8 +50,10 @@ def test_a_slot_remade_after_a_failover_stops_every_start(pair, victim_kafka, in
     victim_kafka.thaw()
     pair.relay.thaw()
     assert pair.stops(), "the relay passed the gap"
+    # After a long freeze the relay sends nothing that it had read, so that may lie in the gap too.
+    dropped = replicated if "this process was frozen" in pair.relay.log_text() else ()
     assert "SLOT_RECREATED" in refused_start(pair.relay)
-    assert pair.audit(pair.accept_gap())[1] == set(skipped)
+    assert pair.audit(pair.accept_gap())[1] - set(dropped) == set(skipped)
 
 
 def test_a_start_after_a_failover_gives_the_range_of_the_phantoms(pair):

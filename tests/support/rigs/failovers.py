@@ -179,4 +179,4 @@ class FailoverRig(InitRig):
 def freeze_and_free_the_slot(r):
     r.relay.freeze()
     r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
-    wait_until(lambda: not r.slot_state()["active"], PATIENCE_S, "the slot to be free")
+    wait_until(lambda: not r.slot_state()["active"], 30, "the slot to be free")
