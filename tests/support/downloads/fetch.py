@@ -1,12 +1,12 @@
 """The one way to download: `fetched` fills a folder once, from one of the sources below it."""
 
-import fcntl
 import os
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 
+from support.file_lock import locked
 from support.paths import BUILD, SUPPORT
 
 MAVEN = ("mvn", "-q", "-B", "-gs", str(SUPPORT / "downloads/maven_settings.xml"))
@@ -20,10 +20,8 @@ def fetched(name, version, fill):
     """
     # Installers write this path into files, so it must not lead through a link.
     folder = (BUILD / name).resolve()
-    folder.parent.mkdir(parents=True, exist_ok=True)
     stamp = folder / ".complete"
-    with open(f"{folder}.lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with locked(Path(f"{folder}.lock")):
         if not stamp.exists() or stamp.read_text(encoding="utf-8") != version:
             print(f"   preparing build/{name}", file=sys.stderr, flush=True)
             shutil.rmtree(folder, ignore_errors=True)
@@ -33,9 +31,14 @@ def fetched(name, version, fill):
     return folder
 
 
+def for_a_tool(environment):
+    """A tool does not get the libraries that a test gives the relay."""
+    return {name: value for name, value in environment.items() if name != "LD_LIBRARY_PATH"}
+
+
 def run(*command, **options):
-    """The output of a tool, which does not get the libraries that a test gives the relay."""
-    plain = {name: value for name, value in os.environ.items() if name != "LD_LIBRARY_PATH"}
+    """The output of a tool."""
+    plain = for_a_tool(os.environ)
     done = subprocess.run(command, capture_output=True, text=True, **{"env": plain, **options})
     if done.returncode != 0:
         raise RuntimeError(f"{command[0]} failed:\n{done.stdout[-5000:]}{done.stderr[-5000:]}")

@@ -6,7 +6,6 @@ only the latest release, so a test that needs an older one is marked `full`.
 """
 
 import argparse
-import fcntl
 import os
 import re
 import shutil
@@ -14,6 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from support.file_lock import locked
 from support.paths import BUILD, CHECKOUT
 
 FIRST = "4cbaf54"
@@ -29,9 +29,7 @@ def binary(revision=LATEST, optimised=False):
     """The path of a released binary, which is built if it is not there."""
     fast = _FOLDER / f"outrider-{revision}"
     path = fast if optimised or fast.exists() else _FOLDER / f"outrider-{revision}-O0"
-    _FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(_FOLDER / f"lock-{revision}", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with locked(_FOLDER / f"lock-{revision}"):
         if not path.exists():
             _build(revision, path, [] if optimised else _quickly(revision))
     return str(path)

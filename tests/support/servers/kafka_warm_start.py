@@ -4,11 +4,12 @@ Both are made once for a set of jars and a JVM, in build/kafka, and shared by al
 """
 
 import base64
-import fcntl
 import hashlib
 import os
 import shutil
 from pathlib import Path
+
+from support.file_lock import locked
 
 STORAGE = "storage"
 CLASSES = "classes.jsa"
@@ -26,8 +27,7 @@ def prepared(libs, parent, make):
     inputs = (Path(libs, ".complete"), Path(shutil.which("java")).resolve())
     stamp = " ".join(f"{path} {path.stat().st_mtime_ns}" for path in inputs)
     folder = Path(parent, "warm-" + hashlib.sha256(stamp.encode()).hexdigest()[:12])
-    with open(Path(parent, "warm.lock"), "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with locked(Path(parent, "warm.lock")):
         if not folder.exists():
             fresh = folder.with_suffix(".new")
             shutil.rmtree(fresh, ignore_errors=True)
