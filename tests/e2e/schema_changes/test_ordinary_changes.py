@@ -1,10 +1,12 @@
 """Maintenance and migrations that hide no row never stop the relay; changes that do stay loud."""
 
+import functools
+
 import pytest
 
 from support.cleanup import free_port, wait_until
 from support.clients.pg_repack import repack
-from support.rigs.changing_outbox import CREATE_PUBLICATION, PARTITIONED, PLAIN, ChangingOutbox
+from support.rigs.changing_outbox import CREATE_PUBLICATION, PARTITIONED, PLAIN
 from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
 from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
@@ -18,22 +20,9 @@ USED_COLUMNS = "id, aggregate_type, aggregate_id, event_type, payload"
 
 
 @pytest.fixture
-def outbox(victim_postgres, victim_kafka):
-    made = []
-
-    def make(layout=PLAIN, trigger=False, **options):
-        over = {"cleanup": {"retention_ms": 0}, "source": {"watch_interval_ms": 30}}
-        made.append(
-            ChangingOutbox(
-                victim_postgres, victim_kafka, layout, trigger=trigger, over=over, **options
-            )
-        )
-        return made[-1]
-
-    yield make
-    for r in made:
-        print(*r.complaints(), sep="\n")
-        r.close()
+def outbox(outbox):
+    over = {"cleanup": {"retention_ms": 0}, "source": {"watch_interval_ms": 30}}
+    return functools.partial(outbox, over=over)
 
 
 def checked(r):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.rigs.changing_outbox import PARTITIONED, ChangingOutbox
+from support.rigs.changing_outbox import PARTITIONED
 from support.rigs.log_messages import GAP_FOUND
 
 TRIGGER = pytest.mark.parametrize("trigger", [False, True], ids=["bare", "trigger"])
@@ -14,20 +14,14 @@ SWAP = "ALTER TABLE outbox RENAME TO old; ALTER TABLE next RENAME TO outbox"
 
 
 @pytest.fixture
-def outbox(victim_postgres, victim_kafka):
-    made = []
-
+def outbox(outbox):
     def make(trigger, members, watch_interval_ms=30):
         over = {"cleanup": {"retention_ms": 0}, "source": {"watch_interval_ms": watch_interval_ms}}
-        options = {"trigger": trigger, "members": members, "over": over, "plugin": "pgoutput"}
-        made.append(ChangingOutbox(victim_postgres, victim_kafka, PARTITIONED, **options))
-        made[-1].start().wait_confirmed(60)
-        return made[-1]
+        r = outbox(PARTITIONED, trigger, members=members, over=over, plugin="pgoutput")
+        r.start().wait_confirmed(60)
+        return r
 
-    yield make
-    for r in made:
-        print(*r.complaints(), sep="\n")
-        r.close()
+    return make
 
 
 @TRIGGER

@@ -12,7 +12,6 @@ from support.rigs.changing_outbox import (
     INHERITED,
     PARTITIONED,
     PLAIN,
-    ChangingOutbox,
 )
 from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
 from support.rigs.polled import PolledRig
@@ -24,23 +23,6 @@ PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 NO_CLEANUP = {"cleanup": {"retention_ms": 0}}
 #: No periodic look comes to the rescue.
 NO_LOOKS = {**NO_CLEANUP, "source": {"watch_interval_ms": 60_000}}
-
-
-@pytest.fixture
-def outbox(victim_postgres, victim_kafka):
-    made = []
-
-    def make(layout=PLAIN, trigger=False, **options):
-        made.append(
-            ChangingOutbox(victim_postgres, victim_kafka, layout, trigger=trigger, **options)
-        )
-        return made[-1]
-
-    yield make
-    for r in made:
-        if r.relay.running() or r.relay.exit_code() is not None:
-            print(*r.complaints(), sep="\n")
-        r.close()
 
 
 def command(r, *arguments):
