@@ -17,6 +17,7 @@ from support.rigs.failovers import (
     refused_start,
     reported_gaps,
 )
+from support.rigs.log_messages import FROZEN
 from support.rigs.matrix_site import KafkaDestination
 from support.rigs.published import CLEANING, plain
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
@@ -51,7 +52,7 @@ def test_a_slot_remade_after_a_failover_stops_every_start(pair, victim_kafka, in
     pair.relay.thaw()
     assert pair.stops(), "the relay passed the gap"
     # After a long freeze the relay sends nothing that it had read, so that may lie in the gap too.
-    dropped = replicated if "this process was frozen" in pair.relay.log_text() else ()
+    dropped = replicated if FROZEN in pair.relay.log_text() else ()
     assert "SLOT_RECREATED" in refused_start(pair.relay)
     assert pair.audit(pair.accept_gap())[1] - set(dropped) == set(skipped)
 

@@ -59,7 +59,13 @@ def test_status_agrees_with_what_was_done_and_with_the_server(rig, victim_postgr
     r.numbers(500, keys=7)
     r.records(500)
     r.wait_confirmed()
-    wait_until(lambda: status(r.relay)["catch_up"]["state"] == "caught_up", 15, "caught up")
+
+    def settled():
+        # Until the relay has enough samples for a rate, any WAL of the server is a backlog to it.
+        view = status(r.relay)["catch_up"]
+        return view["state"] == "caught_up" and view["bytes_per_s"] is not None
+
+    wait_until(settled, 15, "caught up, with a rate")
     code, headers, body = get(r.relay, "/status")
     assert code == 200 and headers["Content-Type"] == "application/json"
     assert headers["Cache-Control"] == "no-store"
@@ -90,7 +96,8 @@ def test_status_agrees_with_what_was_done_and_with_the_server(rig, victim_postgr
     assert set(json.loads(done.stdout)) == set(whole), done.stderr
     assert set(json.loads(done.stdout)["pipelines"][0]) == set(found)
     text = run(r.relay, "status").stdout
-    assert "caught up" in text and "healthy: in use" in text
+    assert "caught up" in text, text
+    assert "healthy: in use" in text, text
 
 
 def test_a_backlog_has_bytes_left_a_rate_and_an_end(rig, victim_postgres):
