@@ -50,6 +50,12 @@ step() {
   return "$code"
 }
 
+# test_step <name> <command…>: a step that is a test in itself and writes no JUnit file.
+test_step() {
+  step "$@" || return
+  [[ -z $RECORDING ]] || : >"$RESULTS/$1.passed"
+}
+
 # summarise <exit code so far>: the last line is "N passed, N failed". Fails when no test ran.
 summarise() {
   local code=$1

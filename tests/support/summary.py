@@ -1,6 +1,7 @@
 """Sum up a test run: summary.py RESULTS [EXIT CODE]. The last line is "N passed, N failed".
 
 RESULTS has ctest's and pytest's JUnit files, and the steps that did not end well (failures.py).
+A file NAME.passed stands for a step that is one test, such as the simulator or a fuzzer.
 A ctest entry that is a GoogleTest program counts by its cases, which are read from its output.
 Exit code 1 when something failed or nothing ran.
 """
@@ -59,7 +60,7 @@ def step_times(directory):
 
 
 def main(directory, exit_code="0"):
-    total = [0, 0, 0]
+    total = [len(list(Path(directory).glob("*.passed"))), 0, 0]
     found, table = [], []
     for path in sorted(Path(directory).glob("*.xml")):
         name = path.stem

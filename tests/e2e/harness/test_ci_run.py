@@ -17,6 +17,7 @@ from support.cleanup import wait_until
 ROOT = Path(__file__).resolve().parents[3]
 NOTHING_TO_FETCH = """
 uses_apt() { true; }
+setup() { true; }
 setup_first() { true; }
 fetch_brokers() { true; }
 fetch_test_tools() { true; }
@@ -29,6 +30,8 @@ cmake_minimum_required(VERSION 3.25)
 project(small NONE)
 enable_testing()
 add_custom_target(suite ALL sh ${CMAKE_SOURCE_DIR}/compile)
+add_custom_target(simulators)
+add_custom_target(fuzzers)
 foreach(label unit sanitized)
   add_test(${label}_program sh ${CMAKE_SOURCE_DIR}/${label})
   set_tests_properties(${label}_program PROPERTIES LABELS ${label})
@@ -36,7 +39,10 @@ endforeach()
 """
 PRESETS = {
     "version": 3,
-    "configurePresets": [{"name": "ci", "generator": "Ninja", "binaryDir": "build/ci"}],
+    "configurePresets": [
+        {"name": name, "generator": "Ninja", "binaryDir": f"build/{name}"}
+        for name in ("ci", "fuzz")
+    ],
 }
 GOOGLE_TEST = """cat <<END
 [==========] Running 3 tests from 1 test suite.
@@ -104,18 +110,18 @@ class Project:
     def python_tests(self, text):
         self.write("tests/e2e/test_small.py", HOLD + text)
 
-    def start(self, **more):
+    def start(self, program=".ci/run", *words, **more):
         ours = {name: value for name, value in os.environ.items() if "PYTEST" not in name}
         return subprocess.Popen(
-            [self.folder / ".ci/run"],
+            [self.folder / program, *words],
             env={**ours, "TEST_WORKERS": "1", **more},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
         )
 
-    def run(self, **more):
-        return summary_of(self.start(**more))
+    def run(self, *command, **more):
+        return summary_of(self.start(*command, **more))
 
 
 def summary_of(process):
@@ -188,3 +194,16 @@ def test_a_run_that_times_out_is_a_failure(project):
     # The first command's tests may or may not end within that second.
     assert code == 1 and re.search(r" passed, [12] failed\n$", end), end
     assert "failed: pytest-rest: timed out\n" in end
+
+
+@pytest.mark.parametrize("exit_code", [0, 1])
+@pytest.mark.parametrize(
+    ("part", "program"),
+    [("simulator", "build/ci/tests/sim/sim"), ("fuzz", "build/fuzz/tests/fuzz/fuzz_small")],
+)
+def test_a_part_without_a_junit_file_counts_as_its_program_ends(project, part, program, exit_code):
+    project.write(program, f"#!/bin/sh\nexit {exit_code}\n")
+    (project.folder / program).chmod(0o755)
+    code, summary = project.run("dev", "test", "full", part)
+    assert code == exit_code, summary
+    assert summary.endswith(f"{1 - exit_code} passed, {exit_code} failed\n"), summary
