@@ -74,11 +74,24 @@ TEST(JsonExpansion, TakesManyMembersInTime) {
   EXPECT_EQ(expanded(text).substr(0, 21), R"({"m0":0,"m1":[{"x":1})");
 }
 
-/// "Aa" and "BB" have one hash in Java, and so has every text made of them.
-std::string colliding_name(std::size_t number, std::size_t pairs) {
+/// Spells `number` in binary, with "Aa" for one and `zero` for zero. In Java, "Aa" and "BB" have
+/// one hash, and so have all names of one length that are made of them.
+std::string name_of(std::size_t number, std::size_t pairs, const char* zero) {
   std::string name;
-  for (std::size_t bit = 0; bit < pairs; ++bit) name += (number >> bit & 1U) != 0 ? "Aa" : "BB";
+  for (std::size_t bit = 0; bit < pairs; ++bit) name += (number >> bit & 1U) != 0 ? "Aa" : zero;
   return name;
+}
+
+/// The expansion of `hard`, which may take four times the CPU time of `easy`, a text of about its
+/// size. The ratio holds on a slow machine and under a sanitizer, where a number of seconds fails.
+auto expand_in_time(const std::string& hard, const std::string& easy) {
+  const std::clock_t began = std::clock();
+  const auto reference = expand_json(easy, "payload", JsonRules{});
+  EXPECT_TRUE(reference);
+  const std::clock_t between = std::clock();
+  auto made = expand_json(hard, "payload", JsonRules{});
+  EXPECT_LT(std::clock() - between, 4 * (between - began));
+  return made;
 }
 
 TEST(JsonExpansion, TakesShapesOfOneJavaHashInTime) {
@@ -87,13 +100,14 @@ TEST(JsonExpansion, TakesShapesOfOneJavaHashInTime) {
   // Alike up to their last members, so that each comparison takes long.
   std::string head;
   for (int i = 0; i < 100; ++i) head += "\"same" + std::to_string(i) + "\":1,";
-  std::string items;
-  for (std::size_t i = 0; i < kShapes; ++i) {
-    items += (i == 0 ? "{" : ",{") + head + "\"" + colliding_name(i, kPairs) + "\":1}";
-  }
-  const std::clock_t began = std::clock();
-  const auto made = expand_json("{\"items\":[" + items + "]}", "payload", JsonRules{});
-  EXPECT_LT(std::clock() - began, 2 * CLOCKS_PER_SEC);
+  const auto shapes = [&head](const char* zero) {
+    std::string items;
+    for (std::size_t i = 0; i < kShapes; ++i) {
+      items += (i == 0 ? "{" : ",{") + head + "\"" + name_of(i, kPairs, zero) + "\":1}";
+    }
+    return "{\"items\":[" + items + "]}";
+  };
+  const auto made = expand_in_time(shapes("BB"), shapes("Aa"));  // The latter has one shape.
   ASSERT_FALSE(made);  // 2,048 items of 2,148 members each.
   EXPECT_EQ(made.error().code, kJsonTooLarge);
 }
@@ -101,12 +115,11 @@ TEST(JsonExpansion, TakesShapesOfOneJavaHashInTime) {
 TEST(JsonExpansion, TakesShapesWithinShapesInTime) {
   std::string wide = "{\"m\":1";
   for (int i = 0; i < 50'000; ++i) wide += ",\"" + std::to_string(i) + "\":1";
-  const std::size_t depth = 400;
-  const std::string text =
-      "{\"a\":" + repeated("[{\"a\":", depth) + wide + "}" + repeated("},{\"b\":1}]", depth) + "}";
-  const std::clock_t began = std::clock();
-  const auto made = expand_json(text, "p", JsonRules{});
-  EXPECT_LT(std::clock() - began, 2 * CLOCKS_PER_SEC);
+  const auto within = [&wide](std::size_t depth) {
+    return "{\"a\":" + repeated("[{\"a\":", depth) + wide + "}" + repeated("},{\"b\":1}]", depth) +
+           "}";
+  };
+  const auto made = expand_in_time(within(400), within(1));
   ASSERT_TRUE(made);
   EXPECT_TRUE(made->value);
 }
