@@ -76,7 +76,9 @@ def _write(cluster, kafka, relay, load, seconds, retention_s, rate):
             size = cluster.scalar("SELECT pg_total_relation_size('outbox')")
             rows_max, bytes_max = max(rows_max, rows), max(bytes_max, size)
             progress(int(time.monotonic() - began), f", {rows:,} rows in the table")
-            if time.monotonic() >= next_kill:
+            # The bound allows for one outage at a time, so a kill that is due waits until the
+            # backlog of the last one is gone. A backlog that stays outgrows the bound.
+            if time.monotonic() >= next_kill and rows <= rate * (1.1 * retention_s + 10):
                 next_kill += kill_every
                 kills += 1
                 if chance.random() < 0.3:
@@ -93,6 +95,7 @@ def _write(cluster, kafka, relay, load, seconds, retention_s, rate):
     finally:
         load.stop()
     say(f"{kills} kills of relay or broker")
+    assert kills >= 2, "the table never shrank after the first kill"
     return rows_max, bytes_max, outage_s
 
 
