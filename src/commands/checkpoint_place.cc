@@ -1,6 +1,5 @@
 #include "commands/checkpoint_place.h"
 
-#include <string>
 #include <utility>
 
 #include "commands/admin_session.h"

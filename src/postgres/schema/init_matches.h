@@ -5,7 +5,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "outrider/config/config.h"
 #include "outrider/route/table_rule.h"
