@@ -34,9 +34,11 @@ void DueMap::begin_round(Round round) {
   const bool reset = round.writes < round_.writes;
   const std::int64_t written = reset ? 1 + round.writes : round.writes - round_.writes;
   if (reset) unexplained_ = std::max<std::int64_t>(unexplained_, 0);
-  // If the table grows while the statistics show no writes, an open transaction is loading it. Its
-  // rows are not visible yet, so a scan for them would be wasted.
-  const bool loading = written == 0 && round.pages > round_.pages + kSmallPages;
+  // If the table grows without counted writes and the horizon stands still, an open transaction is
+  // loading it. Its rows are not visible yet, so a scan for them would be wasted.
+  const bool loading =
+      written == 0 && round.pages > round_.pages + kSmallPages && round.horizon == round_.horizon;
+  uncounted_ = unexplained_ + written < -round.pages || (uncounted_ && written == 0);
   round_ = std::move(round);
   ++rounds_since_survey_;
   // Other sessions' deletes are the server's delete count minus our own. The server's count lags,
@@ -87,8 +89,8 @@ bool DueMap::survey_is_due() const {
   if (!surveyed_ms_) return true;
   const std::int64_t age_ms = round_.now_ms - *surveyed_ms_;
   if (age_ms < round_.retention_ms) return false;
-  if (age_ms >= kSurveyAnywayMs || unexplained_ > kWritesPerSurveyedPage * round_.pages)
-    return true;
+  if (age_ms >= kSurveyAnywayMs || uncounted_) return true;
+  if (unexplained_ > kWritesPerSurveyedPage * round_.pages) return true;
   return unexplained_ > 0 &&
          rounds_since_survey_ >= std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax);
 }

@@ -117,6 +117,9 @@ class DueMap {
   /// The number of rows that the statistics show as written since the last full scan, but that no
   /// partial scan has found. It is negative while the statistics lag behind the scans.
   std::int64_t unexplained_ = 0;
+  /// True while the statistics miss many rows that scans have found, as during a procedure that
+  /// commits in a loop. Only a full scan then finds the rows in reused pages.
+  bool uncounted_ = false;
   std::int64_t removed_ = 0;  ///< The number of rows that the clean-up itself has deleted.
   /// The number of rows deleted by other sessions, now and at the last full scan.
   std::int64_t deleted_by_others_ = 0;

@@ -1,5 +1,8 @@
 """What the clean-up and `verify` read follows the events, not the size of the tables."""
 
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from support.cleanup import wait_until
@@ -110,6 +113,30 @@ def test_rows_in_reused_pages_are_found_without_reading_the_table(counted):
         wait_until(lambda: r.rows() == staying, 30, "the new rows to be removed", 0.2)
         r.sql("VACUUM outbox")
     assert r.touched() - 2 * removed < pages
+
+
+def test_rows_are_removed_while_the_server_has_not_counted_them(counted):
+    """The server counts the rows of a block that commits in a loop only when the block ends."""
+    r = counted()
+    r.start().wait_first_round()
+    with contextlib.closing(r.cluster.connect(r.dbname)) as writer:
+        batches = """DO $$ BEGIN WHILE pg_try_advisory_xact_lock_shared(17) LOOP
+            INSERT INTO outbox (payload, created_at) SELECT repeat('x', 110),
+              now() - interval '1 hour' FROM generate_series(1, 300);
+            COMMIT; PERFORM pg_sleep(0.1); COMMIT; END LOOP; END $$"""
+        with ThreadPoolExecutor(1) as pool:
+            writing = pool.submit(writer.cursor().execute, batches)
+            with contextlib.closing(r.cluster.connect(r.dbname)) as stopper:
+                try:
+                    wait_until(
+                        lambda: r.relay.metric("outbox_cleanup_removed_rows_total") >= 3_000,
+                        30,
+                        "rows to be removed during the block",
+                        0.2,
+                    )
+                finally:
+                    stopper.cursor().execute("SELECT pg_advisory_lock(17)")
+                    writing.result()
 
 
 @pytest.mark.parametrize(

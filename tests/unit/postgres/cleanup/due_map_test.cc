@@ -146,6 +146,7 @@ TEST(DueMap, ReadsAGrowingTableAboutOnce) {
 
 TEST(DueMap, WaitsForTheEndOfABulkLoad) {
   PagedModel table(kMinuteMs, 8'192);
+  table.horizon_is_held = true;  // By the transaction that loads the table.
   table.round();
   for (int round = 0; round < 5; ++round) {
     table.insert(100 * kRowsInPage, kKeptForGood);
@@ -153,7 +154,40 @@ TEST(DueMap, WaitsForTheEndOfABulkLoad) {
     EXPECT_EQ(table.round(), 0);
   }
   table.writes = 500 * kRowsInPage;
+  table.horizon_is_held = false;
   EXPECT_EQ(table.round(), 500);
+}
+
+// The server counts the rows of a procedure that commits in a loop only when the procedure ends.
+TEST(DueMap, KeepsUpWithCommitsThatTheServerDoesNotCount) {
+  for (const std::size_t pages : {2U, 40U}) {
+    PagedModel table(10 * kMinuteMs, 8'192);
+    for (int round = 0; round < 300; ++round) {
+      if (round % 5 == 0) table.vacuum();
+      table.insert(pages * kRowsInPage, table.now_ms);
+      table.writes = 0;
+      table.round();
+      ASSERT_EQ(table.overdue(), 0) << pages << " pages a round, in round " << round;
+    }
+    EXPECT_LE(table.reads, 4 * 300 * pages);
+  }
+}
+
+TEST(DueMap, ReadsNothingOfAnIdleTableOnceTheServerHasCounted) {
+  PagedModel table(2 * kMinuteMs, 8'192);
+  table.insert(20'000, kKeptForGood);
+  const std::int64_t counted = table.writes;
+  for (int round = 0; round < 10; ++round) {
+    table.insert(100 * kRowsInPage, table.now_ms);
+    table.writes = counted;
+    table.round();
+  }
+  table.writes += 1'000 * kRowsInPage;
+  for (int round = 0; round < 202; ++round) table.round();
+  EXPECT_EQ(table.overdue(), 0);
+  table.reads = 0;
+  for (int round = 0; round < 10; ++round) table.round();
+  EXPECT_EQ(table.reads, 0);
 }
 
 TEST(DueMap, WaitsForTheHorizonButNotForALock) {
