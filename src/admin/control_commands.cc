@@ -195,8 +195,8 @@ void ControlCommands::turn(Now now) {
   asked_.remove_if([&](const AskedStatus& asked) { return answer_status(asked, now); });
   std::set<const ControlTarget*> taken;
   running_.remove_if([&](Running& each) {
-    const bool reads = each.job->reads();
-    const bool at_place = !reads || taken.insert(each.target).second;
+    if (!each.job->outlives_client() && !server_.is_open(each.session)) return true;
+    const bool at_place = !each.job->reads() || taken.insert(each.target).second;
     return each.job->step(at_place, now);
   });
 }

@@ -125,12 +125,19 @@ void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
   json.close_object();
 }
 
-/// The letters of a filter, one after the other, read in batches.
+bool only_lists(const LetterOrder& order) {
+  return order.command == LetterCommand::list || order.command == LetterCommand::show ||
+         order.dry_run;
+}
+
+/// The letters of a filter, one after the other, read in batches. A command that acts on them reads
+/// from the newest down, since it might never reach the end of a table that keeps growing.
 class LetterCursor {
  public:
   LetterCursor(DeadLetterReader& place, const LetterOrder& order)
       : place_(place), filter_(order.filter), after_(order.after) {
     filter_.without_content = order.command != LetterCommand::show;
+    if (!only_lists(order)) filter_.newest_first = true;
     if (order.limit > 0) {
       filter_.examined_max = kPageExaminedMax;
       // One more than a page tells whether another page follows.
@@ -202,6 +209,7 @@ class BaseJob : public LetterJob {
   }
 
   bool reads() const override { return true; }
+  bool outlives_client() const override { return true; }
 
  protected:
   virtual void advance(Now now) = 0;
@@ -403,11 +411,10 @@ std::string time_text(WallTime time) {
 
 std::unique_ptr<LetterJob> make_letter_job(ControlServer& server, std::uint64_t session,
                                            ControlTarget& target, LetterOrder order, Now now) {
-  const LetterCommand command = order.command;
-  if (command == LetterCommand::list || command == LetterCommand::show || order.dry_run) {
+  if (only_lists(order)) {
     return std::make_unique<ListJob>(server, session, target, std::move(order), now);
   }
-  if (command == LetterCommand::discard) {
+  if (order.command == LetterCommand::discard) {
     return std::make_unique<DiscardJob>(server, session, target, std::move(order), now);
   }
   return std::make_unique<RetryJob>(server, session, target, std::move(order), now);

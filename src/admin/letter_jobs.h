@@ -34,9 +34,10 @@ class LetterJob {
   LetterJob(ControlServer& server, std::uint64_t session, Now now)
       : server_(server), session_(session), progress_at_(now.mono + kProgressInterval) {}
   virtual ~LetterJob() = default;
-  /// Go on; true when there is nothing left to do, also for a client that is gone. `at_place`:
-  /// false while another job reads.
+  /// Go on; true when there is nothing left to do. `at_place`: false while another job reads.
   virtual bool step(bool at_place, Now now) = 0;
+  /// True if step() must still be called when the client is gone, to finish what is in flight.
+  virtual bool outlives_client() const { return false; }
   /// No other job may be at the place.
   virtual bool reads() const { return false; }
   /// The pipeline is about to be removed from the process.

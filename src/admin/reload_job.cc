@@ -74,9 +74,6 @@ class ReloadJob final : public LetterJob {
       : LetterJob(server, session, now), report_(std::move(report)) {}
 
   bool step(bool /*at_place*/, Now now) override {
-    if (!server_.is_open(session_)) {
-      return true;
-    }
     if (report_->done) {
       const auto fill = [this](JsonWriter& json) { append_report(json, *report_); };
       report_->error ? fail_with(*report_->error) : finish_with(fill);

@@ -16,9 +16,6 @@ class RepublishJob final : public LetterJob {
       : LetterJob(server, session, now), republish_(std::move(republish)), dry_run_(dry_run) {}
 
   bool step(bool, Now now) override {
-    if (!server_.is_open(session_)) {
-      return true;
-    }
     republish_->turn(now);
     const RepublishProgress progress = republish_->progress();
     if (progress.done) {

@@ -17,9 +17,6 @@ class RestartJob final : public LetterJob {
         answer_at_(now.mono + kRestartWait) {}
 
   bool step(bool /*at_place*/, Now now) override {
-    if (!server_.is_open(session_)) {
-      return true;
-    }
     const bool decided = std::all_of(targets_.begin(), targets_.end(), [](const auto* target) {
       const ControlTarget::Health health = target->health();
       return health.ready || health.failure;

@@ -59,6 +59,7 @@ class TraceJob final : public LetterJob {
     return *earliest(LetterJob::deadline(), rows_ ? rows_->deadline() : std::nullopt);
   }
 
+  bool outlives_client() const override { return true; }
   bool step(bool at_place, Now now) override {
     // Clients that leave are not counted against any limit, so their jobs must not queue up.
     if (!server_.is_open(session_)) wants_letters_ = false;

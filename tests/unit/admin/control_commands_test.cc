@@ -24,6 +24,7 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::UnorderedElementsAre;
 
 /// A table of letters whose answers come when the test says so.
 class FakePlace final : public DeadLetterReader {
@@ -35,12 +36,16 @@ class FakePlace final : public DeadLetterReader {
     fetching = true;
     filters.push_back(filter);
     answer_.clear();
-    for (const StoredLetter& letter : letters) {
+    for (std::size_t i = 0; i < letters.size(); ++i) {
+      const StoredLetter& letter = letters[filter.newest_first ? letters.size() - 1 - i : i];
+      const bool ahead =
+          filter.newest_first && after > 0 ? letter.number < after : letter.number > after;
       const bool wanted = filter.numbers.empty() || filter.numbers.front() == letter.number;
-      if (letter.number > after && wanted && answer_.size() < std::min(count, batch)) {
+      if (ahead && wanted && answer_.size() < std::min(count, batch)) {
         answer_.push_back(letter);
       }
     }
+    if (filters.size() <= growing_fetches) add(letters.back().number + 1);
   }
   std::optional<std::vector<StoredLetter>> take_fetched() override {
     if (!fetching || !answers) {
@@ -73,6 +78,7 @@ class FakePlace final : public DeadLetterReader {
   std::vector<DeadLetterFilter> filters;
   std::vector<std::int64_t> discarded;
   std::size_t waiting = 0;
+  std::size_t growing_fetches = 0;  ///< After each of the first so many, a new letter is stored.
   std::uint32_t batch = 2;
   bool is_ready = true;
   bool answers = true;
@@ -334,7 +340,7 @@ TEST_F(ControlCommandsTest, DiscardIsDoneWhenItIsDurable) {
   orders_.place.add(3);
   const int fd = ask("dead-letters.discard", {{"all", {"true"}}});
   turn();
-  EXPECT_THAT(orders_.place.discarded, ElementsAre(1, 2, 3));
+  EXPECT_THAT(orders_.place.discarded, UnorderedElementsAre(1, 2, 3));
   EXPECT_TRUE(lines(fd).empty());
   now_.mono += seconds(1);
   turn();
@@ -352,6 +358,24 @@ TEST_F(ControlCommandsTest, DryRunListsAndChangesNothing) {
   answer("dead-letters.retry", {{"all", {"true"}}, {"dry_run", {"true"}}});
   EXPECT_TRUE(orders_.place.discarded.empty());
   EXPECT_TRUE(orders_.asked.empty());
+}
+
+TEST_F(ControlCommandsTest, DiscardKeepsLettersThatAreStoredWhileItRuns) {
+  orders_.place.add(1);
+  orders_.place.growing_fetches = 50;
+  ask("dead-letters.discard", {{"all", {"true"}}});
+  turn();
+  EXPECT_THAT(orders_.place.discarded, ElementsAre(1));
+}
+
+TEST_F(ControlCommandsTest, ReleaseBeginsWhileTheKeyKeepsGrowing) {
+  orders_.place.add(1);
+  orders_.place.growing_fetches = 50;
+  ask("dead-letters.release", {{"key", {"k"}}});
+  turn();
+  ASSERT_EQ(orders_.asked.size(), 1U);
+  EXPECT_LT(orders_.place.filters.size(), orders_.place.growing_fetches);
+  EXPECT_FALSE(orders_.asked[0].filter.newest_first) << "letters are sent oldest first";
 }
 
 TEST_F(ControlCommandsTest, RetryCountsThenFollowsTheCore) {
