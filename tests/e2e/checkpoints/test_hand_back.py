@@ -1,12 +1,20 @@
 """Two relays that hand the slot back and forth never take each other's progress for a gap."""
 
+import pytest
+
 from support.cleanup import wait_until
 from support.rigs.failovers import PATIENCE_S, freeze_and_free_the_slot
+from support.rigs.positions import store_position, stored_position
+from support.rigs.relay import EXIT_FATAL
 from support.rigs.rig import first_appearances
 
 
-def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig):
-    """A crash takes the slot back, so the first relay cannot see that the second one held it."""
+@pytest.mark.parametrize("late_write", [False, True], ids=["in_order", "late_write"])
+def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig, late_write):
+    """A crash takes the slot back, so the first relay cannot see that the second one held it.
+
+    With `late_write`, the second one's checkpoint reaches Kafka only after the first one's turn.
+    """
     r = rig().start()
     first = r.relay
     r.insert("1")
@@ -17,14 +25,34 @@ def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig):
         r.insert("2")
         r.wait_confirmed(PATIENCE_S)
         second.freeze()
+        in_flight = stored_position(r) if late_write else None
         r.cluster.restart("immediate")
         r.reconnect()
         first.thaw()
         r.insert("3")
         r.wait_confirmed(PATIENCE_S)
         first.kill()
+        if late_write:
+            store_position(r, in_flight)
         second.thaw()
         r.insert("4")
         wait_until(lambda: not second.running() or "4" in r.values(), PATIENCE_S, "the last row")
         assert second.stop() == 0, second.log_text()
         assert first_appearances(r.values()) == ["1", "2", "3", "4"]
+
+
+def test_an_unread_checkpoint_before_a_reconnect_hides_no_later_gap(rig):
+    r = rig().start()
+    r.insert("1")
+    r.wait_confirmed(PATIENCE_S)
+    own = stored_position(r)
+    freeze_and_free_the_slot(r)
+    store_position(r, own | {"writer": "another"})
+    r.relay.thaw()
+    wait_until(lambda: stored_position(r)["writer"] == own["writer"], PATIENCE_S, "a signature")
+    freeze_and_free_the_slot(r)
+    r.insert("2")
+    r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))
+    r.relay.thaw()
+    assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
+    assert "SLOT_ADVANCED" in r.relay.log_text()

@@ -20,7 +20,7 @@ constexpr std::chrono::milliseconds kUnmarkTimeout{500};
 }  // namespace
 
 KafkaCheckpointStore::KafkaCheckpointStore(EventLoop& loop, KafkaClient& client, LogFunction log)
-    : client_(client), writer_(random_hex(8)), session_(loop, std::move(log)) {}
+    : client_(client), writer_(random_hex(8)), session_(loop, writer_, std::move(log)) {}
 
 KafkaCheckpointStore::~KafkaCheckpointStore() {
   begin_unmarking();
@@ -109,6 +109,7 @@ void KafkaCheckpointStore::note_catalog(std::string_view catalog, Now now) {
 void KafkaCheckpointStore::save(Lsn lsn, SaveMode mode, Now now) {
   client_.set_time(now);
   if (!is_open()) return;
+  if (!schedule_.wanted().is_valid()) session_.count_stream();
   if (client_.exactly_once()) {
     client_.transactions().reserve(lsn);
   } else if (config().witness && mode == SaveMode::lazy) {
@@ -148,8 +149,11 @@ Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
       return {};
     }
     if (!session_.open()) return {};
-    client_.transactions().open(session_.durable().is_valid() ? session_.stored()->point
-                                                              : ResumePoint{});
+    // Only a checkpoint of this very slot, with the same guarantee, lets the slot be confirmed.
+    const std::optional<StoredPosition>& stored = session_.stored();
+    const bool applies = stored && stored->exactly_once == client_.exactly_once() &&
+                         stored->identity == session_.identity() && stored->point.lsn.is_valid();
+    client_.transactions().open(applies ? stored->point : ResumePoint{});
   }
   return client_.exactly_once() ? drive_transactions(records_in_flight) : write_ahead();
 }

@@ -30,21 +30,22 @@ Result<> PositionSearch::take(std::string_view key, std::optional<std::string_vi
   const bool needed = name == source_name_ || name.empty() || newest_.contains(name);
   if (!needed && newest_.size() >= kSourceNamesMax) return {};
   Newest& newest = newest_[name];
-  if (offset <= newest.offset) return {};
-  newest.offset = offset;
-  newest.value = value;
+  if (offset == newest.offset) return {};
+  Newest other{offset, std::optional<std::string>(value)};
+  if (offset > newest.offset) std::swap(other, newest);
+  if (name == source_name_ && other.offset > previous_.offset) previous_ = std::move(other);
   return {};
 }
 
 void PositionSearch::clear() {
   newest_.clear();
+  previous_ = {};
   foreign_ = 0;
 }
 
-std::optional<StoredPosition> PositionSearch::of_this_server(const std::string& name) const {
-  const auto found = newest_.find(name);
-  if (found == newest_.end() || !found->second.value) return std::nullopt;
-  Result<StoredPosition> position = decode_position(*found->second.value, identity_);
+std::optional<StoredPosition> PositionSearch::of_this_server(const Newest& record) const {
+  if (!record.value) return std::nullopt;
+  Result<StoredPosition> position = decode_position(*record.value, identity_);
   if (!position || position->identity.system_id != identity_.system_id) return std::nullopt;
   return std::move(*position);
 }
@@ -57,14 +58,19 @@ Result<std::optional<StoredPosition>> PositionSearch::checkpoint() const {
   return std::optional(std::move(position));
 }
 
+std::optional<StoredPosition> PositionSearch::previous(std::int64_t from) const {
+  return previous_.offset >= from ? of_this_server(previous_) : std::nullopt;
+}
+
 std::int64_t PositionSearch::end_offset() const {
   const std::int64_t own = has_own() ? newest_.at(source_name_).offset : -1;
-  return 1 + std::max(own, of_this_server("") ? newest_.at("").offset : -1);
+  const bool unnamed = newest_.contains("") && of_this_server(newest_.at(""));
+  return 1 + std::max(own, unnamed ? newest_.at("").offset : -1);
 }
 
 std::optional<std::string> PositionSearch::other_name() const {
   for (const auto& entry : newest_) {
-    if (entry.first != source_name_ && of_this_server(entry.first)) return entry.first;
+    if (entry.first != source_name_ && of_this_server(entry.second)) return entry.first;
   }
   return std::nullopt;
 }

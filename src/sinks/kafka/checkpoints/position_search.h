@@ -42,6 +42,8 @@ class PositionSearch {
   /// Returns the slot's checkpoint, if any. The result is valid only after take() has seen the
   /// topic from the latest record for this slot and source.name to its end.
   Result<std::optional<StoredPosition>> checkpoint() const;
+  /// Returns this server's checkpoint before the latest one, if its offset is at least `from`.
+  std::optional<StoredPosition> previous(std::int64_t from) const;
   /// Returns the position topic's offset just after the last record that determines the checkpoint.
   std::int64_t end_offset() const;
   /// Returns a source.name other than the configured one (possibly the empty name) under which this
@@ -56,11 +58,12 @@ class PositionSearch {
     std::optional<std::string> value;
   };
 
-  std::optional<StoredPosition> of_this_server(const std::string& name) const;
+  std::optional<StoredPosition> of_this_server(const Newest& record) const;
 
   SlotIdentity identity_;
   std::string source_name_;
   std::map<std::string, Newest> newest_;  ///< The slot's latest record for each source name.
+  Newest previous_;                       ///< The one before it, for the configured name.
   /// The record keys of other slots, cached to avoid parsing them again.
   std::set<std::string, std::less<>> others_;
   std::uint64_t foreign_ = 0;

@@ -26,7 +26,8 @@ constexpr milliseconds kLoadTimeoutMax{40'000};
 
 }  // namespace
 
-Session::Session(EventLoop& loop, LogFunction log) : loop_(loop), log_(std::move(log)) {}
+Session::Session(EventLoop& loop, std::string writer, LogFunction log)
+    : loop_(loop), writer_(std::move(writer)), log_(std::move(log)) {}
 
 void Session::begin(const SlotIdentity& identity, const ProducerSettings& settings,
                     const ClientInstance& client, Now now) {
@@ -236,6 +237,15 @@ Result<> Session::take_checkpoint(Now now) {
   const PositionSearch search = reader_->search();
   reader_.reset();
   OUTRIDER_TRY(stored_, search.checkpoint());
+  // Kafka has no conditional write, so our write in flight when we lost the slot can follow that of
+  // the next holder. A write that replaced a checkpoint which we never saw does not count.
+  const std::optional<StoredPosition> unseen = search.previous(seen_end_);
+  if (std::exchange(streams_, 0) <= 1 && stored_ && stored_->writer == writer_ && unseen &&
+      unseen->writer != writer_ && !exactly_once() && !unseen->exactly_once) {
+    stored_ = unseen;
+  } else {
+    seen_end_ = search.end_offset();
+  }
   const std::string topic = "the position topic \"" + settings_.delivery.position_topic + "\"";
   if (search.foreign_records() > 0) {
     log_(LogLevel::warn, std::to_string(search.foreign_records()) + " records of " + topic +
@@ -277,13 +287,6 @@ Result<> Session::time_out(Now now) {
 
 bool Session::take_answer(rd_kafka_event_t* event, Now now) {
   return catalog_ && catalog_->take_answer(event, now);
-}
-
-Lsn Session::durable() const {
-  if (!stored_ || stored_->exactly_once != exactly_once() || !(stored_->identity == identity_)) {
-    return Lsn{};
-  }
-  return stored_->point.lsn;
 }
 
 Trouble Session::trouble(Now now) const {

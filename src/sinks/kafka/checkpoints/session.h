@@ -24,7 +24,7 @@ namespace outrider {
 
 class Session {
  public:
-  Session(EventLoop& loop, LogFunction log);
+  Session(EventLoop& loop, std::string writer, LogFunction log);
 
   /// Open a session for this slot, with these settings and this client from now on.
   void begin(const SlotIdentity& identity, const ProducerSettings& settings,
@@ -33,6 +33,7 @@ class Session {
   /// Give up everything of the client's; the session is closed.
   void detach();
   void leave_loop();
+  void count_stream() { ++streams_; }
 
   Result<> drive(bool connected, Now now);
 
@@ -44,8 +45,6 @@ class Session {
   bool marked() const { return marked_; }
   const SlotIdentity& identity() const { return identity_; }
   const std::optional<StoredPosition>& stored() const { return stored_; }
-  /// Up to where the stored position lets this very slot be confirmed; zero: nowhere.
-  Lsn durable() const;
   /// Of the position topic; null unless open.
   rd_kafka_topic_t* topic() const { return topic_; }
 
@@ -79,6 +78,7 @@ class Session {
   bool stores() const { return exactly_once() || settings_.delivery.witness; }
 
   EventLoop& loop_;
+  const std::string writer_;  ///< The name with which this relay signs checkpoints.
   const LogFunction log_;
   ProducerSettings settings_;
   std::optional<TopicCatalog> catalog_;
@@ -89,6 +89,8 @@ class Session {
   rd_kafka_topic_t* topic_ = nullptr;
   SlotIdentity identity_;
   std::optional<StoredPosition> stored_;
+  std::int64_t seen_end_ = 0;  ///< The offset after the checkpoints that this relay has seen.
+  std::int64_t streams_ = 0;   ///< Since the last load. Only the first saw what it replaced.
   State state_ = State::closed;
   bool entered_ = false;  ///< Nothing was asked in this state yet, so no answer will wake us.
   MonoTime since_{};      ///< The last progress.

@@ -41,6 +41,22 @@ TEST_F(PositionSearchTest, TheHighestOffsetCountsInAnyOrder) {
   EXPECT_EQ(search_.end_offset(), 10);
 }
 
+TEST_F(PositionSearchTest, ThePreviousCheckpointHasTheSecondHighestOffset) {
+  put("eu", 9);
+  put("eu", 9);
+  put("", 8);
+  EXPECT_FALSE(search_.previous(0));
+  put("eu", 3);
+  put("eu", 7);
+  put("eu", 5);
+  EXPECT_EQ(search_.previous(7).value_or(StoredPosition{}).writer, "7");
+  EXPECT_FALSE(search_.previous(8));
+  put("eu", 10, "2");
+  EXPECT_EQ(search_.previous(0).value_or(StoredPosition{}).writer, "9");
+  put("eu", 11);
+  EXPECT_FALSE(search_.previous(0)) << "it is another server's";
+}
+
 TEST_F(PositionSearchTest, TheUnnamedCheckpointCountsUntilThereIsANamedOne) {
   put("", 5);
   EXPECT_FALSE(search_.has_own());
