@@ -70,7 +70,8 @@ def _write(cluster, kafka, relay, load, seconds, retention_s, rate):
     next_kill = began + kill_every
     kills = rows_max = bytes_max = outage_s = 0
     try:
-        while load.running() and time.monotonic() < began + 2 * seconds:
+        # On a busy machine the first outage can outlast the load.
+        while (load.running() or kills < 2) and time.monotonic() < began + 2 * seconds:
             time.sleep(1)
             rows = cluster.scalar("SELECT count(*) FROM outbox")
             size = cluster.scalar("SELECT pg_total_relation_size('outbox')")

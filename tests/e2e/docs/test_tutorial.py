@@ -19,6 +19,7 @@ SHELL = 'while read -r line; do eval "$line"; echo "[exit code $?]"; done'
 
 
 def shows(output, shortened):
+    output = re.sub(r".*\x1b\[K", "", output)  # A slow command erases its progress line.
     lines = [map(re.escape, re.split(" ?… ?", line)) for line in shortened.splitlines()]
     return all(re.search(f"^{'.*'.join(parts)}$", output, flags=re.M) for parts in lines)
 
