@@ -13,7 +13,6 @@
 #include <utility>
 
 #include "commands/init_targets.h"
-#include "outrider/base/text.h"
 #include "outrider/base/unique_fd.h"
 #include "outrider/config/secrets.h"
 

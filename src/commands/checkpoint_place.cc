@@ -5,7 +5,6 @@
 #include "commands/admin_session.h"
 #include "pipeline/pipeline_sink.h"
 #include "postgres/checkpoints/checkpoint_commands.h"
-#include "postgres/checkpoints/checkpoint_table.h"
 
 namespace outrider {
 namespace {

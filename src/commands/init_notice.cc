@@ -4,8 +4,6 @@
 
 #include <algorithm>
 
-#include "outrider/base/text.h"
-
 namespace outrider {
 namespace {
 

@@ -5,7 +5,6 @@
 #include <optional>
 
 #include "outrider/base/json.h"
-#include "outrider/base/text.h"
 #include "outrider/net/http_url.h"
 
 namespace outrider {

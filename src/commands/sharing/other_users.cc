@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <optional>
 
-#include "commands/init_targets.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "commands/sharing/table_pollers.h"
 #include "outrider/base/text.h"

@@ -4,7 +4,6 @@
 #include <optional>
 #include <string_view>
 
-#include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/publish_matches.h"
 #include "postgres/schema/init_sql.h"

@@ -6,7 +6,6 @@
 
 #include "commands/take_over/take_over_point.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {
 namespace {

@@ -14,7 +14,6 @@
 #include "config/time_argument.h"
 #include "outrider/base/spill_directory.h"
 #include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
 #include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider::verify {

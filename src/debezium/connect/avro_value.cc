@@ -1,9 +1,7 @@
 #include "debezium/connect/avro_value.h"
 
-#include <algorithm>
 #include <bit>
 #include <string_view>
-#include <utility>
 
 #include "debezium/connect/avro_schema.h"
 #include "debezium/connect/connect_check.h"

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {

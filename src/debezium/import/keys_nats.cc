@@ -1,7 +1,6 @@
 // Imports the settings of Debezium Server's sink nats-jetstream (NatsJetStreamChangeConsumer),
 // which sends neither keys nor tombstones.
 #include "debezium/import/import_sink.h"
-#include "debezium/property_word.h"
 
 namespace outrider {
 namespace {

@@ -1,7 +1,6 @@
 // The data that WalSource's components share: its settings, and facts about the opened slot.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>

@@ -1,7 +1,6 @@
 // Checks 60 to 68: brokers, grants, topics and their settings, the position topic.
 #include "sinks/kafka/doctor.h"
 
-#include <algorithm>
 #include <array>
 #include <utility>
 

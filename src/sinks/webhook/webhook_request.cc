@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <optional>
-#include <utility>
 
 #include "outrider/base/base64.h"
 #include "outrider/base/check.h"
