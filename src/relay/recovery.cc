@@ -102,6 +102,7 @@ void Recovery::link_lost() {
   // A checkpoint that was loaded but never validated belongs to this attempt's server.
   stale_ = stale_ || state_ == State::slot_missing || !joined_;
   state_ = State::none;
+  if (ports_.checkpoints.durable().is_valid()) joined_checkpoint_.reset();
   if (!gap_.pending()) {
     ports_.checkpoints.withdraw();
   }
@@ -300,15 +301,14 @@ Result<Recovery::Joined> Recovery::join(Now now) {
 
 /// A relay writes a checkpoint with its own id before it advances the slot. So if the checkpoint
 /// is still ours, some other client advanced the slot, which AckTracker reports as an error.
-/// The checkpoint from which we resumed counts as ours while it is unchanged, unless the sink is
-/// transactional: only such a relay advances the slot up to a checkpoint that it has not written.
+/// Until our own is durable, the unchanged checkpoint from which we resumed counts as ours, unless
+/// the sink is transactional: only such a relay advances the slot up to another relay's checkpoint.
 bool Recovery::moved_by_relay(const std::optional<StoredPosition>& stored) const {
   if (!stored) return start_.after_standby;
   if (stored->writer == ports_.checkpoints.writer()) return false;
-  const std::optional<StoredPosition>& before = joined_checkpoint_;
-  const bool unchanged = before && before->writer == stored->writer &&
-                         before->flushed == ports_.checkpoints.loaded()->flushed &&
-                         before->written_at == stored->written_at;
+  const bool unchanged = joined_checkpoint_ && joined_checkpoint_->writer == stored->writer &&
+                         joined_checkpoint_->flushed == ports_.checkpoints.loaded()->flushed &&
+                         joined_checkpoint_->written_at == stored->written_at;
   return !unchanged || start_.after_standby || ports_.sink.transactional() != nullptr;
 }
 

@@ -9,31 +9,33 @@ from support.rigs.relay import EXIT_FATAL
 from support.rigs.rig import first_appearances
 
 
-@pytest.mark.parametrize("late_write", [False, True], ids=["in_order", "late_write"])
-def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig, late_write):
+@pytest.mark.parametrize("newest", ["in_order", "late_write", "same_second"])
+def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig, newest):
     """A crash takes the slot back, so the first relay cannot see that the second one held it.
 
-    With `late_write`, the second one's checkpoint reaches Kafka only after the first one's turn.
+    The newest checkpoint may be the second one's, which reached Kafka late, or equal an earlier one
+    of the first, since checkpoints tell the time in seconds.
     """
     r = rig().start()
     first = r.relay
     r.insert("1")
     r.wait_confirmed(PATIENCE_S)
     freeze_and_free_the_slot(r)
+    copies = {"same_second": stored_position(r)}
     with r.another_relay() as second:
         second.start()
         r.insert("2")
         r.wait_confirmed(PATIENCE_S)
         second.freeze()
-        in_flight = stored_position(r) if late_write else None
+        copies["late_write"] = stored_position(r)
         r.cluster.restart("immediate")
         r.reconnect()
         first.thaw()
         r.insert("3")
         r.wait_confirmed(PATIENCE_S)
         first.kill()
-        if late_write:
-            store_position(r, in_flight)
+        if newest in copies:
+            store_position(r, copies[newest])
         second.thaw()
         r.insert("4")
         wait_until(lambda: not second.running() or "4" in r.values(), PATIENCE_S, "the last row")
