@@ -24,7 +24,6 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-using ::testing::UnorderedElementsAre;
 
 /// A table of letters whose answers come when the test says so.
 class FakePlace final : public DeadLetterReader {
@@ -340,7 +339,7 @@ TEST_F(ControlCommandsTest, DiscardIsDoneWhenItIsDurable) {
   orders_.place.add(3);
   const int fd = ask("dead-letters.discard", {{"all", {"true"}}});
   turn();
-  EXPECT_THAT(orders_.place.discarded, UnorderedElementsAre(1, 2, 3));
+  EXPECT_THAT(orders_.place.discarded, ElementsAre(3, 2, 1));
   EXPECT_TRUE(lines(fd).empty());
   now_.mono += seconds(1);
   turn();
