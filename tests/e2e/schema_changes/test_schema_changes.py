@@ -46,6 +46,8 @@ def relayed(r):
 
 def stop_after_cleaning(r):
     r.start().wait_cleaned()
+    # A relay that sends a leftover marker cannot tell whether older rows were hidden or sent.
+    r.wait_confirmed(60)
     assert r.relay.stop() == 0
 
 
