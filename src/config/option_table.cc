@@ -92,7 +92,7 @@ const std::vector<Option> kOptions = {
      {.min = 10, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.confirm_interval_ms),
      "Time between confirmations, at most status_interval_ms. Longer means more repeats after a "
-     "crash.",
+     "crash. Unless it is set, a pipeline with receipts confirms after 100 events or a second.",
      {.min = 0, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.wal_sender_timeout_ms),
      "Silence after which the server frees a dead relay's slot. 0: the server's setting.",
@@ -330,6 +330,10 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(delivery.checkpoint_dsn),
      "Not for Kafka: database with the checkpoint table. Empty: source.dsn.",
      {.may_be_empty = true, .checkpoint_table = true, .conninfo = true}},
+    {PIPELINE_OPTION(delivery.receipts),
+     "Record in the source database which rows were sent, so that a missed row is found and never "
+     "cleaned up. auto: where `outrider init` has prepared it. on: refuse to start without.",
+     {.words = {"auto", "on", "off"}}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
      "The slot is missing or does not fit its checkpoint. stop: exit. recreate: log the gap and go "
      "on, with a new slot if needed.",

@@ -2,7 +2,7 @@ pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decode outrider_route
                 outrider_checkpoint PkgConfig::LIBPQ)
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
-set(cold schema/ checkpoints/ preflight/ catalog/ tenants/ cleanup/
+set(cold checkpoints/ preflight/ catalog/ tenants/ gaps/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
          "replication/(replication_error|replication_sql|slot_opener)")
 list(JOIN cold "|" cold)
@@ -10,6 +10,8 @@ outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate|recent_rows)\\.cc$")
 outrider_unit(outrider_postgres cold_tables "/postgres/(dead_letters|polling|snapshot)/"
               ${OUTRIDER_COLD})
+outrider_unit(outrider_postgres receipts "/postgres/(receipts|cleanup)/" ${OUTRIDER_COLD})
+outrider_unit(outrider_postgres schema "/postgres/schema/" ${OUTRIDER_COLD})
 set(hot polled_batch polling_source digest_set row_identity snapshot_reader snapshot_source
         streamed_rows table_rows table_source)
 list(JOIN hot "|" hot)

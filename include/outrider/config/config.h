@@ -63,6 +63,7 @@ struct SourceConfig {
   std::int64_t connect_timeout_ms = 10'000;
   std::int64_t status_interval_ms = 5'000;  ///< Upper bound; a shorter server timeout shortens it.
   std::int64_t confirm_interval_ms = 5;     ///< Coalesces statuses that only move the position.
+  bool names_confirm_interval = false;      ///< No option: whether that one is written.
   std::int64_t wal_sender_timeout_ms = 30'000;  ///< Set for our own session; 0 keeps the server's.
   std::int64_t silence_probe_ms =
       15'000;  ///< Nothing heard for so long: ask for a reply; twice: lost.
@@ -226,10 +227,13 @@ struct DeadLetterConfig {
 enum class Delivery : std::uint8_t { at_least_once, exactly_once };
 enum class OnLargeTransaction : std::uint8_t { split, stop };
 enum class OnSlotLost : std::uint8_t { stop, recreate };
+/// automatic: where `init` has prepared them.
+enum class Receipts : std::uint8_t { automatic, on, off };
 
 struct DeliveryConfig {
   Delivery guarantee = Delivery::at_least_once;
   bool witness = true;
+  Receipts receipts = Receipts::automatic;
   std::string position_topic = "outrider.positions";
   SecretText checkpoint_dsn;  ///< Where the checkpoint table is; empty: source.dsn.
   OnSlotLost on_slot_lost = OnSlotLost::stop;

@@ -22,6 +22,7 @@
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/gaps/gap_book.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/slot_claim.h"
 #include "postgres/replication/slot_opener.h"
@@ -76,6 +77,8 @@ class WalSource final : public SlotSource {
   /// What is known of the outbox tables, which the clean-up reads and adds to.
   CatalogWatch& catalog_watch() { return catalog_; }
   const CatalogWatch& catalog_watch() const { return catalog_; }
+  GapBook& gaps() { return gaps_; }
+  const GapBook& gaps() const { return gaps_; }
   /// Whether the table with this OID is being examined for missing rows.
   bool doubts(const std::string& oid) const { return doubts_.doubts(oid); }
   /// No row is read from the stream, and none is known to be covered, before the first look.
@@ -169,6 +172,7 @@ class WalSource final : public SlotSource {
   SqlRunner control_;
   ReplicationStream replication_;
   SlotClaim claim_;
+  GapBook gaps_;
   CatalogWatch catalog_;
   DoubtKeeper doubts_;
   SlotWatch slot_watch_;

@@ -1,0 +1,76 @@
+// ReceiptDefinition says how one pipeline identifies and selects the rows of one outbox table.
+//
+// It is stored in outrider.receipt_tables, so that the clean-up of another pipeline can check these
+// receipts too. The functions build SQL about the row `o`. They need the pinned session settings,
+// which give a key the same text as in the stream. Pure. Rules: docs/adr/0037-receipts.md.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "outrider/config/config.h"
+#include "outrider/route/event_filter.h"
+
+namespace outrider {
+
+/// A row's time in whole seconds since 1970. Receipts are stored and looked up by it.
+using Second = std::int64_t;
+/// The second of a row whose time is NULL or infinite. It is below every real one.
+inline constexpr Second kUndated = -1'000'000'000'000;
+inline constexpr Second kEndOfTime = 10'000'000'000'000;
+
+/// Sets of the values of outrider.receipts.kind, as SQL lists.
+inline constexpr char kSentKinds[] = "('s')";
+inline constexpr char kSettledKinds[] = "('s', 'a')";
+inline constexpr char kEarlierKinds[] = "('e')";
+inline constexpr char kAllKinds[] = "('s', 'a', 'e')";
+
+struct ReceiptDefinition {
+  /// The columns of the primary key without the time column, which partitioning adds to a key.
+  std::vector<std::string> key;
+  std::string time;
+  /// The time column's type and precision. A conversion to another can change the values.
+  std::string time_type;
+  FilterConfig filter;
+  TypePlace type_place;  ///< Used only with a filter.
+
+  std::string encode() const;
+  static std::optional<ReceiptDefinition> decode(std::string_view text);
+
+  std::string time_sql() const;
+  std::string second_sql() const;
+  std::string hash_sql() const;
+  std::string selected_sql() const;
+};
+
+// The hash and the second of a row, from expressions for the text of its key and for its time. Both
+// are stored, so the formulas must never change.
+std::string receipt_hash_sql(std::string_view key, std::string_view time);
+std::string receipt_second_sql(std::string_view time);
+
+/// The receipts of one pipeline for one table.
+struct TableReceipts {
+  std::string slot;
+  std::string outbox;  ///< The table's name, as quote_table_name() gives it.
+  ReceiptDefinition definition;
+  Second first_second = kUndated;
+
+  /// The condition on a row of outrider.receipts or receipt_tables, which has this alias.
+  std::string own_sql(std::string_view alias) const;
+  /// When the row got a receipt of these kinds, or NULL. This searches the receipts of the row's
+  /// second, so it suits few rows.
+  std::string written_at_sql(std::string_view kinds) const;
+  /// Whether the row has a receipt of these kinds, for many rows. The server hashes the receipts
+  /// that the condition `seconds` on `r.second` selects, once and in memory, so keep them bounded.
+  std::string among_sql(std::string_view kinds, std::string_view seconds) const;
+  /// Whether the row's time alone shows that it predates the receipts.
+  std::string predates_sql() const;
+  /// Whether the pipeline owes the row and has no receipt for it. A row in flight is such a row.
+  std::string unsent_sql() const;
+};
+
+}  // namespace outrider

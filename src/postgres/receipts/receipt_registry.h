@@ -1,0 +1,88 @@
+// The statements that read and maintain which pipelines and tables keep receipts.
+//
+// A pipeline has a row in outrider.receipt_pipelines, and each of its tables one in
+// outrider.receipt_tables. The queries of the catalog lock no outbox table. The relay, `init`,
+// `doctor`, `verify` and `trace` all use these functions. Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/base/result.h"
+#include "outrider/config/config.h"
+#include "outrider/model/change.h"
+#include "outrider/route/table_rule.h"
+#include "postgres/client/query_result.h"
+#include "postgres/receipts/receipt_definition.h"
+
+namespace outrider {
+
+/// Why a pipeline with these settings cannot keep receipts, whatever delivery.receipts says.
+Trouble receipts_obstacle(const PipelineConfig& config);
+/// Whether the pipeline uses receipts where the database has them.
+bool wants_receipts(const PipelineConfig& config);
+
+/// A boolean expression: the three tables of sql/receipts.sql exist. It needs no right.
+std::string receipts_installed_sql();
+
+/// An outbox table as the catalog has it now.
+struct CandidateTable {
+  QualifiedName name;
+  std::string oid;
+  std::optional<ReceiptDefinition> definition;
+  /// Why there is no definition, such as a missing key, with the remedy.
+  Trouble obstacle;
+  bool is_readable = false;  ///< The session's role may read all of its rows.
+  bool has_time_index = false;
+};
+
+/// Lists the outbox tables that exist. It works without the tables of the receipts.
+std::string candidate_tables_sql(const PipelineConfig& config, const TableRule& rule);
+/// `config` has passed with_native_columns().
+std::vector<CandidateTable> take_candidate_tables(const QueryResult& rows,
+                                                  const PipelineConfig& config);
+
+/// A row of outrider.receipt_tables.
+struct RegisteredTable {
+  std::string slot;
+  std::string outbox;
+  std::string oid;
+  std::optional<ReceiptDefinition> definition;
+  std::optional<Second> first_second;
+  Second floor_second = kUndated;
+  std::string renamed_from;
+  bool is_audit_due = false;
+  bool is_absent = false;
+  /// False if the slot is beyond the stored position, as when a relay without receipts reads it.
+  bool is_current = false;
+
+  /// Nothing unless the table's receipts have begun.
+  std::optional<TableReceipts> receipts() const;
+};
+
+/// Lists the tables of one pipeline, or of all if `slot` is empty.
+std::string registered_tables_sql(const std::string& slot);
+std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows);
+
+/// For `init`: registers the pipeline, and begins the receipts of these tables at the slot's
+/// position. Run it once the slot exists, if `init` creates one, and only for a pipeline that is
+/// not registered. It reads the newest rows of each table.
+std::string register_pipeline_sql(const PipelineConfig& config,
+                                  const std::vector<CandidateTable>& tables);
+/// Makes the receipts begin anew at the next start, after something else has sent rows.
+std::string restart_receipts_sql(const std::string& slot);
+/// Deletes all that is stored of the pipeline.
+std::string unregister_pipeline_sql(const std::string& slot);
+
+/// Records the present rows without a receipt as earlier rows, and sets the table's first second.
+/// The rows from `keep_from` to `keep_until` are left out, because they are known to be missing.
+std::string begin_receipts_sql(const TableReceipts& table, Second keep_from = kEndOfTime,
+                               Second keep_until = kEndOfTime);
+
+/// Brings the registered tables in line with the catalog; empty if they agree. The receipts of a
+/// new table cover all its rows, unless `anew` says that those may have been sent without receipts.
+std::string align_registry_sql(const std::string& slot, const std::vector<CandidateTable>& tables,
+                               const std::vector<RegisteredTable>& registered, bool anew);
+
+}  // namespace outrider
