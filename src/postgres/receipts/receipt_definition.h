@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,6 +21,9 @@ using Second = std::int64_t;
 /// The second of a row whose time is NULL or infinite. It is below every real one.
 inline constexpr Second kUndated = -1'000'000'000'000;
 inline constexpr Second kEndOfTime = 10'000'000'000'000;
+
+/// Stands between the columns in the text of a key.
+inline constexpr char kKeySeparator = '\x1f';
 
 /// Sets of the values of outrider.receipts.kind, as SQL lists.
 inline constexpr char kSentKinds[] = "('s')";
@@ -45,12 +47,20 @@ struct ReceiptDefinition {
   std::string second_sql() const;
   std::string hash_sql() const;
   std::string selected_sql() const;
+  /// Whether the row's second is at least `from` and below `until`. An index can answer this.
+  std::string between_sql(Second from, Second until) const;
 };
 
 // The hash and the second of a row, from expressions for the text of its key and for its time. Both
 // are stored, so the formulas must never change.
 std::string receipt_hash_sql(std::string_view key, std::string_view time);
 std::string receipt_second_sql(std::string_view time);
+
+/// Begins a transaction that joins rows with receipts. The planner takes the newest rows for few,
+/// and would compare each with every receipt.
+inline constexpr char kJoinSettings[] =
+    "SET LOCAL enable_nestloop = off; SET LOCAL enable_mergejoin = off; SET LOCAL jit = off; "
+    "SET LOCAL max_parallel_workers_per_gather = 0; ";
 
 /// The receipts of one pipeline for one table.
 struct TableReceipts {
@@ -71,6 +81,13 @@ struct TableReceipts {
   std::string predates_sql() const;
   /// Whether the pipeline owes the row and has no receipt for it. A row in flight is such a row.
   std::string unsent_sql() const;
+
+  /// A query of each `hash` in the receipts of these kinds and seconds.
+  std::string hashes_sql(std::string_view kinds, std::string_view seconds) const;
+  /// A query of the `second` and `hash` of the unsent rows in a span. It needs kJoinSettings.
+  std::string unsent_rows_sql(Second from, Second until) const;
+  /// Writes receipts for the result of a query that has the columns `second` and `hash`.
+  std::string insert_sql(char kind, std::string_view rows) const;
 };
 
 }  // namespace outrider

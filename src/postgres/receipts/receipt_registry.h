@@ -23,8 +23,9 @@ Trouble receipts_obstacle(const PipelineConfig& config);
 /// Whether the pipeline uses receipts where the database has them.
 bool wants_receipts(const PipelineConfig& config);
 
-/// A boolean expression: the three tables of sql/receipts.sql exist. It needs no right.
-std::string receipts_installed_sql();
+/// A boolean expression: the three tables of sql/receipts.sql exist, and with `readable` the
+/// session's role may read them. It needs no right.
+std::string receipts_installed_sql(bool readable = false);
 
 /// An outbox table as the catalog has it now.
 struct CandidateTable {
@@ -35,6 +36,10 @@ struct CandidateTable {
   Trouble obstacle;
   bool is_readable = false;  ///< The session's role may read all of its rows.
   bool has_time_index = false;
+
+  std::optional<ReceiptDefinition> usable_definition() const {
+    return is_readable ? definition : std::nullopt;
+  }
 };
 
 /// Lists the outbox tables that exist. It works without the tables of the receipts.

@@ -1,0 +1,151 @@
+#include "postgres/receipts/receipt_definition.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "outrider/base/json.h"
+#include "outrider/base/text.h"
+#include "postgres/client/filter_sql.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+/// The earliest time that PostgreSQL can store.
+constexpr Second kFirstDate = -210'866'803'200;
+
+void write_text_list(JsonWriter& json, const char* name, const std::vector<std::string>& texts) {
+  json.name(name).open_array();
+  for (const std::string& text : texts) json.text(text);
+  json.close_array();
+}
+
+std::vector<std::string> read_text_list(const JsonDom& array) {
+  std::vector<std::string> texts;
+  for (const JsonDom& element : array.elements()) texts.push_back(element.text());
+  return texts;
+}
+
+}  // namespace
+
+std::string ReceiptDefinition::encode() const {
+  JsonWriter json;
+  json.open_object();
+  write_text_list(json, "key", key);
+  json.name("time").text(time).name("time_type").text(time_type);
+  if (!filter.empty()) {
+    write_text_list(json, "include", filter.include);
+    write_text_list(json, "exclude", filter.exclude);
+    json.name("type_column").text(type_place.column);
+    write_text_list(json, "type_members", type_place.members);
+  }
+  return json.close_object().json();
+}
+
+std::optional<ReceiptDefinition> ReceiptDefinition::decode(std::string_view text) {
+  const std::optional<JsonDom> parsed = JsonDom::parse(text);
+  if (!parsed || (*parsed)["time"].text().empty()) return std::nullopt;
+  const JsonDom& json = *parsed;
+  return ReceiptDefinition{read_text_list(json["key"]),
+                           json["time"].text(),
+                           json["time_type"].text(),
+                           {read_text_list(json["include"]), read_text_list(json["exclude"])},
+                           {json["type_column"].text(), read_text_list(json["type_members"])}};
+}
+
+std::string ReceiptDefinition::time_sql() const { return "o." + quote_always(time); }
+
+std::string ReceiptDefinition::second_sql() const { return receipt_second_sql(time_sql()); }
+
+// Unlike a cast, concat() gives the text that the stream has, also for char(n) and boolean.
+std::string ReceiptDefinition::hash_sql() const {
+  const std::string parts =
+      join(key, fmt::format(", pg_catalog.chr({}), ", static_cast<int>(kKeySeparator)),
+           [](const std::string& column) { return "o." + quote_always(column); });
+  return receipt_hash_sql(key.empty() ? "''" : "pg_catalog.concat(" + parts + ")", time_sql());
+}
+
+std::string ReceiptDefinition::selected_sql() const {
+  return filter.empty() ? "true" : filter_sql(filter, type_place, "o.");
+}
+
+std::string ReceiptDefinition::between_sql(Second from, Second until) const {
+  const std::string end =
+      until >= kEndOfTime ? "'infinity'" : fmt::format("pg_catalog.to_timestamp({})", until);
+  if (from > kUndated) {
+    return fmt::format("({0} >= pg_catalog.to_timestamp({1}) AND {0} < {2})", time_sql(),
+                       std::max(from, kFirstDate), end);
+  }
+  if (until >= kEndOfTime) return "true";
+  return fmt::format("({0} < {1} OR {0} IS NULL OR {0} = 'infinity')", time_sql(),
+                     until > kFirstDate ? end : "'4714-11-24 BC'");
+}
+
+std::string receipt_hash_sql(std::string_view key, std::string_view time) {
+  return fmt::format(
+      "pg_catalog.hashtextextended({0} COLLATE \"C\", CASE WHEN pg_catalog.isfinite({1}) THEN "
+      "least(pg_catalog.date_part('epoch', {1}) * 1000000, 9e18)::bigint ELSE 0 END)",
+      key, time);
+}
+
+std::string receipt_second_sql(std::string_view time) {
+  return fmt::format(
+      "CASE WHEN pg_catalog.isfinite({0}) THEN pg_catalog.floor(pg_catalog.date_part('epoch', "
+      "{0}))::bigint ELSE {1} END",
+      time, kUndated);
+}
+
+std::string TableReceipts::own_sql(std::string_view alias) const {
+  return fmt::format("{0}.slot = {1} AND {0}.outbox = {2}", alias, quote_literal(slot),
+                     quote_literal(outbox));
+}
+
+std::string TableReceipts::written_at_sql(std::string_view kinds) const {
+  return fmt::format(
+      "(SELECT r.written_at FROM outrider.receipts r WHERE {} AND r.second = {} AND r.kind IN {} "
+      "AND (SELECT {}) = ANY (r.hashes) ORDER BY r.written_at LIMIT 1)",
+      own_sql("r"), definition.second_sql(), kinds, definition.hash_sql());
+}
+
+std::string TableReceipts::hashes_sql(std::string_view kinds, std::string_view seconds) const {
+  return fmt::format(
+      "SELECT pg_catalog.unnest(r.hashes) AS hash FROM outrider.receipts r WHERE {} AND r.kind IN "
+      "{} AND {}",
+      own_sql("r"), kinds, seconds);
+}
+
+// The array hides the number of hashes from the planner, which would search a long list row by row.
+std::string TableReceipts::among_sql(std::string_view kinds, std::string_view seconds) const {
+  return fmt::format("(({} IN (SELECT pg_catalog.unnest(ARRAY({})))) IS TRUE)",
+                     definition.hash_sql(), hashes_sql(kinds, seconds));
+}
+
+std::string TableReceipts::predates_sql() const {
+  if (first_second <= kUndated) return "false";
+  return fmt::format("({} < {})", definition.second_sql(), first_second);
+}
+
+std::string TableReceipts::unsent_sql() const {
+  return fmt::format("({} AND NOT {} AND {} IS NULL)", definition.selected_sql(), predates_sql(),
+                     written_at_sql(kAllKinds));
+}
+
+// A time in the far future can be rounded up to the next second, so that one's receipts count too.
+std::string TableReceipts::unsent_rows_sql(Second from, Second until) const {
+  return fmt::format(
+      "SELECT u.second, u.hash FROM (SELECT {} AS second, {} AS hash FROM {} o WHERE {} AND {} AND "
+      "NOT {} OFFSET 0) u WHERE NOT EXISTS (SELECT FROM ({}) h WHERE h.hash = u.hash)",
+      definition.second_sql(), definition.hash_sql(), outbox, definition.between_sql(from, until),
+      definition.selected_sql(), predates_sql(),
+      hashes_sql(kAllKinds, fmt::format("r.second BETWEEN {} AND {}", from, until)));
+}
+
+std::string TableReceipts::insert_sql(char kind, std::string_view rows) const {
+  return fmt::format(
+      "INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes) SELECT {}, {}, '{}', "
+      "n.second, pg_catalog.array_agg(n.hash) FROM ({}) n GROUP BY n.second",
+      quote_literal(slot), quote_literal(outbox), kind, rows);
+}
+
+}  // namespace outrider

@@ -1,0 +1,304 @@
+#include "postgres/receipts/receipt_registry.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "outrider/base/json.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_tables.h"
+#include "postgres/replication/slot_notice.h"
+
+namespace outrider {
+namespace {
+
+/// So many of a table's newest rows are recorded one by one when its receipts begin.
+constexpr int kEarlierRowsMax = 100'000;
+
+Error no_receipts(std::string message, std::string hint) {
+  return {ErrorKind::configuration, std::move(message), std::move(hint), ""};
+}
+
+/// `described` has an array for each column: name, type, type modifier, whether it is part of the
+/// primary key, and whether the stream carries it.
+Result<ReceiptDefinition> define_receipts(const std::string& table, const JsonDom& described,
+                                          const PipelineConfig& config) {
+  ReceiptDefinition definition;
+  std::vector<Column> columns;
+  bool has_key = false;
+  for (const JsonDom& each : described.elements()) {
+    const std::vector<JsonDom> facts = each.elements();
+    const Column& column = columns.emplace_back(
+        Column{facts[0].text(), static_cast<std::uint32_t>(facts[1].as_uint64().value_or(0))});
+    const bool is_key = facts[3].is_true();
+    const bool is_time = column.name == config.cleanup.time_column &&
+                         (column.type_oid == kTimestamptzOid || column.type_oid == kTimestampOid);
+    if ((is_key || is_time) && !facts[4].is_true()) {
+      return fail(no_receipts(
+          fmt::format("the stream does not carry column \"{}\" of {}", column.name, table),
+          "publish that column, which must not be a generated one"));
+    }
+    has_key |= is_key;
+    if (is_time) {
+      definition.time = column.name;
+      definition.time_type = fmt::format("{}({})", column.type_oid, facts[2].text());
+    } else if (is_key) {
+      definition.key.push_back(column.name);
+    }
+  }
+  if (!has_key) return fail(no_receipts(table + " has no primary key", "add a primary key"));
+  if (definition.time.empty()) {
+    return fail(no_receipts(
+        fmt::format("{} has no column \"{}\" of type timestamptz or timestamp", table,
+                    config.cleanup.time_column),
+        "set cleanup.time_column to the column with the time of the event, or add one"));
+  }
+  // A copy of the table may have its columns in another order.
+  std::ranges::sort(definition.key);
+  if (config.outbox.filter.empty()) return definition;
+  const std::optional<TypePlace> place = find_type_place(columns, config.outbox);
+  if (!place) {
+    return fail(no_receipts("SQL cannot tell which rows of " + table + " the filter selects",
+                            "keep the event type in a column of its own, or in one of type jsonb"));
+  }
+  definition.filter = config.outbox.filter;
+  definition.type_place = *place;
+  return definition;
+}
+
+std::string definition_literal(const std::optional<ReceiptDefinition>& definition) {
+  return definition ? quote_literal(definition->encode()) : "NULL";
+}
+
+std::string registry_key_sql(const std::string& slot, const std::string& outbox) {
+  return fmt::format("slot = {} AND outbox = {}", quote_literal(slot), quote_literal(outbox));
+}
+
+/// `known` has this table's name, and `former` had its OID under another name. Either may be null.
+std::string align_table_sql(const std::string& slot, const CandidateTable& table,
+                            const RegisteredTable* known, const RegisteredTable* former,
+                            bool anew) {
+  const std::string definition = definition_literal(table.usable_definition());
+  const auto goes_on = [&](const RegisteredTable* before) {
+    return before == nullptr || definition_literal(before->definition) == definition;
+  };
+  if (known != nullptr && goes_on(known) && known->oid == table.oid && !known->is_absent && !anew) {
+    return {};
+  }
+  const bool covers_all = !anew && table.usable_definition() && goes_on(known) &&
+                          goes_on(former) && (former == nullptr || former->first_second);
+  const Second first = former != nullptr ? former->first_second.value_or(kUndated) : kUndated;
+  return fmt::format(
+      "INSERT INTO outrider.receipt_tables AS t (slot, outbox, table_oid, definition, "
+      "first_second, renamed_from) VALUES ({}, {}, {}, {}, {}, {}) ON CONFLICT (slot, outbox) DO "
+      "UPDATE SET table_oid = excluded.table_oid, definition = excluded.definition, first_second = "
+      "CASE WHEN (t.first_second, excluded.first_second) IS NOT NULL THEN greatest(t.first_second, "
+      "excluded.first_second) END, renamed_from = excluded.renamed_from, floor_second = NULL, "
+      "audit_after = NULL, absent_since = NULL;\n",
+      quote_literal(slot), quote_literal(quote_table_name(table.name)), table.oid, definition,
+      covers_all ? std::to_string(first) : "NULL",
+      former != nullptr ? quote_literal(former->outbox) : "NULL");
+}
+
+/// The receipts of a table that is gone stay for a day, since a migration may bring it back.
+std::string align_absent_sql(const RegisteredTable& table, bool anew) {
+  const std::string key = registry_key_sql(table.slot, table.outbox);
+  if (table.is_absent && table.is_audit_due) {
+    return fmt::format(
+        "DELETE FROM outrider.receipts WHERE {0}; DELETE FROM outrider.receipt_tables WHERE {0};\n",
+        key);
+  }
+  if (table.is_absent && !anew) return {};
+  return fmt::format(
+      "UPDATE outrider.receipt_tables SET absent_since = pg_catalog.now(), audit_after = "
+      "pg_catalog.now() + interval '1 day'{} WHERE {};\n",
+      anew ? ", definition = NULL, first_second = NULL" : "", key);
+}
+
+}  // namespace
+
+Trouble receipts_obstacle(const PipelineConfig& config) {
+  if (config.source.mode == SourceMode::polling) {
+    return no_receipts("polling marks the rows themselves", "receipts need source.mode: wal");
+  }
+  if (config.outbox.tables.empty()) {
+    return no_receipts("logical messages leave no rows", "receipts need a table in outbox.tables");
+  }
+  if (!config.delivery.witness) {
+    return no_receipts("the pipeline keeps no checkpoint", "set delivery.witness: true");
+  }
+  if (config.source.allow_row_filter) {
+    return no_receipts("the rows that a publication's row filter withholds would seem missing",
+                       "use the section filter in place of source.allow_row_filter");
+  }
+  return std::nullopt;
+}
+
+bool wants_receipts(const PipelineConfig& config) {
+  return config.delivery.receipts != Receipts::off && !receipts_obstacle(config);
+}
+
+std::string receipts_installed_sql(bool readable) {
+  return fmt::format(
+      "(SELECT pg_catalog.count(*) = 3 FROM pg_catalog.pg_class WHERE relname IN ('receipts', "
+      "'receipt_tables', 'receipt_pipelines') AND relnamespace = (SELECT oid FROM "
+      "pg_catalog.pg_namespace WHERE nspname = 'outrider'){})",
+      readable ? " AND pg_catalog.has_schema_privilege(relnamespace, 'USAGE') AND "
+                 "pg_catalog.has_table_privilege(oid, 'SELECT')"
+               : "");
+}
+
+// A publication's column list is read through JSON, because servers before 15 lack that column.
+std::string candidate_tables_sql(const PipelineConfig& config, const TableRule& rule) {
+  return fmt::format(
+      R"(SELECT o.schema_name, o.table_name, c.oid,
+  pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE')
+    AND pg_catalog.has_table_privilege(c.oid, 'SELECT')
+    AND NOT pg_catalog.row_security_active(c.oid) AS is_readable,
+  EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = c.oid AND i.indisvalid
+    AND i.indpred IS NULL AND pg_catalog.pg_indexam_has_property(
+      (SELECT relam FROM pg_catalog.pg_class WHERE oid = i.indexrelid), 'can_order')
+    AND i.indkey[0] = (SELECT attnum FROM pg_catalog.pg_attribute
+      WHERE attrelid = c.oid AND attname = {time})) AS has_time_index,
+  (SELECT pg_catalog.json_agg(pg_catalog.json_build_array(attname, atttypid::bigint, atttypmod,
+      attnum = ANY (k.columns), attgenerated = '' AND (pg_catalog.jsonb_typeof(p.columns)
+        IS DISTINCT FROM 'array' OR p.columns @> pg_catalog.to_jsonb(attnum))) ORDER BY attnum)
+    FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)
+    AS columns
+FROM ({tables}) o CROSS JOIN {class} c
+LEFT JOIN LATERAL (SELECT conkey AS columns FROM pg_catalog.pg_constraint
+  WHERE conrelid = c.oid AND contype = 'p' OFFSET 0) k ON true
+LEFT JOIN LATERAL (SELECT pg_catalog.to_jsonb(r) -> 'prattrs' AS columns
+  FROM pg_catalog.pg_publication_rel r WHERE r.prrelid = c.oid AND r.prpubid = (
+    SELECT oid FROM pg_catalog.pg_publication WHERE pubname = {publication}) OFFSET 0) p ON true
+WHERE c.relkind IN ('r', 'p'))",
+      fmt::arg("time", quote_literal(config.cleanup.time_column)),
+      fmt::arg("tables", outbox_tables_sql(rule)), fmt::arg("class", kClassOfOutboxTableSql),
+      fmt::arg("publication", quote_literal(config.source.publication)));
+}
+
+std::vector<CandidateTable> take_candidate_tables(const QueryResult& rows,
+                                                  const PipelineConfig& config) {
+  std::vector<CandidateTable> tables;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    CandidateTable& table = tables.emplace_back();
+    table.name = {rows.text(row, "schema_name"), rows.text(row, "table_name")};
+    table.oid = rows.text(row, "oid");
+    table.is_readable = rows.text(row, "is_readable") == "t";
+    table.has_time_index = rows.text(row, "has_time_index") == "t";
+    const JsonDom columns = JsonDom::parse(rows.text(row, "columns")).value_or(JsonDom());
+    if (auto defined = define_receipts(quote_table_name(table.name), columns, config)) {
+      table.definition = std::move(*defined);
+    } else {
+      table.obstacle = std::move(defined).error();
+    }
+  }
+  return tables;
+}
+
+std::optional<TableReceipts> RegisteredTable::receipts() const {
+  if (!definition || !first_second) return std::nullopt;
+  return TableReceipts{slot, outbox, *definition, *first_second};
+}
+
+// The slot is read after the statement's snapshot was taken, so it can seem ahead for a moment.
+std::string registered_tables_sql(const std::string& slot) {
+  return "SELECT t.slot, t.outbox, t.table_oid, t.definition, t.first_second, t.floor_second, "
+         "t.renamed_from, (t.audit_after > pg_catalog.now()) IS NOT TRUE AS is_audit_due, "
+         "t.absent_since IS NOT NULL AS is_absent, p.position >= coalesce(s.confirmed_flush_lsn, "
+         "p.position) AS is_current FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
+         "p USING (slot) LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot" +
+         (slot.empty() ? "" : " WHERE t.slot = " + quote_literal(slot)) + " ORDER BY 1, 2";
+}
+
+std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows) {
+  std::vector<RegisteredTable> tables;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    const auto is = [&](const char* column) { return rows.text(row, column) == "t"; };
+    tables.push_back(
+        {rows.text(row, "slot"), rows.text(row, "outbox"), rows.text(row, "table_oid"),
+         ReceiptDefinition::decode(rows.text(row, "definition")), rows.number(row, "first_second"),
+         rows.number(row, "floor_second").value_or(kUndated), rows.text(row, "renamed_from"),
+         is("is_audit_due"), is("is_absent"), is("is_current")});
+  }
+  return tables;
+}
+
+std::string register_pipeline_sql(const PipelineConfig& config,
+                                  const std::vector<CandidateTable>& tables) {
+  const std::string& slot = config.source.slot;
+  std::string sql = fmt::format(
+      "INSERT INTO outrider.receipt_pipelines (slot, selection, position) VALUES ({0}, {1}, "
+      "(SELECT confirmed_flush_lsn FROM pg_catalog.pg_replication_slots WHERE slot_name = {0}));\n",
+      quote_literal(slot), selection_digest(config.outbox));
+  sql += align_registry_sql(slot, tables, {}, true);
+  for (const CandidateTable& table : tables) {
+    if (const std::optional<ReceiptDefinition> definition = table.usable_definition()) {
+      sql += begin_receipts_sql({slot, quote_table_name(table.name), *definition}) + ";\n";
+    }
+  }
+  return sql.substr(0, sql.rfind(';'));
+}
+
+std::string restart_receipts_sql(const std::string& slot) {
+  return fmt::format(
+      "UPDATE outrider.receipt_pipelines SET position = NULL WHERE slot = {0};\n"
+      "UPDATE outrider.receipt_tables SET first_second = NULL WHERE slot = {0}",
+      quote_literal(slot));
+}
+
+std::string unregister_pipeline_sql(const std::string& slot) {
+  return fmt::format(
+      "DELETE FROM outrider.receipt_pipelines WHERE slot = {0};\n"
+      "DELETE FROM outrider.receipt_tables WHERE slot = {0};\n"
+      "DELETE FROM outrider.receipts WHERE slot = {0}",
+      quote_literal(slot));
+}
+
+// Recording the rows themselves, and not only a time, tells them from later rows with any date.
+std::string begin_receipts_sql(const TableReceipts& table, Second keep_from, Second keep_until) {
+  const ReceiptDefinition& rows = table.definition;
+  const std::string unknown = fmt::format(
+      "SELECT {second} AS second, {hash} AS hash FROM {table} o WHERE {selected} AND {second} NOT "
+      "BETWEEN {keep_from} AND {keep_until} AND ({time} >= coalesce((SELECT at FROM start), "
+      "'-infinity') OR {time} IS NULL AND (SELECT at FROM start) IS NULL) EXCEPT SELECT r.second, "
+      "pg_catalog.unnest(r.hashes) FROM outrider.receipts r WHERE {own} AND r.second >= (SELECT "
+      "second FROM start)",
+      fmt::arg("second", rows.second_sql()), fmt::arg("hash", rows.hash_sql()),
+      fmt::arg("table", table.outbox), fmt::arg("selected", rows.selected_sql()),
+      fmt::arg("keep_from", keep_from), fmt::arg("keep_until", keep_until),
+      fmt::arg("time", rows.time_sql()), fmt::arg("own", table.own_sql("r")));
+  return fmt::format(
+      "WITH start AS MATERIALIZED (SELECT at, {second} AS second FROM (SELECT (SELECT "
+      "pg_catalog.date_trunc('second', {time}) FROM {table} o WHERE {time} <= pg_catalog.now() "
+      "ORDER BY {time} DESC OFFSET {rows} LIMIT 1) AS at OFFSET 0) s),\nearlier AS ({insert})\n"
+      "UPDATE outrider.receipt_tables t SET first_second = (SELECT second FROM start), "
+      "floor_second = NULL WHERE {own} AND t.definition = {definition}",
+      fmt::arg("second", receipt_second_sql("at")), fmt::arg("time", rows.time_sql()),
+      fmt::arg("table", table.outbox), fmt::arg("rows", kEarlierRowsMax),
+      fmt::arg("insert", table.insert_sql('e', unknown)), fmt::arg("own", table.own_sql("t")),
+      fmt::arg("definition", quote_literal(rows.encode())));
+}
+
+std::string align_registry_sql(const std::string& slot, const std::vector<CandidateTable>& tables,
+                               const std::vector<RegisteredTable>& registered, bool anew) {
+  std::map<std::string, const RegisteredTable*> by_name;
+  std::map<std::string, const RegisteredTable*> by_oid;
+  for (const RegisteredTable& table : registered) {
+    by_name[table.outbox] = &table;
+    if (!table.is_absent || !by_oid.contains(table.oid)) by_oid[table.oid] = &table;
+  }
+  std::string sql;
+  for (const CandidateTable& table : tables) {
+    const auto named = by_name.extract(quote_table_name(table.name));
+    const RegisteredTable* known = named ? named.mapped() : nullptr;
+    const RegisteredTable* former = by_oid[table.oid];
+    sql += align_table_sql(slot, table, known, former == known ? nullptr : former, anew);
+  }
+  for (const auto& [name, table] : by_name) sql += align_absent_sql(*table, anew);
+  return sql;
+}
+
+}  // namespace outrider
