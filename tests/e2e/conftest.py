@@ -90,13 +90,13 @@ def _releases(*older):
     return [released.LATEST, *(pytest.param(one, marks=pytest.mark.full) for one in older)]
 
 
-@pytest.fixture(params=_releases(released.SECOND, released.FIRST))
+@pytest.fixture(params=_releases(released.THIRD, released.SECOND, released.FIRST))
 def release(request):
     """The binary of each release; only ./dev test full goes back beyond the latest."""
     return released.binary(request.param)
 
 
-@pytest.fixture(params=_releases(released.SECOND))
+@pytest.fixture(params=_releases(released.THIRD, released.SECOND))
 def later_release(request):
     """As release, without the first, which had no checkpoint table or event trigger."""
     return released.binary(request.param)

@@ -24,8 +24,10 @@ _DATA = Path(ROOT, "tests", "compatibility")
 _PIPELINE = "pipelines[]."
 _SINKS = {
     "kafka": {"bootstrap_servers": "127.0.0.1:9092"},
+    "nats": {"servers": "127.0.0.1"},
     "rabbitmq": {"hosts": "127.0.0.1"},
     "sqs": {"queue_url": "http://127.0.0.1:9324/000000000000/events", "aws_region": "eu-west-1"},
+    "webhook": {"url": "https://127.0.0.1/events"},
 }
 #: Those for which Outrider has a default or a rule of its own.
 _KAFKA_PROPERTIES = {

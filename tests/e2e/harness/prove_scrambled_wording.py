@@ -14,7 +14,7 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from e2e.compatibility.prove_latest_release_faults import INFERENCES
+from e2e.compatibility.prove_faults_of_6409c65 import INFERENCES
 from support import named_tests, released_tests, scrambler, unscrambling
 from support.downloads import released
 from support.paths import CHECKOUT

@@ -18,9 +18,15 @@ from support.paths import BUILD, CHECKOUT
 
 FIRST = "4cbaf54"
 SECOND = "3226b44"
-LATEST = "6409c65"
+THIRD = "6409c65"
+LATEST = "1cc161b1"
 #: What each calls itself, oldest first.
-VERSIONS = {FIRST: f"0.1.0-{FIRST}", SECOND: f"0.1.0-{SECOND}", LATEST: f"0.2.0+g{LATEST}"}
+VERSIONS = {
+    FIRST: f"0.1.0-{FIRST}",
+    SECOND: f"0.1.0-{SECOND}",
+    THIRD: f"0.2.0+g{THIRD}",
+    LATEST: f"0.3.0+g{LATEST}",
+}
 _FOLDER = BUILD / "released"
 _FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
 
@@ -54,9 +60,10 @@ def _quickly(revision):
     else:
         # Under the build type Release the modules would add their own -O flags.
         options = ["-DCMAKE_BUILD_TYPE=None", f"-DCMAKE_CXX_FLAGS={_FLAGS}"]
-    if revision == LATEST and shutil.which("clang++"):
+    if revision in (THIRD, LATEST) and shutil.which("clang++"):
         options.append("-DCMAKE_CXX_COMPILER=clang++")  # It needs less time for this than GCC.
-    injected = Path(__file__).resolve().with_name(f"released_{revision}.cmake")
+    layout = THIRD if revision == LATEST else revision  # These two declare their modules alike.
+    injected = Path(__file__).resolve().with_name(f"released_{layout}.cmake")
     return options + [f"-DCMAKE_PROJECT_INCLUDE={injected}"] * injected.exists()
 
 

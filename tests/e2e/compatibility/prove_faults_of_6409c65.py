@@ -174,5 +174,5 @@ def prove(short):
     if short:
         released_tests.find(TESTS)
         return
-    with released_tests.sources(released.LATEST) as tree:
+    with released_tests.sources(released.THIRD) as tree:
         released_tests.expect_failures(tree, TESTS)
