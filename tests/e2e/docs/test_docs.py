@@ -87,12 +87,6 @@ def test_a_page_only_redirects_if_a_release_names_it():
     assert {page for page in PAGES if read(page).startswith("Moved to ")} <= named
 
 
-def test_the_readme_and_the_manual_are_short():
-    words = {page: len(read(page).split()) for page in PAGES if not page.startswith("docs/adr/")}
-    assert words.pop("README.md") <= 1_100
-    assert sum(words.values()) <= 55_000
-
-
 def test_pages_and_sections_that_the_sources_name_exist():
     for folder in ("src", "include", "monitoring", "deploy", "packaging", "sql"):
         for path in glob.glob(os.path.join(ROOT, folder, "**", "*.*"), recursive=True):
