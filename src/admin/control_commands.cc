@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "admin/control_status.h"
+#include "admin/empty_arguments.h"
 #include "admin/reload_job.h"
 #include "admin/republish_job.h"
 #include "admin/restart_job.h"
@@ -229,6 +230,10 @@ std::optional<MonoTime> ControlCommands::deadline() const {
 }
 
 Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
+  // A reload's only argument adds pipelines to restart, so an empty list of them widens nothing.
+  if (request.command != "reload") {
+    OUTRIDER_TRY(refuse_empty_arguments(request.arguments));
+  }
   if (const std::optional<LetterCommand> command = letter_command_of(request.command)) {
     return begin_letters(request, *command, now);
   }

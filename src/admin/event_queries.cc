@@ -8,6 +8,7 @@
 #include <span>
 #include <utility>
 
+#include "admin/empty_arguments.h"
 #include "admin/letter_jobs.h"
 #include "admin/status_fault.h"
 #include "outrider/base/parse_number.h"
@@ -225,6 +226,7 @@ std::string pipeline_trace_json(const SupervisedPipeline& supervised, const Foun
 }
 
 Result<std::string> tail_json(const RecentEvents& events, const ControlArguments& arguments) {
+  OUTRIDER_TRY(refuse_empty_arguments(arguments));
   OUTRIDER_TRY(const TailQuery query, tail_query_of(arguments));
   std::uint64_t cursor = events.last_number();
   std::uint64_t after = std::min(query.after.value_or(0), cursor);

@@ -245,7 +245,6 @@ void add_init(CLI::App& app, CommandLine& line) {
                  "RETURNING, verify and republish fail without it");
   init->add_option("--write-config", flags.write_config,
                    "write a starter configuration to this new file (see --bootstrap-servers)")
-      ->check([](const std::string& path) { return path.empty() ? "it is empty" : ""; })
       ->excludes("--config", "--debezium", "--only", "--upgrade");
   init->footer(
       "The configuration file is optional, and may be incomplete. One pipeline is prepared in the\n"
@@ -534,8 +533,6 @@ void add_republish(CLI::App& app, CommandLine& line) {
   republish->add_option("--where", flags.where, "only rows that satisfy this SQL condition");
   republish->add_option("--id,--ids", flags.ids, "only these event ids");
   add_time_range(*republish, "only rows inserted", line.control.since, line.control.until);
-  // Earlier releases took an empty value here as no bound.
-  republish->get_option("--since")->get_validator(kNotEmptyCheck)->active(false);
   republish->add_option("--time-column", flags.time_column)
       ->description("column with the time of insertion (default: created_at, cleanup.time_column)");
   republish->add_option("--table", flags.table, "only rows of this outbox table");
@@ -724,6 +721,7 @@ int command_line(int argc, char** argv) {
   app.footer(exit_codes_text);
   CommandLine line;
   add_commands(app, line);
+  refuse_empty_values(app);
   std::vector<std::string> words = take_arguments(argc, argv);
   std::reverse(words.begin(), words.end());  // As CLI11 wants them.
   try {

@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <set>
+
 #include <CLI/CLI.hpp>
 
 #include "config/time_argument.h"
@@ -47,18 +49,28 @@ CLI::Option* as_duration(CLI::Option* option, std::chrono::milliseconds unit) {
 
 void add_time_range(CLI::App& command, const std::string& subject, std::string& since,
                     std::string& until) {
-  // An unset shell variable must not widen a repair to all rows.
-  const auto not_empty = [](const std::string& time) -> std::string {
-    return time.empty() ? "it is empty; give a time, or leave the flag out" : "";
-  };
   command.add_option("--since", since)
       ->description(subject + " at or after this time: 1h (ago), '2026-02-03 04:05' (UTC), " +
                     "2026-02-03T04:05:06+01:00 or @SECONDS")
-      ->type_name("TIME")
-      ->check(not_empty, "", kNotEmptyCheck);
-  command.add_option("--until", until, subject + " before this time")
-      ->type_name("TIME")
-      ->check(not_empty);
+      ->type_name("TIME");
+  command.add_option("--until", until, subject + " before this time")->type_name("TIME");
+}
+
+void refuse_empty_values(CLI::App& command) {
+  // These flags select nothing, and scripts pass them empty to get the default.
+  static const std::set<std::string> may_be_empty = {
+      "--app-role", "--bootstrap-servers", "--config",      "--database", "--debezium",
+      "--dsn",      "--new-slot",          "--publication", "--role",     "--set",
+      "--slot",     "--socket",            "--time-column", "--with",     "NAME"};
+  for (CLI::Option* option : command.get_options()) {
+    if (option->get_expected_max() == 0 || may_be_empty.contains(option->get_name())) continue;
+    option->check([is_list = option->get_expected_max() > 1](const std::string& value) {
+      // From version 2.2 on, CLI11 reads "{}" as an empty list.
+      const bool empty = value.empty() || (is_list && value == "{}");
+      return std::string(empty ? "it is empty; give a value, or leave the flag out" : "");
+    });
+  }
+  for (CLI::App* each : command.get_subcommands({})) refuse_empty_values(*each);
 }
 
 LoadRequest request_of(ConfigFlags& flags) {

@@ -33,10 +33,13 @@ void add_connector_tables(CLI::App& command, ConnectorFlags& flags);
 /// Lets a numeric flag take a duration such as "2m" too. A bare number counts in `unit`.
 CLI::Option* as_duration(CLI::Option* option,
                          std::chrono::milliseconds unit = std::chrono::seconds(1));
-inline constexpr char kNotEmptyCheck[] = "not empty";
 /// Adds --since and --until. `subject` begins their help: "only rows inserted".
 void add_time_range(CLI::App& command, const std::string& subject, std::string& since,
                     std::string& until);
+
+/// Makes an empty value an error in this command and all below it, so that an unset shell variable
+/// cannot widen a selection. Call it after the last flag is added.
+void refuse_empty_values(CLI::App& command);
 
 LoadRequest request_of(ConfigFlags& flags);
 

@@ -189,6 +189,11 @@ async function act(name, args, outcome, line, buttons) {
   return level === "good";
 }
 byId("retry-all").addEventListener("click", async () => {
+  // A half-written time or a blank topic has an empty value, and would select everything.
+  if ([...byId("letters-filters").querySelectorAll("input")].some((input) =>
+      input.validity.badInput || (input.value && !input.value.trim()))) {
+    return say(byId("letters-said"), "A filter is incomplete. Complete or clear it.", "act");
+  }
   const pipeline = listedPipeline().name;
   const filter = isFiltered() ? listFilter() : { all: true };
   if (await confirmed(`Retry all ${filter.all ? "" : "matching "}dead letters of ${pipeline}?`,
