@@ -7,8 +7,9 @@
 -- Cost:  none. Mind that REPLICATION lets a role read every change of the database's tables through
 --        a slot; restrict its addresses in pg_hba.conf (both the database and "replication" lines).
 -- The role can make and read the slot. It needs no right on the outbox table or its schema: rows
--- come from the WAL. It may use the tables of sql/dead_letters.sql and sql/checkpoints.sql where
--- they are. The publication belongs to the outbox table's owner (sql/publication.sql).
+-- come from the WAL. It may use the tables of sql/dead_letters.sql, sql/checkpoints.sql and
+-- sql/receipts.sql where they are. Receipts also need SELECT on the outbox, which is not given here.
+-- The publication belongs to the outbox table's owner (sql/publication.sql).
 \set ON_ERROR_STOP on
 \if :{?role} \else \set role outrider_relay \endif
 
@@ -38,3 +39,11 @@ FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
 WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
               JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
               WHERE n.nspname = 'outrider' AND c.relname = 'checkpoints') \gexec
+
+SELECT format(statement, :'role')
+FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
+             ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.receipt_pipelines, '
+              'outrider.receipt_tables, outrider.receipts TO %I')) AS grants(statement)
+WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
+              JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+              WHERE n.nspname = 'outrider' AND c.relname = 'receipts') \gexec

@@ -1,7 +1,8 @@
 -- Removes what the other files made: slot, event trigger, publication, functions, dead-letter table,
--- checkpoint, role and, when told to, the outbox table and the inbox. While the database has another
--- slot or a running relay, only the slot goes. A role that another database uses stays. A stopped
--- relay that polls cannot be seen, so run this after the database's last pipeline.
+-- receipts, checkpoint, role and, when told to, the outbox table and the inbox. While the database
+-- has another slot or a running relay, only the slot and its receipts go. A role that another
+-- database uses stays. A stopped relay that polls cannot be seen, so run this after
+-- the database's last pipeline.
 --
 -- Who:   a superuser, or the owner of these objects with REPLICATION and CREATEROLE; after the relay
 --        was stopped (a slot in use is not dropped, and the script stops there).
@@ -60,6 +61,13 @@ SELECT to_regclass('outrider.checkpoints') IS NOT NULL AS has_checkpoints \gset
 DELETE FROM outrider.checkpoints WHERE database = current_database() AND slot = :'slot';
 \endif
 
+SELECT to_regclass('outrider.receipt_pipelines') IS NOT NULL AS has_receipts \gset
+\if :has_receipts
+SELECT format('DELETE FROM %s WHERE slot = %L', name, :'slot')
+FROM unnest(ARRAY['outrider.receipt_pipelines', 'outrider.receipt_tables', 'outrider.receipts']) name
+WHERE to_regclass(name) IS NOT NULL \gexec
+\endif
+
 -- All that follows may serve other readers too, and PostgreSQL does not record what a slot reads.
 SELECT count(*) > 0 AS is_shared, coalesce(string_agg(reader, ', '), '') AS readers
 FROM (SELECT format('slot "%s"', slot_name) FROM pg_catalog.pg_replication_slots
@@ -107,6 +115,7 @@ FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespa
 WHERE n.nspname = 'outrider' AND p.proname IN ('emit', 'emit_message', 'annotate') \gexec
 
 DROP TABLE IF EXISTS outrider.polling_refusals;
+DROP TABLE IF EXISTS outrider.receipt_pipelines, outrider.receipt_tables, outrider.receipts;
 
 -- The checkpoint table goes with the last slot that it serves.
 \if :has_checkpoints

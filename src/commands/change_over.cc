@@ -10,6 +10,7 @@
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
+#include "commands/receipt_changes.h"
 #include "commands/rows_to_mark.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "daemon/application.h"
@@ -50,6 +51,7 @@ class ChangeOver {
     OUTRIDER_TRY(check_dead_letter_table());
     OUTRIDER_TRY(check_checkpoints());
     OUTRIDER_TRY(const bool was_there, slot_exists());
+    if (!was_there) OUTRIDER_TRY(restart_receipts(*session_, source().slot));
     for (const std::string& warning : order_warnings_) tell(warning);
     const auto pause = [](const Table& table) { return pause_polling_sql(table.name); };
     OUTRIDER_TRY(session_->query(fmt::format("BEGIN; SET LOCAL lock_timeout = '{}'; {}", kPatience,
@@ -87,6 +89,7 @@ class ChangeOver {
     OUTRIDER_TRY(const QueryResult slot, find_slot());
     if (slot.rows.empty()) {
       tell("slot \"" + source().slot + "\" is gone already: nothing reads the log");
+      OUTRIDER_TRY(remove_receipts());
       return kExitOk;
     }
     if (slot.text(0, "active") == "t") {
@@ -110,6 +113,7 @@ class ChangeOver {
     OUTRIDER_TRY(mark_rows(rows, flags));
     OUTRIDER_TRY(session_->query("SELECT pg_catalog.pg_drop_replication_slot(" +
                                  quote_literal(source().slot) + ")"));
+    OUTRIDER_TRY(remove_receipts());
     return code;
   }
 
@@ -117,6 +121,14 @@ class ChangeOver {
   using Table = RowsToMark::Table;
 
   SourceConfig& source() { return config_.pipelines.front().source; }
+
+  Result<> remove_receipts() {
+    OUTRIDER_TRY(const bool had_receipts, end_receipts(*session_, source().slot));
+    if (had_receipts) {
+      tell("the receipts are removed: run outrider init again before a return to the WAL");
+    }
+    return {};
+  }
 
   Result<> open() {
     const PipelineConfig known = with_native_columns(config_.pipelines.front());
@@ -227,6 +239,10 @@ class ChangeOver {
           "those that have arrived before; or send those that are missing (outrider verify "
           "--republish-missing, or outrider republish), and run it again with --gap-is-filled, "
           "which marks them all");
+    }
+    if (!flags.gap_is_filled) {
+      OUTRIDER_TRY(const std::int64_t missed, rows.leave_missed());
+      unknown.rows += missed;
     }
     OUTRIDER_TRY(const std::int64_t marked, rows.mark());
     tell(fmt::format("{} rows that came from the log are marked as processed", marked));

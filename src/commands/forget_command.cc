@@ -5,10 +5,12 @@
 
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
+#include "commands/receipt_changes.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "postgres/client/conninfo.h"
+#include "postgres/receipts/receipt_registry.h"
 
 namespace outrider {
 namespace {
@@ -88,6 +90,15 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool forc
               "stop every relay of this slot, then run the command again", "55006");
 }
 
+/// The receipts hold a position too.
+Result<> forget_position_of_receipts(const PipelineConfig& pipeline, const std::string& database) {
+  if (!wants_receipts(pipeline)) return {};
+  OUTRIDER_TRY(const auto session, open_dsn(pipeline.source.dsn, {.application_name = kName}));
+  OUTRIDER_TRY(const ServerFacts facts, read_server(*session, kName));
+  if (facts.in_recovery || facts.database != database) return {};
+  return restart_receipts(*session, pipeline.source.slot);
+}
+
 }  // namespace
 
 Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
@@ -99,6 +110,12 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   identity.slot = pipeline->source.slot;
   OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline, flags.force));
   OUTRIDER_TRY(place->forget(identity, flags.force));
+  if (const Result<> done = forget_position_of_receipts(*pipeline, identity.database); !done) {
+    std::fprintf(stderr,
+                 "outrider: warning: if the pipeline has receipts, run the command again when "
+                 "source.dsn answers, since they hold a position too: %s\n",
+                 done.error().message.c_str());
+  }
   std::printf(
       "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "
       "as it is, and rows it has passed, or the rest of an unfinished snapshot, are not looked "

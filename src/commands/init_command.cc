@@ -30,6 +30,7 @@
 #include "postgres/schema/init_helpers.h"
 #include "postgres/schema/init_matches.h"
 #include "postgres/schema/init_polling.h"
+#include "postgres/schema/init_receipts.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/schema_upgrade.h"
 
@@ -153,6 +154,10 @@ class StepRunner {
     if (!is_for_administrator(done.error().code, part)) return fail(explain(done.error(), part));
     if (!statement.alone) OUTRIDER_TRY(session_.query("ROLLBACK TO step"));
     if (optional) return kSkipped;
+    // This role cannot see whether an administrator has done it, so it must not fail each time.
+    if (part == InitPart::registration && !refusal_) {
+      return "kept as it is: this role may not change receipts, and outrider doctor shows them";
+    }
     if (!statement.installed.empty() && flags_.only.empty()) {
       OUTRIDER_TRY(const QueryResult rows, session_.query(statement.installed));
       if (!rows.rows.empty()) return "kept as it is: this role may not replace it";
@@ -333,7 +338,8 @@ Result<Neighbours> survey(SqlSession& session, const ServerFacts& facts,
 
 /// Says what is going to be added, and whom that affects.
 Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
-                            const PipelineConfig& pipeline, const std::vector<Step>& steps) {
+                            const PipelineConfig& pipeline, const ReceiptPlan& receipts,
+                            const std::vector<Step>& steps) {
   std::vector<InitStatement> adding;
   for (const Step& step : steps) {
     if (!step.is_there) adding.push_back(step.statement);
@@ -342,7 +348,8 @@ Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
   std::printf("init adds%s to database \"%s\"%s\n", adding.empty() ? " nothing" : "",
               facts.database.c_str(), adding.empty() ? "." : ":");
   for (const InitStatement& each : adding) std::printf("  - %s\n", each.purpose.c_str());
-  std::printf("%s\n", init_notice("", &neighbours, pipeline, adding).c_str());
+  std::printf("%s%s\n", receipts_notice("", receipts).c_str(),
+              init_notice("", &neighbours, pipeline, adding).c_str());
   return neighbours;
 }
 
@@ -397,7 +404,8 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     }
     if (!usable) return fail(usable.error());
   }
-  OUTRIDER_TRY(const Neighbours before, announce(session, facts, pipeline, steps));
+  OUTRIDER_TRY(const Neighbours before,
+               announce(session, facts, pipeline, options.receipts, steps));
   StepRunner runner(session, facts, flags, steps.size());
   std::size_t index = 0;
   bool commits = false;
@@ -426,6 +434,12 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     runner.give_up();
   }
   OUTRIDER_TRY(slot ? runner.hand_over() : slot);
+  if (options.receipts.registers && !options.receipts.is_registered && options.create_slot) {
+    if (const Result<> begun = begin_registered_receipts(session, pipeline, facts.rule); !begun) {
+      warn_from_init("the receipts could not begin yet: " + begun.error().message,
+                     "nothing needs to be done: they begin when the relay next starts");
+    }
+  }
   // All is there by now, so a failure to look again is not one of init.
   const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
   return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
@@ -508,6 +522,7 @@ Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options
     OUTRIDER_TRY(neighbours, survey(*session, facts, pipeline, statements));
   }
   const std::string notice =
+      receipts_notice("-- ", options.receipts) +
       init_notice("-- ", session != nullptr ? &neighbours : nullptr, pipeline, statements);
   OUTRIDER_TRY(const std::string script, init_sql(pipeline, options, notice));
   std::fputs(script.c_str(), stdout);
@@ -537,6 +552,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   options.all_tables = flags.all_tables && suits_all_tables(pipeline);
   if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
+    options.receipts = plan_receipts(pipeline, options);
     OUTRIDER_TRY(print_script(pipeline, options, nullptr, {}));
     return options.helpers_only ? "" : slot_advice("-- ", pipeline, {}, options.plugin);
   }
@@ -579,6 +595,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   }
   OUTRIDER_TRY(check_failover_wish(pipeline.source, facts));
   OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
+  OUTRIDER_TRY(options.receipts, plan_receipts(*session, facts, pipeline, options));
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
   if (polled) {
     options.create_slot = false;

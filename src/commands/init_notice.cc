@@ -95,6 +95,34 @@ std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
   return notice.text();
 }
 
+std::string receipts_notice(std::string_view prefix, const ReceiptPlan& plan) {
+  Notice notice(prefix);
+  if (!plan.left_out.empty()) {
+    notice.say("No receipts", plan.left_out +
+                                  ". Events are sent all the same, but a row that the stream has "
+                                  "missed is not found.");
+  }
+  if (plan.registers && !plan.is_registered) {
+    notice.say("Receipts",
+               "from its next start the relay records which rows it has sent, so that a missed row "
+               "is found and never cleaned up. For that its role gets SELECT on the outbox and "
+               "writes three tables in schema outrider. It costs 8 bytes an event, a small "
+               "transaction for each 100 events or each second (every ten seconds when idle), and "
+               "reads of the recent rows. delivery.receipts: off leaves them out.");
+  }
+  if (!plan.table_advice.empty()) {
+    notice.advise("Your table",
+                  {"init does not alter it, and receipts work without this. An index on the time "
+                   "spares them reading the whole table, and an order column records the order of "
+                   "insertion",
+                   plan.table_advice,
+                   "adding a column rewrites the table and blocks its writers meanwhile. A table "
+                   "whose rows are deleted at once needs neither"},
+                  "If you want them, run this, and likewise for any other outbox table");
+  }
+  return notice.text();
+}
+
 std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin) {
   if (source.plugin != PluginChoice::automatic || source.mode != SourceMode::wal) return {};
   const bool by_init = source.snapshot == SnapshotMode::never;

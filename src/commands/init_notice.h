@@ -25,4 +25,7 @@ std::string plugin_notice(std::string_view prefix, const SourceConfig& source, P
 std::string init_reminder(const Neighbours& before, const Neighbours& after,
                           const PipelineConfig& pipeline);
 
+/// Says what receipts need and cost, or why the pipeline gets none.
+std::string receipts_notice(std::string_view prefix, const ReceiptPlan& plan);
+
 }  // namespace outrider

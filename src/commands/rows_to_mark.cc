@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "commands/admin_session.h"
@@ -10,6 +11,7 @@
 #include "pipeline/pipeline.h"
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/schema/receipt_state.h"
 
 namespace outrider {
 namespace {
@@ -148,6 +150,30 @@ Result<RowsToMark::Unknown> RowsToMark::leave_unknown(const Coverage& coverage) 
         left > 0 && (!told_apart || (coverage.gap && !covered.is_surveyed()));
   }
   return unknown;
+}
+
+Result<std::int64_t> RowsToMark::leave_missed() {
+  OUTRIDER_TRY(
+      const ReceiptState state,
+      read_receipt_state(std::bind_front(&SqlSession::query, &session_), config_.source.slot));
+  std::int64_t missed = 0;
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    const Table& table = tables_[i];
+    const std::optional<TableReceipts> receipts = state.receipts_of(table.name);
+    if (!receipts || !state.begun(table.name)->is_current) continue;
+    OUTRIDER_TRY(
+        const std::int64_t rows,
+        count(fmt::format(
+            "SET LOCAL enable_nestloop = off; WITH gone AS (DELETE FROM {} p USING {} o WHERE {} "
+            "AND {} AND ({}) AND ({}) IS NOT TRUE AND NOT EXISTS (SELECT FROM (SELECT "
+            "pg_catalog.unnest(r.hashes) FROM outrider.receipts r WHERE {}) sent (hash) WHERE "
+            "sent.hash = {}) RETURNING 1) SELECT pg_catalog.count(*) FROM gone",
+            remembered(i), quote_table_name(table.name), has_remembered_id(table), kIsRememberedRow,
+            conditions_[i], receipts->predates_sql(), receipts->own_sql("r"),
+            receipts->definition.hash_sql())));
+    missed += rows;
+  }
+  return missed;
 }
 
 Result<std::int64_t> RowsToMark::mark() {

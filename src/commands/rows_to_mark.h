@@ -45,6 +45,8 @@ class RowsToMark {
   /// marked as processed. Call them once the WAL is published up to the snapshot.
   Result<Letters> leave_dead_letters();
   Result<Unknown> leave_unknown(const Coverage& coverage);
+  /// Then also leaves the rows that should have a receipt and have none, and counts them.
+  Result<std::int64_t> leave_missed();
   /// Marks the recorded rows that were not excluded as processed, and returns their number.
   Result<std::int64_t> mark();
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -22,6 +23,7 @@
 #include "postgres/schema/event_trigger.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/message_schema.h"
+#include "postgres/schema/receipt_state.h"
 
 namespace outrider {
 namespace {
@@ -45,6 +47,8 @@ struct Found {
   bool drops_letters = false;  ///< The dead-letter table exists, and is empty.
   bool letters_wait = false;   ///< It exists, and is not.
   bool drops_checkpoints = false;  ///< Their table exists, and holds no other pipeline's.
+  ReceiptState receipts;
+  bool drops_receipts = false;     ///< Their tables exist, and hold no other pipeline's.
   std::size_t matches = 0;         ///< Tables that only match a pattern.
   std::vector<std::string> spared;  ///< What stays for others' sake, and why.
 };
@@ -79,7 +83,11 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   OUTRIDER_TRY(rows, session.query(event_trigger_serves_sql(pipeline.source.slot)));
   found.has_trigger = !rows.rows.empty();
   found.may_remove_trigger = found.has_trigger && rows.text(0, "may_remove") == "t";
+  OUTRIDER_TRY(found.receipts, read_receipt_state(std::bind_front(&SqlSession::query, &session),
+                                                  pipeline.source.slot));
+  if (found.server.in_recovery) found.receipts = {};
   if (!tables) return found;
+  found.drops_receipts = found.receipts.is_installed && !found.receipts.has_other_pipelines;
   OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
   OUTRIDER_TRY(rows, session.query(doctor_tables_statement(rule)));
   take_doctor_tables(rows, found.more);
@@ -132,6 +140,7 @@ Result<> spare_shared(SqlSession& session, const Config& config, const PipelineC
     }
     found.server.slot.reset();
     found.has_trigger = found.may_remove_trigger = false;
+    if (std::exchange(found.receipts.is_registered, false)) found.drops_receipts = false;
   }
   OUTRIDER_TRY(check_slot(found, pipeline));
   OUTRIDER_TRY(check_intended_target(session, pipeline, found.server));
@@ -175,6 +184,7 @@ std::string foreign_statement(const Found& found, const PipelineConfig& pipeline
     tables.push_back({"outrider", "dead_letters"});
   }
   if (found.drops_checkpoints) tables.push_back({"outrider", "checkpoints"});
+  if (found.drops_receipts) tables.push_back({"outrider", "receipts"});
   for (const QualifiedName& table : tables) {
     sql += " UNION ALL SELECT " + quote_literal("table " + quote_table_name(table)) +
            " FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
@@ -232,6 +242,10 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
                          " of it was never confirmed, and events in there are never relayed",
                      "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
   }
+  if (found.receipts.is_registered && found.receipts.is_writable) {
+    steps.push_back(
+        {"the pipeline's receipts, which say what it has sent", unregister_pipeline_sql(slot)});
+  }
   if (found.may_remove_trigger) {
     steps.push_back({"the slot's entry in the event trigger, which itself goes with its last slot",
                      remove_event_trigger_sql(slot)});
@@ -262,6 +276,10 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
     steps.push_back({"table outrider.checkpoints, which no other slot uses",
                      std::string("DROP TABLE outrider.checkpoints") + kDropSchemaIfEmpty});
   }
+  if (found.drops_receipts) {
+    steps.push_back({"the tables of the receipts, which no other pipeline uses",
+                     fmt::format("DROP TABLE {}{}", kReceiptTables, kDropSchemaIfEmpty)});
+  }
   return steps;
 }
 
@@ -287,6 +305,9 @@ void tell(const Found& found, const std::vector<Step>& steps, SinkKind sink, boo
           : "");
   if (found.matches > 0) {
     std::printf("Tables that only match a pattern stay too (%zu).\n", found.matches);
+  }
+  if (found.receipts.is_installed && !found.receipts.is_writable) {
+    std::printf("Any receipts stay too: run the command again as a role that may delete them.\n");
   }
   if (found.has_trigger && !found.may_remove_trigger) {
     std::printf("The event trigger stays too: run the command again as its owner.\n");

@@ -41,6 +41,7 @@ std::span<const CheckRow> slot_checks();
 std::span<const CheckRow> outbox_checks();
 std::span<const CheckRow> neighbour_checks();
 std::span<const CheckRow> checkpoint_checks();
+std::span<const CheckRow> receipt_checks();
 
 /// All of them, in the order of the report.
 std::vector<Check> all_checks();

@@ -20,8 +20,11 @@
 #include "postgres/preflight/server_facts.h"
 #include "postgres/schema/neighbours.h"
 #include "postgres/schema/outbox_access.h"
+#include "postgres/schema/receipt_state.h"
 
 namespace outrider {
+
+class SqlSession;
 
 /// What the session to the dead-letter table's database said.
 struct LetterFacts {
@@ -42,6 +45,12 @@ struct RelayFacts {
   bool running = false;
   std::optional<Error> error;
   std::optional<JsonDom> pipeline;  ///< From the relay's status, or from the note of its exit.
+};
+
+struct DoctorReceipts {
+  ReceiptState state;
+  std::vector<CandidateTable> tables;
+  std::string carrier;  ///< A publication that would carry the receipts to a subscriber.
 };
 
 struct DoctorInput {
@@ -76,6 +85,7 @@ struct DoctorInput {
   std::int64_t clock_ahead_ms = 0;  ///< The server's clock against this machine's.
   std::vector<StandbyFacts> standbys;
   std::optional<LetterFacts> letters;
+  DoctorReceipts receipts;
   Result<std::optional<StoredPosition>> checkpoint;
   /// Of the source's database, then of those that hold dead letters or checkpoints.
   std::vector<Neighbours> neighbours;
@@ -92,6 +102,7 @@ void read_relay(DoctorInput& input, const std::string& config_file);
 
 /// After the server was read.
 void read_checkpoint_table(DoctorInput& input);
+Result<> read_receipt_facts(SqlSession& session, DoctorInput& in);
 
 /// An error as an outcome: its hint is the fix, as exact SQL where it holds some.
 Outcome failed(const Error& error);

@@ -7,6 +7,7 @@
 #include "commands/connector_source.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/forget_command.h"
+#include "commands/receipt_changes.h"
 #include "commands/take_over/take_over_steps.h"
 #include "debezium/import/import_transforms.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -192,6 +193,9 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   if (flags.prepare) {
     std::printf("prepared: stop the connector, then run the command with --apply\n");
   } else {
+    // A connector writes no receipts. A relay whose slot only changes its plugin keeps its own.
+    const std::string& slot = flags.new_slot.empty() ? pipeline.source.slot : flags.new_slot;
+    if (!facts.server.in_recovery) OUTRIDER_TRY(restart_stale_receipts(session.slots(), slot));
     print_done(pipeline, plan, flags);
   }
   return {};

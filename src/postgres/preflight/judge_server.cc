@@ -102,11 +102,13 @@ void add_failover_warnings(const Case& known, StartPlan& plan) {
   }
 }
 
-/// Every shipped layout may have processed_at; the two others come only with polling.
+/// Every shipped layout may have processed_at, and init adds number for the WAL too, as the last
+/// column.
 bool may_be_polled(const Case& known) {
   const auto polled = [](const OutboxFacts& table) {
     const auto has = [&table](const char* name) { return find_column(table.columns, name); };
-    return has("processed_at") && (has("number") || has("retry_after"));
+    const bool is_numbered = has("number") && table.columns.back().name != "number";
+    return has("processed_at") && (is_numbered || has("retry_after"));
   };
   return std::any_of(known.facts.tables.begin(), known.facts.tables.end(), polled);
 }

@@ -183,7 +183,8 @@ WHERE d.refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass
 
 std::vector<std::string> relay_privileges(const PipelineConfig& pipeline,
                                           const InitOptions& options) {
-  return options.minimal_grants ? running_privileges(pipeline) : outbox_privileges(pipeline);
+  const bool is_minimal = options.minimal_grants && !options.receipts.registers;
+  return is_minimal ? running_privileges(pipeline) : outbox_privileges(pipeline);
 }
 
 std::vector<std::string> app_privileges(const InitOptions& options) {

@@ -49,6 +49,10 @@ std::string tenant_migration_text(std::string_view prefix, const PipelineConfig&
     always += fmt::format("CREATE TABLE {}.:\"default_partition\" PARTITION OF {} DEFAULT;\n",
                           schema, name);
   }
+  if (options.receipts.registers) {
+    always += fmt::format("CREATE INDEX ON {} ({});\n", name,
+                          quote_identifier(pipeline.cleanup.time_column));
+  }
   std::string relay =
       migration_grant(schema, table, relay_privileges(pipeline, options), options.role);
   always += migration_grant(schema, table, app_privileges(options), options.app_role);

@@ -27,6 +27,16 @@ using HelperNames = std::set<std::string, std::less<>>;
 /// The JSON column of a new outbox table whose members become record headers.
 inline constexpr char kHeadersColumn[] = "headers";
 
+/// What `init` does about receipts (init_receipts.h).
+struct ReceiptPlan {
+  bool registers = false;
+  bool unregisters = false;
+  bool is_examined = false;  ///< The database was asked.
+  bool is_registered = false;
+  std::string left_out;                   ///< Why the pipeline gets none, if that is worth saying.
+  std::vector<std::string> table_advice;  ///< Statements for the user's own tables, never run.
+};
+
 struct InitOptions {
   std::string database = {};            ///< For GRANT CONNECT; empty: leave the grant out.
   std::string role = "outrider_relay";  ///< Empty: no role.
@@ -43,6 +53,7 @@ struct InitOptions {
   std::vector<QualifiedName> existing = {};        ///< The outbox tables that are known to exist.
   bool has_slot = false;                           ///< With polling, a change-over is to come.
   bool minimal_grants = false;                     ///< See init_grants.h.
+  ReceiptPlan receipts = {};
 
   /// Whether to install what that file of sql/ has.
   bool wants(std::string_view helper, bool by_default) const {
@@ -69,6 +80,7 @@ enum class InitPart : std::uint8_t {
   index,  ///< Blocks the table's writers while it is built.
   functions,
   dead_letters,
+  registration,  ///< Of the pipeline's receipts, or their removal.
   publication,
   all_tables,     ///< A publication too, but a superuser's.
   event_trigger,  ///< Optional: does nothing where the role may not create one.

@@ -54,6 +54,7 @@ DoctorInput good() {
   letters.version = rows_of({{{"version", "1"}}});
   letters.columns.has_view = true;
   in.letters = letters;
+  in.receipts.state.is_writable = in.receipts.state.is_registered = true;
   return in;
 }
 
