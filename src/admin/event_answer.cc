@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "outrider/base/parse_number.h"
+#include "postgres/schema/receipt_state.h"
 
 namespace outrider {
 namespace {
@@ -65,6 +66,16 @@ void EventAnswer::set_row(const std::string& why) {
   } else if (why == "backlog") {
     set(event_state::kWaiting, why,
         "It is safe in PostgreSQL, and the relay has not published it yet.");
+  } else if (why == row_receipt::kSent) {
+    set(event_state::kDelivered, why,
+        "Its row has a receipt: it was acknowledged, unless it became a dead letter that was "
+        "discarded or is kept in a topic.");
+  } else if (why == row_receipt::kAccepted) {
+    set(event_state::kUnknown, why, "It was not sent, and an operator has accepted that.");
+  } else if (why == "missing") {
+    set(event_state::kUnknown, why,
+        "It was not sent: the relay has passed its row, which has no receipt. The row is safe in "
+        "the outbox table, and outrider republish --missing sends it.");
   } else if (why == "passed") {
     set(event_state::kUnknown, why,
         "The relay has passed its row. It was delivered, unless it became a dead letter or is "

@@ -54,10 +54,24 @@ std::string reason_sql(const PipelineConfig& config, const std::vector<ColumnTra
       quote_literal(config.source.slot), kLastRecordEndSql);
 }
 
+/// Refines that reason by the row's receipts. A row without one is missing only if the statement's
+/// snapshot has all receipts up to the slot's position.
+std::string receipt_reason_sql(const TableReceipts& receipts, const std::string& by_slot) {
+  const std::string missing = fmt::format(
+      "CASE WHEN {} = 'passed' AND EXISTS (SELECT FROM outrider.receipt_pipelines p JOIN "
+      "pg_replication_slots s ON s.slot_name = p.slot WHERE p.slot = {} AND p.position >= "
+      "s.confirmed_flush_lsn) THEN 'missing' ELSE 'unconfirmed' END",
+      by_slot, quote_literal(receipts.slot));
+  return fmt::format("coalesce(nullif({}, '{}'), {})", row_receipt_sql(receipts, missing),
+                     row_receipt::kEarlier, by_slot);
+}
+
+/// `searched` is the place in the layout whose value must be `key`.
 std::string key_rows_sql(const PipelineConfig& config, const QualifiedName& table,
                          const std::vector<ColumnTraits>& traits,
                          const std::vector<Column>& columns, const OutboxLayout& layout,
-                         const std::string& key) {
+                         std::size_t searched, const std::string& key,
+                         const std::optional<TableReceipts>& receipts) {
   const auto serial = std::ranges::find_if(traits, &ColumnTraits::is_serial);
   const ColumnTraits* time = find_traits(traits, config.cleanup.time_column);
   std::string order;
@@ -67,6 +81,7 @@ std::string key_rows_sql(const PipelineConfig& config, const QualifiedName& tabl
     if (each != nullptr) order += "o." + quote_always(each->name) + " DESC, ";
   }
   std::string reason = reason_sql(config, traits);
+  if (receipts) reason = receipt_reason_sql(*receipts, reason);
   const auto type = find_type_place(columns, config.outbox);
   if (type && !config.outbox.filter.empty()) {
     reason = fmt::format("CASE WHEN {} THEN {} END", filter_sql(config.outbox.filter, *type, "o."),
@@ -80,16 +95,17 @@ std::string key_rows_sql(const PipelineConfig& config, const QualifiedName& tabl
       type && layout.event_type ? spelled_sql(columns, layout, *layout.event_type) : "''", reason,
       time != nullptr && time->type == kTimestamptzOid ? "o." + quote_always(time->name) : "NULL",
       quote_table_name(table),
-      *layout.aggregate_id < traits.size() ? indexed_sql(traits[*layout.aggregate_id], key)
-                                           : "true",
-      spelled_sql(columns, layout, *layout.aggregate_id), order, FoundEvents::kShownMax + 1);
+      searched < traits.size() ? indexed_sql(traits[searched], key) : "true",
+      spelled_sql(columns, layout, searched), order, FoundEvents::kShownMax + 1);
 }
 
 }  // namespace
 
-KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end)
+KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end,
+                 By by)
     : config_(with_native_columns(config)),
       key_(std::move(key)),
+      by_(by),
       end_(end),
       options_(pooled_connection(
           config.source, [dsn = config.source.dsn] { return resolve_conninfo(dsn); },
@@ -97,13 +113,31 @@ KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key,
       runner_(libpq_connector(loop, options_)) {}
 
 bool KeyRows::step(Now now) {
-  const Result<> driven = runner_.drive(now, [this](Now at) { return list_tables(at); });
+  const Result<> driven = runner_.drive(now, [this](Now at) { return read_receipts(at); });
   if (!driven) found_.add_gap("table", "failed", describe(driven.error()));
   return done_ || !driven;
 }
 
 SqlRunner::Timeout KeyRows::time_left(Now now) const {
   return std::max(std::chrono::ceil<SqlRunner::Timeout>(end_ - now.mono), SqlRunner::Timeout(1));
+}
+
+// If the receipts cannot be read, the search goes on without them.
+Result<> KeyRows::read_receipts(Now now) {
+  if (!wants_receipts(config_)) return list_tables(now);
+  const auto take = [this](const Answer& answer, Now at) {
+    if (!answer.error) receipts_.tables = take_registered_tables(answer.rows);
+    return list_tables(at);
+  };
+  const auto read = [this, take](const Answer& readable, Now at) {
+    if (readable.error || readable.rows.rows.empty()) return list_tables(at);
+    const std::string sql =
+        fmt::format("SET LOCAL statement_timeout = {}; {}", time_left(at).count(),
+                    registered_tables_sql(config_.source.slot));
+    return runner_.submit(sql, at, time_left(at) + kCancelWait, take);
+  };
+  return runner_.submit("SELECT 1 WHERE " + receipts_installed_sql(true), now,
+                        time_left(now) + kCancelWait, read);
 }
 
 Result<> KeyRows::list_tables(Now now) {
@@ -156,12 +190,15 @@ Result<> KeyRows::search_table(const QueryResult& described, Now now) {
   std::vector<Column> columns;
   for (const ColumnTraits& each : traits) columns.push_back({each.name, each.type, each.typmod});
   const Result<OutboxLayout> layout = find_outbox_layout(columns, config_.outbox, config_.route);
-  if (!layout || !layout->aggregate_id) {
+  std::optional<std::size_t> searched;
+  if (layout) searched = by_ == By::id ? layout->id : layout->aggregate_id;
+  if (!searched) {
     found_.add_gap("table", "no_key",
                    "no key column is known in " + quote_table_name(tables_.back()));
     return end_table(now);
   }
-  return runner_.submit(key_rows_sql(config_, tables_.back(), traits, columns, *layout, key_),
+  return runner_.submit(key_rows_sql(config_, tables_.back(), traits, columns, *layout, *searched,
+                                     key_, receipts_.receipts_of(tables_.back())),
                         {{kTextOid, key_}}, now, time_left(now) + kCancelWait,
                         then(&KeyRows::take_rows));
 }

@@ -1,4 +1,4 @@
-// KeyRows searches a pipeline's outbox tables for the newest rows of one key.
+// KeyRows searches a pipeline's outbox tables for the newest rows of one key, or of one id.
 //
 // The relay and `outrider trace` both drive it. It owns one read-only connection, and searches each
 // table in a transaction of its own. The key may be personal data, so it is sent only as a
@@ -6,6 +6,7 @@
 // must outlive it. A table that cannot be searched becomes a gap in the result.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -13,21 +14,27 @@
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/schema/receipt_state.h"
 
 namespace outrider {
 
 class KeyRows {
  public:
+  enum class By : std::uint8_t { key, id };
+
   /// The server cancels a statement that is still running at `end`.
-  KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end);
+  KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end,
+          By by = By::key);
 
   /// Continues the search, and returns true when it is over.
   bool step(Now now);
   std::optional<MonoTime> deadline() const { return runner_.deadline(); }
-  /// A row is `filtered`, `waiting` to be polled, or `unknown` (`passed` or `unconfirmed`).
+  /// A row is `filtered`, `waiting` to be polled, or `unknown` (`passed` or `unconfirmed`). With
+  /// receipts it can also be `delivered`, `missing` or `accepted`.
   FoundEvents& found() { return found_; }
 
  private:
+  Result<> read_receipts(Now now);
   Result<> list_tables(Now now);
   Result<> next_table(Now now);
   Result<> search_table(const QueryResult& described, Now now);
@@ -38,10 +45,12 @@ class KeyRows {
 
   const PipelineConfig config_;
   const std::string key_;
+  const By by_;
   const MonoTime end_;
   const ConnectionOptions options_;
   SqlRunner runner_;
   std::vector<QualifiedName> tables_;  ///< Those that are left. The last one is being searched.
+  ReceiptState receipts_;
   FoundEvents found_;
   bool done_ = false;
 };

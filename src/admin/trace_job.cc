@@ -125,8 +125,10 @@ class TraceJob final : public LetterJob {
       if (!request.rows.expired()) return false;
       request.tables_end = request.tables_end.value_or(now.mono + request.timeout);
       const Pipeline& pipeline = supervised_.current();
-      request.rows = rows_ = std::make_shared<KeyRows>(pipeline.loop(), pipeline.config(),
-                                                       request.key, *request.tables_end);
+      const bool by_id = request.key.empty();
+      request.rows = rows_ = std::make_shared<KeyRows>(
+          pipeline.loop(), pipeline.config(), by_id ? request.id : request.key, *request.tables_end,
+          by_id ? KeyRows::By::id : KeyRows::By::key);
     }
     return rows_->step(now);
   }
@@ -200,7 +202,7 @@ Result<std::shared_ptr<TraceRequest>> trace_request_of(const ControlArguments& a
         value.find('\0') == std::string::npos) {
       (name == "id" ? request->id : request->key) = value;
     } else if (name == "search_table" && (value == "true" || value == "false")) {
-      request->search_table = value == "true" && arguments.contains("key");
+      request->search_table = value == "true";
     } else if (name == "timeout_s" && seconds > 0 && seconds <= kTraceSecondsMax) {
       request->timeout = std::chrono::seconds(seconds);
     } else {

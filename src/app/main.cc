@@ -285,13 +285,15 @@ void add_doctor(CLI::App& app, CommandLine& line) {
 
 void add_verify(CLI::App& app, CommandLine& line) {
   CLI::App* check = app.add_subcommand(
-      "verify", "compare the rows in the outbox tables with Kafka; republish what is missing");
+      "verify", "compare the outbox rows with Kafka or the receipts; republish what is missing");
   verify::Options& flags = line.verify;
   add_source_flags(*check, line.flags);
   check->add_option("--pipeline", flags.pipeline, "only this pipeline (default: all)");
   add_time_range(*check, "only rows inserted", flags.since, flags.until);
   check->add_option("--time-column", flags.time_column,
                     "column with the time of insertion (default: cleanup.time_column)");
+  check->add_flag("--receipts", flags.receipts,
+                  "compare with the receipts and do not read Kafka, as for every other sink");
   check->add_flag("--json", flags.json, "print JSON lines instead of text");
   check->add_flag("--quiet", flags.quiet, "do not show progress");
   as_duration(check->add_option("--wait", flags.wait_seconds))
@@ -312,7 +314,7 @@ void add_verify(CLI::App& app, CommandLine& line) {
   check->add_flag("--allow-compacted", flags.allow_compacted)
       ->description("also send to compacted topics, where an old event replaces a newer value");
   check->footer(
-      "Runs beside a live relay or without one. Exit code 0: every event is in Kafka. 1: some are\n"
+      "Runs beside a live relay or without one. Exit code 0: every row is delivered. 1: some are\n"
       "missing, differ, or are duplicates under exactly once. 2: none of that, but some are not\n"
       "yet relayed, dead-lettered or undecidable. See docs/operations/verify.md.\n");
   check->callback([&line] { line.code = verify::run_verify(request_of(line.flags), line.verify); });

@@ -90,7 +90,7 @@ function searchViews(s) {
   } else if (access.admin) {
     views.push(make("p", { class: "head soft" },
       button("Search the outbox table too", () => runSearch(s, true), { id: "search-table" }),
-      s.table ? "It has been searched for this key." : "Without an index, that reads every row."));
+      s.table ? "It has been searched for this id and key." : "Without an index, that reads every row."));
   }
   return views;
 }
@@ -113,13 +113,14 @@ async function runSearch(s, inTable = false) {
   s.dueAt = Infinity;
   if (inTable) { s.table = "searching"; showSearch(); }
   try {
-    const ofId = (await command("trace", { id: s.text })).result.pipelines;
+    const ofId = (await command("trace", { id: s.text, search_table: inTable })).result.pipelines;
     const ofKey = (await command("trace", { key: s.text, search_table: inTable })).result.pipelines;
     if (turn !== s.turn) return;
     const events = (pipelines) => pipelines.flatMap((p) => p.events);
-    const gaps = ofKey.flatMap((p) => p.gaps || []);
+    const gaps = [...(inTable ? ofId : []), ...ofKey].flatMap((p) => p.gaps || []);
     if (inTable) s.tableGaps = gaps.filter((gap) => gap.source === "table");
-    s.ofId = events(ofId);
+    s.ofId = inTable ? events(ofId)
+      : merged(s.ofId.filter((e) => e.source === "table"), events(ofId));
     s.ofKey = inTable ? events(ofKey) : merged(s.ofKey, events(ofKey));
     s.notes = [...new Set([...gaps, ...s.tableGaps].map((gap) => "Not searched: " + gap.message))];
     if (ofKey.some((p) => p.more)) s.notes.push("The key has older events too.");

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "commands/verify/receipt_check.h"
 #include "commands/verify/relay_state.h"
 #include "commands/verify/verdict.h"
 #include "outrider/base/text.h"
@@ -22,6 +23,8 @@ using verify::Status;
 
 /// How long to wait for a healthy relay to advance its slot past the latest commit.
 constexpr std::int64_t kCatchUpSeconds = 3;
+/// With receipts, an idle relay advances it only every ten seconds.
+constexpr std::int64_t kReceiptCatchUpSeconds = 12;
 
 bool has_id(const Record& record, std::string_view id) {
   // Also accept a quoted `id` header, as JsonConverter writes it.
@@ -76,6 +79,7 @@ class StoredSearch {
     std::optional<verify::Fingerprint> print;
     EventAnswer answer;
     bool accounted_for = false;
+    std::string receipt = {};  ///< A word of row_receipt, if the table has receipts.
   };
 
   EventAnswer new_answer() const {
@@ -85,26 +89,57 @@ class StoredSearch {
     return answer;
   }
 
-  Result<> read_database() {
+  Result<> read_rows() {
+    rows_.clear();
+    OUTRIDER_TRY(receipts_, verify::read_usable_receipts(config_, database_));
+    const verify::KnownRows known = verify::about_receipts(receipts_, [](const auto& table) {
+      return row_receipt_sql(table, fmt::format("'{}'", row_receipt::kNone));
+    });
     const auto take = [this](const verify::Row& row, const Record* record) {
       FoundRow& found = rows_.emplace_back(FoundRow{row.facts, {}, new_answer()});
       found.answer.id = row.event_id;
+      found.receipt = row.known;
       if (record != nullptr) {
         found.print = fingerprinter_.of_row(*record);
         found.answer.topic = record->topic;
       }
       return Result<>();
     };
-    OUTRIDER_TRY(scanned_, verify::scan_tables(config_, options_, {}, database_, activity_, take));
+    OUTRIDER_TRY(scanned_,
+                 verify::scan_tables(config_, options_, known, database_, activity_, take));
     for (FoundRow& row : rows_) {
       row.answer.table = quote_table_name(scanned_.tables[row.facts.table].name);
     }
+    return {};
+  }
+
+  Result<> await_relay(verify::RelayState& state) {
+    const auto with = [this](const char* word) {
+      return std::ranges::count(rows_, word, &FoundRow::receipt);
+    };
+    if (with(row_receipt::kSent) == std::ssize(rows_)) return {};
+    if (!receipts_.tables.empty() && options_.wait_seconds > 0) {
+      options_.wait_seconds = kReceiptCatchUpSeconds;
+    }
+    OUTRIDER_TRY(progress_, state.await_progress());
+    if (with(row_receipt::kNone) == 0) return {};
+    // A row that was in flight may have its receipt now. The second scan orders transactions from
+    // a later one, so its rows are shifted to match the progress.
+    const std::uint32_t base = scanned_.xid_base;
+    OUTRIDER_TRY(read_rows());
+    for (FoundRow& row : rows_) row.facts.write_order += scanned_.xid_base - base;
+    scanned_.xid_base = base;
+    return {};
+  }
+
+  Result<> read_database() {
+    OUTRIDER_TRY(read_rows());
     verify::RelayState state(config_, options_, scanned_, database_, nullptr, activity_);
     if (!rows_.empty()) {
       // Continue with the event id as the table spells it: the user may have typed an upper-case
       // UUID.
       if (flags_.key.empty()) options_.event_ids->front() = rows_.front().answer.id;
-      OUTRIDER_TRY(progress_, state.await_progress());
+      OUTRIDER_TRY(await_relay(state));
     }
     if (relay_ != nullptr && relay_->in_snapshot) progress_ = {RelayProgress::State::snapshot, 0};
     return state.read_dead_letters(letter_visitor());
@@ -235,12 +270,20 @@ class StoredSearch {
       answer.set(event_state::kUnknown, reason, "Its row is in the outbox table. " + why);
     };
     const verify::Verdict verdict = verdict_of(row);
-    if (verdict.status == Status::not_yet_relayed) {
+    // A topic that lacks the record counts for more than its receipt.
+    if ((row.receipt == row_receipt::kSent && row.print && verdict.status != Status::missing) ||
+        row.receipt == row_receipt::kAccepted) {
+      answer.set_row(row.receipt);
+      answer.cause = kafka_error_;
+    } else if (verdict.status == Status::not_yet_relayed) {
       explain_wait(row, answer);
     } else if (progress_.state == RelayProgress::State::no_slot) {
       unknown("no_slot", "There is no usable replication slot that could deliver it.");
     } else if (!row.print) {
       unknown("unmappable", "This configuration cannot send it, and it has no dead letter.");
+    } else if (row.receipt == row_receipt::kNone &&
+               std::ranges::all_of(receipts_.tables, &RegisteredTable::is_current)) {
+      answer.set_row("missing");
     } else if (topics_.empty() || !kafka_error_.empty()) {
       unknown("passed",
               fmt::format("The relay has passed it, so it was delivered unless it was discarded as "
@@ -270,6 +313,7 @@ class StoredSearch {
   verify::Database database_;
   verify::Fingerprinter fingerprinter_;
   verify::ScannedTables scanned_;
+  ReceiptState receipts_;
   RelayProgress progress_;
   std::vector<FoundRow> rows_;
   std::vector<verify::TopicState> topics_;  ///< The scanned topics; empty unless Kafka was read.

@@ -134,7 +134,8 @@ class Trace {
     }
     std::vector<std::string> ids;
     for (const EventAnswer& each : found.events) {
-      if (is_unknown(each)) ids.push_back(each.id);
+      // Kafka knows more than a receipt: where the record is.
+      if (is_unknown(each) || each.reason == row_receipt::kSent) ids.push_back(each.id);
     }
     const auto of_letters = [](const FoundEvents::Gap& gap) { return gap.source != "table"; };
     if (ids.empty() && std::ranges::none_of(found.gaps, of_letters)) return {};

@@ -8,6 +8,7 @@
 
 #include "commands/check_config.h"
 #include "commands/forget_command.h"
+#include "commands/verify/receipt_check.h"
 #include "commands/verify/relay_state.h"
 #include "commands/verify/repair.h"
 #include "commands/verify/report.h"
@@ -77,17 +78,47 @@ Result<Evidence> gather(const PipelineConfig& config, const Options& options, Ac
   return found;
 }
 
+Result<ExitCode> repair_and_sum_up(const ScannedTables& scanned, Totals totals, Repair& repair,
+                                   Activity& activity, const Report& report) {
+  activity.clear_progress();
+  std::fflush(stdout);
+  const Result<> repaired = repair.run(scanned.tables, scanned.listed);
+  activity.clear_progress();
+  totals.repair = repair.counts();
+  report.print_summary(totals);
+  if (!repaired) return fail(repaired.error());
+  return report.exit_code(repair.counts());
+}
+
+Result<ExitCode> verify_receipts(const PipelineConfig& config, const Options& options,
+                                 Activity& activity, Log& log, Report& report) {
+  ReceiptCheck check(config, options, activity);
+  OUTRIDER_TRY(check.gather());
+  const ScannedTables& scanned = check.scanned();
+  activity.clear_progress();
+  for (const auto& [table, why] : scanned.unchecked) report.add_unchecked(table, why);
+  Repair repair(config, options, activity, log);
+  // Kafka was not asked, so each of its topics may be compacted.
+  const bool may_compact = capabilities_of(config.sink()).verifiable;
+  const auto take = [&](const Row& row, Verdict verdict) -> Result<> {
+    const bool is_mapped = row.facts.topic != kNoTopic;
+    activity.clear_progress();
+    report.add({verdict,
+                row.event_id,
+                quote_table_name(scanned.tables[row.facts.table].name),
+                is_mapped ? scanned.topics[row.facts.topic] : std::string_view(),
+                {}});
+    return is_mapped ? repair.consider(row, verdict, may_compact) : Result<>();
+  };
+  OUTRIDER_TRY(check.finish(take));
+  return repair_and_sum_up(scanned, check.totals(), repair, activity, report);
+}
+
 Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& options,
                                  EventLoop& loop, Log& log, Report& report) {
-  if (!capabilities_of(config.sink()).verifiable) {
-    return fail(ErrorKind::configuration,
-                std::string("verify reads the published records back, and ") +
-                    words_of(config.sink()).name +
-                    " keeps no message that a consumer has taken: there is nothing to compare with",
-                "compare the outbox with what the consumers have stored, and send what is missing "
-                "with outrider republish");
-  }
   Activity activity(loop, config.name, options.quiet);
+  if (reads_receipts(config, options))
+    return verify_receipts(config, options, activity, log, report);
   Comparison comparison(options.spill_directory,
                         [&activity](std::uint64_t done) { return activity.advance(done); });
   OUTRIDER_TRY(Evidence found, gather(config, options, activity, comparison));
@@ -115,18 +146,16 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
     report.add({verdict, row.event_id, quote_table_name(found.scanned.tables[row.facts.table].name),
                 topic != nullptr ? topic->name : std::string_view(), mismatch,
                 is_known_published(row.facts, found.progress)});
-    return topic != nullptr ? repair.consider(row, verdict, *topic) : Result<>();
+    return topic != nullptr ? repair.consider(row, verdict, topic->may_compact()) : Result<>();
   };
   activity.begin("comparing", comparison.size());
   OUTRIDER_TRY(comparison.finish(take));
-  activity.clear_progress();
-  std::fflush(stdout);
-  const Result<> repaired = repair.run(found.scanned.tables, found.scanned.listed);
-  activity.clear_progress();
-  report.print_summary({found.scanned.rows, found.scanned.skipped, comparison.delivered(),
-                        comparison.spilled_bytes(), repair.counts()});
-  if (!repaired) return fail(repaired.error());
-  return report.exit_code(repair.counts());
+  const Totals totals{found.scanned.rows,
+                      found.scanned.skipped,
+                      comparison.delivered(),
+                      comparison.spilled_bytes(),
+                      {}};
+  return repair_and_sum_up(found.scanned, totals, repair, activity, report);
 }
 
 /// Validates the flags, converts --since and --until to UTC, and sets the default directory for

@@ -43,6 +43,8 @@ struct Row {
   std::string event_id;
   /// The values that identify the row (row_identity.h), as comma-separated SQL literals.
   std::string identity;
+  /// The value of its table's expression in KnownRows. Only the scan's visitor gets it.
+  std::string known = {};
 };
 
 struct RecordPlace {

@@ -16,7 +16,7 @@
 namespace outrider::verify {
 
 /// Maps a table to an SQL condition for its published rows. If a table is absent, none of its rows
-/// is known to be published.
+/// is known to be published. In place of a condition, receipts give an expression for Row::known.
 using KnownRows = std::map<QualifiedName, std::string>;
 
 Result<KnownRows> find_known_rows(const PipelineConfig& config, const Coverage& coverage,

@@ -20,6 +20,7 @@ struct Options {
   /// How long to wait for the relay to catch up, and for open Kafka transactions to end.
   std::int64_t wait_seconds = 30;
   std::int64_t timeout_seconds = 30;  ///< A Kafka operation fails after this long without progress.
+  bool receipts = false;              ///< Compare with the receipts even if the broker can be read.
   bool json = false;
   bool quiet = false;
   bool republish_missing = false;

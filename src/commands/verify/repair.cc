@@ -20,7 +20,7 @@ Repair::Repair(const PipelineConfig& config, const Options& options, Activity& a
       log_(log),
       selected_(options.spill_directory, [&activity] { return activity.advance(0); }) {}
 
-Result<> Repair::consider(const Row& row, Verdict verdict, const TopicState& topic) {
+Result<> Repair::consider(const Row& row, Verdict verdict, bool may_compact) {
   const bool missing = verdict.status == Status::missing;
   // Never resend a row whose record may lie behind an open Kafka transaction. A later run of verify
   // can tell whether the record is really missing.
@@ -29,7 +29,7 @@ Result<> Repair::consider(const Row& row, Verdict verdict, const TopicState& top
   if (!options_.republish_missing || !(missing || (doubtful && options_.include_undecidable))) {
     return {};
   }
-  if (topic.may_compact() && !options_.allow_compacted) {
+  if (may_compact && !options_.allow_compacted) {
     ++counts_.held_back;
     return {};
   }

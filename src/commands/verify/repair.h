@@ -38,7 +38,7 @@ class Repair {
 
   /// Queues the row for republishing if it is missing, or possibly missing, and the options allow
   /// it.
-  Result<> consider(const Row& row, Verdict verdict, const TopicState& topic);
+  Result<> consider(const Row& row, Verdict verdict, bool may_compact);
   /// Republishes the queued rows. The first `listed` tables are configured by name. The rest
   /// matched a name pattern, and a configuration error in such a table is only a warning.
   Result<> run(const std::vector<PagedTable>& tables, std::size_t listed);

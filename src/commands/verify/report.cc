@@ -22,7 +22,7 @@ struct ReasonText {
 };
 
 /// In enumerator order.
-constexpr std::array<ReasonText, 14> kReasonTexts = {{
+constexpr std::array<ReasonText, 17> kReasonTexts = {{
     {"", ""},
     {"no_topic", "the topic does not exist; check that the relay uses the same route settings"},
     {"before_first_event",
@@ -40,6 +40,10 @@ constexpr std::array<ReasonText, 14> kReasonTexts = {{
     {"open_transaction", "an open Kafka transaction hides the topic's end; raise --wait"},
     {"no_slot", "this server has no usable slot to show what the relay has published"},
     {"unmappable", "these rows cannot be routed with this configuration, and have no dead letter"},
+    {"before_receipts", "written before the receipts began; leave them out with --since"},
+    {"stale_receipts",
+     "the slot is beyond the receipts: it was moved, or read by a relay that writes none"},
+    {"accepted", "never sent, and an operator has accepted that"},
 }};
 
 ReasonText text_of(Reason reason) { return kReasonTexts.at(static_cast<std::size_t>(reason)); }
@@ -183,6 +187,7 @@ std::uint64_t Report::count(Status status) const {
 
 std::string Report::json_summary(const Totals& totals) const {
   JsonWriter json = json_line("summary", config_.name);
+  json.name("compared_with").text(reads_receipts(config_, options_) ? "receipts" : "broker");
   json.name("rows").number(totals.rows).name("delivered").number(totals.delivered);
   for (std::size_t i = 0; i < kStatusNames.size(); ++i) {
     json.name(kStatusNames[i]).number(count(static_cast<Status>(i)));
@@ -219,8 +224,16 @@ std::string Report::text_summary(const Totals& totals) const {
   }
   if (unchecked_tables_ > 0)
     text += count_line(unchecked_tables_, "tables not checked, or only in part");
-  if (options_.republish_missing) return text + text_repair(totals.repair);
-  if (count(Status::missing) > 0) {
+  if (options_.republish_missing) text += text_repair(totals.repair);
+  const char* broker = words_of(config_.sink()).name;
+  text += reads_receipts(config_, options_)
+              ? fmt::format(
+                    "\nCompared with the receipts; {} was not read. A receipt means that "
+                    "the event was acknowledged or became a dead letter.",
+                    broker)
+              : fmt::format("\nCompared with the records in {}.", broker);
+  text += "\nRows that were deleted from the outbox cannot be checked.";
+  if (!options_.republish_missing && count(Status::missing) > 0) {
     text += "\n--republish-missing sends the missing events again, which breaks key order.";
   }
   return text;

@@ -32,6 +32,11 @@ struct Totals {
   RepairCounts repair;
 };
 
+/// Whether the rows are compared with the receipts, and not with the broker's records.
+inline bool reads_receipts(const PipelineConfig& config, const Options& options) {
+  return options.receipts || !capabilities_of(config.sink()).verifiable;
+}
+
 class Report {
  public:
   /// Text output lists at most this many events per status and reason; JSON lists all.

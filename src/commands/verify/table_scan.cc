@@ -253,7 +253,8 @@ class TableScan {
     row_.event_id = mapped_.event.event_id;
     row_.identity = join(identity_of(plan.selected, page, index), ",", quote_literal);
     row_.facts = {.table = plan.table, .write_order = write_order(plan, values_.back())};
-    row_.facts.covered = values_[plan.relation.columns.size()].text == "t";
+    row_.known = values_[plan.relation.columns.size()].text;
+    row_.facts.covered = row_.known == "t";
     if (const std::optional<std::size_t> at = plan.time_column) {
       row_.facts.time_ms = earliest_time_ms(plan.relation.columns[*at], values_[*at].text);
     }

@@ -40,6 +40,9 @@ enum class Reason : std::uint8_t {
   open_transaction,
   no_slot,
   unmappable,
+  before_receipts,
+  stale_receipts,
+  accepted,
 };
 
 struct Verdict {
