@@ -5,7 +5,7 @@
 --        [-v days_ahead=7] [-v time_column=created_at]
 -- Again: adds the days that are missing from today on. A day of which the default partition holds
 --        rows already is left out (they would have to be moved first).
--- Cost:  one index entry a row (the primary key; its created_at is what PostgreSQL demands of a
+-- Cost:  two index entries a row (time and key; the key's created_at is what PostgreSQL demands of a
 --        partitioned table, so uniqueness of id alone is not checked by the database). Adding a
 --        partition scans the default partition under a lock: keep that one empty by running in time.
 -- The default partition catches rows of days that nobody made, so that no insert ever fails.
@@ -25,6 +25,8 @@ SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid
             ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
        END AS new_id \gset
 
+SELECT to_regclass(format('%I.%I', :'schema', :'table')) IS NULL AS is_new \gset
+
 CREATE TABLE IF NOT EXISTS :"schema".:"table" (
   id             uuid        NOT NULL DEFAULT :new_id,
   aggregate_type text        NOT NULL,
@@ -37,6 +39,16 @@ CREATE TABLE IF NOT EXISTS :"schema".:"table" (
   headers        jsonb,
   PRIMARY KEY (id, :"time_column")
 ) PARTITION BY RANGE (:"time_column");
+
+\if :is_new
+-- The order of insertion. Before PostgreSQL 17 an identity would not serve an INSERT into a partition.
+ALTER TABLE :"schema".:"table" ADD COLUMN number bigserial;
+ALTER TABLE :"schema".:"table" ALTER COLUMN number DROP NOT NULL;
+SELECT format('GRANT USAGE ON SEQUENCE %s TO PUBLIC',
+              pg_get_serial_sequence(format('%I.%I', :'schema', :'table'), 'number')) \gexec
+-- Receipts and the clean-up find rows by their time.
+CREATE INDEX ON :"schema".:"table" (:"time_column");
+\endif
 
 CREATE OR REPLACE FUNCTION :"schema".outrider_refuse_created_at_change() RETURNS trigger
 LANGUAGE plpgsql AS $function$

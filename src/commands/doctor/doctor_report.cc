@@ -66,7 +66,7 @@ std::string fix_text(const Fix& fix) {
 }
 
 std::string check_text(const Check& check) {
-  const std::string head = fmt::format("  {}  {:>2}  ", label(check.outcome.verdict), check.number);
+  const std::string head = fmt::format("  {} {:>3}  ", label(check.outcome.verdict), check.number);
   std::string line = head + padded(check.name, kNameWidth);
   line += wrapped(check.outcome.found, line.size()) + "\n";
   return line + fix_text(check.outcome.fix);

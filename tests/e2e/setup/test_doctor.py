@@ -68,7 +68,9 @@ def test_nothing_fails_where_all_is_right_and_nothing_is_changed(postgres, kafka
     code, checks = checks_of(relay.config_path)
     wrong = {n: one for n, one in checks.items() if one["verdict"] == "fail"}
     assert (code, wrong) == (0, {})
-    assert {n for n, one in checks.items() if one["verdict"] == "warn"} <= {2, 20, 65}, checks
+    # Without a time column the table can have no receipts, which 120 and 121 must say.
+    warned = {n for n, one in checks.items() if one["verdict"] == "warn"}
+    assert warned - {2, 20, 65} == {120, 121}, checks
     for number in (10, 13, 14, 30, 33, 40, 41, 44, 50, 51, 60, 61, 62, 63, 64, 66):
         assert checks[number]["verdict"] == "pass", checks[number]
     assert everything(postgres, kafka, database) == before

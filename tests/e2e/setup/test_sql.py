@@ -53,12 +53,12 @@ def test_table_file_runs_twice_and_changes_nothing_then(postgres, database, file
 
 @pytest.mark.parametrize("file, columns", [
     ("outbox_table.sql", ["id", "aggregate_type", "aggregate_id", "event_type", "payload",
-                          "created_at", "attempts", "processed_at", "headers"]),
+                          "created_at", "attempts", "processed_at", "headers", "number"]),
     ("outbox_table_simple.sql", ["id", "aggregate_id", "type", "payload", "created_at"]),
     ("outbox_table_debezium.sql", ["id", "aggregatetype", "aggregateid", "type", "payload"]),
     ("outbox_table_partitioned.sql", ["id", "aggregate_type", "aggregate_id", "event_type",
                                       "payload", "created_at", "attempts", "processed_at",
-                                      "headers"]),
+                                      "headers", "number"]),
 ])
 def test_table_file_has_the_columns_of_its_layout(postgres, database, file, columns):
     run_file(postgres, database, file)
