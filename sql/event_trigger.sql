@@ -172,6 +172,8 @@ BEGIN
       SELECT c.oid, relname, relkind, relpersistence, relispartition, nspname, relowner,
              format('%I.%I', nspname, relname) AS name, to_jsonb(r) AS listed,
              (pub.puballtables OR relnamespace = ANY (schemas)) IS TRUE AS covered,
+             -- A publication of all tables lists only those that it leaves out (PostgreSQL 19).
+             pub.puballtables AND r.oid IS NOT NULL AS excepted,
              concat_ws(' ', r.oid, (SELECT xmin FROM pg_type WHERE oid = c.reltype)) AS trace
       FROM pg_class c CROSS JOIN LATERAL (SELECT coalesce((SELECT nspname FROM pg_namespace
         WHERE oid = relnamespace), w.schema_name::name) AS nspname OFFSET 0) n
@@ -186,6 +188,7 @@ BEGIN
       'unpublished', min(CASE
         WHEN pub.oid IS NULL THEN 'the publication did not exist'
         WHEN NOT pub.pubinsert THEN 'the publication did not publish inserts'
+        WHEN excepted THEN name || ' was left out of the publication by EXCEPT'
         WHEN relispartition THEN CASE WHEN oid = root THEN name || ' was a partition' END
         WHEN relkind = 'p' AND NOT pub.pubviaroot THEN 'publish_via_partition_root was off'
         WHEN covered THEN NULL
@@ -485,7 +488,7 @@ BEGIN
     FROM pg_event_trigger_ddl_commands(), pg_identify_object_as_address(classid, objid, 0) a
     WHERE event <> 'sql_drop' AND schema_name IS DISTINCT FROM 'pg_temp'
   LOOP
-    IF o.object_type IN ('publication relation', 'publication namespace') THEN
+    IF o.object_type LIKE 'publication %' THEN  -- Any kind of entry for a table or a schema.
       CONTINUE WHEN tag <> 'ALTER PUBLICATION' OR NOT EXISTS (
         SELECT FROM jsonb_each(rules) WHERE value ->> 'publication' = o.args[1]);
       IF o.names[2] IS NULL THEN
@@ -594,7 +597,8 @@ BEGIN
   EXCEPT SELECT w.slot, publication, schema_name, table_name, matched FROM outrider_ddl.watched w
   ON CONFLICT DO NOTHING;
   PERFORM outrider_ddl.record(w, NULL) FROM outrider_ddl.watched w WHERE w.slot = resume.slot
-    AND (matched AND (outrider_ddl.newest(w)).epoch = outrider_ddl.epoch()) IS NOT TRUE;
+    AND (matched AND table_name <> ''
+         AND (outrider_ddl.newest(w)).epoch = outrider_ddl.epoch()) IS NOT TRUE;
 END $$;
 
 -- Replaces a slot's rule, or removes it if that is NULL.
@@ -657,9 +661,11 @@ BEGIN
       AND CASE WHEN parts[2] IS NULL THEN l.id >= oldest OR l.lsn - '0/0' >= parts[1]::numeric
                ELSE NOT pg_visible_in_snapshot(l.xid, parts[1]::pg_snapshot)
                     OR extract(epoch FROM l.at) > parts[2]::numeric END);
-  -- A pattern may have thousands of matches, so only those that changed are compared.
-  IF newest.epoch = outrider_ddl.epoch() AND (w.matched AND unread = '{}' OR outrider_ddl.holds(
-       newest.state, outrider_ddl.state(w, (newest.state ->> 'root')::oid))) THEN
+  -- A pattern may have thousands of matches, so only those that changed are compared. The row of
+  -- the pattern itself shows an unrecorded change of the publication.
+  IF newest.epoch = outrider_ddl.epoch() AND (w.matched AND w.table_name <> '' AND unread = '{}'
+     OR outrider_ddl.holds(newest.state,
+                           outrider_ddl.state(w, (newest.state ->> 'root')::oid))) THEN
     recorded_since := newest.complete_since;
   END IF;
   SELECT json_agg(x) INTO past_members FROM (

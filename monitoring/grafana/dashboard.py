@@ -115,6 +115,7 @@ ROWS = [
         ("Dead letters, parked keys and table problems", "none", "lines",
          [value("outbox_dead_letters_stored", "{{pipeline}} letters"),
           value("outbox_parked_keys", "{{pipeline}} parked keys"),
+          value("outbox_gaps", "{{pipeline}} open gaps"),
           value("outbox_table_problems", "{{pipeline}} tables with a problem")],
          "Letters as counted every 10 s."),
         ("Age of the oldest dead letter", "s", "lines",

@@ -469,3 +469,38 @@ tests:
               summary: PostgreSQL has been decoding a large transaction for shop for 45s
               runbook: docs/operations/alerts.md#outriderlargetransaction
       - {eval_time: 1m15s, alertname: OutriderLargeTransaction, exp_alerts: []}
+
+  - name: gaps stay open and the clean-up is blocked
+    interval: 1m
+    input_series:
+      - {series: 'outbox_gaps{job="outrider", instance="a", pipeline="shop", kind="possible"}', values: '1x9 0x5'}
+      - {series: 'outbox_gaps{job="outrider", instance="b", pipeline="shop", kind="possible"}', values: '0x15'}
+      - {series: 'outbox_gaps{job="outrider", instance="a", pipeline="pay", kind="possible"}', values: '0x4 1x1 0x8'}
+      - {series: 'outbox_gaps{job="outrider", instance="a", pipeline="pay", kind="missing"}', values: '0x6 1x2 0x5'}
+      - {series: 'outbox_cleanup_blocked{job="outrider", instance="a", pipeline="shop", reason="lock"}', values: '1x70'}
+      - {series: 'outbox_cleanup_blocked{job="outrider", instance="a", pipeline="pay", reason="future_time"}', values: '1x70'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: OutriderPossibleGap
+        exp_alerts:
+          - exp_labels: {severity: critical, job: outrider, pipeline: shop}
+            exp_annotations:
+              summary: events of pipeline shop may be missing
+              runbook: docs/operations/alerts.md#outriderpossiblegap
+      - eval_time: 7m
+        alertname: OutriderRowsMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: outrider, pipeline: pay}
+            exp_annotations:
+              summary: rows of pipeline pay were never sent
+              runbook: docs/operations/alerts.md#outriderrowsmissing
+      - {eval_time: 11m, alertname: OutriderPossibleGap, exp_alerts: []}
+      - {eval_time: 11m, alertname: OutriderRowsMissing, exp_alerts: []}
+      - {eval_time: 50m, alertname: OutriderCleanupBlocked, exp_alerts: []}
+      - eval_time: 65m
+        alertname: OutriderCleanupBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: outrider, pipeline: shop, reason: lock}
+            exp_annotations:
+              summary: old outbox rows of pipeline shop stay (lock)
+              runbook: docs/operations/alerts.md#outridercleanupblocked

@@ -183,6 +183,32 @@ groups:
           summary: pipeline {{ $labels.pipeline }} is paused by command; WAL is kept meanwhile
           runbook: docs/operations/alerts.md#outriderpaused
 
+      # Gaps and the clean-up ------------------------------------------------------------------
+      - alert: OutriderRowsMissing
+        expr: max by (job, pipeline) (outbox_gaps{kind="missing"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: rows of pipeline {{ $labels.pipeline }} were never sent
+          runbook: docs/operations/alerts.md#outriderrowsmissing
+
+      - alert: OutriderPossibleGap
+        # Receipts settle most possible gaps before this fires.
+        expr: max by (job, pipeline) (outbox_gaps{kind="possible"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: events of pipeline {{ $labels.pipeline }} may be missing
+          runbook: docs/operations/alerts.md#outriderpossiblegap
+
+      - alert: OutriderCleanupBlocked
+        # Rows that are dated in the future go by themselves.
+        expr: max by (job, pipeline, reason) (outbox_cleanup_blocked{reason!="future_time"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: old outbox rows of pipeline {{ $labels.pipeline }} stay ({{ $labels.reason }})
+          runbook: docs/operations/alerts.md#outridercleanupblocked
+
       # Rows that were refused -----------------------------------------------------------------
       - alert: OutriderTableProblems
         expr: max by (job, pipeline) (outbox_table_problems) > 0

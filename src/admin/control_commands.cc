@@ -8,6 +8,7 @@
 
 #include "admin/control_status.h"
 #include "admin/empty_arguments.h"
+#include "admin/gap_commands.h"
 #include "admin/reload_job.h"
 #include "admin/republish_job.h"
 #include "admin/restart_job.h"
@@ -184,7 +185,7 @@ void ControlCommands::turn(Now now) {
   while (server_.take_request(request)) {
     const bool asks_only = request.command == "status" || request.command == "dead-letters.list" ||
                            request.command == "dead-letters.show" || request.command == "trace" ||
-                           request.command == "tail";
+                           request.command == "tail" || request.command == "gaps.list";
     if (request.peer.empty()) {  // HttpCommands logs the others.
       log_.write(asks_only ? LogLevel::debug : LogLevel::info, "command received",
                  {{"command", request.command}, {"uid", request.uid}, {"pid", request.pid}});
@@ -239,6 +240,9 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   }
   if ((request.command == "trace" || request.command == "tail") && events_ != nullptr) {
     return answer_about_events(request, now);
+  }
+  if (request.command == "gaps.list" || request.command == "gaps.accept") {
+    return begin_gaps(request, now);
   }
   if (request.command == "log-level") {
     return set_log_level(request);
@@ -403,6 +407,19 @@ Result<> ControlCommands::begin_letters(const ControlRequest& request, LetterCom
   }
   running_.push_back({&target, request.session,
                       make_letter_job(server_, request.session, target, std::move(order), now)});
+  return {};
+}
+
+Result<> ControlCommands::begin_gaps(const ControlRequest& request, Now now) {
+  if (request.command == "gaps.list") {
+    OUTRIDER_TRY(const std::vector<ControlTarget*> targets, targets_of(request));
+    OUTRIDER_TRY(const std::string answer, list_gaps(request.arguments, targets));
+    server_.finish(request.session, answer);
+    return {};
+  }
+  OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
+  OUTRIDER_TRY(auto job, accept_gaps(server_, log_, request, *target, now));
+  running_.push_back({target, request.session, std::move(job)});
   return {};
 }
 

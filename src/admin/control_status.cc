@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "admin/gap_words.h"
 #include "admin/reload_job.h"
 #include "admin/status_fault.h"
 #include "admin/status_health.h"
@@ -97,6 +98,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_sink(json, current(), now);
   append_letters(json, now);
   append_links(json);
+  append_gaps(json, current().gaps());
   append_table_problems(json, current().table_problems());
   append_cleanup_obstacles(json, current().cleaner() != nullptr ? current().cleaner()->obstacles()
                                                                 : std::vector<CleanupObstacle>());
@@ -202,6 +204,13 @@ Result<std::unique_ptr<Republish>> PipelineTarget::republish(const RepublishOrde
     return fail(not_running());
   }
   return current().republish(order);
+}
+
+Result<GapBook*> PipelineTarget::gaps() {
+  if (current().gaps() != nullptr || current().wal() == nullptr) return current().gaps();
+  return fail(ErrorKind::transient,
+              "pipeline \"" + name() + "\" does not hold its slot, and so does not know its gaps",
+              "ask the relay that holds the slot, or run outrider doctor");
 }
 
 void PipelineTarget::pause(Now) { current().relay().pause(); }

@@ -40,6 +40,7 @@ class PipelineTarget final : public ControlTarget {
   Health health() const override;
   Result<> request_restart() override;
   DeadLetterReader* letters() override { return current().dead_letters(); }
+  Result<GapBook*> gaps() override;
   Error no_letters() const override;
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) override;
   bool start_retry(const RetryRequest& request) override;

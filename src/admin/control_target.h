@@ -17,6 +17,7 @@
 
 namespace outrider {
 
+class GapBook;
 class SupervisedPipeline;
 
 /// How a command on this host names this process, so that the status page can print whole ones.
@@ -47,6 +48,9 @@ class ControlTarget {
   virtual Health health() const = 0;
   /// Of a failed pipeline. Errors: its configuration is refused, or the process is stopping.
   virtual Result<> request_restart() = 0;
+
+  /// Null with polling, which has no gaps. Errors: this relay does not know them now.
+  virtual Result<GapBook*> gaps() { return nullptr; }
 
   /// The commands' seat at the table of dead letters; null when there is none.
   virtual DeadLetterReader* letters() = 0;

@@ -175,6 +175,19 @@ PipelineFault letters_fault(const FaultFacts::DeadLetters& letters, const FaultF
   return fault;
 }
 
+PipelineFault gaps_fault(const FaultFacts::Gaps& gaps, const FaultFacts& facts) {
+  PipelineFault fault;
+  fault.state = FaultState::gaps;
+  fault.since = gaps.since;
+  fault.cause = gaps.summary + (facts.dead_letters ? "; there are dead letters too" : "");
+  fault.events = EventSafety::may_be_missing;
+  fault.safety = "New events are relayed, and the clean-up keeps the rows of a gap";
+  fault.remedy = "follow outrider gaps list --pipeline " + shell_word(facts.pipeline);
+  fault.code = "GAP";
+  fault.side = ErrorSide::database;
+  return fault;
+}
+
 std::string utc_words(WallTime time) {
   const std::string text = time_text(time);
   return replace_all(text.substr(0, text.find_first_of(".Z")), "T", " ") + " UTC";
@@ -188,12 +201,14 @@ const char* to_string(EventSafety safety) {
 }
 
 const char* to_string(PipelineFault::State state) {
-  constexpr const char* kNames[] = {"dead_letters", "not_ready", "paused", "stopping", "stopped"};
+  constexpr const char* kNames[] = {"dead_letters", "not_ready", "paused",
+                                    "stopping",     "stopped",   "gaps"};
   return kNames[static_cast<std::size_t>(state)];
 }
 
 std::optional<PipelineFault> explain_fault(const FaultFacts& facts) {
   if (facts.ready) {
+    if (facts.gaps) return gaps_fault(*facts.gaps, facts);
     if (!facts.dead_letters) return std::nullopt;
     return letters_fault(*facts.dead_letters, facts);
   }
@@ -206,6 +221,10 @@ std::optional<PipelineFault> explain_fault(const FaultFacts& facts) {
     fault = waiting_fault(facts);
     judge_waiting_events(fault, facts);
   }
+  if (facts.gaps && fault.events != EventSafety::may_be_missing) {
+    fault.events = EventSafety::may_be_missing;
+    fault.safety += ". But the pipeline has " + facts.gaps->summary;
+  }
   fault.since = facts.since;
   if (fault.remedy.empty()) fault.remedy = "if this lasts, run outrider doctor and read the log";
   return fault;
@@ -215,6 +234,7 @@ std::string fault_message(const PipelineFault& fault, WallTime now) {
   const bool stopped = fault.state == FaultState::stopped;
   std::string when = stopped ? "STOPPED" : "NOT READY";
   if (fault.state == FaultState::dead_letters) when = "ready, but with dead letters";
+  if (fault.state == FaultState::gaps) when = "ready, but with GAPS";
   if (fault.since) {
     // Show when a pipeline stopped, not for how long: the message is also read after the process
     // has exited, when a duration would be stale.

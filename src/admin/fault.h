@@ -50,13 +50,19 @@ struct FaultFacts {
     std::string last_error;
   };
   std::optional<DeadLetters> dead_letters;
+
+  struct Gaps {
+    WallTime since;
+    std::string summary;
+  };
+  std::optional<Gaps> gaps;
 };
 
 enum class EventSafety : std::uint8_t { safe, unknown, at_risk, may_be_missing };
 const char* to_string(EventSafety safety);
 
 struct PipelineFault {
-  enum class State : std::uint8_t { dead_letters, not_ready, paused, stopping, stopped };
+  enum class State : std::uint8_t { dead_letters, not_ready, paused, stopping, stopped, gaps };
   State state = State::not_ready;
   /// When the fault began; unset for dead letters in a polled table, which records no time for
   /// them.
@@ -72,7 +78,7 @@ struct PipelineFault {
 const char* to_string(PipelineFault::State state);
 
 /// Returns the pipeline's main fault and its remedy, or nothing if the pipeline is ready and has no
-/// dead letters.
+/// gaps or dead letters.
 std::optional<PipelineFault> explain_fault(const FaultFacts& facts);
 
 /// Formats the fault as one line, without its code and detail.

@@ -25,7 +25,7 @@ struct OfferedCommand {
   std::string_view limit_value = {};
 };
 
-constexpr std::array<OfferedCommand, 9> kOfferedCommands = {{
+constexpr std::array<OfferedCommand, 11> kOfferedCommands = {{
     {"trace", false},
     {"tail", false},
     {"dead-letters.list", false, "limit", "100"},
@@ -33,6 +33,8 @@ constexpr std::array<OfferedCommand, 9> kOfferedCommands = {{
     {"dead-letters.retry", true},
     {"dead-letters.discard", true},
     {"dead-letters.release", true},
+    {"gaps.list", false},
+    {"gaps.accept", true},
     {"pause", true},
     {"resume", true},
 }};

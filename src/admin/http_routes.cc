@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "admin/control_status.h"
+#include "admin/gap_words.h"
 #include "admin/status_fault.h"
 #include "admin/status_page.h"
 #include "admin/table_problems.h"
@@ -244,6 +245,7 @@ HttpResponse HttpRoutes::readyz(bool any) const {
     ready += readiness.ready ? 1 : 0;
     const std::string& name = each.pipeline->name();
     body += readiness.ready ? name + ": ready: " + readiness.reason +
+                                  readiness_gap_words(each.pipeline->current().gaps()) +
                                   table_problem_words(each.pipeline->current().table_problems())
                             : unready_line(*each.pipeline);
     body += '\n';

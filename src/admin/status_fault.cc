@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "admin/fault.h"
+#include "admin/gap_words.h"
 #include "admin/letter_jobs.h"
 #include "outrider/base/text.h"
 
@@ -77,6 +78,10 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
   facts.refused_event = pipeline.observer().refused_event();
   if (supervised.isolated()) facts.after_stop = FaultFacts::AfterStop::waits;
   if (supervised.restarting()) facts.after_stop = FaultFacts::AfterStop::restarts;
+  if (const GapBook* book = pipeline.gaps(); book != nullptr && !book->gaps().empty()) {
+    const WallTime first = std::ranges::min_element(book->gaps(), {}, &Gap::found_at)->found_at;
+    facts.gaps = {std::min(first, now.wall), gaps_summary(book->gaps())};
+  }
   if (facts.ready) {
     facts.dead_letters = dead_letter_facts(pipeline, now);
   } else if (!pipeline.released()) {

@@ -546,6 +546,23 @@ void add_republish(CLI::App& app, CommandLine& line) {
       "Exit code 64: an id is not in the outbox. 65: a row could not be sent.\n");
 }
 
+void add_gaps(CLI::App& app, CommandLine& line) {
+  CLI::App* group =
+      app.add_subcommand("gaps", "list or accept the spans in which events are or may be missing");
+  group->group(kRunning);
+  group->require_subcommand(1);
+  add_control(*group, line, "list", "list the open gaps, each with its remedy", "gaps.list");
+  CLI::App* accept =
+      add_control(*group, line, "accept", "close gaps without sending anything", "gaps.accept");
+  LetterFlags& flags = line.control.letters;
+  accept->add_option("NUMBER,--number", flags.numbers, "gap numbers, as list shows them");
+  accept->add_flag("--all", flags.all, "all open gaps of the pipeline");
+  add_timeout(*accept, line.control);
+  accept->footer(
+      "Rows that are known to be missing get receipts, so the clean-up may then delete them\n"
+      "unsent. To send them instead, run outrider republish --missing.\n");
+}
+
 void add_reload(CLI::App& app, CommandLine& line) {
   CLI::App* reload =
       add_control(app, line, "reload",
@@ -588,6 +605,7 @@ void add_running(CLI::App& app, CommandLine& line) {
       ->expected(1);
   add_republish(app, line);
   add_dead_letters(app, line);
+  add_gaps(app, line);
 }
 
 void add_trace(CLI::App& app, CommandLine& line) {

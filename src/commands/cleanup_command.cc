@@ -134,6 +134,7 @@ class DryRun {
     CatalogWatch watch(config_.source, config_.outbox, config_.sink());
     watch.begin({server.slot->plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput,
                  server.version_num, server.slot->confirmed_flush_lsn});
+    watch.clean_up_by(config_.cleanup.time_column);
     watch.remember(stored, false, {});
     CatalogReport report;
     do {
@@ -185,7 +186,7 @@ class DryRun {
     } else if (!polls(config_) && !catalog_.relays(table.oid)) {
       why = "they are not relayed, or no relay has seen the table yet";
     } else if (const auto doubt = doubts_.find(table.oid); doubt != doubts_.end()) {
-      why = "no relay has examined it yet: " + doubt->second;
+      why = "it may have a gap: " + doubt->second;
     } else if (const Result<> told = tell(index); !told) {
       if (told.error().code.empty()) return told;  // Only the server's refusals have a code.
       why = told.error().message;

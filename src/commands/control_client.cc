@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "admin/control_commands.h"
+#include "admin/gap_commands.h"
 #include "admin/republish_job.h"
 #include "commands/admin_session.h"
 #include "commands/check_config.h"
@@ -227,6 +228,9 @@ Result<> check_flags(const CommandFlags& flags) {
   if (flags.command == "republish") {
     OUTRIDER_TRY(republish_order_of(arguments));
   }
+  if (flags.command == "gaps.accept") {
+    OUTRIDER_TRY(gap_numbers_of(arguments));
+  }
   if (flags.command == "log-level") {
     OUTRIDER_TRY(log_level_of(arguments));
   }
@@ -338,7 +342,7 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
     arguments["older_than_s"] = {std::to_string(*age)};
   }
   for (const std::string& number : letters.numbers) {
-    if (!std::ranges::all_of(number, is_digit)) {
+    if (flags.command != "gaps.accept" && !std::ranges::all_of(number, is_digit)) {
       // The word is repeated only if it cannot be part of a connection string.
       const std::string id = is_alnum_or(number, "-_") ? number : "ID";
       return fail(ErrorKind::configuration, "a dead letter's number has digits only",

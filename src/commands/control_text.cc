@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "commands/gaps_text.h"
 #include "commands/reload_text.h"
 #include "commands/status_text.h"
 #include "outrider/base/exit_code.h"
@@ -103,6 +104,7 @@ std::string letters_counted(const JsonDom& number) {
 
 std::string counts_text(const std::string& command, const JsonDom& progress) {
   if (command == "reload") return "reloading";
+  if (command == "gaps.accept") return "accepting";
   if (command == "restart") return "restarting";
   const std::string matched = progress["matched"].text();
   if (progress.has("discarded")) return "discarded " + progress["discarded"].text();
@@ -304,6 +306,11 @@ int ControlText::result(const JsonDom& tree) {
   }
   if (flags_.command == "status") {
     std::fputs(status_text(tree, file_flag_).c_str(), stdout);
+    return kExitOk;
+  }
+  if (flags_.command.starts_with("gaps.")) {
+    const auto text = flags_.command == "gaps.list" ? gap_list_text : accepted_gaps_text;
+    std::fputs(text(tree).c_str(), stdout);
     return kExitOk;
   }
   if (flags_.command == "log-level") {

@@ -15,6 +15,7 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kTroubleBytesShown = 160;
+constexpr std::size_t kGapsShown = 5;
 
 /// Formats one labelled row, or returns an empty text if `value` is empty.
 std::string status_row(std::string_view label, const std::string& value) {
@@ -130,10 +131,20 @@ std::string problem_rows(const JsonDom& problems, const char* label, const char*
   return out;
 }
 
+std::string gap_rows(const std::vector<JsonDom>& gaps) {
+  std::string out;
+  for (std::size_t i = 0; i < std::min(gaps.size(), kGapsShown); ++i) {
+    out += status_row("gap " + gaps[i]["number"].text(), gaps[i]["message"].text());
+    out += status_row("  remedy", gaps[i]["hint"].text());
+  }
+  if (gaps.size() <= kGapsShown) return out;
+  return out + status_row("gaps", fmt::format("{} in all; see outrider gaps list", gaps.size()));
+}
+
 std::string pipeline_rows(const JsonDom& pipeline) {
   return source_rows(pipeline) + backlog_rows(pipeline) + counter_rows(pipeline["counters"]) +
          dead_letter_row(pipeline["dead_letters"], pipeline["mode"].text() == "polling") +
-         trouble_rows(pipeline) +
+         trouble_rows(pipeline) + gap_rows(pipeline["gaps"].elements()) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
                       " in all; see outrider doctor") +
          problem_rows(pipeline["cleanup_blocked"], "clean-up", "clean-up",

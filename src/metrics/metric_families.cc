@@ -266,6 +266,18 @@ const Metrics kRelayMetrics = {
        }
      },
      {"side", "code"}},
+    {gauge,
+     "outbox_gaps",
+     "Open gaps, in which events are missing or may be (kind: missing, possible). Only the relay "
+     "that holds the slot counts them",
+     [](S s) {
+       const GapBook* book = s.pipeline.gaps();
+       for (const Gap::Kind kind : {Gap::Kind::possible, Gap::Kind::missing}) {
+         s.put(book != nullptr ? std::ranges::count(book->gaps(), kind, &Gap::kind) : 0,
+               {to_string(kind)});
+       }
+     },
+     {"kind"}},
     {gauge, "outbox_table_problems", "Outbox tables that cannot be read or have other columns",
      [](S s) { s.put(s.pipeline.table_problems().size()); }},
     {gauge, "outbox_paused_by_operator", "1 while outrider pause is in force",

@@ -148,6 +148,8 @@ class Pipeline {
   const Relay& relay() const { return *relay_; }
   /// One of the two is null.
   const WalSource* wal() const { return source_.get(); }
+  /// Null with polling, and while the checkpoint is unread or another relay holds the slot.
+  GapBook* gaps() const { return source_ && source_->knows_gaps() ? &source_->gaps() : nullptr; }
   const PollingSource* polling() const { return polling_.get(); }
   /// Nothing where there is no slot, or nobody to ask about it.
   const std::optional<SlotHealth>& slot_health() const;

@@ -7,7 +7,7 @@ set(cold checkpoints/ preflight/ catalog/ tenants/ gaps/
          "replication/(replication_error|replication_sql|slot_opener)")
 list(JOIN cold "|" cold)
 outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})
-outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate|recent_rows)\\.cc$")
+outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")
 outrider_unit(outrider_postgres cold_tables "/postgres/(dead_letters|polling|snapshot)/"
               ${OUTRIDER_COLD})
 outrider_unit(outrider_postgres receipts "/postgres/(receipts|cleanup)/" ${OUTRIDER_COLD})

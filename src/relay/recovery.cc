@@ -361,7 +361,10 @@ Result<> Recovery::checked(Result<> result, Now now) {
     return result;
   }
   if (auto warning = history_.take_warning()) {
-    ports_.observer.on_slot_verdict(false, {gap_warning(std::move(*warning))});
+    const Error gap = gap_warning(std::move(*warning));
+    ports_.observer.on_slot_verdict(false, {gap});
+    if (slot_ != nullptr) slot_->note_gap(gap);
+    note_catalog(now);
   }
   remove_retried(now);
   return {};
@@ -397,8 +400,13 @@ Lsn Recovery::note_position(Now now) {
 }
 
 void Recovery::note_catalog(Now now) {
-  if (slot_ != nullptr && ready()) {
-    ports_.checkpoints.note_catalog(slot_->catalog(), now);
+  if (slot_ == nullptr || !ready()) return;
+  ports_.checkpoints.note_catalog(slot_->catalog(), now);
+  if (!slot_->has_unstored_gaps()) return;
+  if (ports_.checkpoints.persist_catalog()) {
+    slot_->gaps_stored();
+  } else {
+    save(SaveMode::lazy, now);
   }
 }
 
@@ -411,6 +419,9 @@ std::chrono::microseconds Recovery::clock_ahead() const {
 }
 
 void Recovery::report(const SlotVerdict& verdict) {
+  for (const Error& warning : verdict.warnings) {
+    if (warning.events_may_be_missing && slot_ != nullptr) slot_->note_gap(warning);
+  }
   if (policy_.witness) {
     ports_.observer.on_slot_verdict(verdict.adopted, verdict.warnings);
   }

@@ -11,6 +11,7 @@
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/cleanup/noted_time.h"
 #include "postgres/cleanup/other_slots.h"
+#include "postgres/gaps/stored_gaps.h"
 #include "postgres/snapshot/snapshot_matches.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -20,6 +21,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     OUTRIDER_CHECK(CatalogState::decode(state.encode()) == state, "a state survives a round trip");
     (void)(state.checkpoint && has_trace(state.checkpoint->traces, outrider::TraceKind::rewrite));
   }
+  const auto gaps = outrider::StoredGaps::decode(text);
+  OUTRIDER_CHECK(gaps.encode().find_first_of(";@") == std::string::npos, "gaps are one field");
+  OUTRIDER_CHECK(outrider::StoredGaps::decode(gaps.encode()) == gaps, "gaps survive a round trip");
+  outrider::GapBook book;
+  book.adopt(text);
+  book.open({});
   if (const auto snapshot = outrider::XidSnapshot::parse(text)) {
     OUTRIDER_CHECK(!snapshot->sees(snapshot->xmax), "a snapshot does not see its xmax");
   }

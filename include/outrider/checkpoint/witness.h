@@ -43,6 +43,7 @@ class WitnessBook {
     changed_ = true;
     held_ = std::min(held_, wanted_);
   }
+  bool is_held() const { return std::min(held_, held_for_write_) != Lsn::max(); }
 
   /// The last position of the session, which is flushed, even if nothing was asked for before: a
   /// witness of exactly this is written at once, so that after a clean stop the slot may stand

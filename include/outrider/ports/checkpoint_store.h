@@ -49,6 +49,9 @@ class CheckpointStore {
   /// metadata. Both are saved in every later checkpoint.
   virtual void note_snapshot(const std::string& snapshot, Now now) = 0;
   virtual void note_catalog(std::string_view catalog, Now now) = 0;
+  /// Has the next save() write that metadata even if the position stands still. Returns true once
+  /// it is durable, or if the store keeps nothing.
+  virtual bool persist_catalog() { return true; }
 
   /// Requests a checkpoint at `lsn`, up to which all records are acknowledged. The call is cheap.
   virtual void save(Lsn lsn, SaveMode mode, Now now) = 0;

@@ -51,6 +51,11 @@ class SlotRecovery {
   /// Returns the outbox tables' last validated catalog metadata, as opaque text. It is saved in the
   /// checkpoint, so that the next process, given it in join(), can detect DDL made in between.
   virtual std::string_view catalog() const { return {}; }
+  /// The relay goes on although events may be missing. The source keeps that gap in catalog().
+  virtual void note_gap(const Error& /*warning*/) {}
+  /// Whether the gaps in catalog() have changed since gaps_stored(), which says that it is durable.
+  virtual bool has_unstored_gaps() const { return false; }
+  virtual void gaps_stored() {}
 
   /// Returns the LSN at which `timeline` ended, or nullopt if it is not an ancestor of the server's
   /// current timeline.

@@ -1,9 +1,10 @@
 // What is wrong, most urgent first.
 // Each is { level, title, side, since, text, safety, hint, detail, steps, action }. A step is
-// [purpose, command], and the action names a button in ACTIONS.
+// [purpose, command], and the action names a button in ACTIONS, which is given the `subject`.
 
 const PROBLEMS_SHOWN = 5;   // The others are folded.
 const ACTIONS = { "Show them": (names) => goToLetters(names[0]),
+                  "Accept": (names, gap) => acceptGap(names[0], gap),
                   "Resume": (names) => names.forEach((name) => setPaused(name, false)) };
 
 const shellWord = (word) =>
@@ -80,6 +81,30 @@ function tableProblems({ table_problems: { count, first } }, run) {
     level: "act", title: counted(count - first.length, "more outbox table"), side: "database",
     text: `${whole(count)} outbox tables have a problem.`, steps }];
 }
+function gapProblems(p, run) {
+  return p.gaps.map(({ number, kind, from, message, hint, accepted }) => {
+    const rows = from ? ["--since", from] : ["--where", "true"];
+    const repair = kind === "missing" ? ["Send them", run.control("republish", "--missing")]
+      : p.sink === "kafka" ? ["Compare the outbox with Kafka", run.offline("verify")]
+      : ["Count the rows to send again",
+         run.control("republish", "--dry-run", ...rows)];
+    const accept = ["Close the gap", run.control("gaps", "accept", "--number", String(number))];
+    return { level: "act", text: `Gap ${number}: ${message}`, hint,
+      title: kind === "missing" ? "Events are missing" : "Events may be missing",
+      action: access.admin && !accepted && "Accept", subject: { number, kind },
+      steps: access.admin ? [repair] : [repair, accept] };
+  });
+}
+async function acceptGap(pipeline, { number, kind }) {
+  const consequence = kind === "missing"
+    ? "Its rows are not sent, and the clean-up may then delete them."
+    : "This ends the alarm and sends nothing. Events that were missed stay missing.";
+  if (!await confirmed(`Accept gap ${number} of ${pipeline}?`, consequence, "Accept")) return;
+  say(byId("said"), "");
+  await command("gaps.accept", { pipeline, number: String(number) }).catch((error) =>
+    say(byId("said"), `Gap ${number} of ${pipeline}: ${error.message}`, "act"));
+  poll();
+}
 function cleanupProblems({ cleanup_blocked: { first } }, run) {
   const steps = [["Count the rows that clean-up would remove", run.offline(["cleanup", "--dry-run"])]];
   return first.map(({ message, hint }) => ({
@@ -90,13 +115,6 @@ function slotProblems(p, run) {
   const problems = p.slot_verdicts.filter(worries).map((verdict) => ({
     level: verdict.concern, title: "Replication slot", side: "database", text: verdict.text,
     steps: [["Check the slot and the server's settings", run.offline("doctor")]] }));
-  const gap = p.recent_errors.find((error) => error.events_may_be_missing);
-  if (gap) {
-    problems.push({ level: "watch", title: "Events may be missing", text: gap.message,
-      steps: [p.sink === "kafka" ? ["Compare the outbox with Kafka", run.offline("verify")]
-        : ["Count the rows to send again, since the TIME at which the gap began",
-           run.control("republish", "--dry-run", "--since", "TIME")]] });
-  }
   // A pipeline that is not ready stands still too, and has said why.
   if (p.ready && p.role === "active" && worries(p.catch_up)) {
     problems.push({ level: "watch", title: "Behind", text: p.catch_up.text,
@@ -121,7 +139,7 @@ function fileProblems({ config_file: file, control_socket: socket }) {
 }
 function problemsOf(status, p) {
   const run = commandsFor(status, p);
-  return [flowProblems, tableProblems, letterProblems, slotProblems, cleanupProblems]
+  return [flowProblems, gapProblems, tableProblems, letterProblems, slotProblems, cleanupProblems]
     .flatMap((find) => find(p, run));
 }
 const levelOf = (problems) => problems.length === 0 ? "good"
@@ -135,6 +153,7 @@ function grouped(pipelines) {
   for (const { p, problems } of pipelines) {
     for (const problem of problems) {
       const key = JSON.stringify([problem.title, problem.side, problem.text,
+                                  problem.subject && p.name,
                                   problem.safety && p.fault.events]);
       if (!groups.has(key)) groups.set(key, { ...problem, names: [] });
       groups.get(key).names.push(p.name);
@@ -162,8 +181,8 @@ function showProblem(root, problem) {
   put(root, "hint", problem.hint ? "To do: " + clip(problem.hint, TEXT_CHARS) : "");
   put(root, "safety", problem.safety ? problem.safety + "." : "");
   put(root, "detail", problem.detail || "").parentElement.hidden = !problem.detail;
-  replace(root, "action", [problem.action, names], ([label]) =>
-    label ? [button(label, () => ACTIONS[label](names))] : []);
+  replace(root, "action", [problem.action, names, problem.subject], ([label]) =>
+    label ? [button(label, () => ACTIONS[label](names, problem.subject))] : []);
   const each = names.length <= 1 ? "" : " (likewise for the other pipelines)";
   replace(root, "steps", problem.steps.map(([purpose, command]) => [purpose + each, command]),
           stepViews);

@@ -26,7 +26,7 @@ std::vector<CheckRow> common_checks() {
   std::vector<CheckRow> rows;
   for (const std::span<const CheckRow> some :
        {configuration_checks(), relay_checks(), server_checks(), slot_checks(), outbox_checks(),
-        neighbour_checks(), checkpoint_checks(), receipt_checks()}) {
+        neighbour_checks(), checkpoint_checks(), gap_checks(), receipt_checks()}) {
     rows.insert(rows.end(), some.begin(), some.end());
   }
   return rows;
@@ -59,9 +59,8 @@ std::vector<Check> judge_all(const DoctorInput& input) {
     checks.push_back({row.number, row.group, row.name,
                       skip ? skipped("source.mode is polling") : run_check(row, input)});
   }
-  // The checks of the receipts have the highest numbers, and stay last.
-  checks.insert(checks.end() - std::ssize(receipt_checks()), input.sink_checks.begin(),
-                input.sink_checks.end());
+  checks.insert(checks.end(), input.sink_checks.begin(), input.sink_checks.end());
+  std::ranges::stable_sort(checks, {}, &Check::number);
   // A configuration problem, such as a secret that this shell lacks, is no fault of a server.
   for (Check& check : checks) {
     const std::string& advice = check.outcome.fix.note;

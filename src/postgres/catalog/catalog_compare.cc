@@ -38,9 +38,8 @@ struct Look {
   CatalogFinding drift(const std::string& predicate, std::string repair = {}) const {
     return finding(Weight::drift, title() + predicate, std::move(repair));
   }
-  /// Stops the relay if the table then turns out to lack rows.
   CatalogFinding window(const std::string& what) const {
-    return {Weight::drift, what, {}, {table.name}, Evidence::window};
+    return doubt_about(table, Evidence::window, what);
   }
 };
 
@@ -56,8 +55,8 @@ bool covered_whole(const CatalogFacts& facts, const CatalogTable& table) {
 /// The publication covers whatever has this name, then as now.
 bool stayed_covered(const CatalogFacts& good, const CatalogTable& before, const CatalogFacts& seen,
                     const CatalogTable& after) {
-  return good.publication.oid == seen.publication.oid && covered_whole(seen, after) &&
-         before.schema_member_oid == after.schema_member_oid;
+  return good.publication.oid == seen.publication.oid && covered_whole(good, before) &&
+         covered_whole(seen, after) && before.schema_member_oid == after.schema_member_oid;
 }
 
 /// The transaction that made the table a member also created it or gave it its name, so that no row
@@ -142,6 +141,11 @@ std::optional<CatalogFinding> membership_flaw(const Look& look) {
   if (look.facts.publication.oid.empty() || !look.is_pgoutput()) {
     return std::nullopt;
   }
+  if (!look.table.excepted.empty()) {
+    return look.finding(Weight::drift,
+                        look.publication() + " leaves out " + look.table.excepted + " by EXCEPT",
+                        look.alter() + "SET ALL TABLES, with an EXCEPT list that names no outbox");
+  }
   if (!covered_whole(look.facts, look.table) && look.table.member_oid.empty()) {
     return look.drift(" is not in " + look.publication(),
                       look.alter() + "ADD TABLE " + look.name());
@@ -181,7 +185,7 @@ Findings publication_changes(const CatalogFacts& good, const CatalogFacts& seen,
                  (table.member_oid.empty() ? xid_precedes(after.xmin, table.schema_member_xmin)
                                            : published_later(table, after.xmin, after.command));
         });
-    return {{late ? Weight::drift : Weight::gap,
+    return {{Weight::gap,
              title + " was dropped and made again" + change(before.oid, after.oid) +
                  (late ? ", and got an outbox table only afterwards"
                        : ", and what the old one last published is not known"),
@@ -212,7 +216,7 @@ CatalogFinding replaced(const Look& look, const CatalogTable& before, const Cata
     return look.finding(Weight::harmless, what + ", and no row was missed");
   }
   if (joined_at_birth(table)) {
-    return look.finding(Weight::harmless, what);  // find_earlier_rows() has the table examined.
+    return look.finding(Weight::harmless, what);  // find_earlier_rows() judges the new table.
   }
   const bool late = named_then ? published_later(table, table.type_xmin, table.type_command)
                                : table.member_command == 0;
@@ -458,7 +462,6 @@ Findings find_remade(const CatalogFacts& seen, const CatalogRules& rules, bool i
       found.push_back(renamed(look, what + by_transaction(table.type_xmin), true));
     }
   }
-  for (CatalogFinding& finding : found) finding.weight = std::min(finding.weight, Weight::gap);
   return found;
 }
 

@@ -19,15 +19,15 @@ namespace outrider {
 struct CatalogFinding {
   enum class Weight : std::uint8_t {
     harmless,  ///< No row was missed.
-    gap,       ///< If rows were missed: report, go on.
-    drift,     ///< If rows were or will be missed: stop.
+    gap,       ///< Rows may have been missed: open a gap, and go on.
+    drift,     ///< Rows or columns are still hidden: stop.
   };
-  /// What the catalog shows. For faint, trace and window a look at the table decides.
+  /// What the catalog shows. For faint, trace and window is_ruled_out() may end the doubt.
   enum class Evidence : std::uint8_t {
     faint,      ///< An ordinary migration, which hid rows only if it also wrote some.
     trace,      ///< Probably harmless, but it may cover a change that hid rows.
     window,     ///< There was a time in which rows were hidden, if any were written.
-    elsewhere,  ///< Hidden rows would be in another table, which cannot be looked at.
+    elsewhere,  ///< Hidden rows would be in another table.
     certain,    ///< It is still in force, or it left out a column.
   };
   Weight weight = Weight::drift;
@@ -52,7 +52,7 @@ struct CatalogRules {
   std::uint32_t filter_digest = 0;
 };
 
-/// A finding about one table that only a look at that table can confirm.
+/// A change that may have hidden rows of one table, and is over.
 CatalogFinding doubt_about(const CatalogTable& table, CatalogFinding::Evidence evidence,
                            std::string what);
 

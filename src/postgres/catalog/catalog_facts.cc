@@ -8,6 +8,7 @@
 
 #include "outrider/base/json.h"
 #include "outrider/base/parse_number.h"
+#include "postgres/catalog/suspect_facts.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/schema/event_trigger.h"
@@ -19,7 +20,8 @@ namespace {
 constexpr char kPosition[] = R"(
 SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
             ELSE pg_current_wal_insert_lsn() END AS lsn,
-  s AS snapshot, pg_snapshot_xmin(s) AS oldest_xid, {} AS next_xid, {} AS digest
+  s AS snapshot, pg_snapshot_xmin(s) AS oldest_xid, {} AS next_xid, {} AS digest,
+  floor(date_part('epoch', statement_timestamp()) * 1000)::int8 AS time_ms
 FROM pg_current_snapshot() s)";
 
 constexpr char kMembersDigest[] = R"(concat({}, ' ', (
@@ -44,9 +46,11 @@ SELECT count(*) - 1 || ' (' || left(md5(string_agg(m.oid::text, ',' ORDER BY m.o
   min(name) FILTER (WHERE m.oid <> c.oid AND (m.relkind = 'f' OR relpersistence <> 'p')) bad_leaf,
   min(name) FILTER (WHERE is_child AND (mr.oid IS NULL OR {child_filter} IS NOT NULL) AND NOT EXISTS
     (SELECT FROM {schemas} s WHERE pnpubid = p.oid AND pnnspid = mn.oid OFFSET 0)) AS bad_child,
+  min(name) FILTER (WHERE p.puballtables AND mr.oid IS NOT NULL) AS excepted,
   json_agg(json_build_object('oid', m.oid, 'schema', mn.nspname, 'name', m.relname)) AS members,
   string_agg(DISTINCT concat_ws(',', m.xmax, mr.xmax), ',') AS xmaxes,
   string_agg(DISTINCT concat_ws(',',
+    CASE WHEN m.relfilenode NOT IN (0, m.oid) THEN 'v' || m.relfilenode END,
     CASE WHEN m.relkind <> 'r' OR m.relfilenode = m.oid THEN NULL
       WHEN m.reltoastrelid = 0 THEN 'f' || m.relfilenode
       WHEN {toast_by} <> {member_by} OR m.reltoastrelid > m.relfilenode THEN 'r' || {toast_by} END,
@@ -89,7 +93,7 @@ FROM outrider_ddl.history({0}, t.schema_name, t.table_name, {1}, {2})))";
 // Only index look-ups are allowed, so that the cost follows the outboxes and not the whole catalog.
 constexpr char kLook[] = R"({resume}SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
 SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
-SELECT w.lsn, w.snapshot, w.oldest_xid, w.next_xid, w.digest, slot.*, f.*,
+SELECT w.lsn, w.snapshot, w.oldest_xid, w.next_xid, w.digest, w.time_ms, slot.*, f.*,
   ceil(date_part('epoch', clock_timestamp()) * 1000)::int8 AS now_ms,
   (SELECT CASE WHEN NOT pg_is_in_recovery() THEN {trigger_version} END {trigger}) AS log
 FROM ({position} OFFSET 0) w LEFT JOIN (
@@ -112,7 +116,8 @@ LATERAL (SELECT t.schema_name, t.table_name, t.listed, c.oid, c.relkind, c.relpe
     AND c.relhassubclass THEN CASE WHEN leaves IS NULL THEN 'e' ELSE 'i' END || c.oid END) traces,
   concat_ws(',', c.xmax, ty.xmax, n.xmax, p.xmax, pr.xmax, pn.xmax, l.xmaxes) AS xmaxes,
   (SELECT nspname FROM pg_namespace WHERE oid = k.relnamespace) AS moved_schema,
-  k.relname AS moved_table, l.leaves, l.bad_leaf, l.bad_child, l.members, o.*, h.*
+  k.relname AS moved_table, l.leaves, l.bad_leaf, l.bad_child, l.excepted, l.members, o.*, h.*,
+  {suspect_facts}
 FROM ({tables}) t LEFT JOIN pg_namespace n ON n.nspname = t.schema_name
 LEFT JOIN LATERAL (SELECT xmax, * FROM pg_class
   WHERE relnamespace = n.oid AND relname = t.table_name OFFSET 0) c ON true
@@ -208,6 +213,11 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
     if (trace.starts_with('m')) attached.push_back(trace.substr(1));
     return trace.starts_with('m');
   });
+  std::optional<std::vector<std::string>> written;
+  if (const std::optional<std::string>& oids = rows.value(row, "written_members")) {
+    written.emplace();
+    for (const JsonDom& oid : aggregated_rows(*oids)) written->push_back(oid.text());
+  }
   return {
       .name = {rows.text(row, "schema_name"), rows.text(row, "table_name")},
       .oid = rows.text(row, "oid"),
@@ -239,6 +249,10 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
       .members = take_members(rows.text(row, "members")),
       .past_members = take_members(rows.text(row, "past_members"), rows.text(row, "roots")),
       .gaps = take_gaps(rows.text(row, "recorded_gaps")),
+      .has_new_entries = rows.value(row, "next_bookmark").has_value(),
+      .excepted = rows.text(row, "excepted"),
+      .written_members = std::move(written),
+      .joined_before_inserts = flag("joined_before_inserts"),
   };
 }
 
@@ -296,6 +310,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
       arg("tables", tables_sql(question)), arg("publication", publication), arg("schemas", schemas),
       arg("known_oids", join(question.known_oids, ", ", as_oid)), arg("history", history),
       arg("created_by", tied_by("pg_type", "c.reltype")), arg("members", members),
+      arg("suspect_facts", suspect_facts_sql(question)),
       arg("moved_by", tied_by("pg_class", "c.oid", "refclassid = 'pg_namespace'::regclass")));
 }
 
@@ -306,6 +321,7 @@ CatalogFacts take_probe(const QueryResult& rows) {
   facts.snapshot = rows.text(0, "snapshot");
   facts.digest = rows.text(0, "digest");
   facts.lsn = lsn_of(rows.text(0, "lsn"));
+  facts.time_ms = rows.number(0, "time_ms").value_or(0);
   facts.oldest_xid = xid_of(rows.text(0, "oldest_xid"));
   return facts;
 }

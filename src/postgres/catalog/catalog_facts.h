@@ -3,7 +3,7 @@
 // One SELECT, cheap and without a lock on any table but the catalogue's own (the functions and
 // views that open relations are avoided), gives one row for each outbox table. It reads the WAL's
 // end before the catalogue, so that whatever the look does not see was committed after that
-// position, and before anything that follows it. Pure, no state. Works on PostgreSQL 14 to 18, on a
+// position, and before anything that follows it. Pure, no state. Works on PostgreSQL 14 to 19, on a
 // standby too.
 #pragma once
 
@@ -82,6 +82,12 @@ struct CatalogTable {
   std::vector<CatalogMember> members;
   std::vector<CatalogMember> past_members;  ///< Recorded in what the slot may still decode.
   std::vector<RecordedGap> gaps;            ///< Recorded after the question's bookmark.
+  bool has_new_entries = false;             ///< In the event trigger's log, likewise.
+  std::string excepted;  ///< A member that a publication of all tables leaves out (19 and later).
+  /// The OIDs of the members that may ever have had a row. Only asked of a suspect.
+  std::optional<std::vector<std::string>> written_members;
+  /// The transaction that created the table ran only DDL until the stream covered it. Likewise.
+  bool joined_before_inserts = false;
 };
 
 /// Whether the event trigger's log can be read, and which release installed the trigger.
@@ -92,6 +98,7 @@ struct CatalogFacts {
   std::string digest;    ///< What catalog_probe() gives until something changes.
   TriggerLog log = TriggerLog::none;
   Lsn lsn;                       ///< End of the WAL, read before the catalogue.
+  std::int64_t time_ms = 0;      ///< The server's clock, not after `lsn`.
   std::uint32_t oldest_xid = 0;  ///< All transactions before it had ended.
   std::uint32_t next_xid = 0;    ///< None from it on had begun.
   ServerMoment moment;
@@ -119,6 +126,7 @@ struct CatalogQuestion {
   bool asks_for_slot = false;
   bool asks_for_rows = false;                ///< CatalogTable::may_have_rows.
   std::vector<std::string> known_oids = {};  ///< As many as the rule lists tables, or none.
+  std::vector<std::string> suspects = {};    ///< The OIDs of the tables in doubt.
 
   bool is_recorded() const { return checkpoint && checkpoint->recorded_since.is_valid(); }
   /// The log alone tells whether anything has changed.
@@ -137,7 +145,7 @@ CatalogFacts take_catalog(const QueryResult& rows);
 /// A cheaper statement for `lsn`, `oldest_xid`, `snapshot` and `digest`, to be prepared. Its
 /// parameter is the snapshot of the last look, or of a probe that found the same digest.
 std::string catalog_probe(const CatalogQuestion& question);
-/// Fills these four fields.
+/// Fills these four fields, and `time_ms`.
 CatalogFacts take_probe(const QueryResult& rows);
 
 }  // namespace outrider

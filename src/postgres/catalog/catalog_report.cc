@@ -36,10 +36,10 @@ std::string republish_sql(const std::set<QualifiedName>& tables, const std::stri
 }
 
 /// One command for each table, or one for all if they are many or have no name.
-std::string republish_commands(std::span<const SettledDoubt> settled, const DoubtSpan& span) {
+std::string republish_commands(std::span<const TableDoubt> doubts, const DoubtSpan& span) {
   std::map<QualifiedName, bool> any_age;
-  for (const SettledDoubt& each : settled) {
-    any_age[each.doubt.table] |= each.doubt.finding.older_rows;
+  for (const TableDoubt& each : doubts) {
+    any_age[each.table] |= each.finding.older_rows;
   }
   if (any_age.size() > kFindingsShown || any_age.contains({})) {
     return "\"outrider republish --where true\"";
@@ -52,18 +52,18 @@ std::string republish_commands(std::span<const SettledDoubt> settled, const Doub
   });
 }
 
-std::string sending_hint(std::span<const SettledDoubt> settled, const DoubtSpan& span,
-                         bool in_force, bool verifiable) {
+std::string sending_hint(std::span<const TableDoubt> doubts, const DoubtSpan& span, bool in_force,
+                         bool verifiable) {
   std::set<QualifiedName> tables;
   bool any_age = false;
   bool rewritten = false;
-  for (const SettledDoubt& each : settled) {
-    tables.insert(each.doubt.table);
-    any_age |= each.doubt.finding.older_rows || each.doubt.table.table.empty();
-    rewritten |= each.doubt.is_rewritten;
+  for (const TableDoubt& each : doubts) {
+    tables.insert(each.table);
+    any_age |= each.finding.older_rows || each.table.table.empty();
+    rewritten |= each.is_rewritten;
   }
   std::string hint = verifiable ? "run \"outrider verify --republish-missing\""
-                                : "run " + republish_commands(settled, span) +
+                                : "run " + republish_commands(doubts, span) +
                                       " (rows that have arrived are sent again, with their ids)";
   // No statement is offered for rows of any age, or for a great many tables.
   if (!any_age && tables.size() <= kFindingsShown) {
@@ -84,15 +84,16 @@ std::string findings_text(const Findings& findings) {
   return first_few(texts);
 }
 
-CatalogReport report_on(CatalogReport::Kind kind, std::span<const SettledDoubt> settled,
+CatalogReport report_on(CatalogReport::Kind kind, std::span<const TableDoubt> doubts,
                         bool verifiable) {
-  if (settled.empty()) return {};
-  DoubtSpan span = settled.front().doubt.span;
+  if (doubts.empty()) return {};
+  DoubtSpan span = doubts.front().span;
   std::vector<std::string> found;
   std::vector<std::string> repairs;
-  for (const auto& [doubt, verdict, why] : settled) {
-    const std::string table = quote_table_name(doubt.table);
-    found.push_back(doubt.finding.what + (why.empty() ? "" : fmt::format(" ({}: {})", table, why)));
+  for (const TableDoubt& doubt : doubts) {
+    const bool names_table = !doubt.finding.tables.empty() || doubt.table.table.empty();
+    found.push_back(doubt.finding.what +
+                    (names_table ? "" : fmt::format(" ({})", quote_table_name(doubt.table))));
     repairs.push_back(doubt.finding.repair);
     span = {std::min(span.from, doubt.span.from),
             std::min(span.from_xid, doubt.span.from_xid, xid_precedes),
@@ -107,7 +108,7 @@ CatalogReport report_on(CatalogReport::Kind kind, std::span<const SettledDoubt> 
               ? "rows written after {} and before {} may never arrive"
               : "rows written after {} may never arrive (the change was still in force at {})"),
       span.from.to_string(), span.until.to_string());
-  report.hint = sending_hint(settled, span, !repair.empty(), verifiable);
+  report.hint = sending_hint(doubts, span, !repair.empty(), verifiable);
   if (!repair.empty()) {
     report.hint = "put it back: " + repair + "; start the relay, then " + report.hint;
   } else if (kind == CatalogReport::Kind::drift) {
@@ -127,15 +128,24 @@ Result<> tell_report(const CatalogReport& report, const NoteSink& note) {
   }
   if (report.kind == Kind::changed) {
     note({LogLevel::info, "the catalogue changed", {{"what", report.what}}});
-  } else if (report.kind >= Kind::doubt) {
-    const bool missing = report.kind == Kind::gap;
-    note({.level = LogLevel::warn,
-          .message = missing ? "rows may be missing"
-                             : "cannot rule out missing rows; the clean-up keeps them",
-          .fields = {{"what", report.what}, {"rows", report.rows}, {"hint", report.hint}},
-          .events_may_be_missing = missing});
   }
   return {};
+}
+
+void tell_doubts(std::span<const TableDoubt> doubts, bool verifiable, const NoteSink& note) {
+  while (!doubts.empty()) {
+    const std::size_t count = std::min(doubts.size(), kFindingsShown);
+    const CatalogReport report =
+        report_on(CatalogReport::Kind::doubt, doubts.first(count), verifiable);
+    note({.level = LogLevel::warn,
+          .message = "cannot rule out missing rows; the clean-up keeps them",
+          .fields = {{"what", report.what},
+                     {"rows", report.rows},
+                     {"hint", "while \"outrider gaps list\" shows this gap, " + report.hint +
+                                  "; then run \"outrider gaps accept\""}},
+          .events_may_be_missing = true});
+    doubts = doubts.subspan(count);
+  }
 }
 
 }  // namespace outrider

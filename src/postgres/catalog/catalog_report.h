@@ -1,4 +1,4 @@
-// The words in which changes of the catalog, and the verdicts on their tables, reach the operator.
+// The words in which changes of the catalog, and the doubts about their tables, reach the operator.
 // Nothing here does I/O but through the NoteSink.
 #pragma once
 
@@ -18,10 +18,9 @@ inline constexpr std::size_t kFindingsShown = 10;
 struct CatalogReport {
   enum class Kind : std::uint8_t {
     nothing,
-    repeat,   ///< The check found the event trigger, whose log has to be read first.
+    repeat,   ///< The event trigger's log, or more facts of some tables, have to be read first.
     changed,  ///< No row was missed.
     doubt,    ///< Nobody can tell whether a row was missed.
-    gap,      ///< Rows are missing, and the relay goes on.
     drift,    ///< Rows are or will be missing, and the relay stops.
   };
   Kind kind = Kind::nothing;
@@ -33,11 +32,14 @@ struct CatalogReport {
 /// Names the first few findings.
 std::string findings_text(const Findings& findings);
 
-/// Reports doubts that have one verdict. `verifiable`: `outrider verify` can read the sink.
-CatalogReport report_on(CatalogReport::Kind kind, std::span<const SettledDoubt> settled,
+/// `verifiable`: `outrider verify` can read the sink.
+CatalogReport report_on(CatalogReport::Kind kind, std::span<const TableDoubt> doubts,
                         bool verifiable);
 
-/// Logs the report. Errors: `fatal` for drift.
+/// Warns of the doubts, in as many messages as it takes to name every table.
+void tell_doubts(std::span<const TableDoubt> doubts, bool verifiable, const NoteSink& note);
+
+/// Logs a harmless change. Errors: `fatal` for drift.
 Result<> tell_report(const CatalogReport& report, const NoteSink& note);
 
 }  // namespace outrider

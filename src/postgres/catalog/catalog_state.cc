@@ -9,6 +9,19 @@
 #include "outrider/base/text.h"
 
 namespace outrider {
+namespace {
+
+/// Releases up to 0.3.0 ignore the fields from this one on.
+constexpr std::size_t kGapsField = 7;
+/// The year 2255, before which a time fits every clock.
+constexpr std::int64_t kCheckTimeMsMax = 9'000'000'000'000;
+
+std::int64_t take_check_time(std::string_view text) {
+  const std::int64_t time_ms = parse_number(text).value_or(0);
+  return time_ms > 0 && time_ms <= kCheckTimeMsMax ? time_ms : 0;
+}
+
+}  // namespace
 
 Traces parse_traces(std::string_view text) {
   const std::vector<std::string_view> items = split_at(text, ',');
@@ -24,13 +37,17 @@ bool has_trace(const Traces& traces, TraceKind kind, const Traces& other) {
 }
 
 std::string CatalogState::encode() const {
-  std::string text = identity;
-  if (const auto& at = checkpoint) {
-    text += fmt::format(";{};{};{};{};{}", join(at->traces, ","), at->recorded_since.to_string(),
-                        at->bookmark, at->lsn.to_string(), at->xid);
-    if (const std::string more = coverage.encode_premises(); !more.empty()) text += ';' + more;
+  const std::string only_gaps = gaps.empty() ? "" : std::string(kGapsField, ';') + gaps;
+  if (identity.empty()) return only_gaps;
+  if (!checkpoint) return identity + only_gaps + '@' + coverage.encode();
+  const CatalogCheckpoint& at = *checkpoint;
+  std::string text = fmt::format("{};{};{};{};{};{};{};{}", identity, join(at.traces, ","),
+                                 at.recorded_since.to_string(), at.bookmark, at.lsn.to_string(),
+                                 at.xid, coverage.encode_premises(), gaps);
+  if (at.time_ms != 0 || at.confirmed_ms != 0) {
+    text += fmt::format(";{};{}", at.time_ms, at.confirmed_ms);
   }
-  return identity.empty() ? "" : text + '@' + coverage.encode();
+  return text.erase(text.find_last_not_of(';') + 1) + '@' + coverage.encode();
 }
 
 CatalogState CatalogState::decode(std::string_view text) {
@@ -39,6 +56,7 @@ CatalogState CatalogState::decode(std::string_view text) {
   const std::string_view coverage = text.substr(std::min(head.size() + 1, text.size()));
   CatalogState state{std::string(head.substr(0, head.find(';'))), std::nullopt,
                      Coverage::decode(coverage, "")};
+  if (fields.size() > kGapsField) state.gaps = fields[kGapsField];
   if (fields.size() < 6 || fields[3].find_first_not_of("0123456789:,/.") != std::string::npos) {
     return state;
   }
@@ -47,6 +65,10 @@ CatalogState CatalogState::decode(std::string_view text) {
   if (const auto xid = parse_number<std::uint32_t>(fields[5]); since && seen_at && xid) {
     state.checkpoint = {parse_traces(fields[1]), *since, std::string(fields[3]), *seen_at, *xid};
     if (fields.size() > 6) state.coverage = Coverage::decode(coverage, fields[6]);
+    if (fields.size() > kGapsField + 2) {
+      state.checkpoint->time_ms = take_check_time(fields[kGapsField + 1]);
+      state.checkpoint->confirmed_ms = take_check_time(fields[kGapsField + 2]);
+    }
   }
   return state;
 }
@@ -55,6 +77,8 @@ bool CatalogState::renews(CatalogState before) const {
   if (checkpoint && before.checkpoint) {
     before.checkpoint->lsn = checkpoint->lsn;
     before.checkpoint->xid = checkpoint->xid;
+    before.checkpoint->time_ms = checkpoint->time_ms;
+    before.checkpoint->confirmed_ms = checkpoint->confirmed_ms;
   }
   return before == *this;
 }

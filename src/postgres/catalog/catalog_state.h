@@ -46,9 +46,10 @@ enum class TraceKind : char {
   loaded = 'l',
   trigger = 'g',  ///< The xid that last altered Outrider's event trigger, which logs DDL.
   rule = 'n',     ///< A digest of the names and patterns of the outbox tables.
-  /// The relay has gone on beyond this state, which is stored until a later doubt is settled.
-  doubt = 'd',
-  /// The xid, with its epoch, since which every table that joined was examined for earlier rows.
+  /// A data file that is not its table's first, as after a TRUNCATE or any rewrite.
+  later_file = 'v',
+  membership = 'b',  ///< The OID of the publication's entry for a pattern's match, or its schema.
+  /// The xid, with its epoch, since which every table that joined was judged for earlier rows.
   examined = 'x',
 };
 
@@ -73,6 +74,9 @@ struct CatalogCheckpoint {
   /// that later DDL hid rows from it, the gap starts here, even if the slot has advanced since.
   Lsn lsn;
   std::uint32_t xid = 0;
+  std::int64_t time_ms = 0;  ///< The server's clock at `lsn`; zero if it is unknown.
+  /// The slot was confirmed past everything that was committed before this time; zero if unknown.
+  std::int64_t confirmed_ms = 0;
 
   bool operator==(const CatalogCheckpoint&) const = default;
 };
@@ -83,9 +87,10 @@ struct CatalogState {
   std::string identity;
   std::optional<CatalogCheckpoint> checkpoint;
   Coverage coverage;
+  std::string gaps = {};  ///< GapBook::encode(). Releases up to 0.3.0 ignore it.
 
   /// Serialises the state for the checkpoint. The text is empty until a catalog check has
-  /// succeeded.
+  /// succeeded or a gap was opened.
   std::string encode() const;
   static CatalogState decode(std::string_view text);
   /// Returns true if this state equals `before`, ignoring when each catalog check ran.

@@ -20,25 +20,28 @@ using Evidence = CatalogFinding::Evidence;
 
 /// Each new checkpoint costs a position record, so an unchanged one is renewed only this often.
 constexpr int kChecksPerCheckpoint = 20;
-/// A superuser can run DDL with event triggers switched off, which only a full look finds.
-constexpr int kProbesPerLook = 1'000;
+/// DDL can skip the event trigger, which only a full look finds. A look costs in proportion to the
+/// tables, so the more there are, the more probes come between two looks.
+constexpr int kProbesPerTable = 2;
+constexpr int kProbesPerLookMin = 20;
+constexpr int kProbesPerLookMax = 1'000;
+/// Each repeated look may find further tables in doubt, while the stream waits.
+constexpr int kRepeatsForSuspectsMax = 3;
 
-/// A table whose rows of any age are examined needs no second look for a mere trace.
+/// A table whose rows of any age are in doubt needs no second doubt for a mere trace.
 void drop_covered_traces(Findings& findings) {
-  std::set<std::vector<QualifiedName>> examined;
+  std::set<std::vector<QualifiedName>> doubted;
   for (const CatalogFinding& each : findings) {
     if (each.evidence == Evidence::window && each.older_rows && each.members.empty()) {
-      examined.insert(each.tables);
+      doubted.insert(each.tables);
     }
   }
-  std::erase_if(findings, [&examined](const CatalogFinding& each) {
-    return each.evidence == Evidence::trace && examined.contains(each.tables);
+  std::erase_if(findings, [&doubted](const CatalogFinding& each) {
+    return each.evidence == Evidence::trace && doubted.contains(each.tables);
   });
 }
 
-bool stops_at_once(const CatalogFinding& finding) {
-  return finding.weight == Weight::drift && finding.evidence == Evidence::certain;
-}
+bool stops_at_once(const CatalogFinding& finding) { return finding.weight == Weight::drift; }
 
 std::string members_trace(const CatalogTable& table) {
   return trace_of(TraceKind::members, fmt::format("{}.{}", table.oid, murmur2(table.leaves)));
@@ -60,11 +63,12 @@ CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbo
 void CatalogWatch::begin(const Stream& stream) {
   stream_ = stream;
   rules_.plugin = stream.plugin;
-  if (stream.after_another || stream.new_slot) ours_since_xid_ = 0;
+  stream_has_looked_ = false;
 }
 
 void CatalogWatch::remember(std::string_view seen, bool unused, const Known& known) {
   CatalogState stored = CatalogState::decode(seen);
+  gaps_.adopt(stored.gaps);
   Coverage& coverage = state_.coverage;
   // A reconnect brings the same checkpoint again. It must not replace a coverage that began since,
   // which after a failover can be at a lower LSN.
@@ -81,8 +85,6 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
     good_.reset();  // Another relay held the slot, and has dealt with the changes of its time.
   }
   if (!good_) state_ = {stored.identity, stored.checkpoint, coverage};
-  is_current_ = stream_.confirmed <= known.flushed &&
-                !(stored.checkpoint && has_trace(stored.checkpoint->traces, TraceKind::doubt));
   is_stored_ = known.is_stored;
   // Before the first look this repeats what an earlier process has noted, so that a crash keeps it.
   encode();
@@ -103,6 +105,7 @@ CatalogQuestion CatalogWatch::question() const {
   question.resume_log = !good_ || log_may_be_stale_;
   question.asks_for_slot = !good_ && !stream_.new_slot;
   question.asks_for_rows = !rule_.has_patterns() && state_.identity.empty();
+  question.suspects = suspects_;
   for (std::size_t i = 0; good_ && i < good_->tables.size(); ++i) {
     question.known_oids.push_back(good_->tables[i].oid.empty() ? "0" : good_->tables[i].oid);
   }
@@ -128,24 +131,20 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   trace_members(seen);
   unrelayed_ = mark_unrelayed(seen, rules_);
   const bool fresh = !good_ && (stream_.new_slot || unused_);
-  if (ours_since_xid_ == 0 || !good_) {
-    ours_since_xid_ = seen.next_xid;
-    began_empty_ = fresh && !rule_.has_patterns() &&
-                   std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows);
-    empty_at_ = began_empty_ ? seen.lsn : Lsn();
+  if (!good_ || (stream_.new_slot && !stream_has_looked_)) {
+    const bool is_empty = fresh && !rule_.has_patterns() &&
+                          std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows);
+    empty_at_ = is_empty ? seen.lsn : Lsn();
   }
   Floor floor;
   Findings found = look(seen, floor);
   std::vector<TableDoubt> doubts = doubts_of(found, seen, floor);
-  if (const auto stop = std::ranges::find_if(found, stops_at_once); stop != found.end()) {
-    // A publication that is gone concerns no table of a pattern that has no match.
-    if (doubts.empty()) doubts.push_back(doubt_of(*stop, {}, seen, floor));
-    std::vector<SettledDoubt> settled;
-    settled.reserve(doubts.size());
-    for (TableDoubt& doubt : doubts) settled.push_back({std::move(doubt)});
-    return report_on(CatalogReport::Kind::drift, settled, verifiable_);
-  }
-  open(std::move(doubts));
+  const auto stop = std::ranges::find_if(found, stops_at_once);
+  if (stop == found.end() && needs_more_facts(doubts)) return {CatalogReport::Kind::repeat};
+  // A publication that is gone concerns no table of a pattern that has no match.
+  if (stop != found.end() && doubts.empty()) doubts.push_back(doubt_of(*stop, {}, seen, floor));
+  for (Gap& gap : possible_gaps(doubts)) gaps_.open(std::move(gap));
+  if (stop != found.end()) return report_on(CatalogReport::Kind::drift, doubts, verifiable_);
   const bool continues = !state_.identity.empty() && !fresh;
   const std::vector<std::string> left_out = tables_to_leave_out(state_, seen);
   state_.coverage = coverage_after_look(state_, seen, rules_,
@@ -156,9 +155,29 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   for (const std::string& oid : left_out) {
     if (continues) keep_rows(oid);
   }
-  std::erase_if(found, [](const CatalogFinding& each) { return each.weight != Weight::harmless; });
+  for (const TableDoubt& doubt : doubts) keep_rows(doubt.oid);
+  doubts_.insert(doubts_.end(), doubts.begin(), doubts.end());
+  std::erase_if(found, [&doubts](const CatalogFinding& each) {
+    return each.weight != Weight::harmless && (!doubts.empty() || each.evidence == Evidence::faint);
+  });
   if (found.empty()) return {};
+  for (CatalogFinding& each : found) {
+    if (each.weight != Weight::harmless) each.what += " (no row was missed: none was written)";
+  }
   return {CatalogReport::Kind::changed, findings_text(found)};
+}
+
+bool CatalogWatch::needs_more_facts(const std::vector<TableDoubt>& doubts) {
+  const std::size_t asked = suspects_.size();
+  for (const TableDoubt& doubt : doubts) {
+    if (!doubt.oid.empty() && std::ranges::count(suspects_, doubt.oid) == 0) {
+      suspects_.push_back(doubt.oid);
+    }
+  }
+  if (suspects_.size() > asked && ++repeats_for_suspects_ <= kRepeatsForSuspectsMax) return true;
+  suspects_.clear();
+  repeats_for_suspects_ = 0;
+  return false;
 }
 
 void CatalogWatch::trace_members(CatalogFacts& seen) {
@@ -187,12 +206,25 @@ bool CatalogWatch::failed() {
 }
 
 bool CatalogWatch::probe_suffices() const {
-  return good_ && good_->settled && probes_since_look_ < kProbesPerLook && question().trusts_log();
+  if (!good_ || !good_->settled || checked_until_ < check_wanted_) return false;
+  const auto tables = static_cast<int>(good_->tables.size() + good_->matches.size());
+  const int probes = std::clamp(kProbesPerTable * tables, kProbesPerLookMin, kProbesPerLookMax);
+  return probes_since_look_ < probes && question().trusts_log();
+}
+
+Lsn CatalogWatch::checked_until(Lsn wanted) {
+  check_wanted_ = wanted;
+  return good_ ? checked_until_ : Lsn();
+}
+
+void CatalogWatch::passed(Lsn lsn) {
+  if (lsn >= members_unseen_until_) members_unseen_until_ = {};
+  if (lsn >= unconfirmed_.lsn) confirmed_ms_ = std::exchange(unconfirmed_, floor_).time_ms;
 }
 
 void CatalogWatch::unchanged(const CatalogFacts& probed) {
   ++probes_since_look_;
-  floor_ = {probed.lsn, probed.oldest_xid};
+  floor_ = {probed.lsn, probed.oldest_xid, probed.time_ms};
   if (state_.checkpoint) store(*state_.checkpoint);
 }
 
@@ -216,7 +248,7 @@ CatalogWatch::Floor CatalogWatch::floor_of(const CatalogFacts& seen) const {
     return slot;
   }
   return {std::min(slot.lsn, state_.checkpoint->lsn),
-          std::min(slot.xid, state_.checkpoint->xid, xid_precedes)};
+          std::min(slot.xid, state_.checkpoint->xid, xid_precedes), state_.checkpoint->time_ms};
 }
 
 bool CatalogWatch::matters(const RecordedGap& gap) const {
@@ -265,7 +297,7 @@ Findings CatalogWatch::find_recorded(const CatalogFacts& seen, Floor& floor) con
             doubt_about(table, gap.column.empty() ? Evidence::window : Evidence::certain,
                         "outbox table " + quote_table_name(table.name) + ": " + gap.what);
         // As without the trigger: a running relay stops, and the next start warns and goes on.
-        if (good_ && !joined && tables == &seen.tables) finding.weight = Weight::drift;
+        if (good_ && !gap.column.empty() && tables == &seen.tables) finding.weight = Weight::drift;
         if (joined && state_.relays(table.oid) && !table.leaves.empty()) {
           finding.members = table.attached;
           if (finding.members.empty()) finding.evidence = Evidence::elsewhere;
@@ -285,6 +317,7 @@ Findings CatalogWatch::look(const CatalogFacts& seen, Floor& floor) const {
   Findings found = infers ? infer(seen) : Findings();
   if (state_.checkpoint) {
     append(found, find_earlier_rows(*state_.checkpoint, seen, rules_, rule_changed(), recorded));
+    if (!infers) append(found, find_unrecorded_returns(*state_.checkpoint, seen, rules_));
   }
   floor = infers || !found.empty() ? floor_of(seen) : Floor{seen.lsn, seen.oldest_xid};
   append(found, find_recorded(seen, floor));
@@ -300,7 +333,9 @@ Findings CatalogWatch::look(const CatalogFacts& seen, Floor& floor) const {
 }
 
 void CatalogWatch::settle(CatalogFacts seen) {
-  floor_ = seen.settled ? Floor{seen.lsn, seen.oldest_xid} : floor_of(seen);
+  floor_ = seen.settled ? Floor{seen.lsn, seen.oldest_xid, seen.time_ms} : floor_of(seen);
+  checked_until_ = seen.settled || !good_ ? floor_.lsn : std::min(checked_until_, floor_.lsn);
+  stream_has_looked_ = true;
   if (state_.checkpoint && seen.checkpoint.bookmark.empty()) {
     seen.checkpoint.bookmark = state_.checkpoint->bookmark;
   }
@@ -321,35 +356,29 @@ void CatalogWatch::settle(CatalogFacts seen) {
 void CatalogWatch::store(CatalogCheckpoint checkpoint) {
   checkpoint.lsn = floor_.lsn;
   checkpoint.xid = floor_.xid;
+  // The clock alone must not renew the checkpoint of an idle server.
+  const bool is_idle = state_.checkpoint && state_.checkpoint->lsn == floor_.lsn;
+  checkpoint.time_ms = is_idle ? state_.checkpoint->time_ms : floor_.time_ms;
+  checkpoint.confirmed_ms = std::max(is_idle ? 0 : confirmed_ms_,
+                                     state_.checkpoint ? state_.checkpoint->confirmed_ms : 0);
   CatalogState next{state_.identity, std::move(checkpoint), state_.coverage};
   if (!good_ || !next.renews(state_) || ++checks_since_checkpoint_ >= kChecksPerCheckpoint) {
-    note_departures(next);
     state_ = std::move(next);
     checks_since_checkpoint_ = 0;
   }
   encode();
 }
 
-// The rows of a table that leaves are skipped, and it may come back without a trace. An older state
-// that is stored for a doubt must therefore not tell the next process that it never left.
-void CatalogWatch::note_departures(const CatalogState& next) {
-  if (doubted_states_.empty() || !state_.checkpoint) return;
-  for (const std::string& trace : state_.checkpoint->traces) {
-    const std::string oid = trace.substr(1);
-    if (static_cast<TraceKind>(trace.front()) != TraceKind::table || next.relays(oid)) continue;
-    for (const auto& each : doubted_states_) {
-      if (const auto state = each.lock(); state && state->checkpoint && state->relays(oid)) {
-        state->checkpoint->traces.insert(trace_of(TraceKind::unrelayed, oid));
-      }
-    }
-  }
+std::string_view CatalogWatch::seen() const {
+  if (encoded_revision_ != gaps_.revision()) encode();
+  return seen_;
 }
 
-void CatalogWatch::encode() {
-  while (!doubted_states_.empty() && doubted_states_.front().expired()) doubted_states_.pop_front();
-  CatalogState stored = doubted_states_.empty() ? state_ : *doubted_states_.front().lock();
-  stored.coverage = state_.coverage;
+void CatalogWatch::encode() const {
+  CatalogState stored = state_;
+  stored.gaps = gaps_.encode();
   seen_ = stored.encode();
+  encoded_revision_ = gaps_.revision();
 }
 
 // With one table, the whole coverage begins anew: it then tells later rows from the start.
@@ -379,24 +408,44 @@ void CatalogWatch::restart_coverage(Lsn since) {
   coverage.row_filters = row_filters;
 }
 
-/// `all_seen`: no check has found a member that is gone, or the event trigger has listed those.
-std::vector<std::string> CatalogWatch::members_in_span(const CatalogTable& table,
-                                                       bool all_seen) const {
-  std::vector<std::string> oids;
-  const auto add = [&oids](const std::vector<CatalogMember>& members) {
-    for (const CatalogMember& member : members) oids.push_back(std::to_string(member.oid));
+/// Whether a table that held rows of this outbox may have left it: a predecessor of the same name,
+/// a partition or a child.
+bool CatalogWatch::has_lost_table(const CatalogTable& table, const CatalogFacts& seen) const {
+  const auto has_left = [&table](const CatalogMember& member) {
+    return std::ranges::count(table.members, member.oid, &CatalogMember::oid) == 0;
   };
-  add(table.members);
-  if (!table.gaps.empty()) add(table.past_members);
-  if (!good_) {
-    if (!all_seen && !table.leaves.empty()) oids.emplace_back("0");
-    return oids;
+  if (!table.gaps.empty() && std::ranges::any_of(table.past_members, has_left)) return true;
+  if (good_) {
+    const auto has_lost = [&](const CatalogTable& before) {
+      return (before.oid == table.oid || before.name == table.name) &&
+             std::ranges::any_of(before.members, has_left);
+    };
+    return std::ranges::any_of(good_->tables, has_lost) ||
+           std::ranges::any_of(good_->matches, has_lost);
   }
-  for (const auto* tables : {&good_->tables, &good_->matches}) {
-    const auto before = std::ranges::find(*tables, table.oid, &CatalogTable::oid);
-    if (before != tables->end()) add(before->members);
+  if (is_recorded(seen) || stream_.new_slot || unused_) return false;
+  if (!state_.checkpoint) return !table.leaves.empty();
+  const Traces& old = state_.checkpoint->traces;
+  if (!old.contains(trace_of(TraceKind::table, table.oid))) {
+    return !rule_changed() && std::ranges::count(rule_.names(), table.name) > 0;
   }
-  return oids;
+  const std::string any_members = trace_of(TraceKind::members, table.oid + '.');
+  const auto before = old.lower_bound(any_members);
+  return before != old.end() && before->starts_with(any_members) && *before != members_trace(table);
+}
+
+/// By a TRUNCATE, which looks like VACUUM FULL, or by a crash while the table was unlogged. A crash
+/// ends the stream, and empties the event trigger's log.
+bool CatalogWatch::may_have_been_emptied(const CatalogTable& table,
+                                         const CatalogFacts& seen) const {
+  const Traces none;
+  const Traces& old = state_.checkpoint ? state_.checkpoint->traces : none;
+  if (!has_trace(table.traces, TraceKind::rewrite, old)) {
+    return has_trace(table.traces, TraceKind::later_file, old);
+  }
+  // A match that was not relayed may have been unlogged since before the last look.
+  return (!stream_has_looked_ && !is_recorded(seen)) ||
+         old.contains(trace_of(TraceKind::unrelayed, table.oid));
 }
 
 TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTable& table,
@@ -404,29 +453,24 @@ TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTa
   const Traces none;
   const Traces& old = state_.checkpoint ? state_.checkpoint->traces : none;
   TableDoubt doubt{finding, table.name, table.oid, {floor.lsn, floor.xid, seen.lsn, seen.next_xid}};
-  if (xid_precedes(table.created_xmin, seen.next_xid)) doubt.created_xid = table.created_xmin;
+  const Floor last_good = floor_of(seen);
+  if (!finding.older_rows && floor.lsn >= last_good.lsn) {
+    doubt.span.from_time = WallTime(std::chrono::milliseconds(last_good.time_ms));
+  }
+  doubt.span.until_time = WallTime(std::chrono::milliseconds(seen.moment.time_ms));
   doubt.is_listed = std::ranges::count(rule_.names(), table.name) > 0;
   doubt.is_rewritten = has_trace(table.traces, TraceKind::rewrite, old);
-  doubt.is_filtered = rules_.allow_row_filter && rules_.plugin == Plugin::pgoutput;
-  doubt.ours_since_xid = ours_since_xid_;
-  const bool is_new = state_.checkpoint && !old.contains(trace_of(TraceKind::table, table.oid));
-  const bool had_name =
-      good_ && std::ranges::count(good_->matches, table.name, &CatalogTable::name);
-  doubt.may_hold_copies =
-      is_new && !began_empty_ && ((doubt.is_listed && !rule_changed()) || had_name);
-  doubt.may_be_successor = doubt.is_listed || had_name || !good_;
-  doubt.is_recorded = !table.gaps.empty();
-  const bool all_seen = is_new || is_recorded(seen) || old.contains(members_trace(table)) ||
-                        stream_.new_slot || unused_;
-  if (finding.members.empty()) doubt.members = members_in_span(table, all_seen);
-  const bool is_young = doubt.created_xid != 0 && !xid_precedes(doubt.created_xid, ours_since_xid_);
-  doubt.is_ours_alone =
-      finding.members.empty() && ((is_new && finding.older_rows && (good_ || is_current_)) ||
-                                  (doubt.is_listed ? began_empty_ : is_young));
+  // A row that was sent without one of its columns has a receipt all the same.
+  const bool lacks_column = finding.evidence == Evidence::certain && finding.repair.empty();
+  const bool is_renamed = table.oid.empty() && !table.moved_to.table.empty();
+  doubt.rows_may_be_gone =
+      !is_renamed && (table.oid.empty() || lacks_column || !table.bad_leaf.empty() ||
+                      finding.evidence == Evidence::elsewhere || has_lost_table(table, seen) ||
+                      may_have_been_emptied(table, seen));
   return doubt;
 }
 
-/// A finding that names no table concerns all. A table that is not relayed now is examined when it
+/// A finding that names no table concerns all. A table that is not relayed now is judged when it
 /// is again.
 std::vector<TableDoubt> CatalogWatch::doubts_of(const Findings& findings, const CatalogFacts& seen,
                                                 const Floor& floor) const {
@@ -438,23 +482,20 @@ std::vector<TableDoubt> CatalogWatch::doubts_of(const Findings& findings, const 
         const bool named = std::ranges::count(finding.tables, table.name) > 0;
         if ((named || (finding.tables.empty() && !table.oid.empty())) &&
             !seen.checkpoint.traces.contains(trace_of(TraceKind::unrelayed, table.oid))) {
+          // A table that has left may have taken hidden rows along, but not those of a newcomer.
+          const bool is_newcomer =
+              !finding.members.empty() ||
+              (finding.older_rows && state_.checkpoint &&
+               !state_.checkpoint->traces.contains(trace_of(TraceKind::table, table.oid)));
+          if (is_ruled_out(finding, table) && (is_newcomer || !has_lost_table(table, seen))) {
+            continue;
+          }
           doubts.push_back(doubt_of(finding, table, seen, floor));
         }
       }
     }
   }
   return doubts;
-}
-
-void CatalogWatch::open(std::vector<TableDoubt> doubts) {
-  if (doubts.empty()) return;
-  auto before = std::make_shared<CatalogState>(state_);
-  if (before->checkpoint) before->checkpoint->traces.insert(trace_of(TraceKind::doubt, "0"));
-  doubted_states_.emplace_back(before);
-  for (TableDoubt& doubt : doubts) {
-    doubt.state_before = before;
-    doubts_.push_back(std::move(doubt));
-  }
 }
 
 }  // namespace outrider

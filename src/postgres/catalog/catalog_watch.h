@@ -5,14 +5,12 @@
 // it. So the catalogue is looked at when the stream begins and every few seconds, and each look is
 // compared with the last good one. Where the event trigger has recorded all DDL in between, its log
 // decides instead, and a probe replaces the look while the log does not grow. A change that is
-// over raises doubts, which DoubtKeeper takes. Pure: StreamWatch asks the statement and hands in
+// over raises doubts, which become gaps. Pure: StreamWatch asks the statement and hands in
 // the rows. Thread: loop. Limits: docs/adr/0017-catalogue-watch.md.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
-#include <deque>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -37,7 +35,6 @@ class CatalogWatch {
     Lsn confirmed = {};     ///< By the slot, when the stream began.
     Lsn restart = {};       ///< The slot's restart_lsn then, if nobody has read from it yet.
     std::set<std::string> used_columns = {};  ///< Empty: not known, so any column may matter.
-    bool after_another = false;               ///< Another process has held the slot meanwhile.
   };
   void begin(const Stream& stream);
 
@@ -52,10 +49,11 @@ class CatalogWatch {
   void remember(std::string_view seen, bool unused, const Known& known);
   /// No checkpoint is ever stored, so its absence does not mean that the slot is young.
   void expect_no_checkpoints() { keeps_checkpoints_ = false; }
-  bool keeps_checkpoints() const { return keeps_checkpoints_; }
   const CatalogState& state() const { return state_; }
-  /// state(), encoded; but while a doubt is open, with the catalog as it was before.
-  std::string_view seen() const { return seen_; }
+  GapBook& gaps() { return gaps_; }
+  const GapBook& gaps() const { return gaps_; }
+  /// state() and gaps() in one text, so that a change is never stored without its gap.
+  std::string_view seen() const;
   void note_rows_after(std::string times, std::string columns = {});
   /// `anew`: another slot may have missed the present rows, so they leave the coverage.
   void note_other_slots(std::string noted, bool anew);
@@ -69,6 +67,7 @@ class CatalogWatch {
 
   std::string statement() const { return catalog_statement(question()); }
   CatalogReport take(const QueryResult& rows);
+  /// For the log. Their gaps are open already, and their tables' rows are kept.
   std::vector<TableDoubt> take_doubts() { return std::exchange(doubts_, {}); }
   /// The clean-up runs, and tells rows by this column.
   void clean_up_by(std::string time_column) { time_column_ = std::move(time_column); }
@@ -77,11 +76,7 @@ class CatalogWatch {
   /// Grows whenever the present rows of a table are taken out of the coverage.
   std::uint64_t tables_left_out() const { return tables_left_out_; }
   /// The slot is confirmed up to `lsn`.
-  void passed(Lsn lsn) {
-    if (lsn >= members_unseen_until_) members_unseen_until_ = {};
-  }
-  /// Some doubts have let go of their `state_before`.
-  void doubts_ended() { encode(); }
+  void passed(Lsn lsn);
   /// The statement failed. True: repeat it now, without the event trigger's log.
   bool failed();
   const std::string& probe() const { return probe_; }
@@ -95,11 +90,15 @@ class CatalogWatch {
   const Findings& unrelayed() const { return unrelayed_; }
   /// Where the catalogue was last seen good.
   std::optional<Lsn> last_good() const { return good_ ? std::optional(floor_.lsn) : std::nullopt; }
+  /// Likewise, but not by a probe, which misses DDL that skips the event trigger. While the result
+  /// is before `wanted`, every periodic check reads the catalog.
+  Lsn checked_until(Lsn wanted);
 
  private:
   struct Floor {
     Lsn lsn;
     std::uint32_t xid = 0;  ///< Rows of older transactions have all been written.
+    std::int64_t time_ms = 0;
   };
 
   CatalogQuestion question() const;
@@ -110,16 +109,16 @@ class CatalogWatch {
   Findings infer(const CatalogFacts& seen) const;
   Findings find_recorded(const CatalogFacts& seen, Floor& floor) const;
   Findings look(const CatalogFacts& seen, Floor& floor) const;
-  std::vector<std::string> members_in_span(const CatalogTable& table, bool all_seen) const;
+  bool has_lost_table(const CatalogTable& table, const CatalogFacts& seen) const;
+  bool may_have_been_emptied(const CatalogTable& table, const CatalogFacts& seen) const;
   TableDoubt doubt_of(const CatalogFinding& finding, const CatalogTable& table,
                       const CatalogFacts& seen, const Floor& floor) const;
   std::vector<TableDoubt> doubts_of(const Findings& findings, const CatalogFacts& seen,
                                     const Floor& floor) const;
-  void open(std::vector<TableDoubt> doubts);
+  bool needs_more_facts(const std::vector<TableDoubt>& doubts);
   void trace_members(CatalogFacts& seen);
-  void note_departures(const CatalogState& next);
   void restart_coverage(Lsn since);
-  void encode();
+  void encode() const;
   void settle(CatalogFacts seen);
   void store(CatalogCheckpoint checkpoint);
 
@@ -133,7 +132,9 @@ class CatalogWatch {
   std::optional<CatalogFacts> good_;
   Findings unrelayed_;
   CatalogState state_;  ///< Of good_; until there is one, from the process before.
-  std::string seen_;
+  GapBook gaps_;
+  mutable std::string seen_;
+  mutable std::uint64_t encoded_revision_ = 0;  ///< Of the gaps in seen_.
   std::string remembered_;  ///< The stored state that remember() was last given.
   bool unused_ = false;  ///< As told to remember().
   Lsn flushed_;          ///< Likewise.
@@ -150,12 +151,14 @@ class CatalogWatch {
   Lsn empty_at_;
   std::vector<TableDoubt> doubts_;
   Lsn members_unseen_until_;  ///< While valid, the state has a trace of kind `members_unseen`.
-  std::deque<std::weak_ptr<CatalogState>> doubted_states_;  ///< The oldest first.
-  bool is_stored_ = true;                                   ///< As told to remember().
-  bool is_current_ = false;   ///< No relay has read beyond the state that remember() was given.
-  bool began_empty_ = false;  ///< This process has read every row that the listed tables have had.
-  /// No other process has read the rows of this or a later transaction; zero until the next look.
-  std::uint32_t ours_since_xid_ = 0;
+  std::vector<std::string> suspects_;  ///< The next look asks for more facts of these tables.
+  int repeats_for_suspects_ = 0;
+  bool is_stored_ = true;          ///< As told to remember().
+  bool stream_has_looked_ = false;  ///< So the server has not crashed since the last good look.
+  Lsn checked_until_;
+  Lsn check_wanted_;
+  Floor unconfirmed_;  ///< An earlier floor_, which the slot has yet to pass.
+  std::int64_t confirmed_ms_ = 0;
   Floor floor_;  ///< Where the catalogue was last seen good and nobody was changing it.
 };
 

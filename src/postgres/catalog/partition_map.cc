@@ -87,6 +87,7 @@ Result<> PartitionMap::learn(const CatalogFacts& facts) {
   if (!members_unseen_until_.is_valid() && has_trace(now.traces, TraceKind::members_unseen)) {
     members_unseen_until_ = facts.lsn;
   }
+  has_trigger_ = has_trace(now.traces, TraceKind::trigger);
   inherits_ = inherits_ || has_trace(now.traces, TraceKind::children) ||
               has_trace(now.traces, TraceKind::children_gone);
   for (const auto& [key, member] : members_) {
@@ -258,13 +259,14 @@ Result<PartitionMap::Place> PartitionMap::place(const Relation& relation, Lsn ls
   return Place{was_skipped ? Kind::foreign : layout.otherwise, nullptr, changed};
 }
 
-Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn) {
+Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn,
+                                          bool stood_alone) {
   const auto member = members_.lower_bound({relation.name, 0});
   const bool was_member = member != members_.end() && member->first.first == relation.name;
-  const bool is_proven = lsn >= recorded_since_ || foreign_.contains(relation.name);
+  const bool is_proven = stood_alone || lsn >= recorded_since_ || foreign_.contains(relation.name);
   const bool is_namesake =
       std::ranges::count(rule_.scopes(), QualifiedName{"", relation.name.table}) > 0;
-  // It was no partition there. If it is a match under another name, that match will be examined.
+  // It was no partition there. If it is a match under another name, that match will be in doubt.
   const bool is_beside_match =
       lsn >= members_unseen_until_ && has_only_plain_matches(relation.name.schema);
   // Otherwise a member's rows come under the outbox table's own name or OID.

@@ -69,8 +69,12 @@ class PartitionMap {
   void passed(Lsn commit_lsn) { passed_ = std::max(passed_, commit_lsn); }
 
   /// Whether a row of an unknown table may be skipped. True: yes, but without proof, which is said
-  /// once for each table. `commit_lsn` names the transaction in the error.
-  Result<bool> check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn);
+  /// once for each table. `commit_lsn` names the transaction in the error. `stood_alone`: the
+  /// catalog shows that the table was no member then.
+  Result<bool> check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn,
+                              bool stood_alone = false);
+  /// Whether the event trigger is installed, which reports a table that is attached with rows.
+  bool has_trigger() const { return has_trigger_; }
 
  private:
   struct Member {
@@ -121,6 +125,7 @@ class PartitionMap {
   std::set<QualifiedName> told_;
   Lsn passed_;
   Lsn members_unseen_until_;  ///< Earlier rows may be from partitions of a table that is gone.
+  bool has_trigger_ = false;
   bool all_tables_ = false;          ///< wal2json sends every table.
   bool inherits_ = false;            ///< An outbox table has or had inheritance children.
   Lsn recorded_since_ = Lsn::max();  ///< From here on the event trigger has listed every member.

@@ -1,13 +1,13 @@
 // TableDoubt: the suspicion that rows of one outbox table, written in one span of time, never
-// reached the stream. CatalogWatch raises it, and TableExaminer settles it.
+// reached the stream. CatalogWatch raises it, and records it as a possible gap.
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "postgres/catalog/catalog_compare.h"
+#include "postgres/gaps/gap_book.h"
 
 namespace outrider {
 
@@ -17,6 +17,8 @@ struct DoubtSpan {
   std::uint32_t from_xid = 0;  ///< Rows of older transactions had all been written by then.
   Lsn until;
   std::uint32_t until_xid = 0;
+  WallTime from_time = {};  ///< By the server's clock; the epoch if it is unknown.
+  WallTime until_time = {};
 };
 
 struct TableDoubt {
@@ -24,32 +26,15 @@ struct TableDoubt {
   QualifiedName table;
   std::string oid;  ///< Empty if the table is gone.
   DoubtSpan span;
-  std::uint32_t created_xid = 0;  ///< Zero if the table is too old for a comparison of xids.
   bool is_listed = false;
   bool is_rewritten = false;
-  /// A row filter is allowed, so a row that the stream lacks may be no event.
-  bool is_filtered = false;
-  bool is_recorded = false;  ///< The event trigger has told where the span begins.
-  /// The table may have taken over the name of another.
-  bool may_be_successor = false;
-  /// It may also have taken over rows which this process never saw.
-  bool may_hold_copies = false;
-  /// The OIDs of the partitions and children that it had in the span; "0" for any that are unknown.
-  std::vector<std::string> members = {};
-  /// No other process can have read rows of this table from the slot.
-  bool is_ours_alone = false;
-  /// No other process can have read the rows of this or a later transaction.
-  std::uint32_t ours_since_xid = 0;
-  /// Is stored in the checkpoint while the doubt lasts, so that the next relay raises it again.
-  std::shared_ptr<const CatalogState> state_before = nullptr;
+  bool rows_may_be_gone = false;  ///< As in Gap.
 };
 
-enum class TableVerdict : std::uint8_t { whole, unknown, missing };
+/// Whether the facts of a table prove that the change in `finding` hid none of its rows.
+bool is_ruled_out(const CatalogFinding& finding, const CatalogTable& table);
 
-struct SettledDoubt {
-  TableDoubt doubt;
-  TableVerdict verdict = TableVerdict::unknown;
-  std::string why = {};
-};
+/// Returns one gap for each table in doubt, or one for all if they are too many to name.
+std::vector<Gap> possible_gaps(const std::vector<TableDoubt>& doubts);
 
 }  // namespace outrider

@@ -44,6 +44,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   std::optional<StoredPosition> loaded() const override { return use_.loaded.stored; }
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_catalog(std::string_view catalog, Now now) override;
+  bool persist_catalog() override { return durable().is_valid() && !use_.book.is_held(); }
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override { return use_.book.limit(); }
   bool settled_at(Lsn lsn) const override { return use_.book.settled_at(lsn); }

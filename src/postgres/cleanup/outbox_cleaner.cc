@@ -81,11 +81,10 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
   if (source != nullptr) {
     CatalogWatch* const catalog = &source->catalog_watch();
     slot = SlotCoverage{[catalog]() -> const Coverage& { return catalog->state().coverage; },
-                        [catalog] { return catalog->last_good().value_or(Lsn()); },
+                        std::bind_front(&CatalogWatch::checked_until, catalog),
                         std::bind_front(&CatalogWatch::note_rows_after, catalog),
                         [catalog](const std::string& oid) { return catalog->state().relays(oid); },
                         [source] { return source->server_run(); },
-                        std::bind_front(&WalSource::doubts, source),
                         std::bind_front(&CatalogWatch::tables_left_out, catalog),
                         [catalog] { return catalog->state().examined_since(); },
                         std::bind_front(&CatalogWatch::note_other_slots, catalog),
@@ -204,12 +203,10 @@ bool OutboxCleaner::coverage_changed() const {
   return slot_->coverage().since != covered_since_ || slot_->tables_left_out() != left_out_;
 }
 
-/// The verdict that ends a doubt can also change the coverage, so the two are asked together.
 bool OutboxCleaner::may_change(std::size_t table) const {
   const CleanupTable& wanted = facts_.tables[table];
   if (wanted.skipped) return false;
-  return !slot_ || (!coverage_changed() && !slot_->doubts(wanted.oid) &&
-                    (!wanted.is_match || slot_->relays(wanted.oid)));
+  return !slot_ || (!coverage_changed() && (!wanted.is_match || slot_->relays(wanted.oid)));
 }
 
 /// A statement also fails when its table has just been dropped. Unless the fault is `certain`, it
@@ -436,7 +433,7 @@ bool OutboxCleaner::keeps_the_present() const {
          (parse_timestamptz(kept.ahead_from).value_or(now) < now && is_far_ahead(kept.ahead_to));
 }
 
-/// Of tables that are no outboxes any more. If one becomes an outbox again, it is examined.
+/// Of tables that are no outboxes any more. If one becomes an outbox again, it is in doubt.
 void OutboxCleaner::forget_own_times() {
   if (mark_.covered.noted.own_times.empty()) return;
   std::set<std::string> present;
@@ -588,7 +585,7 @@ Result<> OutboxCleaner::on_wal_end(const QueryResult& rows, Now now) {
 }
 
 Result<> OutboxCleaner::await_mark(Now now) {
-  const bool reached = std::min(*confirmed_, slot_->covered_until()) >= mark_lsn_;
+  const bool reached = std::min(*confirmed_, slot_->covered_until(mark_lsn_)) >= mark_lsn_;
   if (!reached && now.mono - marked_at_ >= kMarkPatience) {
     standstill_ = relay_behind_obstacle(mark_lsn_);
   } else if (reached && standstill_ && trouble_.empty()) {
@@ -706,7 +703,7 @@ Result<> OutboxCleaner::next_table(Now now) {
     return fail(*facts_.missing);
   }
   const auto is_awaited = [this](const CleanupTable& table) {
-    return !table.is_match && slot_ && (slot_->doubts(table.oid) || coverage_changed());
+    return !table.is_match && slot_ && coverage_changed();
   };
   if (!held_ && std::ranges::none_of(facts_.tables, is_awaited)) counts_.round_ended = now.mono;
   trouble_.clear();

@@ -41,12 +41,11 @@ struct CleanupCounts {
 /// What the cleaner needs of WalSource and its CatalogWatch.
 struct SlotCoverage {
   std::function<const Coverage&()> coverage;
-  std::function<Lsn()> covered_until;
+  std::function<Lsn(Lsn wanted)> covered_until;
   std::function<void(std::string times, std::string columns)> note_rows_after;
   /// CatalogState::relays(), which is asked of a pattern's matches.
   std::function<bool(const std::string& oid)> relays = {};
   std::function<std::string_view()> server_run = [] { return std::string_view(); };
-  std::function<bool(const std::string& oid)> doubts = [](const std::string&) { return false; };
   std::function<std::uint64_t()> tables_left_out = [] { return std::uint64_t{0}; };
   std::function<std::int64_t()> examined_since = [] { return std::int64_t{0}; };
   std::function<void(std::string noted, bool anew)> note_other_slots = {};

@@ -4,8 +4,10 @@
 // ends when an operator accepts it, or when receipts prove it filled. Pure. Thread: loop.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "outrider/base/clock.h"
@@ -37,33 +39,58 @@ struct Gap {
   bool operator==(const Gap&) const = default;
 };
 
+const char* to_string(Gap::Kind kind);
+
+/// Returns a possible gap that covers both, with the number of the later one.
+Gap merged_gap(const Gap& earlier, const Gap& later);
+
 class GapBook {
  public:
-  const std::vector<Gap>& gaps() const { return gaps_; }
+  /// Possible gaps beyond this number are merged. Gaps of missing rows beyond it are stored as one
+  /// possible gap.
+  static constexpr std::size_t kGapsMax = 32;
+  static constexpr std::size_t kCauseBytesMax = 300;
 
-  /// Adds a gap, and gives it a number.
-  void open(Gap gap) {
-    gap.number = ++last_number_;
-    gaps_.push_back(std::move(gap));
-  }
+  /// In the order of their numbers.
+  const std::vector<Gap>& gaps() const { return gaps_; }
+  const Gap* find(std::int64_t number) const;
+
+  /// Adds a gap, and gives it a number. A possible gap takes in those of its table that it
+  /// overlaps. No number comes to stand for a wider gap, so nobody closes more than they have seen.
+  void open(Gap gap);
   /// Replaces the gap with this number, if it is still open.
-  void update(const Gap& gap) {
-    for (Gap& each : gaps_) {
-      if (each.number == gap.number) each = gap;
-    }
-  }
-  void close(std::int64_t number) {
-    std::erase_if(gaps_, [number](const Gap& gap) { return gap.number == number; });
-  }
+  void update(const Gap& gap);
+  void close(std::int64_t number);
+  /// Closes the gap for an operator, or leaves that to the reconciliation if rows are missing.
+  void accept(std::int64_t number);
 
   /// True while a reconciliation runs, which records and closes the accepted gaps of missing rows.
   void set_reconciled(bool on) { is_reconciled_ = on; }
   bool is_reconciled() const { return is_reconciled_; }
 
+  /// The text for the checkpoint; empty if there has never been a gap.
+  std::string encode() const;
+  /// Takes over the gaps of a loaded checkpoint, and keeps those that its writer cannot have known.
+  void adopt(std::string_view text);
+  /// Grows with every change.
+  std::uint64_t revision() const { return revision_; }
+  /// The last revision that a durable checkpoint holds.
+  std::uint64_t stored_revision() const { return stored_revision_; }
+  bool is_stored() const { return stored_revision_ == revision_; }
+  /// A checkpoint with the present text is durable.
+  void mark_stored();
+
  private:
+  void add(Gap gap);
+  void merge_surplus();
+
   std::vector<Gap> gaps_;
   std::int64_t last_number_ = 0;
   bool is_reconciled_ = false;
+  std::uint64_t revision_ = 0;
+  std::uint64_t stored_revision_ = 0;
+  std::string adopted_text_;
+  std::string stored_text_;
 };
 
 }  // namespace outrider

@@ -242,6 +242,7 @@ void take_publication(const QueryResult& rows, ServerFacts& facts) {
 // One row a column, so that no array text has to be parsed. pg_publication_tables would open and
 // lock every published table. As in pgoutput, a published schema overrides a table's row filter and
 // column list. A table that has just been dropped counts as published, as it has no rows to lose.
+// A publication of all tables has entries only for those that it leaves out (PostgreSQL 19).
 std::string published_tables_statement(int version_num, const std::string& publication,
                                        const std::vector<std::string>& oids) {
   const bool since_15 = version_num >= 150000;
@@ -261,7 +262,8 @@ std::string published_tables_statement(int version_num, const std::string& publi
       "LEFT JOIN pg_catalog.pg_class c ON c.oid = t.oid "
       "LEFT JOIN pg_catalog.pg_publication_rel r ON r.prrelid = t.oid AND r.prpubid = p.oid "
       "CROSS JOIN LATERAL (SELECT {by_schema} AS whole OFFSET 0) w "
-      "WHERE p.pubname = {name} AND (c.oid IS NULL OR w.whole OR r.oid IS NOT NULL)",
+      "WHERE p.pubname = {name} AND (c.oid IS NULL OR w.whole OR r.oid IS NOT NULL) "
+      "AND NOT (p.puballtables AND r.oid IS NOT NULL)",
       fmt::arg("jit", kWithoutJit),
       fmt::arg("filter", since_15 ? "NOT w.whole AND r.prqual IS NOT NULL" : "false"),
       fmt::arg("column", since_15 ? "pg_catalog.unnest(" + at_least_one + ")" : "NULL"),

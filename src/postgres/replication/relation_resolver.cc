@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/catalog/suspect_facts.h"
 #include "postgres/preflight/table_facts_query.h"
 
 namespace outrider {
@@ -37,8 +38,6 @@ Result<bool> RelationResolver::resolve(Change& change, Lsn lsn, Now now) {
     change = transaction_;
   } else if (refusal_) [[unlikely]] {
     return fail(*std::exchange(refusal_, std::nullopt));
-  } else if (const auto* event = std::get_if<Insert>(&change); event && row == Row::event) {
-    recent_.add(*event, transaction_.xid);
   }
   return true;
 }
@@ -103,19 +102,24 @@ void RelationResolver::drop_held() {
 }
 
 Result<bool> RelationResolver::resume(Change& change, Now now) {
-  if (needs_facts_) {
-    // The catalog query returns the table's current column definitions, which may be newer than the
-    // streamed row. Every pgoutput client has this limitation.
+  if (lookup_ != Lookup::none) {
     const std::optional<QueryResult> rows = watch_.take_lookup();
     if (!rows) return false;
-    needs_facts_ = false;
-    const Relation& relation = *std::get<Insert>(*held_).relation;
-    relation.facts = std::make_shared<TableFacts>(take_table_facts(relation, *rows));
+    if (std::exchange(lookup_, Lookup::none) == Lookup::stood_alone) {
+      stood_alone_ = !rows->rows.empty();
+    } else {
+      // The catalog query returns the table's current column definitions, which may be newer than
+      // the streamed row. Every pgoutput client has this limitation.
+      const Relation& relation = *std::get<Insert>(*held_).relation;
+      relation.facts = std::make_shared<TableFacts>(take_table_facts(relation, *rows));
+    }
   } else if (watch_.gate().waiting_since()) {
     return false;
   }
   change = *std::exchange(held_, std::nullopt);
-  return resolve(change, change_lsn_, now);
+  Result<bool> resolved = resolve(change, change_lsn_, now);
+  stood_alone_.reset();
+  return resolved;
 }
 
 Result<RelationResolver::Row> RelationResolver::resolve_insert(Insert& insert, Now now) {
@@ -129,7 +133,7 @@ Result<RelationResolver::Row> RelationResolver::resolve_insert(Insert& insert, N
     }
   }
   if (row == Row::event && router_ == RouterKind::debezium && insert.relation->facts == nullptr) {
-    needs_facts_ = true;
+    lookup_ = Lookup::table_facts;
     watch_.look_up(table_facts_sql(*insert.relation));
     return Row::waits;
   }
@@ -158,8 +162,16 @@ Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& re
   }
   if (!gate.admits(transaction_.xid, now.mono)) return Row::waits;
   if (place.kind != Kind::unknown) return place.kind == Kind::matched ? Row::event : Row::other;
-  OUTRIDER_TRY(const bool unproven,
-               partitions_.check_stranger(relation, change_lsn_, transaction_.commit_lsn));
+  const std::optional<bool> stood_alone = std::exchange(stood_alone_, std::nullopt);
+  Result<bool> checked = partitions_.check_stranger(relation, change_lsn_, transaction_.commit_lsn,
+                                                    stood_alone.value_or(false));
+  // A crash or a failover empties the trigger's log, and then the catalog has to tell.
+  if (!checked && !stood_alone && partitions_.has_trigger()) {
+    lookup_ = Lookup::stood_alone;
+    watch_.look_up(stood_alone_sql(relation.name, transaction_.xid, watch_.slot_name()));
+    return Row::waits;
+  }
+  OUTRIDER_TRY(const bool unproven, std::move(checked));
   if (unproven) {
     note_({LogLevel::warn,
            "rows of a table that looks like the outbox are not relayed",
@@ -167,7 +179,7 @@ Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& re
             {"lsn", transaction_.commit_lsn.to_string()},
             {"hint",
              "if they are events, also of a table that was taken out too early, let outbox.tables "
-             "cover it: the relay then examines it, and prints the command that sends them; if "
+             "cover it: the relay then opens a gap, and prints the command that sends them; if "
              "not, list it in source.foreign_tables"}}});
   }
   return Row::other;

@@ -17,7 +17,6 @@
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
 #include "postgres/catalog/partition_map.h"
-#include "postgres/catalog/recent_rows.h"
 #include "postgres/client/notes.h"
 #include "postgres/replication/stream_watch.h"
 #include "postgres/replication/unchecked_commits.h"
@@ -27,13 +26,8 @@ namespace outrider {
 class RelationResolver {
  public:
   RelationResolver(Plugin plugin, RouterKind router, PartitionMap& partitions, StreamWatch& watch,
-                   RecentRows& recent, const NoteSink& note)
-      : plugin_(plugin),
-        router_(router),
-        partitions_(partitions),
-        watch_(watch),
-        recent_(recent),
-        note_(note) {}
+                   const NoteSink& note)
+      : plugin_(plugin), router_(router), partitions_(partitions), watch_(watch), note_(note) {}
 
   /// Determines which outbox table, if any, the change at `lsn` belongs to. Returns false if the
   /// change is held back until a catalog query answers.
@@ -57,7 +51,7 @@ class RelationResolver {
 
   bool holding() const { return held_.has_value(); }
   /// Returns whether the held change no longer waits for a catalog query. Requires holding().
-  bool can_resume() const { return !needs_facts_ && !watch_.gate().waiting_since(); }
+  bool can_resume() const { return lookup_ == Lookup::none && !watch_.gate().waiting_since(); }
   bool in_transaction() const { return in_transaction_; }
   /// Whether the last error concerns only a table, so that the connection is still usable.
   bool take_table_fault() { return std::exchange(table_fault_, false); }
@@ -66,6 +60,7 @@ class RelationResolver {
 
  private:
   enum class Row : std::uint8_t { waits, event, other };
+  enum class Lookup : std::uint8_t { none, table_facts, stood_alone };
 
   bool resolve_begin(const Begin& begin, Now now);
   Change resolve_commit(const Commit& commit);
@@ -77,7 +72,6 @@ class RelationResolver {
   const RouterKind router_;
   PartitionMap& partitions_;
   StreamWatch& watch_;
-  RecentRows& recent_;
   const NoteSink& note_;
 
   Begin transaction_;  ///< The transaction being received.
@@ -89,8 +83,9 @@ class RelationResolver {
   Lsn change_lsn_;
   std::optional<Change> held_;
   std::optional<Error> refusal_;  ///< The decoding error to return in place of the held change.
-  /// True if the held change awaits a catalog query about its table.
-  bool needs_facts_ = false;
+  /// The catalog query about its table that the held change awaits.
+  Lookup lookup_ = Lookup::none;
+  std::optional<bool> stood_alone_;  ///< That query's answer, while the change is resolved again.
   bool table_fault_ = false;
 };
 

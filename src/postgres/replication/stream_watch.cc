@@ -15,6 +15,9 @@ namespace {
 /// A look takes time in proportion to the outbox tables, of which there may be thousands.
 constexpr std::chrono::seconds kLookTimeout{60};
 
+/// How long a stop for a harmful change waits for the checkpoint that has its gap.
+constexpr std::chrono::seconds kDriftStoreTimeout{3};
+
 /// Commits without events are confirmed at most this much later under wal2json.
 constexpr std::chrono::seconds kUncheckedCommitsPause{1};
 
@@ -56,6 +59,10 @@ void StreamWatch::end() {
 }
 
 Result<> StreamWatch::drive(Now now) {
+  if (stream_.drift) {
+    if (catalog_.gaps().is_stored() || now.mono >= stream_.drift_due) return fail(*stream_.drift);
+    return {};
+  }
   if (control_.closed()) {
     if (now.mono < control_.retry_at()) {
       return {};
@@ -71,7 +78,7 @@ Result<> StreamWatch::drive(Now now) {
     return on_control_lost(polled.error(), now);
   }
   OUTRIDER_TRY(control_.dispatch(now));
-  return control_.idle() ? ask(now) : Result<>();
+  return control_.idle() && !stream_.drift ? ask(now) : Result<>();
 }
 
 Result<> StreamWatch::on_control_back(Now now) {
@@ -141,7 +148,7 @@ Result<> StreamWatch::probe(bool periodic, Now now) {
 Result<> StreamWatch::look(Now now) {
   stream_.must_look = false;
   gate_.looking(now.mono);
-  const auto on_answer = [this](const Answer& answer, Now) { return on_catalog(answer); };
+  const auto on_answer = [this](const Answer& answer, Now at) { return on_catalog(answer, at); };
   return submit(catalog_.statement(), now, on_answer, kLookTimeout);
 }
 
@@ -227,7 +234,7 @@ void StreamWatch::watch_catalog() {
 }
 
 // A look that fails leaves the rest as it is: the bounds of the next report are the wider for it.
-Result<> StreamWatch::on_catalog(const Answer& answer) {
+Result<> StreamWatch::on_catalog(const Answer& answer, Now now) {
   if (answer.error && catalog_.failed()) {
     stream_.must_look = true;
     return {};
@@ -246,7 +253,13 @@ Result<> StreamWatch::on_catalog(const Answer& answer) {
     stream_.must_look = true;
     return {};
   }
-  OUTRIDER_TRY(tell_report(report, note_));
+  if (Result<> told = tell_report(report, note_); !told) {
+    // The repair may leave no trace, so the next relay has to find the gap in the checkpoint.
+    stream_.drift = std::move(told).error();
+    stream_.drift_due = now.mono + kDriftStoreTimeout;
+    stream_.awaits_first_look = true;
+    return {};
+  }
   if (const std::optional<CatalogFacts>& facts = catalog_.facts()) {
     on_look();
     OUTRIDER_TRY(partitions_.learn(*facts));
@@ -403,6 +416,7 @@ Error StreamWatch::check_hold_up() const {
 }
 
 std::optional<MonoTime> StreamWatch::deadline() const {
+  if (stream_.drift) return catalog_.gaps().is_stored() ? MonoTime{} : stream_.drift_due;
   if (!control_.idle()) {
     return control_.deadline();
   }

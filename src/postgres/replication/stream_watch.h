@@ -67,6 +67,7 @@ class StreamWatch {
   /// Until then the stream waits, or a relay that stops at its first look could have confirmed a
   /// gap without storing where that began.
   bool awaits_first_look() const { return stream_.awaits_first_look; }
+  const std::string& slot_name() const { return source_.slot; }
   CatalogGate& gate() { return gate_; }
   const CatalogGate& gate() const { return gate_; }
 
@@ -81,6 +82,9 @@ class StreamWatch {
 
   /// The timeline that the server writes, when last asked; 0: not known, or it is a standby.
   std::uint32_t timeline() const { return stream_.timeline; }
+
+  /// Why the stream is about to end, if a change hides rows.
+  const Trouble& drift() const { return stream_.drift; }
 
   std::optional<MonoTime> deadline() const;
   std::uint64_t reconnects() const { return reconnects_; }
@@ -100,6 +104,8 @@ class StreamWatch {
     bool probed_last = false;
     Asked last_asked = Asked::other;
     bool awaits_first_look = false;
+    Trouble drift;  ///< Ends the stream once its gap is stored, or at `drift_due`.
+    MonoTime drift_due{};
     bool must_look = false;  ///< A probe has found a change.
     std::optional<std::string> lookup;
     std::optional<QueryResult> lookup_rows;
@@ -129,7 +135,7 @@ class StreamWatch {
   void take_walsender(WalsenderState state, Now now);
   bool works_in_silence(MonoTime now) const;
   Result<> on_state_refused(const ServerError& refusal, Now now);
-  Result<> on_catalog(const Answer& answer);
+  Result<> on_catalog(const Answer& answer, Now now);
   Result<> leave(Error error, Now now);
   void release_waiting_commits(Now now);
   Result<> ask(Now now);

@@ -58,7 +58,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       claim_(libpq_connector(loop, source_connection(settings_.source, dsn, "outrider_reconnect")),
              settings_.source.slot, settings_.note),
       catalog_(settings_.source, settings_.outbox, settings_.route.sink),
-      doubts_(loop, settings_, dsn, catalog_),
+      slot_gaps_(catalog_.gaps(), !settings_.outbox.messages.prefixes.empty()),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
                   settings_.note),
       partitions_(std::move(partitions)),
@@ -67,10 +67,11 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
   watch_.near_matches = &near_matches_;
   watch_.on_look = [this] {
     problems_.update(catalog_, settings_);
-    doubts_.on_look();
+    tell_doubts(catalog_.take_doubts(), capabilities_of(settings_.route.sink).verifiable,
+                settings_.note);
   };
   watch_.notice = [this, selection = selection_digest(settings_.outbox)] {
-    const bool is_sure = catalog_.facts() && doubts_.empty() && catalog_.unrelayed().empty();
+    const bool is_sure = catalog_.facts() && !watch_.drift() && catalog_.unrelayed().empty();
     return is_sure ? std::optional(SlotNotice{catalog_.whole_since(), selection}) : std::nullopt;
   };
 }
@@ -97,11 +98,12 @@ void WalSource::disconnect() {
   replication_.close();
   control_.close();
   watch_.end();
-  doubts_.interrupt();
+  slot_gaps_.stream_ended();
   slot_watch_.lost();
 }
 
 tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
+  if (watch_.drift()) error = *watch_.drift();
   // The server may have failed at a row that will never be committed.
   if (open_transaction_failed(error)) {
     suspend_streaming("server error " + error.code + " while the transaction was open", now);
@@ -168,7 +170,10 @@ Result<> WalSource::drive(Now now) {
 
 Result<> WalSource::drive_opening(Now now) {
   OUTRIDER_TRY(opener_->drive(now));
-  if (opener_->slot().waited) claim_.release();
+  if (opener_->slot().waited) {
+    claim_.release();
+    knows_gaps_ = false;
+  }
   if (!in_phase(SlotOpener::Phase::started)) {
     return {};
   }
@@ -185,11 +190,12 @@ Result<> WalSource::drive_opening(Now now) {
   }
   catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
                   plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn,
-                  plan.used_columns, slot_.waited});
+                  plan.used_columns});
+  slot_gaps_.stream_started(now.wall + plan.clock_ahead);
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
   stream_.emplace(settings_, slot_, replication_, *decoder_, watch_,
                   RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_,
-                                   doubts_.recent_rows(), settings_.note),
+                                   settings_.note),
                   partitions_.rule(), claim_, progress_, now);
   stream_->set_reading(reading_);
   settings_.note({LogLevel::info,
@@ -203,8 +209,7 @@ Result<> WalSource::drive_opening(Now now) {
 
 Result<> WalSource::drive_streaming(Now now) {
   OUTRIDER_TRY(stream_->drive(now));
-  const bool ends_soon = bound_.lsn || bound_.time;
-  OUTRIDER_TRY(ends_soon ? doubts_.give_up() : doubts_.drive(stream_->confirmed(), now));
+  catalog_.passed(stream_->confirmed());
   if (progress(now.mono).work_ahead) stream_->ask_position(now);
   // A stream from a standby outlives its promotion.
   if (watch_.timeline() > slot_.identity.timeline) {
@@ -324,6 +329,8 @@ void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
       stored ? stored->catalog : std::string_view(), !stored && !slot_.decoded,
       {std::max(told_flushed_lsn_, stored ? stored->point.lsn : Lsn()),
        std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn()), stored.has_value()});
+  slot_gaps_.stream_joined(stored);
+  knows_gaps_ = true;
   watch_.watch_catalog();
 }
 
@@ -349,8 +356,6 @@ Result<> WalSource::send_status(const StandbyStatus& status, Now now) {
 
 void WalSource::finish() {
   OUTRIDER_CHECK(state() == SourceState::streaming, "only a stream can be finished");
-  // Without a checkpoint the next relay cannot raise the doubts again. None of them stops this one.
-  if (!catalog_.keeps_checkpoints()) (void)doubts_.give_up();
   stream_->finish();
 }
 
@@ -365,7 +370,7 @@ bool WalSource::has_buffered() const { return stream_ && stream_->has_buffered()
 
 std::optional<MonoTime> WalSource::deadline() const {
   if (stream_) {
-    return earliest(earliest(stream_->deadline(), doubts_.deadline()), claim_.deadline());
+    return earliest(stream_->deadline(), claim_.deadline());
   }
   return opener_ ? earliest(opener_->deadline(), claim_.deadline()) : std::nullopt;
 }

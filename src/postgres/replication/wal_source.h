@@ -18,11 +18,11 @@
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
 #include "postgres/catalog/catalog_watch.h"
-#include "postgres/catalog/doubt_keeper.h"
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
+#include "postgres/gaps/slot_gaps.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/slot_claim.h"
 #include "postgres/replication/slot_opener.h"
@@ -77,10 +77,13 @@ class WalSource final : public SlotSource {
   /// What is known of the outbox tables, which the clean-up reads and adds to.
   CatalogWatch& catalog_watch() { return catalog_; }
   const CatalogWatch& catalog_watch() const { return catalog_; }
-  GapBook& gaps() { return gaps_; }
-  const GapBook& gaps() const { return gaps_; }
-  /// Whether the table with this OID is being examined for missing rows.
-  bool doubts(const std::string& oid) const { return doubts_.doubts(oid); }
+  GapBook& gaps() { return catalog_.gaps(); }
+  const GapBook& gaps() const { return catalog_.gaps(); }
+  /// Whether gaps() is up to date: the checkpoint was read, and no other relay had the slot since.
+  bool knows_gaps() const { return knows_gaps_; }
+  void note_gap(const Error& warning) override { slot_gaps_.note(warning); }
+  bool has_unstored_gaps() const override { return !gaps().is_stored(); }
+  void gaps_stored() override { gaps().mark_stored(); }
   /// No row is read from the stream, and none is known to be covered, before the first look.
   bool awaits_first_look() const { return watch_.awaits_first_look(); }
   Lsn wal_end() const override { return latest().server_wal_end; }
@@ -172,9 +175,8 @@ class WalSource final : public SlotSource {
   SqlRunner control_;
   ReplicationStream replication_;
   SlotClaim claim_;
-  GapBook gaps_;
   CatalogWatch catalog_;
-  DoubtKeeper doubts_;
+  SlotGaps slot_gaps_;
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;
@@ -190,6 +192,7 @@ class WalSource final : public SlotSource {
   RepeatedError repeated_;
   Lsn replay_from_ = Lsn::max();
   Lsn told_flushed_lsn_;  ///< Highest ever, over all connections.
+  bool knows_gaps_ = false;
   bool reading_ = true;
   bool returning_ = false;  ///< The next close() is part of a planned reconnect.
   std::uint64_t opens_ = 0;

@@ -73,6 +73,9 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   ResumePoint written(const ResumePoint& point) const override;
   Result<> join(std::optional<StoredPosition>& stored, StreamStart& start, Lsn flushed) override;
   std::string_view catalog() const override { return inner_.catalog(); }
+  void note_gap(const Error& warning) override { inner_.note_gap(warning); }
+  bool has_unstored_gaps() const override { return inner_.has_unstored_gaps(); }
+  void gaps_stored() override { inner_.gaps_stored(); }
   SourceTraits traits() const override {
     return {.replays = true, .begins_anew = anew_, .gives_older_rows = stage_ == Stage::rows};
   }

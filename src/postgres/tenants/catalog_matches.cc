@@ -33,6 +33,11 @@ bool is_covered_from_birth(const CatalogFacts& seen, const CatalogTable& table,
           !xid_precedes(table.created_xmin, table.schema_member_xmin));
 }
 
+std::string membership_trace(const CatalogTable& table) {
+  return trace_of(TraceKind::membership,
+                  table.schema_member_oid.empty() ? table.member_oid : table.schema_member_oid);
+}
+
 /// Returns the OIDs of all partitions and inheritance children.
 std::set<std::string> members_of_outboxes(const CatalogFacts& seen) {
   std::set<std::string> oids;
@@ -53,6 +58,7 @@ Findings mark_unrelayed(CatalogFacts& seen, const CatalogRules& rules) {
   const std::set<std::string> members = members_of_outboxes(seen);
   for (const CatalogTable& table : seen.matches) {
     if (table.oid.empty() || (table.is_partition && members.contains(table.oid))) continue;
+    seen.checkpoint.traces.insert(membership_trace(table));
     if (auto flaw = find_flaw(seen, table, rules)) {
       if (table.is_partition) flaw->repair = "add its partitioned table to outbox.tables";
       seen.checkpoint.traces.insert(trace_of(TraceKind::unrelayed, table.oid));
@@ -91,6 +97,24 @@ Findings find_match_changes(const std::optional<CatalogFacts>& good,
   return found;
 }
 
+Findings find_unrecorded_returns(const CatalogCheckpoint& before, const CatalogFacts& seen,
+                                 const CatalogRules& rules) {
+  Findings found;
+  // The checkpoints of releases up to 0.3.0 list no memberships.
+  if (rules.plugin != Plugin::pgoutput || !has_trace(before.traces, TraceKind::membership)) {
+    return found;
+  }
+  for (const CatalogTable& table : seen.matches) {
+    if (!table.has_new_entries && is_relayed(before, table) &&
+        !before.traces.contains(membership_trace(table))) {
+      found.push_back(doubt_about(table, CatalogFinding::Evidence::window,
+                                  "outbox table " + quote_table_name(table.name) +
+                                      " was published anew, and the event trigger did not fire"));
+    }
+  }
+  return found;
+}
+
 Findings find_earlier_rows(const CatalogCheckpoint& before, const CatalogFacts& seen,
                            const CatalogRules& rules, bool rule_changed, bool recorded) {
   Findings found;
@@ -99,8 +123,8 @@ Findings find_earlier_rows(const CatalogCheckpoint& before, const CatalogFacts& 
       if (is_relayed(before, table) || !is_relayed(seen.checkpoint, table)) continue;
       const bool is_match = tables == &seen.matches;
       const bool is_covered = is_covered_from_birth(seen, table, rules);
-      const bool is_usual = !is_match || (is_newborn(before, table) &&
-                                          (is_covered || table.member_xmin == table.created_xmin));
+      const bool is_usual =
+          !is_match || (is_newborn(before, table) && (is_covered || !table.member_oid.empty()));
       const bool was_out = rule_changed || has(before, TraceKind::unrelayed, table);
       // find_drift() and find_remade() judge a listed table that was not published at its birth.
       const bool is_judged = !is_match && table.member_xmin != table.type_xmin;

@@ -28,4 +28,9 @@ Findings find_match_changes(const std::optional<CatalogFacts>& good,
 Findings find_earlier_rows(const CatalogCheckpoint& before, const CatalogFacts& seen,
                            const CatalogRules& rules, bool rule_changed, bool recorded);
 
+/// Finds the matches that left the publication and came back although the event trigger's log seems
+/// complete. The log itself compares only those matches with the catalog that it has seen change.
+Findings find_unrecorded_returns(const CatalogCheckpoint& before, const CatalogFacts& seen,
+                                 const CatalogRules& rules);
+
 }  // namespace outrider

@@ -7,7 +7,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.plugins import wal2json_in_full
-from support.rigs.log_messages import GAP_FOUND
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.polled import POLLING, PolledRig
 from support.rigs.relay import EXIT_FATAL, binary, environment
 from support.rigs.rig import merged
@@ -308,7 +308,7 @@ def test_old_partitions_go_as_a_whole(rig, method, plugin):
     r.insert("today")
     r.expect(["fourth-day", "third-day", "a-day-that-nobody-made", "today"])
     log = r.relay.log_text()
-    assert "no rows are cleaned up" not in log and GAP_FOUND not in log
+    assert "no rows are cleaned up" not in log and GAP_POSSIBLE not in log
 
 
 # Polling -----------------------------------------------------------------------------------------

@@ -75,13 +75,13 @@ INFERENCES = {
         "test_progress.py::test_another_program_holds_the_slot",
     ],
     "a lock on one table holds up all": [
-        "test_examined_tables.py::test_a_lock_on_one_new_table_holds_up_no_other",
+        "test_doubted_tables.py::test_a_lock_on_one_new_table_holds_up_no_other",
     ],
     "a bulk job delays events without a word": [
         "test_progress.py::test_a_bulk_job_under_wal2json_is_logged_as_a_delay",
     ],
     "rows from before ALTER PUBLICATION are skipped without a word": [
-        "test_examined_tables.py::"
+        "test_doubted_tables.py::"
         "test_rows_from_before_alter_publication_are_an_alarm_and_hold_back_no_other_table",
     ],
     "nothing names a table that nearly matches": [
@@ -91,7 +91,7 @@ INFERENCES = {
         "test_foresight.py::test_doctor_warns_of_an_outbox_that_is_partitioned_by_its_mark",
     ],
     "harmless migrations raise an alarm": [
-        "test_examined_tables.py::test_harmless_migrations_raise_nothing_and_are_cleaned_up",
+        "test_doubted_tables.py::test_harmless_migrations_raise_nothing_and_are_cleaned_up",
     ],
     "a lagging standby's promotion is a false gap": [
         "test_lagging_standby.py::test_a_lost_checkpoint_is_no_gap",

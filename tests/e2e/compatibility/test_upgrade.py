@@ -10,7 +10,7 @@ from support.downloads import released
 from support.rigs.changing_outbox import PLAIN, ChangingOutbox
 from support.rigs.control import obeyed, socket_in
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
-from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.neighbours import outrider
 from support.rigs.positions import (
     SPLITTING,
@@ -250,10 +250,7 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
         init(r, binary(), role=r.slot)
         assert trigger_check(r)["verdict"] == "pass"
 
-    # The role of that release may not read the table, so the relay cannot see the hidden row.
-    blind = released.SECOND in later_release and not init_again
-    alarm = GAP_POSSIBLE if blind else GAP_FOUND
-    r.start().relay.wait_for_log(alarm, 60)
+    r.start().relay.wait_for_log(GAP_POSSIBLE, 60)
     last = r.write("last")
     r.wait_confirmed(60)
     assert r.relay.stop() == EXIT_OK

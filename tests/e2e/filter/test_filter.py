@@ -142,7 +142,7 @@ def test_a_row_without_its_type_column_is_a_dead_letter(init_rig):
     assert r.relay.metric("outbox_events_filtered_total") == 0
 
 
-def test_a_filtered_row_is_not_missing_when_its_table_is_examined(victim_postgres, victim_kafka):
+def test_a_filtered_row_is_not_missing_when_its_table_joins(victim_postgres, victim_kafka):
     over = {**FILTER, "cleanup": {"other_slots": [], "other_types": ["made"]}}
     rig = MigratingTenants(victim_postgres, victim_kafka, trigger=False, over=over)
     with contextlib.closing(rig) as r:

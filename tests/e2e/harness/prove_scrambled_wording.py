@@ -24,7 +24,7 @@ from support.proofs import say
 _TESTS = {
     "test_progress.py": [],
     "test_error_causes.py": [],
-    "test_examined_tables.py": [],
+    "test_doubted_tables.py": [],
     "test_passing_states.py": [],
     "test_fault_messages.py": [
         "broker_down",

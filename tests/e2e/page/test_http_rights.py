@@ -18,6 +18,7 @@ ACTIONS = {
     "dead-letters.show": {"number": 1},
     "dead-letters.retry": {"all": True},
     "dead-letters.discard": {"all": True},
+    "gaps.accept": {"all": True},
     "dead-letters.release": {"key": KEY},
     "pause": {},
     "resume": {},

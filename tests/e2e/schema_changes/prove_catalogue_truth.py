@@ -1,9 +1,10 @@
-"""31: rows that the catalogue kept from the stream: each case stops loudly, the bounds hold them all.
+"""31: rows that the catalogue kept from the stream: each case is loud, the bounds hold them all.
 
 While rows are inserted without a pause, the outbox table is taken out of the publication and put
 back (between two looks, and for longer), swapped for another one, given a row filter, and, under
-wal2json, renamed. Each row's place in the WAL is noted around its insert. The relay must stop with
-69, name what changed and give bounds in which every row that did not arrive lies; with what it
+wal2json, renamed. Each row's place in the WAL is noted around its insert. The relay must open a
+gap, and stop with 69 if the change is still in force. It must
+name what changed and give bounds in which every row that did not arrive lies; with what it
 prints the table is put back and the rows are sent again, until nothing is missing.
 """
 
@@ -16,7 +17,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
-from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE, PIPELINE_STOPS
+from support.rigs.log_messages import GAP_POSSIBLE, PIPELINE_STOPS
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly, wait_caught_up
@@ -85,7 +86,7 @@ class _Case:
     plugin = "pgoutput"
     title = ""
     other_name = None
-    #: The stop itself has both bounds, because all was well again when the relay looked.
+    #: The relay goes on and names both bounds, because all was well again when the relay looked.
     bounded = False
 
     def __init__(self, kafka, cluster, interval_ms):
@@ -113,26 +114,18 @@ class _Case:
             wait_until(self._look_is_stored, 60, "the first look to be stored", 0.3)
             time.sleep(6 * self._interval_ms / 1_000)
             self.change()
-            changed_at = time.monotonic()
-            assert relay.wait(timeout_s=30) == EXIT_FATAL, relay.log_text()[-3000:]
-            seconds = time.monotonic() - changed_at
-            time.sleep(0.5)
-            stop = self._line(PIPELINE_STOPS)
-            say(f"{self.title}: exit {EXIT_FATAL} within {seconds:.1f} s: {stop['error']}")
-            say(f"{' ' * len(self.title)}  {stop['hint']}")
-            bounds = self._put_back(stop)
-            relay.start()
-            if not self.bounded:
-                # Without the trigger, a new process may not know which rows the last one sent.
-                gap = wait_until(lambda: self._line(GAP_FOUND) or self._line(GAP_POSSIBLE), 20,
-                                 "the gap report")
-                say(f"{self.title}: at the next start: {gap['what']}; {gap['rows']}")
-                bounds.append(_number(re.findall(_LSN, gap["rows"])[1]))
+            stop = None if self.bounded else self._stop_and_put_back()
+            gap = wait_until(lambda: self._line(GAP_POSSIBLE), 20, "the gap report")
+            say(f"{self.title}: {gap['what']}; {gap['rows']}")
+            assert relay.metric("outbox_gaps") == 1
+            bounds = [_number(lsn) for lsn in re.findall(_LSN, gap["rows"])]
+            if stop:
+                bounds[0] = _number(re.findall(_LSN, stop["error"])[0])
             time.sleep(1)
             writer.end()
             wait_caught_up(self._cluster, "outrider", relay=relay)
             self._check(writer.rows, bounds)
-            self._send_again(stop["hint"], writer.rows)
+            self._send_again((stop or gap)["hint"], writer.rows)
             stop_cleanly(relay)
 
     def _look_is_stored(self):
@@ -145,15 +138,18 @@ class _Case:
         found = [line for line in lines if line["message"].startswith(message)]
         return found[-1] if found else None
 
-    def _put_back(self, stop):
-        """Run the printed repair, if one is needed; returns the bounds the stop gave."""
-        bounds = [_number(lsn) for lsn in re.findall(_LSN, stop["error"])]
-        repair = re.match(r"put it back: (.*); start the relay, then ", stop["hint"])
-        assert bool(repair) != self.bounded
-        if self.bounded:
-            return bounds
-        self._cluster.query(repair.group(1))
-        return bounds[:1]
+    def _stop_and_put_back(self):
+        """Run the repair that the stop prints, and start again; returns the stop's line."""
+        changed_at = time.monotonic()
+        assert self._relay.wait(timeout_s=30) == EXIT_FATAL, self._relay.log_text()[-3000:]
+        seconds = time.monotonic() - changed_at
+        time.sleep(0.5)
+        stop = self._line(PIPELINE_STOPS)
+        say(f"{self.title}: exit {EXIT_FATAL} within {seconds:.1f} s: {stop['error']}")
+        say(f"{' ' * len(self.title)}  {stop['hint']}")
+        self._cluster.query(re.match(r"put it back: (.*); start the relay, then ", stop["hint"])[1])
+        self._relay.start()
+        return stop
 
     def _arrived(self):
         return {record.header("id").decode()

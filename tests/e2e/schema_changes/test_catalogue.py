@@ -8,7 +8,7 @@ import time
 import pytest
 
 from support.cleanup import TIME_SCALE, wait_until
-from support.rigs.log_messages import CATALOGUE_CHANGED, GAP_FOUND, GAP_POSSIBLE
+from support.rigs.log_messages import CATALOGUE_CHANGED, GAP_POSSIBLE
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
@@ -37,6 +37,16 @@ def stopped_for(relay, *words):
     return stop
 
 
+def doubted(relay, *words):
+    """The relay goes on with an open gap. Returns its warning."""
+    relay.wait_for_log(GAP_POSSIBLE)
+    warning = [line for line in relay.log_text().splitlines() if GAP_POSSIBLE in line][-1]
+    for word in words:
+        assert word in warning, warning
+    assert relay.metric("outbox_gaps") == 1
+    return warning
+
+
 def looked(r):
     """At least one look at the catalogue has been taken since."""
     with open(r.cluster.log_path, "rb") as log:
@@ -56,7 +66,7 @@ def looked(r):
 
 
 def test_table_taken_out_of_the_publication_and_added_again_is_not_passed_over(rig):
-    """Both bounds are named, and the next start says it again until the slot has passed it."""
+    """Both bounds are named, and the next start still has the gap."""
     r = rig(over=FAST).start()
     r.insert("1")
     r.expect([1])
@@ -68,11 +78,12 @@ def test_table_taken_out_of_the_publication_and_added_again_is_not_passed_over(r
     r.sql(f"BEGIN; ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     r.insert("lost")
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT")
-    stop = stopped_for(r.relay, "taken out of publication", "and before", "DELETE FROM public.outbox")
+    stop = doubted(r.relay, "taken out of publication", "and before", "DELETE FROM public.outbox")
     lower, upper = re.search(r"after (\S+) and before (\S+) may", stop).groups()
     assert r.sql("SELECT %s::pg_lsn < %s::pg_lsn", (lower, upper)) == [(True,)]
+    assert r.relay.stop() == 0
     r.relay.start()
-    r.relay.wait_for_log(GAP_FOUND)
+    assert r.relay.metric("outbox_gaps") == 1
     older.close()
     r.insert("2")
     r.expect([1, 2])
@@ -96,11 +107,9 @@ def test_dropped_membership_stops_and_the_next_start_is_refused_until_it_is_back
     ("ALTER PUBLICATION {slot} SET (publish = 'update')", "does not publish inserts"),
     ("DROP PUBLICATION {slot}", "does not exist any more"),
     (SWAP, "is not in publication"),
-    (SWAP + LOST + "COMMIT; BEGIN; ALTER PUBLICATION {slot} ADD TABLE outbox",
-     "replaced by another table"),
     ("ALTER TABLE outbox RENAME TO events", "(public.outbox -> public.events)"),
     ("DROP TABLE outbox", "does not exist any more"),
-], ids=["filter", "columns", "publish", "publication", "swap", "late", "rename", "drop"])
+], ids=["filter", "columns", "publish", "publication", "swap", "rename", "drop"])
 def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
     r = rig(over=FAST).start()
     looked(r)
@@ -112,15 +121,28 @@ def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
     ("ALTER TABLE outbox RENAME TO events", "(public.outbox -> public.events)"),
     ("CREATE SCHEMA attic; ALTER TABLE outbox SET SCHEMA attic", "-> attic.outbox"),
     ("ALTER TABLE outbox SET UNLOGGED", "became unlogged"),
-    ("ALTER TABLE outbox RENAME TO events; INSERT INTO events (payload) VALUES ('lost');"
-     "ALTER TABLE events RENAME TO outbox", "had another name"),
-], ids=["rename", "schema", "unlogged", "back"])
+], ids=["rename", "schema", "unlogged"])
 def test_outbox_table_renamed_or_unlogged_under_wal2json_is_loud(rig, statement, words):
     """The plugin goes by the name, and an unlogged table is not in the WAL."""
     r = rig(plugin="wal2json", over=FAST).start()
     looked(r)
     r.sql("BEGIN; " + statement + "; COMMIT")
     stopped_for(r.relay, words)
+
+
+@pytest.mark.parametrize("plugin, statement, words", [
+    ("pgoutput", SWAP + LOST + "COMMIT; BEGIN; ALTER PUBLICATION {slot} ADD TABLE outbox",
+     "replaced by another table"),
+    ("wal2json", "ALTER TABLE outbox RENAME TO events; INSERT INTO events (payload) VALUES ('lost');"
+                 "ALTER TABLE events RENAME TO outbox", "had another name"),
+], ids=["late", "back"])
+def test_a_change_that_hid_rows_and_is_over_opens_a_gap(rig, plugin, statement, words):
+    r = rig(plugin=plugin, over=FAST).start()
+    looked(r)
+    r.relay.freeze()
+    r.sql("BEGIN; " + statement.format(slot=r.slot) + "; COMMIT")
+    r.relay.thaw()
+    doubted(r.relay, words, "may never arrive")
 
 
 def test_a_table_that_stood_in_under_pgoutput_is_not_ruled_out(rig):
@@ -187,7 +209,7 @@ def test_drift_while_the_stream_was_away_is_found_at_the_reconnect(rig):
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     r.insert("lost")
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox")
-    stopped_for(r.relay, "taken out of publication")
+    doubted(r.relay, "taken out of publication")
 
 
 def test_refusal_at_a_reconnect_names_the_last_good_position(rig):
@@ -235,7 +257,7 @@ def test_no_false_alarm_over_restarts_or_ordinary_changes(rig, plugin):
         r.relay.start()
     r.expect(range(4))
     looked(r)
-    assert GAP_FOUND not in r.relay.log_text()
+    assert GAP_POSSIBLE not in r.relay.log_text()
 
 
 def test_no_false_alarm_because_another_slot_lags(rig):
@@ -253,7 +275,7 @@ def test_no_false_alarm_because_another_slot_lags(rig):
             looked(r)
             r.wait_confirmed()
             assert r.relay.stop() == 0
-        assert GAP_FOUND not in r.relay.log_text()
+        assert GAP_POSSIBLE not in r.relay.log_text()
     finally:
         r.sql("SELECT pg_drop_replication_slot('laggard')")
 
@@ -268,7 +290,7 @@ def test_membership_made_anew_while_stopped_is_reported_at_the_start(rig):
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox")
     place = r.sql("SELECT pg_current_wal_flush_lsn()::text")[0][0]
     r.relay.start()
-    r.relay.wait_for_log(GAP_FOUND)
+    r.relay.wait_for_log(GAP_POSSIBLE)
     text = r.relay.log_text()
     assert "was added to publication" in text
     lower, upper = re.search(r"after (\S+) and before (\S+) may", text).groups()
@@ -292,26 +314,24 @@ def test_a_harmless_change_does_not_cover_one_that_hid_rows(rig, plugin, stateme
     r = rig(plugin=plugin, over=FAST).start()
     looked(r)
     r.sql(statements.format(slot=r.slot))
-    r.relay.wait_for_log(GAP_FOUND)
+    r.relay.wait_for_log(GAP_POSSIBLE)
 
 
-@pytest.mark.parametrize("members, statements, warning", [
-    ("ALL TABLES", "ALTER TABLE outbox SET UNLOGGED;" + LOST + "ALTER TABLE outbox SET LOGGED",
-     GAP_POSSIBLE),
+@pytest.mark.parametrize("members, statements", [
+    ("ALL TABLES", "ALTER TABLE outbox SET UNLOGGED;" + LOST + "ALTER TABLE outbox SET LOGGED"),
     ("TABLES IN SCHEMA public", "ALTER PUBLICATION {slot} DROP TABLES IN SCHEMA public;" + LOST +
-                                "ALTER PUBLICATION {slot} ADD TABLES IN SCHEMA public", GAP_FOUND),
+                                "ALTER PUBLICATION {slot} ADD TABLES IN SCHEMA public"),
 ], ids=["unlogged", "schema"])
-def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, members, statements,
-                                                                         warning):
+def test_a_change_while_stopped_is_reported_under_a_wide_publication_too(rig, members, statements):
     r = rig(over=FAST)
     r.sql(f"CREATE PUBLICATION {r.slot} FOR {members} WITH (publish = 'insert')")
     r.start()
     r.insert("1")
     r.wait_confirmed()
-    assert r.relay.stop() == 0 and GAP_FOUND not in r.relay.log_text()
+    assert r.relay.stop() == 0 and GAP_POSSIBLE not in r.relay.log_text()
     r.sql(statements.format(slot=r.slot))
     r.relay.start()
-    r.relay.wait_for_log(warning)
+    r.relay.wait_for_log(GAP_POSSIBLE)
 
 
 # How to do it right (docs/guides/schema-changes.md, "Safe migrations") ------------------------
@@ -334,7 +354,7 @@ def test_swap_in_one_transaction_loses_nothing_and_stops_nothing(rig, plugin):
     r.relay.start()
     looked(r)
     if plugin == "pgoutput":
-        assert GAP_FOUND not in r.relay.log_text()
+        assert GAP_POSSIBLE not in r.relay.log_text()
 
 
 def test_membership_changed_in_one_transaction_while_stopped_loses_nothing(rig):

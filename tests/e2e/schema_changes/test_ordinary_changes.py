@@ -7,7 +7,7 @@ import pytest
 from support.cleanup import free_port, wait_until
 from support.clients.pg_repack import repack
 from support.rigs.changing_outbox import CREATE_PUBLICATION, PARTITIONED, PLAIN
-from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.rigs.shipped_sql import run_file
@@ -46,11 +46,11 @@ def checked(r):
     return r
 
 
-def assert_all_arrive(r, *earlier):
+def assert_all_arrive(r, *earlier, may_doubt=False):
     r.write("last")
     checked(r).wait_confirmed(60)
     assert r.arrived() == [*earlier, "last"]
-    assert GAP_FOUND not in r.relay.log_text()
+    assert may_doubt or GAP_POSSIBLE not in r.relay.log_text()
 
 
 def create_slot(r, name, plugin):
@@ -69,8 +69,7 @@ def test_pg_repack_of_a_partition(outbox, plugin, members, trigger):
     r = outbox(PARTITIONED, trigger, plugin=plugin, members=members)
     checked(r.start()).write("first")
     repack(r.cluster, r.dbname, "--table", "app.child")
-    assert_all_arrive(r, "first")
-    assert not trigger or r.gaps() == []
+    assert_all_arrive(r, "first", may_doubt=not trigger)
 
 
 def test_a_copy_named_as_pg_squeeze_names_it_is_no_partition(outbox):
@@ -94,8 +93,7 @@ def test_an_atomic_migration_does_not_stop_the_relay(outbox, migration, trigger)
     r = checked(outbox(trigger=trigger).start())
     r.write("first")
     r.sql(migration.format(slot=r.slot))
-    assert_all_arrive(r, "first")
-    assert not trigger or r.gaps() == []
+    assert_all_arrive(r, "first", may_doubt=not trigger)
 
 
 def test_a_swap_for_a_table_that_was_published_beforehand(outbox):
@@ -116,8 +114,7 @@ def test_another_owner_and_back_without_the_trigger(outbox, plugin):
     wait_until(lambda: stored_position(r).get("catalog"), 60, "a stored checkpoint")
     assert r.relay.stop() == 0
     r.sql("ALTER TABLE outbox OWNER TO postgres")
-    assert_all_arrive(r.start())
-    assert plugin == "wal2json" or r.gaps() == []
+    assert_all_arrive(r.start(), may_doubt=plugin == "wal2json")
 
 
 @PLUGINS
@@ -182,7 +179,7 @@ def test_rows_hidden_before_the_very_first_start_are_reported(outbox, plugin, hi
     r.sql(hide.format(slot=r.slot))
     row = r.write("hidden", table)
     r.sql(undo.format(slot=r.slot))
-    r.start().relay.wait_for_log(GAP_FOUND)
+    r.start().relay.wait_for_log(GAP_POSSIBLE)
     assert any(gap.covers(row) for gap in r.gaps())
 
 
@@ -236,7 +233,7 @@ def test_a_reconnect_waits_for_a_missing_table_and_then_accounts_for_its_rows(ou
     if trigger:
         assert_all_arrive(r, "meanwhile")
     else:
-        assert r.relay.wait() == EXIT_FATAL
+        r.relay.wait_for_log(GAP_POSSIBLE)
         assert any(gap.covers(row) for gap in r.gaps())
 
 
@@ -301,21 +298,13 @@ def test_no_statement_is_offered_for_the_rows_of_an_attached_table(outbox, trigg
 @pytest.mark.parametrize(
     "removal", [f"DROP TABLE outbox; {PLAIN}", "TRUNCATE outbox"], ids=["drop", "truncate"]
 )
-def test_a_table_that_is_emptied_under_its_examination_does_not_pass_for_whole(outbox, removal):
-    """The examination takes its snapshot, and then waits for the migration's lock."""
+@pytest.mark.parametrize("committed", [False, True], ids=["open", "committed"])
+def test_a_table_that_is_emptied_meanwhile_does_not_pass_for_whole(outbox, removal, committed):
     r = checked(outbox(trigger=True, members="ALL TABLES").start())
     r.relay.freeze()
     r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'truncate')")
     r.write("hidden")
     r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'insert')")
-    r.sql(f"BEGIN; {removal}")
+    r.sql(removal if committed else f"BEGIN; {removal}")
     r.relay.thaw()
-    waiting = (
-        "SELECT FROM pg_stat_activity WHERE datname = %s AND wait_event_type = 'Lock'"
-        " AND application_name = 'outrider_examine'"
-    )
-    wait_until(lambda: r.cluster.observe(waiting, (r.dbname,)), 30, "the examination", 0.005)
-    r.sql("COMMIT")
-    verdicts = (GAP_POSSIBLE, "no row was missed")
-    wait_until(lambda: any(each in r.relay.log_text() for each in verdicts), 60, "the verdict")
-    assert GAP_POSSIBLE in r.relay.log_text()
+    r.relay.wait_for_log(GAP_POSSIBLE)

@@ -3,7 +3,7 @@
 import pytest
 
 from support.rigs.changing_outbox import PARTITIONED
-from support.rigs.log_messages import GAP_FOUND
+from support.rigs.log_messages import GAP_POSSIBLE
 
 TRIGGER = pytest.mark.parametrize("trigger", [False, True], ids=["bare", "trigger"])
 STAGING = (
@@ -34,7 +34,8 @@ def test_rows_arrive_after_the_table_got_its_name_back(outbox, trigger):
     r.expect(["renamed"])
     r.write("later")
     r.expect(["renamed", "later"])
-    assert GAP_FOUND not in r.relay.log_text()
+    # Without the trigger, another table may have had the name meanwhile.
+    assert not trigger or GAP_POSSIBLE not in r.relay.log_text()
 
 
 @TRIGGER

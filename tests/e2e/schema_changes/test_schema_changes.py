@@ -13,7 +13,7 @@ from support.rigs.changing_outbox import (
     PARTITIONED,
     PLAIN,
 )
-from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.polled import PolledRig
 from support.rigs.positions import store_position, stored_position
 from support.rigs.relay import EXIT_FATAL, binary, environment
@@ -327,7 +327,7 @@ def test_a_hidden_row_that_commits_after_the_repair_is_reported_and_kept(outbox)
     repair.close()
     r.start().wait_confirmed(60)
     r.sql("COMMIT")
-    r.relay.wait_for_log(GAP_FOUND)
+    r.relay.wait_for_log(GAP_POSSIBLE)
     r.wait_cleaned()
     assert r.left() == {"hidden"} and r.arrived() == []
     assert any(gap.covers(row) for gap in r.gaps())
@@ -353,7 +353,7 @@ def test_a_gap_is_reported_although_a_relay_passed_it_before_storing_its_first_l
     # This is what a kill within the first second leaves.
     first.pop("catalog", None)
     store_position(r, first)
-    r.start().relay.wait_for_log(GAP_FOUND)
+    r.start().relay.wait_for_log(GAP_POSSIBLE)
     assert any(gap.covers(row) for gap in r.gaps())
 
 
@@ -415,7 +415,7 @@ def test_ddl_that_cannot_be_recorded_succeeds_and_is_still_noticed(outbox, obsta
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT")
     other.close()
     r.sql("ALTER TABLE outbox OWNER TO pg_monitor")
-    r.start().relay.wait_for_log(GAP_FOUND)
+    r.start().relay.wait_for_log(GAP_POSSIBLE)
     assert any(gap.covers(row) for gap in r.gaps())
 
 

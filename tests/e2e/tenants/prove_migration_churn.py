@@ -1,8 +1,8 @@
-"""Migrations of tenants raise an alarm only for a table that lacks a row, and no unsent row goes.
+"""Each tenant that lacks a row after a migration has a gap, and no unsent row goes.
 
-A first run has harmless migrations only, of which at most a tenth may end as unknown. A second
-mixes in harmful ones. The clean-up has to empty every table that was not reported. SEED=N draws
-another run.
+A first run has harmless migrations only, and a second mixes in harmful ones. Without receipts a
+harmless one may open a possible gap only if the catalog cannot tell it from a harmful one. The
+clean-up has to empty every table that was not reported. SEED=N draws another run.
 """
 
 import contextlib
@@ -14,7 +14,8 @@ import time
 from support.cleanup import wait_until
 from support.proofs import PLUGINS, say
 from support.rigs.footprint import counting_cluster
-from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
+from support.rigs.open_gaps import open_gaps
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.migrating_tenants import (
     CHANGES,
     HARMFUL,
@@ -25,6 +26,20 @@ from support.rigs.migrating_tenants import (
 )
 from support.servers.kafka_broker import shared_broker
 
+#: Without the trigger's log these leave the same catalog as a migration that hides rows.
+_AMBIGUOUS = {
+    "pgoutput": {"publish next", "aside, empty", "publish again"},
+    "wal2json": {
+        "publish next",
+        "aside, empty",
+        "column type",
+        "volatile default",
+        "grant",
+        "owner",
+        "rename and back",
+    },
+}
+
 
 def prove(short):
     runs = itertools.product(PLUGINS, (True, False), (0, 30))
@@ -34,15 +49,22 @@ def prove(short):
             rig = MigratingTenants(cluster, kafka, plugin=plugin, trigger=trigger)
             with contextlib.closing(rig):
                 chance = random.Random(int(os.environ.get("SEED", "1")))
-                _churn(rig.start_cleaning(), chance, tenants, harmless, harmful)
+                done = _churn(rig.start_cleaning(), chance, tenants, harmless, harmful)
                 title = f"{plugin}, {'with' if trigger else 'without'} the trigger"
-                _judge(rig, f"{title}, {harmless} harmless and {harmful} harmful", harmless)
+                doubted = _judge(
+                    rig,
+                    f"{title}, {harmless} harmless and {harmful} harmful",
+                    done,
+                    _AMBIGUOUS[plugin],
+                )
+                assert not trigger or doubted <= harmless / 10
 
 
 def _churn(rig, chance, tenants, harmless, harmful):
     steps = [HARMLESS] * (harmless - tenants) + [HARMFUL] * harmful
     chance.shuffle(steps)
     harmed = set()
+    done = []
     for number, kinds in enumerate([SIGN_UPS] * tenants + steps):
         kind = chance.choice(list(CHANGES if kinds is HARMLESS else kinds))
         if kind in SIGN_UPS or kind in HARMFUL_SIGN_UPS:
@@ -53,16 +75,19 @@ def _churn(rig, chance, tenants, harmless, harmful):
         if kinds is HARMFUL:
             harmed.add(name)
         rig.migrate(kind, name, kinds)
+        done.append((name, kind))
         for name in chance.sample(rig.names, min(3, len(rig.names))):
             rig.write(name)
         time.sleep(chance.random() / 10)
+    return done
 
 
-def _judge(rig, title, harmless):
+def _judge(rig, title, done, ambiguous):
+    """Returns how many doubts were about tables that lack no row."""
     unsent = rig.unsent()
 
     def reported():
-        return rig.reported(GAP_FOUND) | rig.reported(GAP_POSSIBLE)
+        return rig.reported(GAP_POSSIBLE)
 
     def is_settled():
         assert rig.relay.running(), rig.relay.log_text()[-3000:]
@@ -70,18 +95,20 @@ def _judge(rig, title, harmless):
         return unsent.keys() <= reported() and not any(rig.left(name) for name in others)
 
     wait_until(is_settled, 90, "each table to be reported or emptied", 0.5)
-    # The clean-up leaves a table in doubt alone, so a last row of each shows that none is left.
+    # The clean-up deletes a last row of each only after a check that has seen every migration.
     for name in set(rig.names) - reported():
         rig.write(name)
     wait_until(is_settled, 90, "every doubt to be settled", 0.5)
-    false_alarms = rig.reported(GAP_FOUND) - unsent.keys()
-    unknown = [name for name in rig.reports(GAP_POSSIBLE) if name not in unsent]
+    excused = {name for name, kind in done if kind in ambiguous or kind in HARMFUL}
+    false_alarms = reported() - excused
+    doubted = [name for name in rig.reports(GAP_POSSIBLE) if name not in unsent]
     deleted = {name for name, rows in unsent.items() if not rows <= rig.left(name)}
     say(
-        f"{title}: {len(rig.written)} events; {len(unsent)} tables lack rows, of which"
-        f" {len(rig.reported(GAP_FOUND) & unsent.keys())} are an alarm and the others unknown;"
-        f" {len(false_alarms)} false alarms, {len(unknown)} harmless ones unknown,"
+        f"{title}: {len(rig.written)} events; {len(unsent)} tables lack rows;"
+        f" {len(doubted)} doubts about others, {len(false_alarms)} tables doubted without a reason;"
         f" {len(deleted)} tables lost an unsent row"
     )
-    assert not false_alarms and not deleted
-    assert len(unknown) <= harmless / 10
+    assert not false_alarms and not deleted, [each for each in done if each[0] in false_alarms]
+    tables = {gap["table"] for gap in open_gaps(rig.relay)}
+    assert "" in tables or {f"tenant_{name}.outbox" for name in unsent} <= tables
+    return len(doubted)

@@ -7,7 +7,6 @@ make the latter pass unnoticed.
 CATALOGUE_CHANGED = "the catalogue changed"
 DELAYED = "decoding a large transaction"
 FROZEN = "this process was frozen"
-GAP_FOUND = "rows may be missing"
 GAP_POSSIBLE = "cannot rule out missing rows"
 PIPELINE_STOPS = "pipeline stops"
 RELOAD_REFUSED = "refused as a whole"

@@ -145,6 +145,16 @@ class MigratingTenants(Tenants):
             holder.cursor().execute(f"BEGIN; LOCK TABLE tenant_{name}.outbox")
             yield
 
+    def wait_relayed(self, name):
+        """Until the checkpoint lists the tenant's table as relayed."""
+        ((oid,),) = self.sql(f"SELECT 'tenant_{name}.outbox'::regclass::oid")
+
+        def is_listed():
+            traces = stored_position(self)["catalog"].split(";")[1].split(",")
+            return f"t{oid}" in traces and f"u{oid}" not in traces
+
+        wait_until(is_listed, 30, "the table to be in the checkpoint")
+
     def left(self, name):
         return {payload for (payload,) in self.sql(f"SELECT payload FROM tenant_{name}.outbox")}
 

@@ -16,6 +16,7 @@ import zipfile
 import pytest
 
 from support import cleanup
+from support.downloads import postgres_19
 from support.downloads.fetch import fetched, from_maven
 from support.servers.postgres_cluster import PostgresCluster, find_binaries, unprivileged_user
 
@@ -55,6 +56,8 @@ def bin_dir(major):
 
 
 def _home(major):
+    if major == 19:
+        return postgres_19.home()
     artifact = f"{_ARTIFACT}:{VERSIONS[major]}"
     return str(fetched(f"postgres/{VERSIONS[major]}", artifact,
                        lambda folder: _unpack(from_maven(folder, artifact), folder)))

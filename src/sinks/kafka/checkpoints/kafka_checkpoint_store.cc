@@ -104,6 +104,12 @@ void KafkaCheckpointStore::note_catalog(std::string_view catalog, Now now) {
   if (catalog == catalog_) return;
   catalog_ = catalog;
   schedule_.hold();
+  client_.transactions().catalog_changed();
+}
+
+bool KafkaCheckpointStore::persist_catalog() {
+  if (client_.exactly_once()) return client_.transactions().persist_catalog();
+  return !config().witness || !schedule_.is_held();
 }
 
 void KafkaCheckpointStore::save(Lsn lsn, SaveMode mode, Now now) {
@@ -127,6 +133,7 @@ Lsn KafkaCheckpointStore::durable() const {
 bool KafkaCheckpointStore::settled_at(Lsn lsn) const {
   if (!client_.exactly_once() && config().witness) return schedule_.settled_at(lsn);
   if (client_.exactly_once() && client_.transactions().snapshot_end_waits()) return false;
+  if (client_.exactly_once() && client_.transactions().catalog_waits()) return false;
   return CheckpointStore::settled_at(lsn);
 }
 

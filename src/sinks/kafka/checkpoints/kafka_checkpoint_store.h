@@ -35,6 +35,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   std::optional<StoredPosition> loaded() const override { return session_.stored(); }
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_catalog(std::string_view catalog, Now now) override;
+  bool persist_catalog() override;
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override;
   bool settled_at(Lsn lsn) const override;

@@ -87,7 +87,7 @@ Result<std::optional<ResumePoint>> Transactions::due(MonoTime now) {
       // One whose first record the client refused was begun, and has none.
       if (plan_.empty()) {
         if (!reserve_due(now)) return std::nullopt;
-        point_ = reserve_point();
+        point_ = position_moved() ? reserve_point() : committed_;
         reserved_at_ = now;
         break;
       }
@@ -123,6 +123,7 @@ void Transactions::finish(MonoTime now) {
   finished_.insert(finished_.end(), sequences_.begin(), sequences_.end());
   sequences_.clear();
   committed_ = point_;
+  catalog_.committed = catalog_.written;
   plan_.clear();
   trouble_.clear();
   phase_ = Phase::idle;
@@ -140,8 +141,12 @@ bool Transactions::reserve_due(MonoTime now) const {
   return wants_position() && (!reserved_at_ || now - *reserved_at_ >= kReserveInterval);
 }
 
-// A snapshot ends at the LSN that all its checkpoints have, so its end is a change of its own.
 bool Transactions::wants_position() const {
+  return position_moved() || (wanted_.is_valid() && catalog_waits());
+}
+
+// A snapshot ends at the LSN that all its checkpoints have, so its end is a change of its own.
+bool Transactions::position_moved() const {
   return wanted_ > committed_.lsn || (wanted_ == committed_.lsn && snapshot_end_waits());
 }
 

@@ -52,10 +52,21 @@ class Transactions {
   /// Goes with what is reserved; a mark brings its own.
   void note_snapshot(const std::string& snapshot) { snapshot_ = snapshot; }
   void note_history(const HistoryMark& mark) { history_ = mark; }
+  /// The catalog state goes with the next position, unless persist_catalog() asks for one of its
+  /// own. That returns true once the state is committed.
+  void catalog_changed() { ++catalog_.noted; }
+  bool persist_catalog() {
+    catalog_.wanted = catalog_.noted;
+    return !catalog_waits();
+  }
+  bool catalog_waits() const { return catalog_.committed < catalog_.wanted; }
 
   /// The position to write now, if any; answer with position_written(), or be asked again.
   Result<std::optional<ResumePoint>> due(MonoTime now);
-  void position_written() { phase_ = Phase::flushing; }
+  void position_written() {
+    phase_ = Phase::flushing;
+    catalog_.written = catalog_.noted;
+  }
   void position_waits() { phase_ = Phase::ending; }
   /// Make a step of the commit if one is due and no report is waited for.
   Result<> commit(rd_kafka_t* client, bool waiting, MonoTime now);
@@ -79,7 +90,14 @@ class Transactions {
 
  private:
   enum class Phase : std::uint8_t { idle, filling, ending, flushing, committing };
+  struct CatalogVersions {
+    std::uint64_t noted = 0;
+    std::uint64_t wanted = 0;
+    std::uint64_t written = 0;
+    std::uint64_t committed = 0;
+  };
 
+  bool position_moved() const;
   bool wants_position() const;
   bool reserve_due(MonoTime now) const;
   ResumePoint reserve_point() const;
@@ -98,6 +116,7 @@ class Transactions {
   Lsn wanted_;
   std::string snapshot_;
   HistoryMark history_;
+  CatalogVersions catalog_;
   std::optional<MonoTime> reserved_at_;
   std::vector<std::uint64_t> sequences_;
   std::deque<std::uint64_t> finished_;

@@ -27,23 +27,14 @@ OutboxConfig outbox_config() {
   return outbox;
 }
 
-/// Takes a look, and settles its doubts as if each table with a window of hidden rows lacked some.
+/// Takes a look, again if its tables become suspects, and reports its doubts if it has any.
 CatalogReport take_and_settle(CatalogWatch& watch, const QueryResult& rows) {
-  using Evidence = CatalogFinding::Evidence;
-  const CatalogReport report = watch.take(rows);
-  Kind kind = Kind::doubt;
-  std::vector<SettledDoubt> settled;
-  for (TableDoubt& doubt : watch.take_doubts()) {
-    const CatalogFinding& finding = doubt.finding;
-    doubt.state_before.reset();
-    if (finding.evidence == Evidence::faint) continue;
-    if (finding.evidence == Evidence::window) kind = std::max(kind, Kind::gap);
-    if (finding.weight == CatalogFinding::Weight::drift) kind = Kind::drift;
-    watch.keep_rows(doubt.oid);
-    settled.push_back({doubt});
+  CatalogReport report = watch.take(rows);
+  if (watch.statement().find("NULL AS written_members") == std::string::npos) {
+    report = watch.take(rows);
   }
-  watch.doubts_ended();
-  return settled.empty() ? report : report_on(kind, settled, true);
+  const std::vector<TableDoubt> doubts = watch.take_doubts();
+  return doubts.empty() ? report : report_on(Kind::doubt, doubts, true);
 }
 
 class CatalogWatchTest : public ::testing::Test {
@@ -92,7 +83,7 @@ TEST_F(CatalogWatchTest, FindsATableThatWasOutAndBackBetweenTwoLooks) {
   row["member"] = "16502";
   row["member_xmin"] = "940";
   CatalogReport report = then(row);
-  EXPECT_EQ(report.kind, Kind::drift);
+  EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.what, HasSubstr("taken out of publication \"orders\" and added again "
                                      "(16501 -> 16502)"));
   EXPECT_THAT(report.rows, HasSubstr("after 0/1000 and before 0/2000 may never arrive"));
@@ -124,7 +115,7 @@ TEST_F(CatalogWatchTest, StopsForARowFilterAndPrintsTheTransactionThatTakesItAwa
                                      "ALTER PUBLICATION orders ADD TABLE public.outbox; COMMIT"));
 }
 
-TEST(CatalogWatchOfAFilteredTable, AcceptsTheFilterAndStopsWhenItIsReplaced) {
+TEST(CatalogWatchOfAFilteredTable, AcceptsTheFilterAndDoubtsItsReplacement) {
   SourceConfig source = source_config();
   source.allow_row_filter = true;
   CatalogWatch watch(source, outbox_config(), SinkKind::kafka);
@@ -133,7 +124,7 @@ TEST(CatalogWatchOfAFilteredTable, AcceptsTheFilterAndStopsWhenItIsReplaced) {
   row["has_filter"] = "t";
   EXPECT_EQ(watch.take(rows_of({row})).kind, Kind::nothing);
   row["member"] = "16502";
-  EXPECT_EQ(take_and_settle(watch, rows_of({row})).kind, Kind::drift);
+  EXPECT_EQ(take_and_settle(watch, rows_of({row})).kind, Kind::doubt);
 }
 
 TEST_F(CatalogWatchTest, ARowFilterDoesNotCountWhenTheSchemaIsPublished) {
@@ -145,7 +136,7 @@ TEST_F(CatalogWatchTest, ARowFilterDoesNotCountWhenTheSchemaIsPublished) {
   EXPECT_EQ(look(row).kind, Kind::nothing);
 }
 
-TEST_F(CatalogWatchTest, StopsForASwapWhoseNewTableJoinedLater) {
+TEST_F(CatalogWatchTest, DoubtsASwapWhoseNewTableJoinedLater) {
   Row row = healthy();
   row["oid"] = "16700";
   row["type_xmin"] = "940";
@@ -153,7 +144,7 @@ TEST_F(CatalogWatchTest, StopsForASwapWhoseNewTableJoinedLater) {
   row["member_xmin"] = "941";
   row["moved_table"] = "outbox_old";
   CatalogReport report = then(row);
-  EXPECT_EQ(report.kind, Kind::drift);
+  EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.what, HasSubstr("replaced by another table (16400 -> 16700)"));
   row["member"] = std::nullopt;
   EXPECT_THAT(look(row).what, HasSubstr("is not in publication"));
@@ -187,7 +178,7 @@ TEST_F(CatalogWatchTest, RenamedAwayAndBackLeavesATrace) {
     Row row = healthy();
     row["type_xmin"] = "940";
     CatalogReport report = then(row);
-    EXPECT_EQ(report.kind, plugin == Plugin::wal2json ? Kind::drift : Kind::doubt);
+    EXPECT_EQ(report.kind, Kind::doubt);
     EXPECT_THAT(report.what, HasSubstr("another name or schema for a while"));
   }
 }
@@ -234,7 +225,7 @@ TEST_F(CatalogWatchTest, AnotherOwnerMayCoverARenameOnlyUnderWal2json) {
     row["written_with_indexes"] = "t";
     EXPECT_EQ(look(row).kind, kind);
     row["type_xmin"] = row["schema_xmin"] = "942";  // SET SCHEMA writes the indexes too.
-    EXPECT_EQ(look(row).kind, plugin == Plugin::wal2json ? Kind::drift : Kind::doubt);
+    EXPECT_EQ(look(row).kind, Kind::doubt);
   }
 }
 
@@ -316,11 +307,11 @@ TEST_F(CatalogWatchTest, ReportsAPublicationThatWasDroppedAndMadeAgain) {
   row["publication"] = "17000";
   row["publication_xmin"] = "960";
   row["member_xmin"] = "961";
-  EXPECT_EQ(look(row).kind, Kind::drift);
+  EXPECT_EQ(look(row).kind, Kind::doubt);
   row["member"] = "17001";
   row["member_xmin"] = "960";
   row["column_list"] = "id, payload";
-  EXPECT_EQ(look(row).kind, Kind::drift);
+  EXPECT_EQ(look(row).kind, Kind::doubt);
 }
 
 TEST_F(CatalogWatchTest, DoubtsButGoesOnAfterAnAlterThatShowsNothing) {
@@ -337,7 +328,7 @@ TEST_F(CatalogWatchTest, RemembersAcrossStreams) {
   begin(Plugin::pgoutput);
   Row row = healthy();
   row["member"] = "16502";
-  EXPECT_EQ(look(row).kind, Kind::drift);
+  EXPECT_EQ(look(row).kind, Kind::doubt);
 }
 
 TEST_F(CatalogWatchTest, AFirstLookThatIsBadHasTheStreamsStartAsItsBound) {
@@ -356,7 +347,7 @@ TEST_F(CatalogWatchTest, WarnsAtTheStartOfAMembershipYoungerThanTheSlotsCatalogu
   row["catalog_xmin"] = "705";
   row["restart_lsn"] = "0/400";
   CatalogReport report = look(row);
-  EXPECT_EQ(report.kind, Kind::gap);
+  EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.what, HasSubstr("added to publication \"orders\" by transaction 710"));
   EXPECT_THAT(report.rows, HasSubstr("after 0/400 and before 0/1000"));
   EXPECT_THAT(report.hint, HasSubstr("age('705'::xid)"));
@@ -368,7 +359,7 @@ TEST_F(CatalogWatchTest, WarnsAtTheStartOfAMembershipYoungerThanTheSlotsCatalogu
 TEST_F(CatalogWatchTest, DoesNotWarnOfWhatTheProcessBeforeHasSeenGood) {
   Row row = healthy();
   row["catalog_xmin"] = "705";
-  EXPECT_EQ(look(row).kind, Kind::gap);
+  EXPECT_EQ(look(row).kind, Kind::doubt);
   const std::string seen(watch_.seen());
   EXPECT_FALSE(seen.empty());
 
@@ -382,7 +373,7 @@ TEST_F(CatalogWatchTest, DoesNotWarnOfWhatTheProcessBeforeHasSeenGood) {
   watch_.remember(seen, false, {});
   row["member"] = "16502";  // Out and back, while no relay ran.
   row["member_xmin"] = "720";
-  EXPECT_EQ(look(row).kind, Kind::gap);
+  EXPECT_EQ(look(row).kind, Kind::doubt);
   EXPECT_NE(watch_.seen(), seen);
 }
 
@@ -441,7 +432,7 @@ TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMay
       row["catalog_xmin"] = "600";
       row["other_slots"] = unused ? "f" : "t";
       row["member_xmin"] = added_later ? "720" : "710";
-      EXPECT_EQ(look(row).kind, added_later ? Kind::gap : Kind::nothing);
+      EXPECT_EQ(look(row).kind, added_later ? Kind::doubt : Kind::nothing);
     }
   }
 }
@@ -473,7 +464,7 @@ TEST_F(CatalogWatchTest, WarnsAtTheStartOfATableNamedSinceUnderWal2json) {
   row["catalog_xmin"] = "700";
   row["created_xmin"] = "650";
   CatalogReport report = look(row);
-  EXPECT_EQ(report.kind, Kind::gap);
+  EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.what, HasSubstr("was renamed, moved"));
 }
 
@@ -493,7 +484,7 @@ TEST_F(CatalogWatchTest, ComparesTransactionsAsTheServerDoes) {
   begin(Plugin::pgoutput);
   row["next_xid"] = "4294967310";
   row["member_xmin"] = "4";
-  EXPECT_EQ(look(row).kind, Kind::gap);
+  EXPECT_EQ(look(row).kind, Kind::doubt);
 }
 
 TEST_F(CatalogWatchTest, TakesANumberFromTheFutureForAnOldOne) {
@@ -532,7 +523,7 @@ TEST_F(CatalogWatchTest, AGapThatTheSlotHasPassedBeginsAtTheStoredCheckpoint) {
   row["catalog_xmin"] = row["oldest_xid"] = row["next_xid"] = "960";
   row["member_xmin"] = "940";
   const CatalogReport report = look(row);
-  EXPECT_EQ(report.kind, Kind::gap);
+  EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.rows, HasSubstr("after 0/1000 and before 0/3000"));
   EXPECT_THAT(report.hint, HasSubstr("age(xmin) <= age('900'::xid)"));
 }
@@ -571,7 +562,7 @@ TEST_F(CatalogWatchTest, TrustsTheEventTriggerOnlyWhileItsLogIsUnbroken) {
   EXPECT_EQ(look(row).kind, Kind::nothing);
   row["member"] = "16503";
   row["recorded_since"] = "0/900";
-  EXPECT_EQ(look(row).kind, Kind::drift);
+  EXPECT_EQ(look(row).kind, Kind::doubt);
 }
 
 TEST_F(CatalogWatchTest, AProbeSufficesOnlyWithAnUnbrokenLogOfTheCurrentTrigger) {
@@ -592,8 +583,12 @@ TEST_F(CatalogWatchTest, AProbeSufficesOnlyWithAnUnbrokenLogOfTheCurrentTrigger)
   probed.lsn = Lsn::from_wire(0x5000);
   int probes = 0;
   for (; watch_.probe_suffices(); ++probes) watch_.unchanged(probed);
-  EXPECT_EQ(probes, 1'000);
+  EXPECT_EQ(probes, 20);
   EXPECT_EQ(watch_.last_good(), probed.lsn);
+  EXPECT_TRUE(suffices("2", "0/300", "0"));
+  watch_.unchanged(probed);
+  EXPECT_EQ(watch_.checked_until(probed.lsn), Lsn::from_wire(0x1000));
+  EXPECT_FALSE(watch_.probe_suffices()) << "the clean-up waits for a real check";
 }
 
 TEST(CatalogState, KeepsTheBytesOfEarlierReleases) {
@@ -624,6 +619,7 @@ class CatalogPatternTest : public ::testing::Test {
     Row row = healthy();
     row["listed"] = "f";
     row["type_xmin"] = row["created_xmin"] = row["member_xmin"] = "900";
+    row["joined_before_inserts"] = "t";
     return row;
   }
 
@@ -653,49 +649,76 @@ TEST_F(CatalogPatternTest, AnUnpublishedMatchStopsNothingAndIsAGapOnceItIsPublis
   EXPECT_THAT(watch_.unrelayed()[0].repair, HasSubstr("ADD TABLE public.outbox"));
   EXPECT_FALSE(watch_.state().relays("16400"));
   watch_.note_rows_after("then");
-  EXPECT_EQ(look({tenant()}).kind, Kind::gap);
+  EXPECT_EQ(look({tenant()}).kind, Kind::doubt);
   EXPECT_EQ(watch_.state().coverage.rows_after, "");
 }
 
-TEST_F(CatalogPatternTest, ATableThatGotItsNameOrMembershipLaterIsExamined) {
+TEST_F(CatalogPatternTest, ATableThatGotItsNameOrMembershipLaterIsInDoubt) {
   int oid = 16400;
   for (const char* later : {"type_xmin", "member_xmin"}) {
     Row row = tenant();
     row["oid"] = std::to_string(++oid);
     row["traces"] = "t" + std::to_string(oid);
     row[later] = "901";
-    EXPECT_EQ(look({row}).kind, Kind::gap) << later;
+    row["joined_before_inserts"] = std::nullopt;
+    EXPECT_EQ(look({row}).kind, Kind::doubt) << later;
   }
 }
 
-TEST_F(CatalogPatternTest, AnOpenDoubtIsRaisedAgainByTheNextProcess) {
-  watch_.take(rows_of({tenant()}));
-  std::vector<TableDoubt> open = watch_.take_doubts();
-  ASSERT_EQ(open.size(), 1U);
-  EXPECT_TRUE(open[0].is_ours_alone);
+TEST_F(CatalogPatternTest, TheNextProcessHasTheGapAndRaisesNoSecond) {
+  Row seeded = tenant();
+  seeded["joined_before_inserts"] = "f";
+  EXPECT_EQ(look({seeded}).kind, Kind::doubt);
+  ASSERT_EQ(watch_.gaps().gaps().size(), 1U);
 
   CatalogWatch next(source_config(), pattern_config(), SinkKind::kafka);
   next.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), false});
   next.remember(watch_.seen(), false, {});
-  Row later = tenant();
-  later["next_xid"] = "950";
-  next.take(rows_of({later}));
-  const std::vector<TableDoubt> again = next.take_doubts();
-  ASSERT_EQ(again.size(), 1U);
-  EXPECT_FALSE(again[0].is_ours_alone);
+  EXPECT_EQ(take_and_settle(next, rows_of({seeded})).kind, Kind::nothing);
+  EXPECT_EQ(next.gaps().gaps(), watch_.gaps().gaps());
+}
 
-  open.clear();
-  watch_.doubts_ended();
-  EXPECT_TRUE(CatalogState::decode(watch_.seen()).relays("16400"));
+TEST_F(CatalogWatchTest, AGapSpansTheTimeBetweenTwoLooksAndKnowsOfATruncate) {
+  Row row = healthy();
+  row["member"] = "16502";
+  row["now_ms"] = row["time_ms"] = "5000";
+  then(row);
+  row["member"] = "16503";
+  row["now_ms"] = "9000";
+  row["traces"] = "t16400,v17000";
+  look(row);
+  const std::vector<Gap>& gaps = watch_.gaps().gaps();
+  ASSERT_EQ(gaps.size(), 2U);
+  EXPECT_EQ(gaps[0].table, "public.outbox");
+  EXPECT_EQ(gaps[0].from, WallTime(std::chrono::milliseconds(999)));
+  EXPECT_EQ(gaps[0].until, WallTime(std::chrono::milliseconds(5'000)));
+  EXPECT_FALSE(gaps[0].rows_may_be_gone);
+  EXPECT_TRUE(gaps[1].rows_may_be_gone);
+}
+
+TEST_F(CatalogWatchTest, ATableThatNeverHadARowHasNoGap) {
+  Row row = healthy();
+  row["member"] = "16502";
+  row["written_members"] = "[]";
+  EXPECT_EQ(then(row).kind, Kind::changed);
+  EXPECT_TRUE(watch_.gaps().gaps().empty());
+}
+
+TEST_F(CatalogWatchTest, ATableThatAPublicationOfAllTablesExceptsIsDrift) {
+  Row row = healthy();
+  row["puballtables"] = "t";
+  row["excepted"] = "public.outbox";
+  EXPECT_EQ(then(row).kind, Kind::drift);
+  EXPECT_EQ(watch_.gaps().gaps().size(), 1U);
 }
 
 TEST(CatalogReport, GivesEachTableACommandThatRunsAsPrinted) {
-  std::vector<SettledDoubt> settled(2);
-  settled[0].doubt.table = {"a", "outbox"};
-  settled[0].doubt.finding.older_rows = true;
-  settled[1].doubt.table = {"b", "outbox"};
-  for (SettledDoubt& each : settled) each.doubt.span.from_xid = 900;
-  const std::string hint = report_on(Kind::gap, settled, false).hint;
+  std::vector<TableDoubt> settled(2);
+  settled[0].table = {"a", "outbox"};
+  settled[0].finding.older_rows = true;
+  settled[1].table = {"b", "outbox"};
+  for (TableDoubt& each : settled) each.span.from_xid = 900;
+  const std::string hint = report_on(Kind::doubt, settled, false).hint;
   EXPECT_THAT(hint, HasSubstr("republish --table a.outbox --where true"));
   EXPECT_THAT(hint, HasSubstr("--table b.outbox --where 'age(xmin) <= age(900::text::xid)'"));
   EXPECT_THAT(hint, Not(HasSubstr("verify")));

@@ -29,7 +29,7 @@ class CleanupRig {
     config.cleanup.method = method;
     config.source.mode = mode;
     const SlotCoverage slot{[this]() -> const Coverage& { return coverage; },
-                            [this] { return covered_until_; },
+                            [this](Lsn) { return covered_until_; },
                             [this](std::string times, std::string columns) {
                               coverage.rows_after = std::move(times);
                               coverage.time_columns = std::move(columns);

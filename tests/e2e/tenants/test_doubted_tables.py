@@ -1,10 +1,10 @@
-"""A table in doubt is examined: an alarm means a missing row, and holds back only that table."""
+"""A doubt is a possible gap, which holds back only its table. A sign-up as documented has none."""
 
 import pytest
 
 from support.cleanup import wait_until
 from support.rigs.footprint import COLUMNS
-from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.migrating_tenants import HARMFUL, MigratingTenants
 from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_FATAL
@@ -29,7 +29,7 @@ def test_rows_from_before_alter_publication_are_an_alarm_and_hold_back_no_other_
     for name, kind in kinds.items():
         r.write("good")
         r.migrate(kind, name, HARMFUL)
-    wait_until(lambda: r.reported(GAP_FOUND) == set(kinds), 30, "an alarm for each table")
+    wait_until(lambda: r.reported(GAP_POSSIBLE) == set(kinds), 30, "an alarm for each table")
     r.wait_emptied(["good"])
     assert {name: r.left(name) for name in kinds} == r.unsent()
 
@@ -40,13 +40,16 @@ def test_harmless_migrations_raise_nothing_and_are_cleaned_up(tenants, trigger):
     kinds = ["sign up with an event", "publish next", "overlapping sign-ups"]
     for number, kind in enumerate(kinds):
         r.migrate(kind, str(number))
+        if kind == "publish next" and not trigger:
+            r.wait_relayed(str(number))  # Only an empty table shows that no row came in between.
         r.write(str(number))
     r.wait_emptied(r.names)
     r.write("0")
     r.migrate("column type", "0")
     r.write("0")
     r.wait_emptied(r.names)
-    assert r.complaints() == [] and r.unsent() == {}
+    assert r.reported(GAP_POSSIBLE) == set() and r.unsent() == {}
+    assert [line for line in r.complaints() if "tenant_1.outbox is not in" not in line] == []
 
 
 def test_a_hidden_row_that_is_deleted_at_once_is_not_ruled_out(tenants):
@@ -55,12 +58,10 @@ def test_a_hidden_row_that_is_deleted_at_once_is_not_ruled_out(tenants):
         f"CREATE SCHEMA tenant_a; CREATE TABLE tenant_a.outbox {COLUMNS}; {r.event('a', 1)};"
         f" {r.publishing('a')}"
     )
-    r.sql("SELECT pg_stat_force_next_flush()")
     wait_until(lambda: r.reported(GAP_POSSIBLE) == {"a"}, 30, "the table to be named")
-    assert r.reported(GAP_FOUND) == set()
 
 
-def test_a_doubt_that_is_open_at_a_crash_is_raised_again(tenants):
+def test_a_doubt_that_is_open_at_a_crash_stays_open(tenants):
     r = tenants(trigger=False)
     r.relay.freeze()
     r.migrate("seed", "a", HARMFUL)
@@ -69,7 +70,7 @@ def test_a_doubt_that_is_open_at_a_crash_is_raised_again(tenants):
         r.wait_confirmed(60)
         r.relay.kill()
     r.start()
-    wait_until(lambda: r.reported(GAP_FOUND) | r.reported(GAP_POSSIBLE), 30, "a report")
+    wait_until(lambda: r.relay.metric("outbox_gaps"), 30, "the gap")
     r.migrate("sign up with an event", "b")
     r.wait_emptied(["b"])
     assert r.unsent() == {"a": r.left("a")}
@@ -78,7 +79,7 @@ def test_a_doubt_that_is_open_at_a_crash_is_raised_again(tenants):
 def test_a_lock_on_one_new_table_holds_up_no_other(tenants):
     r = tenants(trigger=False, plugin="wal2json")
     r.relay.freeze()
-    r.migrate("aside, empty", "locked")
+    r.migrate("sign up", "locked")
     with r.locked("locked"):
         r.migrate("sign up with an event", "free")
         r.relay.thaw()
@@ -90,8 +91,8 @@ def test_a_lock_on_one_new_table_holds_up_no_other(tenants):
 
 def expect_sent_or_kept(r):
     """The rows of tenant a arrive, or are reported and outlive a clean-up of another table."""
-    if unsent := r.unsent():
-        wait_until(lambda: "a" in r.reported(GAP_FOUND) | r.reported(GAP_POSSIBLE), 30, "a report")
+    if "a" in (unsent := r.unsent()):
+        wait_until(lambda: "a" in r.reported(GAP_POSSIBLE), 30, "a report")
         r.migrate("sign up with an event", "later")
         r.wait_emptied(["later"])
         assert unsent["a"] <= r.left("a")
@@ -124,10 +125,10 @@ def test_the_slot_passes_no_skipped_row_before_the_checkpoint_knows_that_its_tab
 def test_the_doubt_about_one_table_does_not_hide_that_another_was_away(tenants):
     r = with_tenant_a(tenants(trigger=False))
     r.relay.freeze()
-    r.migrate("sign up with an event", "locked")
+    r.migrate("seed", "locked", HARMFUL)
     with r.locked("locked"):
         r.relay.thaw()
-        wait_until(lambda: ",d0," in "," + stored_position(r)["catalog"].split(";")[1], 30, "it")
+        wait_until(lambda: "tenant_locked" in stored_position(r)["catalog"], 30, "its gap")
         r.migrate("away", "a", AWAY)
         r.relay.wait_for_log(SKIPPED)
         r.wait_confirmed(60)
@@ -146,7 +147,7 @@ def test_under_wal2json_a_tenant_with_another_name_stops_no_other(tenants, runni
     expect_sent_or_kept(r if running else r.start())
 
 
-def test_under_wal2json_a_tenant_that_is_filled_and_renamed_at_birth_is_examined(tenants):
+def test_under_wal2json_a_tenant_that_is_filled_and_renamed_at_birth_is_in_doubt(tenants):
     r = tenants(trigger=False, plugin="wal2json")
     born = (
         "CREATE SCHEMA aside; CREATE TABLE aside.outbox {columns}; INSERT INTO aside.outbox {row};"

@@ -1,0 +1,21 @@
+// The SQL for facts that can rule out a doubt, which is asked only of the tables in doubt.
+//
+// None of it reads a table's rows or the server's statistics, which lag and can be reset. Where a
+// fact cannot be had, the doubt stands. Pure. The reasons are in docs/adr/0017-catalogue-watch.md.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "postgres/catalog/catalog_facts.h"
+
+namespace outrider {
+
+/// Returns the columns `written_members` and `joined_before_inserts` of catalog_statement().
+std::string suspect_facts_sql(const CatalogQuestion& question);
+
+/// Returns a query that has a row if `table` had this name, and was no partition or child, when
+/// transaction `xid` wrote to it. `slot` has not passed that transaction yet.
+std::string stood_alone_sql(const QualifiedName& table, std::uint32_t xid, const std::string& slot);
+
+}  // namespace outrider

@@ -1,0 +1,44 @@
+#include "postgres/gaps/slot_gaps.h"
+
+#include <chrono>
+
+#include "postgres/catalog/catalog_state.h"
+
+namespace outrider {
+namespace {
+
+/// The time at which the checkpoint was written would be too late for a relay that lagged.
+WallTime known_delivered_until(const StoredPosition& stored) {
+  const std::optional<CatalogCheckpoint> check = CatalogState::decode(stored.catalog).checkpoint;
+  if (!check) return {};
+  return WallTime(std::chrono::milliseconds(check->lsn <= stored.flushed ? check->time_ms
+                                                                         : check->confirmed_ms));
+}
+
+}  // namespace
+
+void SlotGaps::note(const Error& warning) {
+  if (!pending_cause_) pending_cause_ = warning.message.substr(0, warning.message.find("; "));
+  if (is_joined_) open_pending();
+}
+
+void SlotGaps::stream_joined(const std::optional<StoredPosition>& stored) {
+  is_joined_ = true;
+  has_checkpoint_ = stored.has_value();
+  delivered_until_ = stored ? known_delivered_until(*stored) : WallTime();
+  open_pending();
+  delivered_until_ = {};  // A later warning is about events before the checkpoint.
+}
+
+void SlotGaps::open_pending() {
+  if (!pending_cause_) return;
+  book_.open({.table = "",
+              .from = delivered_until_,
+              .until = started_at_,
+              .found_at = started_at_,
+              .cause = *pending_cause_,
+              .rows_may_be_gone = has_messages_ || !has_checkpoint_});
+  pending_cause_.reset();
+}
+
+}  // namespace outrider

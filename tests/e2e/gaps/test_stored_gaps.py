@@ -1,0 +1,157 @@
+"""A gap is a stored state: it shows everywhere, and stays until an operator accepts it."""
+
+from datetime import datetime
+
+import pytest
+
+from support.cleanup import wait_until
+from support.downloads import released
+from support.rigs.control import command, obeyed, socket_in
+from support.rigs.field_faults import GUARANTEES
+from support.rigs.footprint import COLUMNS
+from support.rigs.incident import ADMIN
+from support.rigs.open_gaps import open_gaps, wait_gaps
+from support.rigs.positions import doctor_checks, run_command, stored_position
+from support.rigs.relay import EXIT_FATAL, EXIT_OK
+from support.rigs.status_page import click, enter
+from support.servers.elasticmq import SqsDestination
+
+GAPS_CHECK = 110
+
+
+def spans(gap, moment):
+    begins = datetime.fromisoformat(gap["from"]) if gap["from"] else moment
+    return begins <= moment <= datetime.fromisoformat(gap["until"])
+
+
+def now(r):
+    return r.sql("SELECT clock_timestamp()")[0][0]
+
+
+@GUARANTEES
+def test_a_possible_loss_reaches_the_monitoring_and_stays_until_accepted(watched, delivery):
+    r = watched(over=delivery).begin()
+    assert r.relay.stop() == EXIT_OK
+    written = now(r)
+    r.hide(deleted=True)
+    (gap,) = wait_gaps(r.start().relay)
+    assert (gap["kind"], gap["table"]) == ("possible", "public.outbox")
+    assert gap["from"] and spans(gap, written)
+    code, text = r.relay.get("/readyz")
+    assert code == 200 and "may be missing" in text
+    assert r.relay.metric("outbox_gaps") == 1
+    for words in (["status"], ["gaps", "list"]):
+        assert gap["message"] in run_command(r.relay, *words).stdout
+    assert obeyed(r.relay, "status")["pipelines"][0]["fault"]["events"] == "may_be_missing"
+
+    r.wait_confirmed(60)
+    r.relay.kill()
+    assert doctor_checks(r.relay)[GAPS_CHECK]["verdict"] == "warn"
+    assert wait_gaps(r.start().relay) == [gap]
+    for wrong in ([], ["--number", "7"], ["--number", "x"], ["--number", "1", "--all"]):
+        code, _, errors = command(r.relay, "gaps", "accept", *wrong)
+        assert code != EXIT_OK and "gaps list" in errors and open_gaps(r.relay) == [gap]
+    obeyed(r.relay, "gaps", "accept", "--number", str(gap["number"]))
+    r.relay.kill()
+    r.start().wait_confirmed(60)
+    assert open_gaps(r.relay) == [] and "missing" not in r.relay.get("/readyz")[1]
+
+
+@pytest.mark.parametrize("messages", [False, True], ids=["rows", "messages"])
+def test_the_gap_of_a_recreated_slot_is_not_forgotten(watched, messages):
+    outbox = {"messages": {"prefixes": ["outbox"]}} if messages else {}
+    r = watched(over={"delivery": {"on_slot_lost": "recreate"}, "outbox": outbox}).begin()
+    assert r.relay.stop() == EXIT_OK
+    r.drop_slot()
+    written = now(r)
+    r.insert("missed")
+    r.start().wait_confirmed(60)
+    r.relay.kill()
+    (gap,) = wait_gaps(r.start().relay)
+    assert gap["table"] == "" and gap["rows_may_be_gone"] == messages and spans(gap, written)
+    assert r.values() == ["first"]
+
+
+def test_a_gap_passes_to_the_standby_and_so_does_its_end(watched):
+    r = watched().begin()
+    with r.another_relay() as other:
+        socket_in(other)
+        other.start()
+        r.hide()
+        gaps = wait_gaps(r.relay)
+        assert "does not hold its slot" in command(other, "gaps", "accept", "--all")[2]
+        r.wait_confirmed(60)
+        r.relay.freeze()
+        r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
+        assert wait_gaps(other) == gaps
+        r.relay.thaw()
+        wait_until(lambda: r.relay.role() == "standby", 30, "the first relay to stand by")
+        obeyed(other, "gaps", "accept", "--all")
+        assert r.relay.metric("outbox_gaps") == 0
+    r.insert("last")
+    r.wait_confirmed(60)
+    assert open_gaps(r.relay) == []
+
+
+def test_the_gap_of_a_stop_outlasts_a_repair_that_leaves_no_trace(watched):
+    layout = (
+        f"CREATE TABLE outbox {COLUMNS} PARTITION BY LIST (part);"
+        " CREATE TABLE usual PARTITION OF outbox FOR VALUES IN (0)"
+    )
+    r = watched(layout, trigger=False).begin()
+    r.sql(
+        "CREATE UNLOGGED TABLE odd PARTITION OF outbox FOR VALUES IN (1);"
+        " INSERT INTO outbox (payload, part) VALUES ('hidden', 1)"
+    )
+    assert r.relay.wait() == EXIT_FATAL
+    r.sql("DROP TABLE odd")
+    (gap,) = wait_gaps(r.start().relay)
+    assert gap["rows_may_be_gone"]
+
+
+def test_the_checkpoint_table_keeps_a_gap_and_its_end(sink_rig, elasticmq):
+    r = sink_rig(SqsDestination(elasticmq), over={"delivery": {"on_slot_lost": "recreate"}})
+    socket_in(r.relay)
+    r.start().insert("first")
+    r.wait_confirmed(60)
+    assert r.relay.stop() == EXIT_OK
+    r.drop_slot()
+    r.start().insert("second")
+    r.wait_confirmed(60)
+    r.relay.kill()
+    wait_gaps(r.start().relay)
+    obeyed(r.relay, "gaps", "accept", "--all")
+    r.relay.kill()
+    r.start().wait_confirmed(60)
+    assert open_gaps(r.relay) == []
+
+
+def test_an_admin_accepts_a_gap_on_the_page(watched, browser):
+    r = watched()
+    r.relay.config["http"]["admin_token"] = ADMIN
+    r.relay.write_config()
+    r.begin().hide()
+    browser.open(f"http://127.0.0.1:{r.relay.http_port}/")
+    assert "gaps accept --number 1" in browser.wait_text("#problems", "Events may be missing")
+    click(browser, "#sign-in")
+    enter(browser, "#token", ADMIN)
+    browser.wait_text("#problems button", "Accept")
+    click(browser, "#problems button")
+    browser.wait_text("#confirm p", "sends nothing")
+    assert open_gaps(r.relay)
+    click(browser, "#confirm-yes")
+    wait_until(lambda: not open_gaps(r.relay), 30, "the gap to end")
+
+
+def test_the_latest_release_reads_a_checkpoint_with_a_gap(watched):
+    r = watched().begin()
+    r.hide()
+    wait_gaps(r.relay)
+    assert r.relay.stop() == EXIT_OK
+    complaints = r.complaints()
+    stored = stored_position(r)["catalog"]
+    assert "possible" in stored
+    r.start(program=released.binary()).insert("last")
+    r.expect(["first", "last"])
+    assert r.relay.stop() == EXIT_OK and r.complaints() == complaints
+    assert stored_position(r)["catalog"].split("@")[1] == stored.split("@")[1], "the coverage"
