@@ -154,6 +154,7 @@ void PipelineTarget::append_links(JsonWriter& json) const {
   json.name("sink_trouble").text(broker);
   json.name("kafka_trouble").text(current().config().sink() == SinkKind::kafka ? broker : "");
   json.name("checkpoint_trouble").text(describe(current().checkpoint_trouble()));
+  json.name("receipts").boolean(current().writes_receipts());
   json.name("relay_trouble").text(describe(current().relay_trouble()));
   json.name("stop_error");
   if (const std::optional<Error>& error = supervised_.error()) {

@@ -99,15 +99,19 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
     }
     if (const auto text = texts.find(name); text != texts.end()) {
       *text->second = values.front();
+    } else if (name == "missing") {
+      order.missing = values.front() == "true";
     } else if (name == "dry_run") {
       order.dry_run = values.front() == "true";
     } else {
       return refused("argument \"" + name + "\" is unknown");
     }
   }
-  if (order.where.empty() && order.ids.empty() && order.since.empty() && order.until.empty()) {
+  if (order.where.empty() && order.ids.empty() && order.since.empty() && order.until.empty() &&
+      !order.missing) {
     return fail(ErrorKind::configuration, "no rows are selected",
-                "give --id, --since, --until or --where; --where true selects all rows");
+                "give --id, --since, --until or --where; --where true selects all rows, and "
+                "--missing those without a receipt");
   }
   return order;
 }

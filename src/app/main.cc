@@ -538,6 +538,7 @@ void add_republish(CLI::App& app, CommandLine& line) {
   republish->add_option("--time-column", flags.time_column)
       ->description("column with the time of insertion (default: created_at, cleanup.time_column)");
   republish->add_option("--table", flags.table, "only rows of this outbox table");
+  republish->add_flag("--missing", flags.missing, "only rows that the receipts show as missed");
   republish->add_flag("--dry-run", line.control.letters.dry_run, "only count the selected rows");
   add_timeout(*republish, line.control);
   republish->footer(

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <map>
@@ -20,6 +21,7 @@
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/cleanup/other_slots.h"
+#include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/table_parts.h"
 
@@ -65,6 +67,7 @@ class DryRun {
       return fail(*facts_.missing);
     }
     if (!polls(config_)) {
+      OUTRIDER_TRY(read_receipts());
       OUTRIDER_TRY(take_mark());
     }
     std::printf("Published rows older than %s, in pipeline \"%s\":\n",
@@ -80,6 +83,21 @@ class DryRun {
   }
 
  private:
+  Result<> read_receipts() {
+    OUTRIDER_TRY(QueryResult rows, session_->query("SELECT WHERE " + receipts_usable_sql()));
+    if (rows.rows.empty()) return {};
+    OUTRIDER_TRY(rows, session_->query(registered_tables_sql({})));
+    add_receipt_readers(facts_, take_registered_tables(rows), config_.source.slot, config_.cleanup,
+                        wants_receipts(config_));
+    return {};
+  }
+
+  void tell_kept(const std::string& why) const {
+    const bool all = std::ranges::all_of(facts_.tables, &CleanupTable::has_reader_without_receipts);
+    std::printf("The rows that are there now are kept%s: %s.\n",
+                all ? "" : " unless they have receipts", why.c_str());
+  }
+
   Result<> take_mark() {
     OUTRIDER_TRY(const std::string stored, stored_catalog(config_, *session_));
     OUTRIDER_TRY(const std::string doubt, doubt_since(stored));
@@ -87,11 +105,12 @@ class DryRun {
     trust_examined_memberships(facts_, catalog_.examined_since());
     mark_.covered = removable_rows(catalog_.coverage, facts_, config_.cleanup.time_column);
     if (!doubt.empty()) {
-      std::printf("The rows that are there now are kept: %s.\n", doubt.c_str());
+      tell_kept(doubt);
       mark_.covered = {};
     } else if (!mark_.covered.is_surveyed() && !catalog_.coverage.rows_after.empty()) {
-      std::printf("The rows that are there now are kept: their time column has changed.\n");
-    } else if (!mark_.covered.is_surveyed()) {
+      tell_kept("their time column has changed");
+    } else if (!mark_.covered.is_surveyed() &&
+               std::ranges::any_of(facts_.tables, &CleanupTable::has_reader_without_receipts)) {
       std::printf(
           "No relay has cleaned up yet. Rows that are there when the first one begins are kept: "
           "nobody knows whether they were published.\n");
@@ -107,7 +126,10 @@ class DryRun {
   Result<> heed_other_slots(Lsn mark) {
     OtherSlots others(config_);
     bool anew = false;
-    for (int tenths = 0; tenths == 0 || (tenths < kOthersTenths && others.behind(mark)); ++tenths) {
+    // An idle pipeline with receipts takes up to ten seconds more.
+    const auto has_readers = [](const CleanupTable& table) { return !table.readers.empty(); };
+    const int patience = (std::ranges::any_of(facts_.tables, has_readers) ? 3 : 1) * kOthersTenths;
+    for (int tenths = 0; tenths == 0 || (tenths < patience && others.behind(mark)); ++tenths) {
       OUTRIDER_TRY(session_->pause(std::chrono::milliseconds(tenths == 0 ? 0 : 100)));
       OUTRIDER_TRY(const QueryResult rows, session_->query(others.statement()));
       others.take(rows);
@@ -118,8 +140,7 @@ class DryRun {
     }
     const std::optional<CleanupObstacle> held = others.behind(mark);
     if (held || anew) {
-      std::printf("The rows that are there now are kept: %s.\n",
-                  held ? held->message.c_str() : "a slot of cleanup.other_slots may lack them");
+      tell_kept(held ? held->message : "a slot of cleanup.other_slots may lack them");
       mark_.covered = {};
     }
     return {};

@@ -321,6 +321,7 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   put(arguments, "time_column", flags.republish.time_column);
   put(arguments, "table", flags.republish.table);
   put(arguments, "id", flags.republish.ids);
+  put(arguments, "missing", flags.republish.missing ? "true" : "");
   put(arguments, "type", letters.type);
   put(arguments, "aggregate_id", letters.aggregate_id);
   put(arguments, "key", letters.key);

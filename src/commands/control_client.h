@@ -47,6 +47,7 @@ struct RepublishFlags {
   std::vector<std::string> ids;
   std::string time_column;
   std::string table;
+  bool missing = false;
 };
 
 struct CommandFlags {

@@ -140,6 +140,7 @@ class Validator {
     polling(config);
     cleanup(config);
     other_slots(config);
+    config.source.names_confirm_interval = is_written(at_ + ".source.confirm_interval_ms");
     if (config.source.snapshot == SnapshotMode::only && config.outbox.tables.empty()) {
       problem(at_ + ".source.snapshot",
               "the value \"only\" has nothing to publish without outbox.tables");

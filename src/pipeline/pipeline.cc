@@ -11,6 +11,7 @@
 #include "outrider/route/source_headers.h"
 #include "pipeline/recent_timestamps.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
+#include "postgres/receipts/reconciler.h"
 #include "registry/framing_mapper.h"
 
 namespace outrider {
@@ -152,15 +153,31 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   } else if (pipeline->polling_) {
     pipeline->attach_polling(ports);
   }
+  if (dry_run_out == nullptr) {
+    OUTRIDER_TRY(pipeline->attach_receipts(ports));
+  }
   RelayOptions options = relay_options(pipeline->config_, ports.sink, dry_run_out != nullptr);
   options.proven = start.proven;
   pipeline->relay_ = std::make_unique<Relay>(options, ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
     OUTRIDER_TRY(pipeline->cleaner_,
                  OutboxCleaner::create(loop, with_native_columns(config), pipeline->source_dsn(),
-                                       observer.source_notes(), pipeline->source_.get()));
+                                       observer.source_notes(), pipeline->source_.get(),
+                                       pipeline->receipts_.get()));
   }
   return pipeline;
+}
+
+Result<> Pipeline::attach_receipts(RelayPorts& ports) {
+  OUTRIDER_TRY(check_receipts_option(config_));
+  if (!wants_receipts(config_)) return {};
+  const NoteSink note = observer_->source_notes();
+  receipts_ = std::make_shared<ReceiptTable>(loop_, with_native_columns(config_), source_dsn(), note,
+                                             &source_->slot());
+  reconciler_ =
+      std::make_shared<Reconciler>(loop_, config_.source, source_dsn(), note, *receipts_, *source_);
+  ports.receipts = receipts_.get();
+  return {};
 }
 
 void Pipeline::attach_polling(RelayPorts& ports) {
@@ -187,6 +204,10 @@ Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& conf
 void Pipeline::release(Now now) {
   OUTRIDER_CHECK(relay_->phase() == Phase::stopped, "only a stopped relay leaves its ports alone");
   cleaner_.reset();
+  reconciler_.reset();
+  if (receipts_) {
+    receipts_->disconnect();
+  }
   desk_.reset();
   letters_.reset();
   polled_letters_.reset();
@@ -230,6 +251,9 @@ void Pipeline::turn(Now now) {
   if (waiting_rows_) {
     waiting_rows_->drive(now);
   }
+  if (reconciler_) {
+    reconciler_->drive(now);
+  }
   if (cleaner_) {
     cleaner_->drive(now, cleaned_until());
   }
@@ -242,7 +266,9 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
   if (released()) {
     return closing_ ? std::optional(closing_->deadline()) : std::nullopt;
   }
-  const std::optional<MonoTime> count = waiting_rows_ ? waiting_rows_->deadline() : std::nullopt;
+  const std::optional<MonoTime> count =
+      earliest(waiting_rows_ ? waiting_rows_->deadline() : std::nullopt,
+               reconciler_ ? reconciler_->deadline() : std::nullopt);
   return earliest(earliest(earliest(relay_->deadline(now), count), stall_due_),
                   earliest(registry_->deadline(), cleaner_ ? cleaner_->deadline() : std::nullopt));
 }

@@ -38,6 +38,9 @@
 
 namespace outrider {
 
+class ReceiptTable;
+class Reconciler;
+
 /// From rows to records, by the router that the configuration names; `now` is the start's time.
 Result<std::unique_ptr<RecordMapper>> make_mapper(const PipelineConfig& config, WallTime now,
                                                   SchemaIds& ids = no_schema_ids());
@@ -94,7 +97,7 @@ class Pipeline {
 
   /// Rows that are still in the tables, once more (pipeline/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
-    return Republish::create(loop_, log_, clock_, config_, relay_.get(), order);
+    return Republish::create(loop_, log_, clock_, config_, relay_.get(), order, reconciler_);
   }
 
   void turn(Now now);
@@ -115,10 +118,10 @@ class Pipeline {
   Trouble client_trouble() const;
   /// Why the broker takes no records, a stall included.
   Trouble broker_trouble() const;
-  /// The same of the checkpoint table.
-  Trouble checkpoint_trouble() const {
-    return released() ? Trouble() : sink_->checkpoint_trouble();
-  }
+  /// The same of the checkpoint table and the receipts.
+  Trouble checkpoint_trouble() const;
+  /// Whether the present stream writes receipts.
+  bool writes_receipts() const;
   /// Relay::trouble(); nothing once released.
   Trouble relay_trouble() const { return released() ? Trouble() : relay_->trouble(); }
   /// What is wrong with single outbox tables now, while the others flow; none once released.
@@ -211,6 +214,7 @@ class Pipeline {
 
   Result<ChangeSource*> make_source(bool dry_run);
   void attach_polling(RelayPorts& ports);
+  Result<> attach_receipts(RelayPorts& ports);
   DsnProvider source_dsn() const;
   std::optional<Lsn> cleaned_until() const;
 
@@ -232,6 +236,8 @@ class Pipeline {
   std::unique_ptr<LetterDesk> desk_;
   std::unique_ptr<PollingLetters> polled_letters_;
   std::unique_ptr<WaitingRows> waiting_rows_;
+  std::shared_ptr<ReceiptTable> receipts_;
+  std::shared_ptr<Reconciler> reconciler_;
   std::unique_ptr<Relay> relay_;
   std::unique_ptr<OutboxCleaner> cleaner_;
   MonoTime work_noted_at_{};

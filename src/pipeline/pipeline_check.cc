@@ -8,6 +8,7 @@
 #include "outrider/route/record_mapper.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/conninfo.h"
+#include "postgres/receipts/receipt_registry.h"
 
 namespace outrider {
 namespace {
@@ -18,6 +19,7 @@ class PipelineChecker {
 
   PipelineCheck run() {
     rows();
+    add(check_receipts_option(config_));
     registry();
     dsn(config_.source.dsn, "source.dsn");
     dsn(config_.dead_letters.dsn, "dead_letters.dsn");

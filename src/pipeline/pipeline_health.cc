@@ -10,6 +10,7 @@
 
 #include "outrider/base/text.h"
 #include "pipeline/pipeline.h"
+#include "postgres/receipts/reconciler.h"
 #include "postgres/snapshot/snapshot_reader.h"
 
 namespace outrider {
@@ -84,7 +85,7 @@ void Pipeline::watch_source(Now now) {
   // The stream may go on beside a snapshot, but its events wait for the snapshot's end.
   if (snapshot_ && snapshot_->reads_tables() && !standby) own = {true, snapshot_->answers()};
   if (relay_->stopping() || relay_->pending_records() > 0 || relay_->trouble() ||
-      (held && sink_trouble())) {
+      (held && (sink_trouble() || checkpoint_trouble()))) {
     own.work_ahead = false;
   } else if (relay_->phase() != Phase::streaming && !held && !standby) {
     // A source that connects is not ready anyway, but reconnecting is no progress.
@@ -236,6 +237,13 @@ Trouble Pipeline::source_trouble() const {
   return own ? last : std::nullopt;
 }
 
+Trouble Pipeline::checkpoint_trouble() const {
+  if (released()) return {};
+  return receipts_ && receipts_->trouble() ? receipts_->trouble() : sink_->checkpoint_trouble();
+}
+
+bool Pipeline::writes_receipts() const { return reconciler_ && reconciler_->is_running(); }
+
 Trouble Pipeline::client_trouble() const {
   const Trouble trouble = sink_->broker_trouble();
   return trouble ? on_side(ErrorSide::sink, *trouble) : trouble;
@@ -344,6 +352,14 @@ std::vector<Error> Pipeline::table_problems() const {
   if (cleaner_) {
     const std::vector<Error> uncleaned = cleaner_->table_problems();
     problems.insert(problems.end(), uncleaned.begin(), uncleaned.end());
+  }
+  if (writes_receipts()) {
+    std::ranges::copy(reconciler_->problems(), std::back_inserter(problems));
+  }
+  if (writes_receipts() && config_.delivery.receipts == Receipts::on) {
+    for (const Error& obstacle : receipts_->directory().obstacles()) {
+      problems.push_back(prefixed("a table has no receipts: ", obstacle));
+    }
   }
   return problems;
 }

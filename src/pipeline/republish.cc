@@ -15,11 +15,13 @@
 #include "outrider/relay/relay.h"
 #include "outrider/route/outbox_layout.h"
 #include "outrider/route/record_mapper.h"
+#include "pipeline/missing_search.h"
 #include "pipeline/pipeline.h"
 #include "pipeline/pipeline_sink.h"
 #include "pipeline/relay_log.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/receipt_table.h"
 #include "postgres/snapshot/snapshot_reader.h"
 #include "postgres/snapshot/table_source.h"
 
@@ -29,11 +31,14 @@ namespace {
 /// A row that cannot be sent is where it was: in its table. So it is done with as soon as it came.
 class PassedOver final : public DeadLetterWriter {
  public:
+  ReceiptLedger* receipts = nullptr;
+
   void open(const SlotIdentity&, Now) override {}
   bool ready() const override { return true; }
   const std::vector<ParkedKey>& parked_keys() const override { return none_; }
   Result<> drive(Now) override { return {}; }
   Result<ProduceStatus> store(const DeadLetter&, std::uint64_t sequence, Now) override {
+    receipts->withhold(sequence);
     sequences_.push_back(sequence);
     return ProduceStatus::accepted;
   }
@@ -55,8 +60,12 @@ class PassedOver final : public DeadLetterWriter {
 
 Result<std::vector<std::string>> conditions_of(const PagedTable& table,
                                                const PipelineConfig& config,
-                                               const RepublishOrder& order) {
+                                               const RepublishOrder& order,
+                                               const MissingSearch& search) {
   std::vector<std::string> conditions;
+  if (order.missing) {
+    conditions.push_back(search.condition(table.name));
+  }
   if (!order.ids.empty()) {
     OUTRIDER_TRY(const OutboxLayout layout,
                  find_outbox_layout(table.columns, config.outbox, config.route));
@@ -149,6 +158,8 @@ struct Republish::Parts {
            (relay ? relay->counters().events + relay->counters().dead_letters : 0);
   }
 
+  Trouble omission() const { return unread.empty() ? search.error() : unread_tables(unread); }
+
   Trouble database_wait() const {
     const Trouble lock = observer.lock_wait();
     return lock && reads() == reads_at_lock ? lock : observer.source_trouble();
@@ -158,6 +169,8 @@ struct Republish::Parts {
   const Relay* const live;
   const bool only_count;
   RelayLog observer;
+  MissingSearch search;
+  std::unique_ptr<ReceiptTable> receipts;
   std::unique_ptr<TableSource> source;
   std::unique_ptr<PipelineSink> sink;
   std::unique_ptr<SchemaRegistry> registry;
@@ -176,10 +189,13 @@ Republish::~Republish() = default;
 
 Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, const Clock& clock,
                                                      const PipelineConfig& given, const Relay* live,
-                                                     const RepublishOrder& order) {
+                                                     const RepublishOrder& order,
+                                                     std::weak_ptr<Reconciler> reconciler) {
   const PipelineConfig config = with_native_columns(given);
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
   OUTRIDER_TRY(TableRule tables, tables_of(config.outbox, order));
+  OUTRIDER_TRY(parts->search, MissingSearch::begin(std::move(reconciler), order.missing));
+  const DsnProvider dsn = [secret = config.source.dsn] { return resolve_conninfo(secret); };
   const auto note_unread = [&unread = parts->unread](const LeftOutTable& table) {
     if (table.fault) unread.insert_or_assign(table.name, *table.fault);
   };
@@ -190,19 +206,25 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
   };
   parts->source = std::make_unique<TableSource>(
       make_snapshot_reader(
-          loop, config.source, config.route,
-          [dsn = config.source.dsn] { return resolve_conninfo(dsn); }, std::move(tables),
-          [config, order](const PagedTable& table) { return conditions_of(table, config, order); },
+          loop, config.source, config.route, dsn, std::move(tables),
+          [config, order, &search = parts->search](const PagedTable& table) {
+            return conditions_of(table, config, order, search);
+          },
           note, note_unread),
       observer.source_notes(), config.sink());
   if (!order.dry_run) {
     parts->registry = make_schema_registry(given, false);
     OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall, *parts->registry));
     OUTRIDER_TRY(parts->sink, open_sink(loop, parts->config, observer));
+    if (wants_receipts(config)) {
+      parts->receipts = std::make_unique<ReceiptTable>(loop, config, dsn, note, nullptr);
+    }
     parts->relay = std::make_unique<Relay>(
         relay_options(config),
         RelayPorts{*parts->source, parts->sink->events(), parts->sink->checkpoints(),
-                   *parts->mapper, observer, &parts->passed_over});
+                   *parts->mapper, observer, &parts->passed_over, nullptr, nullptr,
+                   parts->receipts.get()});
+    parts->passed_over.receipts = &parts->relay->receipts();
   }
   return std::unique_ptr<Republish>(new Republish(std::move(parts)));
 }
@@ -210,6 +232,9 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
 void Republish::turn(Now now) {
   Parts& parts = *parts_;
   parts.now = now;
+  if (!parts.search.poll()) {
+    return;
+  }
   if (parts.only_count) {
     if (!std::exchange(parts.counting, true)) {
       parts.source->open(std::nullopt, now);
@@ -226,6 +251,9 @@ void Republish::turn(Now now) {
   parts.registry->drive(now.mono);
   parts.relay->turn(now);
   if (parts.source->at_end() && parts.relay->tracker().idle() && !parts.relay->stopping()) {
+    parts.relay->receipts().save(Lsn(), SaveMode::exact);
+    if (parts.relay->receipts().has_unwritten()) return;
+    parts.search.rows_were_sent();
     parts.relay->request_stop(now);
   }
 }
@@ -233,6 +261,12 @@ void Republish::turn(Now now) {
 RepublishProgress Republish::progress() const {
   const Parts& parts = *parts_;
   RepublishProgress progress;
+  if (!parts.search.is_over()) {
+    progress.waiting = transient("the tables are being compared with their receipts");
+    progress.error = parts.search.error();
+    progress.done = progress.error.has_value();
+    return progress;
+  }
   if (parts.source->ready()) {
     progress.matched = parts.source->total();
   }
@@ -240,7 +274,7 @@ RepublishProgress Republish::progress() const {
     progress.waiting = parts.database_wait();
     progress.error = parts.count_error;
     progress.done = parts.source->ready() || parts.count_error;
-    if (progress.done && !progress.error) progress.error = unread_tables(parts.unread);
+    if (progress.done && !progress.error) progress.error = parts.omission();
     return progress;
   }
   const RelayCounters& counters = parts.relay->counters();
@@ -254,13 +288,19 @@ RepublishProgress Republish::progress() const {
   if (!progress.waiting) {
     progress.waiting = parts.relay->trouble();
   }
+  if (!progress.waiting && parts.receipts) {
+    progress.waiting = parts.receipts->trouble();
+  }
   progress.error = parts.relay->stop_error();
   progress.done = parts.relay->phase() == Phase::stopped;
-  if (progress.done && !progress.error) progress.error = unread_tables(parts.unread);
+  if (progress.done && !progress.error) progress.error = parts.omission();
   return progress;
 }
 
 std::optional<MonoTime> Republish::deadline() const {
+  if (!parts_->search.is_over()) {
+    return std::nullopt;
+  }
   return parts_->only_count ? parts_->source->deadline()
                             : earliest(parts_->relay->deadline(parts_->now),
                                        parts_->registry->deadline());

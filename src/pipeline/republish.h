@@ -21,6 +21,7 @@
 
 namespace outrider {
 
+class Reconciler;
 class Relay;
 
 /// Which rows; the conditions are joined by "and", at least one is there.
@@ -32,6 +33,7 @@ struct RepublishOrder {
   std::string table = {};  ///< One outbox table; empty: all.
   std::string until = {};
   std::string time_column = {};  ///< Empty: created_at, or else cleanup.time_column.
+  bool missing = false;          ///< Those that a new reconciliation finds.
 };
 
 struct RepublishProgress {
@@ -52,7 +54,8 @@ class Republish {
   /// While `live` is paused by an operator this waits too; `live` is null or outlives it.
   static Result<std::unique_ptr<Republish>> create(EventLoop& loop, Log& log, const Clock& clock,
                                                    const PipelineConfig& config, const Relay* live,
-                                                   const RepublishOrder& order);
+                                                   const RepublishOrder& order,
+                                                   std::weak_ptr<Reconciler> reconciler = {});
   ~Republish();
 
   /// Go on; each turn until it is done.

@@ -13,11 +13,13 @@ Recovery::Recovery(const SlotPolicy& policy, const RelayPorts& ports, AckTracker
       ports_(ports),
       slot_(ports.source.recovery()),
       tracker_(tracker),
-      gap_(ports.checkpoints) {}
+      gap_(ports.checkpoints),
+      receipts_(ports.receipts, tracker, history_) {}
 
 void Recovery::reconnect(Now now) {
   if (slot_ != nullptr) {
-    slot_->replay_from(history_.replay_from());
+    // A failover may have lost the last receipts, which a replay from the slot's position restores.
+    slot_->replay_from(receipts_.in_use() ? Lsn() : history_.replay_from());
   }
   ports_.source.open(ever_streamed_ ? std::optional(tracker_.flushed_lsn()) : std::nullopt, now);
 }
@@ -102,6 +104,7 @@ void Recovery::link_lost() {
   // A checkpoint that was loaded but never validated belongs to this attempt's server.
   stale_ = stale_ || state_ == State::slot_missing || !joined_;
   state_ = State::none;
+  receipts_.link_lost();
   if (ports_.checkpoints.durable().is_valid()) joined_checkpoint_.reset();
   if (!gap_.pending()) {
     ports_.checkpoints.withdraw();
@@ -123,12 +126,14 @@ void Recovery::stream_started(const StreamStart& start, Now now) {
   const SlotIdentity& identity = ports_.source.identity();
   slot_missed_before_ = false;
   start_ = start;
+  slot_at_start_ = start.slot_confirmed_lsn;
   joined_ = false;
   const bool promoted = ever_streamed_ && identity.timeline != joined_identity_.timeline;
   if (stale_ || promoted || supersedes_in_flight(start) || !ports_.checkpoints.is_open()) {
     load_checkpoint(now);
   }
   state_ = State::loading;
+  receipts_.stream_started(identity, now);
   if (ports_.letter_writer != nullptr) {
     ports_.letter_writer->open(identity, now);
     if (ever_streamed_ && (start.after_standby || slot_moved(start))) {
@@ -156,6 +161,7 @@ bool Recovery::poll_loaded(Now now) {
     state_ = State::loading;
   }
   return state_ == State::loading && ports_.checkpoints.is_open() &&
+         receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.slot_confirmed_lsn) &&
          (ports_.letter_writer == nullptr || ports_.letter_writer->ready());
 }
 
@@ -234,37 +240,45 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
   return stored;
 }
 
+Result<> Recovery::validate_slot(const std::optional<StoredPosition>& stored) {
+  const Lsn fork = stored ? fork_of(stored->identity.timeline).value_or(Lsn()) : Lsn();
+  OUTRIDER_TRY(SlotVerdict verdict,
+               judge_slot(ports_.source.identity(), start_,
+                          without_margin(stored, receipts_.exact_position()), policy_, fork));
+  if (auto warning = replaced_server()) {
+    verdict = {false, {gap_warning(std::move(*warning))}};
+  }
+  // Only the clamp to a promotion lowers the stored position.
+  if (const auto loaded = ports_.checkpoints.loaded();
+      stored && loaded->flushed > stored->flushed) {
+    verdict.warnings.push_back(
+        transient("timeline " + std::to_string(stored->identity.timeline) + " ended at " +
+                  stored->flushed.to_string() + ", and was relayed at least up to " +
+                  loaded->flushed.to_string() +
+                  ": events between these positions were published, but the "
+                  "new primary does not have their rows (phantoms)"));
+  }
+  // Report the slot's validation result. For a new slot create_slot() has done so already, so
+  // only warnings are reported.
+  if ((!ever_streamed_ && !start_.created) || !verdict.warnings.empty()) {
+    report(verdict);
+  }
+  return {};
+}
+
 Result<Recovery::Joined> Recovery::join(Now now) {
   ChangeSource& source = ports_.source;
   OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());
   const bool first = !ever_streamed_;
   const bool moved = slot_moved(start_);
   if (first || moved) {
-    const Lsn fork = stored ? fork_of(stored->identity.timeline).value_or(Lsn()) : Lsn();
-    OUTRIDER_TRY(SlotVerdict verdict, judge_slot(source.identity(), start_, stored, policy_, fork));
-    if (auto warning = replaced_server()) {
-      verdict = {false, {gap_warning(std::move(*warning))}};
-    }
-    // Only the clamp to a promotion lowers the stored position.
-    if (const auto loaded = ports_.checkpoints.loaded();
-        stored && loaded->flushed > stored->flushed) {
-      verdict.warnings.push_back(
-          transient("timeline " + std::to_string(stored->identity.timeline) + " ended at " +
-                    stored->flushed.to_string() + ", and was relayed at least up to " +
-                    loaded->flushed.to_string() +
-                    ": events between these positions were published, but the "
-                    "new primary does not have their rows (phantoms)"));
-    }
-    // Report the slot's validation result. For a new slot create_slot() has done so already, so
-    // only warnings are reported.
-    if ((first && !start_.created) || !verdict.warnings.empty()) {
-      report(verdict);
-    }
+    OUTRIDER_TRY(validate_slot(stored));
   }
   const bool handed_over = moved && moved_by_relay(stored);
   const StreamStart in_wal = start_;
   OUTRIDER_TRY(source.join(stored, start_, tracker_.flushed_lsn()));
   const bool forgets = handed_over || source.traits().begins_anew;
+  receipts_.stream_joined(first || forgets ? in_wal.slot_confirmed_lsn : Lsn());
   if (source.traits().replays && (first || forgets)) {
     history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
   }
@@ -386,7 +400,17 @@ void Recovery::remove_retried(Now now) {
 
 void Recovery::save(SaveMode mode, Now now) {
   OUTRIDER_CHECK(state_ == State::open && joined_, "a checkpoint follows the slot's validation");
-  ports_.checkpoints.save(note_position(now), mode, now);
+  Lsn lsn = note_position(now);
+  // Another process may rewrite this checkpoint to record a gap. If that were beyond the receipts,
+  // it would look like the work of a relay that keeps none.
+  if (mode == SaveMode::lazy && ports_.sink.transactional() == nullptr) {
+    lsn = std::min(lsn, std::max(receipts_.durable(), slot_at_start_));
+  }
+  ports_.checkpoints.save(lsn, mode, now);
+}
+
+void Recovery::save_receipts(SaveMode mode) {
+  if (receipts_.in_use()) receipts_.save(state_ == State::open ? position() : Lsn(), mode);
 }
 
 /// Sets the snapshot state and WAL fingerprint of the next checkpoint, and returns its position.
@@ -432,7 +456,7 @@ Lsn Recovery::confirmable(Lsn confirmed) const {
     return confirmed;
   }
   const Lsn durable = std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable());
-  return std::max(confirmed, std::min(durable, history_.verified()));
+  return std::max(confirmed, std::min({durable, history_.verified(), receipts_.durable()}));
 }
 
 /// Builds the standby status update. While replayed WAL is being checked for a server restore, the

@@ -70,6 +70,7 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       observer_(ports.observer),
       place_(ports.letter_writer),
       reader_(ports.letter_reader),
+      receipt_store_(ports.receipts),
       transactional_(ports.sink.transactional() != nullptr),
       window_(options.in_flight_records_max, options.in_flight_bytes_max),
       gate_(window_.records_max(), window_.bytes_max()),
@@ -95,6 +96,7 @@ void Relay::turn(Now now) {
   }
   notice_freeze(now);
   drive_sink(now);
+  serve_receipts(now);
   serve_reports(now);
   serve_place(now);
   if (auto answered = publisher_.answer_refusals(now); !answered) {
@@ -106,6 +108,7 @@ void Relay::turn(Now now) {
   note_what_works(now);
   serve_retry(now);
   pull_changes(now);
+  recovery_.save_receipts(SaveMode::lazy);
   advance_stop(now);
   send_status_if_due(now);
   update_reading();
@@ -246,6 +249,13 @@ void Relay::serve_retry(Now now) {
   }
 }
 
+void Relay::serve_receipts(Now now) {
+  if (receipt_store_ == nullptr || phase_ == Phase::stopped) return;
+  if (auto driven = receipt_store_->drive(now); !driven) {
+    lose_source(std::move(driven).error(), now);
+  }
+}
+
 void Relay::settle(Now now) {
   MonoTime since{};
   std::uint64_t transactions = 0;
@@ -253,6 +263,7 @@ void Relay::settle(Now now) {
     since = transactions++ == 0 ? finished->since : since;
     observer_.on_transaction_acked(finished->commit_time, finished->records, now);
     publisher_.forget_flushed();
+    recovery_.receipts().count_flushed(finished->records);
   }
   if (since != MonoTime{}) {
     observer_.on_group_acked(since, transactions, now);
@@ -352,11 +363,11 @@ bool Relay::may_pull() const {
       return !recovery_.link_up();  // Up to StreamStart; then the session is opened first.
     case Phase::streaming:
     case Phase::paused:
-      return recovery_.ready() && gate_.open() && !paused_by_operator_ &&
+      return recovery_.ready() && has_room() && !paused_by_operator_ &&
              !publisher_.rows_wait_for_retry();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
-      return shutdown_.drains() && gate_.open() &&
+      return shutdown_.drains() && has_room() &&
              (!recovery_.link_up() ||
               (recovery_.ready() && (tracker_.unfinished() || recovery_.unverified())));
     case Phase::finishing:
@@ -389,7 +400,7 @@ void Relay::pull_changes(Now now) {
   if (!pending_.held && !stopping()) {
     publisher_.review_holdup();
   }
-  const bool blocked = pending_.held || !gate_.open() || paused_by_operator_;
+  const bool blocked = pending_.held || !has_room() || paused_by_operator_;
   if (phase_ == Phase::streaming && blocked) {
     enter(Phase::paused);
   } else if (phase_ == Phase::paused && !blocked) {
@@ -570,8 +581,14 @@ bool Relay::abandon_part(Now now) {
   return true;
 }
 
+/// Once the slot is lost, no replay can make up for a receipt, and its row would seem missing.
+bool Relay::awaits_receipts(Now now) {
+  recovery_.save_receipts(SaveMode::exact);
+  return recovery_.receipts().has_unwritten() && !shutdown_.receipts_timed_out(now.mono);
+}
+
 void Relay::finish_or_stop(Now now) {
-  if (abandon_part(now)) {
+  if (awaits_receipts(now) || abandon_part(now)) {
     return;
   }
   const bool unread = tracker_.unfinished() && !shutdown_.error() && shutdown_.drains();
@@ -629,6 +646,9 @@ bool Relay::position_settled(Now now) {
     // Exactly once the next start repeats nothing, however far the check has come.
     const bool late = shutdown_.checkpoint_timed_out(now.mono);
     return shutdown_.error() || (transactional_ && late);
+  }
+  if (open && recovery_.receipts().durable() < flushed) {
+    return false;
   }
   if (open && checkpoints_.settled_at(flushed)) {
     return true;
@@ -692,6 +712,9 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   std::optional<MonoTime> due = sink_.deadline();
   if (!recovery_.gap().pending() || !shutdown_.timed_out(now.mono)) {
     due = earliest(due, shutdown_.deadline());
+  }
+  if (receipt_store_ != nullptr) {
+    due = earliest(due, receipt_store_->deadline());
   }
   if (place_ != nullptr) {
     due = earliest(due, place_->deadline());

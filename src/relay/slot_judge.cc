@@ -1,5 +1,7 @@
 #include "outrider/relay/slot_judge.h"
 
+#include <algorithm>
+
 namespace outrider {
 namespace {
 
@@ -112,6 +114,15 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
   verdict.warnings.push_back(gap_warning(
       lost.message + "; a new slot is made because delivery.on_slot_lost says recreate"));
   return verdict;
+}
+
+std::optional<StoredPosition> without_margin(std::optional<StoredPosition> stored,
+                                             std::optional<Lsn> exact) {
+  if (stored && exact) {
+    stored->point.lsn = std::min(stored->point.lsn, std::max(*exact, stored->flushed));
+    stored->flushed = std::max(stored->flushed, stored->point.lsn);
+  }
+  return stored;
 }
 
 Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,

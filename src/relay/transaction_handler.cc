@@ -106,7 +106,11 @@ Outcome TransactionHandler::on_insert(const PendingChange& pending, const Insert
   }
   if (open_.settled_before) {
     const Result<MapOutcome> mapped = mapper_.map(insert, open_.context, row_);
-    return skip_settled(!mapped || *mapped == MapOutcome::event, now);
+    const bool is_event = !mapped || *mapped == MapOutcome::event;
+    if (is_event && !recovery_.receipts().identify(pending.change)) return Handled::held;
+    Outcome skipped = skip_settled(is_event, now);
+    if (skipped && is_event) keep_for_receipt(ReceiptLedger::Reason::skipped, 0);
+    return skipped;
   }
   open_.context.index_in_transaction = open_.rows;
   row_.event = OutboxEvent{};
@@ -235,6 +239,7 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
   if (!row) {
     return bad_stream(std::move(row).error());
   }
+  if (!pending.undecodable && !recovery_.receipts().identify(pending.change)) return Handled::held;
   if (row->wanted) {
     if (fault == nullptr) {
       put_annotations(open_.annotations.headers(), row_.record.headers);
@@ -254,6 +259,10 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
     tracker_.pass_row();
     ++counters_.known_rows;
   }
+  if (!pending.undecodable) {
+    using Reason = ReceiptLedger::Reason;
+    keep_for_receipt(row->wanted ? Reason::sent : Reason::skipped, row->sequence);
+  }
   ++open_.rows;
   if (transactional_ || resumes_split()) {
     open_.digest = digest_with(open_.digest, row_.event);
@@ -266,6 +275,13 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
     mark_rows(now);
   }
   return Handled::taken;
+}
+
+void TransactionHandler::keep_for_receipt(ReceiptLedger::Reason reason, std::uint64_t sequence) {
+  ReceiptLedger& receipts = recovery_.receipts();
+  if (!receipts.in_use()) return;
+  const bool is_from_table = source_.traits().gives_older_rows;
+  receipts.keep(reason, sequence, is_from_table ? Lsn() : open_.context.commit_lsn);
 }
 
 Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {

@@ -14,6 +14,9 @@ add_test(NAME sim_seeds COMMAND sim --seeds 10000)
 add_test(NAME sim_keyed_seeds COMMAND sim --keyed --seeds 3000)
 # The timeouts only end a hang. They allow for an unoptimised build that shares its core.
 set_tests_properties(sim_seeds sim_keyed_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 100)
+add_test(NAME sim_receipts_seeds COMMAND sim --receipts --seeds 5000)
+add_test(NAME sim_keyed_receipts_seeds COMMAND sim --keyed --receipts --seeds 1000)
+set_tests_properties(sim_receipts_seeds sim_keyed_receipts_seeds PROPERTIES LABELS sim TIMEOUT 1800)
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
 # ahead of the relay, an idle server that lacks a transaction in flight, a skipped message) and
 # beside a clone. The second line has a slot that is replaced before a process has signed the
@@ -75,7 +78,7 @@ function(outrider_mutant name file from to)
     add_test(NAME ${test} COMMAND sim_${name} --seeds 300)
   else()
     set(test sim_catches_${name})
-    string(REGEX MATCH "^keyed" sink ${name})
+    string(REGEX MATCH "^(keyed|receipts)" sink ${name})
     list(TRANSFORM sink PREPEND --)
     add_test(NAME ${test} COMMAND sim_${name} ${sink} --seeds 3000 --expect-breach)
   endif()
@@ -176,10 +179,19 @@ outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/relay/p
   "answers_->take_followers(sequence)" "{}")
 outrider_mutant(relay_without_a_breaker src/relay/publisher.cc "policy_.dead_lettered();" "")
 outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/recovery.cc
-  "std::min(durable, history_.verified())" "durable")
+  "{durable, history_.verified(), " "{durable, ")
 outrider_mutant(relay_that_reconnects_behind_its_last_commit src/relay/recovery.cc
-  "slot_->replay_from(history_.replay_from());" "")
+  "slot_->replay_from(receipts_.in_use() ? Lsn() : history_.replay_from());" "")
 outrider_mutant(history_that_knows_a_commit_by_its_position_alone src/relay/wal_history.cc
   "!matches(marks_[expected_], open_)" "false")
 outrider_mutant(history_that_skips_by_an_idle_position src/relay/wal_history.cc
   "point.lsn = std::min(point.lsn, end_of(mark));" "")
+
+outrider_mutant(receipts_that_the_clean_up_ignores src/postgres/cleanup/removal_rule.cc
+  "return sql_and(none_owes, " "return sql_and(\"true\", ")
+outrider_mutant(receipts_for_an_unverified_replay src/relay/receipt_ledger.cc
+  "history_.has_verified(entry.commit_lsn)" "true")
+outrider_mutant(receipts_that_the_slot_overtakes src/relay/recovery.cc
+  ", receipts_.durable()})" "})")
+outrider_mutant(receipts_that_leave_the_margin src/relay/slot_judge.cc
+  "if (stored && exact)" "if (false)")

@@ -36,6 +36,11 @@ class Invariants {
   void annotated(const std::string& id, const std::string& note) { events_[id].note = note; }
   /// The row can never become a record; `poison`: because the broker refuses it.
   void bad_row(const std::string& id, bool poison);
+  /// The broker has its record, or it has a dead letter.
+  bool is_durable(const std::string& id) const {
+    const auto event = events_.find(id);
+    return event != events_.end() && (event->second.appends > 0 || event->second.dead);
+  }
   bool is_poison(const std::string& id) const;
   /// The broker takes from now on what it refused.
   void cure();

@@ -1,7 +1,8 @@
 // sim: run the simulator over many seeds. `sim --seeds N [--from S] [--expect-breach]`, or
 // `sim --seed S` to replay one. Every 50th seed runs twice and must give the same trace.
 // `--traces` prints each seed's hash of its records and confirmations (see compare.sh). `--keyed`
-// runs the real KeyedSink instead of a model of Kafka.
+// runs the real KeyedSink instead of a model of Kafka. `--receipts` adds an outbox table with
+// hidden rows, receipts and the clean-up.
 //
 // Exit 0 when every seed held (with --expect-breach: when at least one did not, which is how a
 // deliberately broken core is shown to be caught).
@@ -17,8 +18,8 @@
 
 namespace {
 
-std::string run_seed(std::uint64_t seed, bool keyed, std::uint64_t* hash) {
-  outrider::sim::SimWorld world(seed, keyed);
+std::string run_seed(std::uint64_t seed, bool keyed, bool receipts, std::uint64_t* hash) {
+  outrider::sim::SimWorld world(seed, keyed, receipts);
   std::string breach = world.run();
   *hash = world.trace_hash();
   return breach;
@@ -29,9 +30,7 @@ std::string run_seed(std::uint64_t seed, bool keyed, std::uint64_t* hash) {
 int main(int argc, char** argv) {
   std::uint64_t from = 1;
   std::uint64_t seeds = 200;
-  bool expect_breach = false;
-  bool traces = false;
-  bool keyed = false;
+  bool expect_breach = false, traces = false, keyed = false, receipts = false;
   for (int i = 1; i < argc; ++i) {
     const std::string flag = argv[i];
     const bool has_value = i + 1 < argc;
@@ -39,6 +38,8 @@ int main(int argc, char** argv) {
       expect_breach = true;
     } else if (flag == "--keyed") {
       keyed = true;
+    } else if (flag == "--receipts") {
+      receipts = true;
     } else if (flag == "--traces") {
       traces = true;
     } else if (flag == "--seeds" && has_value) {
@@ -61,21 +62,21 @@ int main(int argc, char** argv) {
   std::time_t last_report = std::time(nullptr);
   for (std::uint64_t seed = from; seed < from + seeds; ++seed) {
     std::uint64_t hash = 0;
-    std::string breach = run_seed(seed, keyed, &hash);
+    std::string breach = run_seed(seed, keyed, receipts, &hash);
     if (traces) {
       std::printf("trace %llu %016llx\n", static_cast<unsigned long long>(seed),
                   static_cast<unsigned long long>(hash));
     }
     if (breach.empty() && seed % 50 == 0) {
       std::uint64_t again = 0;
-      run_seed(seed, keyed, &again);
+      run_seed(seed, keyed, receipts, &again);
       breach = again == hash ? "" : "the same seed gave two traces";
     }
     if (!breach.empty()) {
       ++breaches;
-      std::printf("seed %llu: %s (replay: sim%s --seed %llu)\n",
+      std::printf("seed %llu: %s (replay: sim%s%s --seed %llu)\n",
                   static_cast<unsigned long long>(seed), breach.c_str(), keyed ? " --keyed" : "",
-                  static_cast<unsigned long long>(seed));
+                  receipts ? " --receipts" : "", static_cast<unsigned long long>(seed));
       if (expect_breach) {
         return 0;
       }

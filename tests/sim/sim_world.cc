@@ -16,8 +16,8 @@ using std::chrono::milliseconds;
 
 }  // namespace
 
-SimWorld::SimWorld(std::uint64_t seed, bool keyed)
-    : seed_(seed), keyed_(keyed), random_(seed), key_numbers_(7, 0) {
+SimWorld::SimWorld(std::uint64_t seed, bool keyed, bool receipts)
+    : seed_(seed), keyed_(keyed), has_receipts_(receipts), random_(seed), key_numbers_(7, 0) {
   now_ = Now{MonoTime{} + std::chrono::hours(1), WallTime{microseconds{1'800'000'000'000'000}}};
   draw_odds();
   if (keyed_) {
@@ -45,6 +45,7 @@ SimWorld::SimWorld(std::uint64_t seed, bool keyed)
   outbox.messages = {{"outrider"}, true};
   mapper_ = std::move(make_record_mapper(outbox, RouteConfig{}).value());
   db_.has_slot = !odds_.snapshot;
+  db_.receipts.pipeline.position = db_.has_slot ? db_.confirmed : Lsn();
   for (std::uint64_t older = odds_.snapshot ? pick(0, 20) : 0; older > 0; --older) {
     commit_transaction();
   }
@@ -181,8 +182,10 @@ void SimWorld::start_relay() {
                                     odds_.policy.on_poison == OnPoison::park_key);
   }
   EventSink& sink = keyed_ ? *keyed_sink_ : *sink_;
-  relay_ = std::make_unique<Relay>(
-      options, RelayPorts{*source, sink, *sink_, *mapper_, *this, place, place});
+  receipts_ = std::make_unique<FakeReceipts>(random_, db_, invariants_);
+  RelayPorts ports{*source, sink, *sink_, *mapper_, *this, place, place};
+  ports.receipts = has_receipts_ ? receipts_.get() : nullptr;
+  relay_ = std::make_unique<Relay>(options, ports);
   invariants_.process_started(odds_.policy, now_);
   slot_at_start_ = db_.confirmed;
 }
@@ -241,6 +244,7 @@ void SimWorld::restore_backup() {
     return;
   }
   source_->cut_for_good();
+  receipts_->server_replaced();
   const Database lost = std::exchange(db_, *std::exchange(backup_, std::nullopt));
   db_.saved_confirmed = db_.confirmed;
   invariants_.restored(db_.confirmed, db_.wal_end);
@@ -372,6 +376,9 @@ void SimWorld::tell_committed(const Transaction& transaction) {
         invariants_.bad_row(row.id, row.poison);
       }
     }
+    if (row.outbox && !row.message && has_receipts_) {
+      db_.receipts.outbox[row.id] = transaction.commit_lsn;
+    }
     if (row.outbox && !row.message && odds_.snapshot) {
       const std::string id = std::string(8 - row.id.size(), '0') + row.id;
       db_.table.push_back({(odds_.random_keys ? std::to_string(pick(10, 99)) : "") + id, row});
@@ -417,6 +424,9 @@ void SimWorld::faults() {
   if (odds_.failover > 0) {
     slot_faults();
   }
+  if (has_receipts_) {
+    receipt_faults();
+  }
   if (chance(odds_.crash)) {
     stop_relay();
   } else if (chance(odds_.clean_stop)) {
@@ -456,7 +466,8 @@ void SimWorld::step() {
 
 bool SimWorld::finished() const {
   return calm_ && invariants_.missing() == 0 && relay_->phase() == Phase::streaming &&
-         relay_->tracker().idle() && relay_->confirmed_lsn() >= db_.wal_end;
+         relay_->tracker().idle() && relay_->confirmed_lsn() >= db_.wal_end &&
+         !relay_->receipts().has_unwritten();
 }
 
 std::string SimWorld::run() {
@@ -485,6 +496,8 @@ std::string SimWorld::run() {
     }
   }
   invariants_.at_end();
+  db_.receipts.clean_up(db_.confirmed, invariants_);
+  db_.receipts.expect_no_delivered_row(invariants_);
   return invariants_.first_breach();
 }
 

@@ -27,6 +27,7 @@
 #include "outrider/decode/decoder.h"
 #include "outrider/relay/relay.h"
 #include "postgres/snapshot/snapshot_source.h"
+#include "sim/fake_receipts.h"
 #include "sim/fake_streaming.h"
 #include "sim/invariants.h"
 #include "sim/narrow_path.h"
@@ -107,6 +108,7 @@ struct Database {
   std::map<std::uint32_t, Lsn> forks;  ///< Where each earlier timeline ended.
   bool has_slot = true;
   std::optional<std::size_t> exported;  ///< Rows in the snapshot that the slot was made with.
+  ReceiptTables receipts;
 };
 
 /// The broker, as far as it outlives the relay.
@@ -407,7 +409,7 @@ class FakePlace final : public DeadLetterWriter, public DeadLetterReader {
 class SimWorld final : public RelayObserver {
  public:
   /// `keyed`: the sink is the real KeyedSink, and FakeSink only keeps the checkpoints.
-  explicit SimWorld(std::uint64_t seed, bool keyed = false);
+  explicit SimWorld(std::uint64_t seed, bool keyed = false, bool receipts = false);
   ~SimWorld() override;
 
   /// Run to the end; empty if every invariant held, else what broke and where.
@@ -436,6 +438,7 @@ class SimWorld final : public RelayObserver {
   void draw_path();
   void restore_backup();
   void slot_faults();
+  void receipt_faults();
   void fail_over();
   void replace_slot();
   void remake_slot();
@@ -458,6 +461,7 @@ class SimWorld final : public RelayObserver {
 
   std::uint64_t seed_;
   bool keyed_;
+  bool has_receipts_;
   std::mt19937_64 random_;
   Odds odds_;
   Now now_;
@@ -483,6 +487,7 @@ class SimWorld final : public RelayObserver {
   std::unique_ptr<EventSink> keyed_sink_;
   FakeReceiver* receiver_ = nullptr;  ///< Owned by keyed_sink_.
   std::unique_ptr<FakePlace> place_;
+  std::unique_ptr<FakeReceipts> receipts_;
   std::unique_ptr<Relay> relay_;
   std::vector<std::uint64_t> key_numbers_;
   int committed_ = 0;

@@ -38,7 +38,11 @@ void SimWorld::slot_faults() {
   } else if (chance(odds_.failover / 3)) {
     source_->cut_for_good();
     replace_slot();
-    slot_.within_margin = !odds_.transactional;
+    // Receipts close the margin once they have a position of this timeline.
+    const ReceiptTables::Pipeline& stored = db_.receipts.pipeline;
+    const bool is_exact =
+        has_receipts_ && stored.position.is_valid() && stored.timeline == db_.timeline;
+    slot_.within_margin = !odds_.transactional && !is_exact;
   }
 }
 
@@ -54,6 +58,9 @@ void SimWorld::fail_over() {
   db_.forks[db_.timeline++] = db_.wal_end;
   db_.confirmed = db_.saved_confirmed = std::min(db_.saved_confirmed, db_.wal_end);
   invariants_.restored(db_.confirmed, db_.wal_end);
+  receipts_->server_replaced();
+  db_.receipts.lose_from(db_.wal_end);
+  db_.receipts.skip_to(db_.confirmed);
   now_.wall += std::chrono::seconds(2);
   if (chance(0.6)) {
     replace_slot();
@@ -63,6 +70,7 @@ void SimWorld::fail_over() {
 void SimWorld::replace_slot() {
   slot_.replaced = true;
   db_.has_slot = false;
+  db_.receipts.skip_to(db_.wal_end);
   for (std::uint64_t n = pick(0, 3); n > 0; --n) {
     commit_transaction();
   }

@@ -11,6 +11,7 @@
 
 #include "outrider/relay/ack_tracker.h"
 #include "outrider/relay/gap_recorder.h"
+#include "outrider/relay/receipt_ledger.h"
 #include "outrider/relay/relay_parts.h"
 #include "outrider/relay/wal_history.h"
 
@@ -31,7 +32,7 @@ class Recovery {
   /// them, or the source cannot replay them identically.
   bool supersedes_in_flight(const StreamStart& start) const;
   void stream_started(const StreamStart& start, Now now);
-  /// Returns true once the checkpoint and the parked (blocked) keys are loaded. The caller must
+  /// Returns true once the checkpoint, the receipts and the parked keys are loaded. The caller must
   /// then call join() if joined() is false, and resume() in either case.
   bool poll_loaded(Now now);
 
@@ -73,6 +74,10 @@ class Recovery {
 
   /// Schedules a checkpoint write at the flushed LSN, up to which all rows are delivered.
   void save(SaveMode mode, Now now);
+  ReceiptLedger& receipts() { return receipts_; }
+  const ReceiptLedger& receipts() const { return receipts_; }
+  /// Schedules the receipts of the settled rows, and their position once the slot is validated.
+  void save_receipts(SaveMode mode);
   /// Copies the source's state of the PostgreSQL catalog into the next checkpoint.
   void note_catalog(Now now);
   /// Converts an internal position to the form that is stored in checkpoints and confirmed to the
@@ -104,6 +109,7 @@ class Recovery {
   Result<std::optional<StoredPosition>> checkpoint_in_this_history() const;
   std::optional<std::string> replaced_server() const;
   Result<Lsn> fork_of(std::uint32_t timeline) const;
+  Result<> validate_slot(const std::optional<StoredPosition>& stored);
   bool moved_by_relay(const std::optional<StoredPosition>& stored) const;
   bool record_missing_slot(Now now);
   Result<> start_tracker(Now now);
@@ -127,6 +133,7 @@ class Recovery {
   /// True if the checkpoint has been loaded but not applied yet.
   bool fresh_ = false;
   StreamStart start_;
+  Lsn slot_at_start_;  ///< In the WAL, even if a snapshot has lowered the positions of `start_`.
   bool joined_ = true;  ///< True once the current stream is validated against the checkpoint.
   MonoTime joined_at_{};
   bool ever_streamed_ = false;
@@ -134,6 +141,7 @@ class Recovery {
   std::optional<StoredPosition> joined_checkpoint_;
   GapRecorder gap_;
   WalHistory history_;
+  ReceiptLedger receipts_;
   ResumePoint resumed_;
 };
 

@@ -83,6 +83,7 @@ class Relay {
 
   const RelayCounters& counters() const { return counters_; }
   const AckTracker& tracker() const { return tracker_; }
+  ReceiptLedger& receipts() { return recovery_.receipts(); }
   const FlowWindow& window() const { return window_; }
   const Traffic& traffic() const { return traffic_; }
   /// Rows received from the server whose record or dead letter is not durable yet, with the one
@@ -145,6 +146,9 @@ class Relay {
   void take_refused(Refused refused, Now now);
   void serve_place(Now now);
   void serve_retry(Now now);
+  void serve_receipts(Now now);
+  bool awaits_receipts(Now now);
+  bool has_room() const { return gate_.open() && !recovery_.receipts().is_full(); }
 
   ChangeSource& source_;
   EventSink& sink_;
@@ -152,6 +156,7 @@ class Relay {
   RelayObserver& observer_;
   DeadLetterWriter* const place_;
   DeadLetterReader* const reader_;
+  ReceiptStore* const receipt_store_;
   const bool transactional_;
 
   AckTracker tracker_;

@@ -16,6 +16,7 @@
 namespace outrider {
 
 class EventJournal;
+class ReceiptStore;
 
 /// The interfaces that the relay works through. All of them must outlive the relay.
 struct RelayPorts {
@@ -30,6 +31,8 @@ struct RelayPorts {
   DeadLetterReader* letter_reader = nullptr;
   /// Records recent events for `outrider trace` and `tail`; null if nothing can query them.
   EventJournal* journal = nullptr;
+  /// Records which rows were sent; null if the pipeline keeps no receipts.
+  ReceiptStore* receipts = nullptr;
 };
 
 struct RelayOptions {

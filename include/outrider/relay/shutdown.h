@@ -57,6 +57,11 @@ class Shutdown {
     checkpoint_deadline_ = checkpoint_deadline_.value_or(now + kCheckpointTimeout);
     return now >= *checkpoint_deadline_;
   }
+  /// The same for the last receipts.
+  bool receipts_timed_out(MonoTime now) {
+    receipts_deadline_ = receipts_deadline_.value_or(now + kCheckpointTimeout);
+    return now >= *receipts_deadline_;
+  }
 
  private:
   static constexpr std::chrono::milliseconds kCommitTimeout{1'000};
@@ -66,6 +71,7 @@ class Shutdown {
   MonoTime began_{};
   std::optional<MonoTime> deadline_;
   std::optional<MonoTime> checkpoint_deadline_;
+  std::optional<MonoTime> receipts_deadline_;
   std::optional<Error> error_;
   bool requested_ = false;
   bool drains_ = true;

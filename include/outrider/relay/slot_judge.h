@@ -42,6 +42,11 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
                                        const std::optional<StoredPosition>& stored,
                                        const SlotPolicy& policy);
 
+/// The checkpoint as the judge should see it when the receipts hold the `exact` position beyond
+/// which no relay has confirmed the slot.
+std::optional<StoredPosition> without_margin(std::optional<StoredPosition> stored,
+                                             std::optional<Lsn> exact);
+
 /// The stream runs from this slot; may rows be relayed? `fork`: where the stored timeline ended.
 Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
                                const std::optional<StoredPosition>& stored,

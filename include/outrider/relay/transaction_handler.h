@@ -54,6 +54,7 @@ class TransactionHandler {
   Outcome skip_filtered(Now now);
   Outcome skip_settled(bool is_event, Now now);
   Result<MapOutcome> map_message(const LogicalMessage& message);
+  void keep_for_receipt(ReceiptLedger::Reason reason, std::uint64_t sequence);
   void count_skipped(Skipped::What what);
   bool resumes_split() const;
   Error split_differs() const;

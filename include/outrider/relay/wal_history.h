@@ -52,6 +52,10 @@ class WalHistory {
   bool checking() const { return checking_; }
   /// The highest position that may be confirmed to the slot.
   Lsn verified() const { return checking_ ? verified_ : Lsn::max(); }
+  /// True if the replayed transaction with this commit is known to be the one that was relayed.
+  bool has_verified(Lsn commit_lsn) const {
+    return !checking_ || (expected_ > 0 && commit_lsn <= verified_);
+  }
   /// True if the server's WAL is known to match what was relayed, up to both the checkpoint's LSN
   /// and `flushed`.
   bool vouches_for(Lsn flushed) const;

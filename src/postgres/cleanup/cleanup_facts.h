@@ -13,6 +13,8 @@
 #include "outrider/base/result.h"
 #include "outrider/model/change.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/cleanup/removal_rule.h"
+#include "postgres/receipts/receipt_definition.h"
 
 namespace outrider {
 
@@ -88,6 +90,12 @@ struct TimeColumn {
   }
 };
 
+/// A pipeline that keeps receipts for a table.
+struct ReceiptReader {
+  TableReceipts receipts;
+  Unreceipted unreceipted = Unreceipted::earlier_inferred;
+};
+
 struct CleanupTable {
   QualifiedName name;
   std::string oid;
@@ -110,6 +118,11 @@ struct CleanupTable {
   std::string selected = "true";
   /// True if other slots need the rows too, about which a mark by polling says nothing.
   bool is_shared = false;
+  std::vector<ReceiptReader> readers;
+  /// True if this pipeline, or one in cleanup.other_slots, is not among the `readers`.
+  bool has_reader_without_receipts = true;
+  /// True if this pipeline keeps receipts, but has not registered the table yet.
+  bool awaits_receipts = false;
 };
 
 /// The bounds of a partition in UTC, each like "2026-01-31 00:00:00".

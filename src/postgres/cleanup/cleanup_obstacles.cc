@@ -7,13 +7,22 @@
 namespace outrider {
 
 std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
+  if (!table.has_reader_without_receipts) {
+    return fmt::format(
+        "do not delete them; they go once each pipeline that selects them has sent them (slots: "
+        "{}): see that each runs, and give each \"outrider republish --missing\", or a --where for "
+        "rows from before its receipts or its filter (docs/operations/cleanup.md)",
+        join(table.readers, ", ", [](const ReceiptReader& each) { return each.receipts.slot; }));
+  }
   const std::string send =
       verifiable ? "run \"outrider verify --republish-missing\", which sends those that Kafka lacks"
                  : fmt::format(
                        "if the consumers lack them, send them with \"outrider republish --table {} "
                        "--where true\"",
                        shell_word(quote_table_name(table.name)));
-  return send + "; then delete them yourself (docs/operations/cleanup.md)";
+  const bool is_shared = table.is_shared || !table.readers.empty();
+  return (is_shared ? "for every pipeline that reads the table, not only this one: " : "") + send +
+         "; then delete them yourself (docs/operations/cleanup.md)";
 }
 
 std::string kept_times_text(const KeptTimes& times) {
@@ -74,15 +83,17 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
                      "do not delete them; if \"outrider dead-letters list\" shows them, retry or "
                      "discard them"});
   } else if (left.unknown > 0 || !left.partition.empty()) {
-    const char* why = left.of_snapshot ? "were there when the clean-up began, after a snapshot"
-                                       : "are not known to be published";
+    const char* why = !table.has_reader_without_receipts ? "have no receipt"
+                      : left.of_snapshot ? "were there when the clean-up began, after a snapshot"
+                                         : "are not known to be published";
     std::string message =
         left.partition.empty()
             ? fmt::format("at least {} rows of {} stay, because they {}", left.unknown, name, why)
             : fmt::format("partition {} of {} stays, because some of its rows {}", left.partition,
                           name, why);
     const KeptTimes kept = covered.noted.times_for(table.oid);
-    if (!covered.all && (kept.until != "-infinity" || !kept.ahead_from.empty())) {
+    if (table.has_reader_without_receipts && !covered.all &&
+        (kept.until != "-infinity" || !kept.ahead_from.empty())) {
       message += fmt::format(" (all with {} {})", column, kept_times_text(kept));
     }
     found.push_back({left.of_snapshot ? Reason::snapshot : Reason::not_known_published,
@@ -94,7 +105,10 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
                      fmt::format("{} rows of {} stay, because their time is NULL or infinity",
                                  left.undated, name),
                      fmt::format("give new rows a time in {}; for these, {}", column,
-                                 kept_rows_remedy(table, verifiable)),
+                                 table.has_reader_without_receipts
+                                     ? kept_rows_remedy(table, verifiable)
+                                     : "run \"outrider republish --missing\" for each pipeline, "
+                                       "then delete them yourself"),
                      left.undated});
   }
   if (left.ahead) {

@@ -11,6 +11,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/cleanup/other_slots.h"
+#include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
@@ -53,13 +54,18 @@ std::string rows_of(const CleanupTable& table, const CleanupLeaf& leaf) {
 
 std::string published_behind(const CleanupTable& table, const CleanupLeaf& leaf,
                              const CleanupMark& mark) {
-  std::string published = fmt::format(
-      "({} AND {})", published_sql(table, leaf.members, mark.covered, mark.xid), table.selected);
-  if (mark.server.empty()) return published;
-  // After a failover this statement can reach the new primary before the stream has noticed that
-  // the old one is gone. The mark says nothing about that server's rows.
-  return fmt::format("({} AND pg_catalog.pg_postmaster_start_time() = {}::timestamptz)", published,
-                     quote_literal(mark.server));
+  std::string inferred = published_sql(table, leaf.members, mark.covered, mark.xid);
+  if (!mark.server.empty()) {
+    // After a failover this statement can reach the new primary before the stream has noticed that
+    // the old one is gone. The mark says nothing about that server's rows.
+    inferred = fmt::format("({} AND pg_catalog.pg_postmaster_start_time() = {}::timestamptz)",
+                           inferred, quote_literal(mark.server));
+  }
+  return fmt::format("({} AND {})", receipted_sql(table, inferred), table.selected);
+}
+
+std::string join_settings_for(const CleanupTable& table) {
+  return table.readers.empty() ? "" : kJoinSettings;
 }
 
 std::uint32_t xid_in(const QueryResult& rows, std::size_t row, std::string_view name) {
@@ -396,15 +402,24 @@ std::string CleanupSql::ended_before(const std::string& xid) {
 // Without a range of pages this is a sequential scan. That is the only way to read a large table
 // through a small ring of buffers, and not through the cache that the application needs.
 std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& leaf,
-                                  const DueMap::Step& step, const CoveredRows& covered,
+                                  const DueMap::Step& step, const CleanupMark& mark,
                                   const std::string& skip_until) const {
   std::string from = rows_of(table, leaf);
   if (step.kind != DueMap::Step::Kind::survey) {
     from += " AND " + in_pages_sql(step.first, step.end);
   }
-  if (leaf.is_day && !polls_ && !table.has_processed_at) {
+  if (leaf.is_day && !polls_ && !table.has_processed_at && table.has_reader_without_receipts) {
     from += fmt::format(" AND {}::timestamptz > {}::timestamptz", quote_literal(leaf.ends_at),
                         quote_literal(skip_until));
+  }
+  const std::string inferred = published_sql(table, leaf.members, mark.covered);
+  std::string published = table.has_reader_without_receipts ? inferred : "true";
+  // A row is expected to have its receipts by the time it is due, and they are read only then.
+  if (!table.readers.empty() && step.kind != DueMap::Step::Kind::survey) {
+    const std::string due = old_enough(table) + " AND " + behind_mark_sql(mark.xid);
+    from = with_receipts_sql(table, from, due);
+    published = fmt::format("CASE WHEN {} THEN {} ELSE {} END", due, receipted_sql(table, inferred),
+                            published);
   }
   // OFFSET keeps the planner from repeating the test for each aggregate.
   return fmt::format(
@@ -421,7 +436,7 @@ std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& 
                                       "'epoch'), '9999-01-01')")),
       fmt::arg("ahead", "at > pg_catalog.now() AND NOT undated"),
       fmt::arg("range", page_range_sql(step.range_pages)), fmt::arg("undated", undated(table)),
-      fmt::arg("published", published_sql(table, leaf.members, covered)),
+      fmt::arg("published", published),
       fmt::arg("at", aged_by(table)), fmt::arg("from", from));
 }
 
@@ -430,7 +445,8 @@ std::string CleanupSql::look(const CleanupFacts& facts, const CleanupLeaf& leaf,
   const CleanupTable& table = facts.tables[leaf.table];
   const std::string kept_until =
       mark.covered.all ? "-infinity" : mark.covered.noted.times_for(table.oid).until;
-  return kSurveySettings + by_ranges(table, leaf, step, mark.covered, kept_until);
+  return join_settings_for(table) + kSurveySettings +
+         by_ranges(table, leaf, step, mark, kept_until);
 }
 
 std::string CleanupSql::first_survey(const CleanupFacts& facts, const CleanupLeaf& leaf,
@@ -476,24 +492,35 @@ std::string CleanupSql::remove(const CleanupFacts& facts, const CleanupLeaf& lea
                                const DueMap::Step& step, const CleanupMark& mark) const {
   OUTRIDER_CHECK(polls_ || !mark.xid.empty(), "rows are removed behind a mark");
   const CleanupTable& table = facts.tables[leaf.table];
-  const std::string due = fmt::format("{} AND {} AND ({} AND {}) IS TRUE", rows_of(table, leaf),
-                                      in_pages_sql(step.first, step.end), old_enough(table),
-                                      published_behind(table, leaf, mark));
+  const std::string rows = rows_of(table, leaf) + " AND " + in_pages_sql(step.first, step.end);
+  std::string due =
+      fmt::format("{} AND ({} AND {}) IS TRUE", with_receipts_sql(table, rows, old_enough(table)),
+                  old_enough(table), published_behind(table, leaf, mark));
+  std::string returning = "1)";
+  if (!table.readers.empty()) {
+    due = fmt::format("{} AND ((o.tableoid, o.ctid) IN (SELECT o.tableoid, o.ctid FROM {})) IS TRUE",
+                      rows, due);
+    returning = fmt::format("o.{}), noted AS ({})", quote_always(table.time.name),
+                            note_cleaned_sql(table, "gone o"));
+  }
   return fmt::format(
-      "WITH gone AS (DELETE FROM {} RETURNING 1) "
+      "{}WITH gone AS (DELETE FROM {} RETURNING {} "
       "SELECT pg_catalog.count(*) AS removed, {} AS due FROM gone",
-      due, leaf.has_triggers ? fmt::format("(SELECT pg_catalog.count(*) FROM {})", due) : "NULL");
+      join_settings_for(table), due, returning,
+      leaf.has_triggers ? fmt::format("(SELECT pg_catalog.count(*) FROM {})", due) : "NULL");
 }
 
 std::string CleanupSql::count(const CleanupFacts& facts, const CleanupLeaf& leaf,
                               const CleanupMark& mark) const {
   const CleanupTable& table = facts.tables[leaf.table];
   return fmt::format(
+      "{5}"
       "SELECT pg_catalog.count(*) FILTER (WHERE {0}) AS old, pg_catalog.count(*) FILTER (WHERE {0} "
       "AND {1}) AS removable, pg_catalog.count(*) FILTER (WHERE {2}) AS undated, "
       "pg_catalog.count(*) FILTER (WHERE {0} AND NOT {4}) AS unselected FROM {3}",
-      old_enough(table), published_behind(table, leaf, mark), undated(table), rows_of(table, leaf),
-      table.selected);
+      old_enough(table), published_behind(table, leaf, mark), undated(table),
+      with_receipts_sql(table, rows_of(table, leaf), old_enough(table)), table.selected,
+      join_settings_for(table));
 }
 
 std::string CleanupSql::as_owner(const CleanupTable& table) const {
@@ -505,15 +532,19 @@ std::string CleanupSql::end_partition(const CleanupFacts& facts, const CleanupLe
                                       const CleanupMark& mark) const {
   OUTRIDER_CHECK(polls_ || !mark.xid.empty(), "partitions are removed behind a mark");
   const CleanupTable& table = facts.tables[leaf.table];
-  const std::string check =
-      "BEGIN IF " + quote_literal(leaf.name) + "::pg_catalog.regclass::pg_catalog.oid <> " +
-      leaf.oid + " OR EXISTS (SELECT FROM ONLY " + leaf.name + " o WHERE " +
-      published_behind(table, leaf, mark) + " IS NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '" +
-      kNotPublished +
-      "', MESSAGE = 'not published', DETAIL = (SELECT pg_catalog.count(*) FROM ONLY " + leaf.name +
-      " o WHERE NOT " + table.selected + "); END IF; END";
-  return as_owner(table) + "LOCK TABLE ONLY " + leaf.name + " IN SHARE MODE; DO " +
-         quote_literal(check) + "; " +
+  const std::string rows = "ONLY " + leaf.name + " o";
+  const std::string check = fmt::format(
+      "BEGIN IF {}::pg_catalog.regclass::pg_catalog.oid <> {} OR EXISTS (SELECT FROM {} AND {} IS "
+      "NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '{}', MESSAGE = 'not published', DETAIL = "
+      "(SELECT pg_catalog.count(*) FROM {} WHERE NOT {}); END IF; END",
+      quote_literal(leaf.name), leaf.oid, with_receipts_sql(table, rows + " WHERE true", "true"),
+      published_behind(table, leaf, mark), kNotPublished, rows, table.selected);
+  const std::string locked =
+      "LOCK TABLE ONLY " + leaf.name + " IN SHARE MODE; DO " + quote_literal(check) + "; ";
+  // The table's owner may not read the receipts.
+  return (table.readers.empty() ? as_owner(table) + locked
+                                : kShortLock + join_settings_for(table) + locked +
+                                      note_cleaned_sql(table, rows) + "; " + as_owner(table)) +
          (cleanup_.method == CleanupMethod::drop_partitions
               ? "DROP TABLE " + leaf.name
               : "ALTER TABLE " + quote_table_name(table.name) + " DETACH PARTITION " + leaf.name);

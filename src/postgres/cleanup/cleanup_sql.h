@@ -1,7 +1,7 @@
 // CleanupSql: the statements that remove published rows from the outbox tables.
 //
-// Pure. Which rows are known to be published is defined in published_rows.h. Rows are found by
-// ranges of a table's pages, so that no index is needed.
+// Pure. Which rows are known to be published is defined in receipted_rows.h and published_rows.h.
+// Rows are found by ranges of a table's pages, so that no index is needed.
 #pragma once
 
 #include <cstddef>
@@ -95,7 +95,7 @@ class CleanupSql {
   void take_leaf(const QueryResult& rows, std::size_t row, CleanupFacts& facts,
                  std::map<std::string, std::size_t>& shared) const;
   std::string by_ranges(const CleanupTable& table, const CleanupLeaf& leaf,
-                        const DueMap::Step& step, const CoveredRows& covered,
+                        const DueMap::Step& step, const CleanupMark& mark,
                         const std::string& skip_until) const;
   std::string aged_by(const CleanupTable& table) const;
   std::string undated(const CleanupTable& table) const;

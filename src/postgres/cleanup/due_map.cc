@@ -95,14 +95,14 @@ bool DueMap::survey_is_due() const {
          rounds_since_survey_ >= std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax);
 }
 
-/// Returns true if a full scan is due because other sessions have deleted rows. The scan clears
-/// stale warnings about rows that the clean-up could not remove.
+/// Returns true if a full scan is due because other sessions have deleted rows, which clears stale
+/// warnings about rows that the clean-up could not remove, or because those may have receipts now.
 bool DueMap::recount_is_due() const {
-  if (deleted_by_others_ <= deleted_at_survey_ ||
-      rounds_since_survey_ < std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax)) {
+  if (rounds_since_survey_ < std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax)) {
     return false;
   }
   const Leftovers left = leftovers();
+  if (deleted_by_others_ <= deleted_at_survey_) return round_.has_receipts && left.unknown > 0;
   return left.unknown > 0 || left.undated > 0 || left.unselected > 0 || left.ahead;
 }
 

@@ -38,6 +38,8 @@ class DueMap {
     /// The xid before which the slot has delivered every transaction; empty in polling mode.
     std::string horizon;
     std::int64_t deletes = 0;  ///< The server's count of deleted rows.
+    /// True if a row that is not known to be published can become so, by getting its receipt.
+    bool has_receipts = false;
   };
 
   struct Step {

@@ -11,7 +11,9 @@
 #include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/receipt_table.h"
 #include "postgres/snapshot/table_parts.h"
 
 namespace outrider {
@@ -75,7 +77,8 @@ tl::unexpected<Error> cleanup_refused(const ServerError& error) {
 Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
                                                              const PipelineConfig& config,
                                                              const DsnProvider& dsn, NoteSink note,
-                                                             WalSource* source) {
+                                                             WalSource* source,
+                                                             ReceiptTable* receipts) {
   OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(config));
   std::optional<SlotCoverage> slot;
   if (source != nullptr) {
@@ -90,6 +93,11 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
                         std::bind_front(&CatalogWatch::note_other_slots, catalog),
                         std::bind_front(&CatalogWatch::empty_at, catalog)};
     catalog->clean_up_by(config.cleanup.time_column);
+    slot->has_receipts = [source] { return source->slot().has_receipts; };
+  }
+  if (receipts != nullptr) {
+    slot->writes_receipts = [receipts] { return receipts->state() != ReceiptStore::State::unused; };
+    slot->await_position = std::bind_front(&ReceiptTable::await, receipts);
   }
   return std::make_unique<OutboxCleaner>(loop, config, std::move(sql), dsn, std::move(note),
                                          std::move(slot));
@@ -99,6 +107,7 @@ OutboxCleaner::OutboxCleaner(EventLoop& loop, const PipelineConfig& config, Clea
                              const DsnProvider& dsn, NoteSink note,
                              std::optional<SlotCoverage> slot, const Connector& connector)
     : config_(config.cleanup),
+      slot_name_(config.source.slot),
       verifiable_(capabilities_of(config.sink()).verifiable),
       sql_(std::move(sql)),
       note_(std::move(note)),
@@ -205,7 +214,7 @@ bool OutboxCleaner::coverage_changed() const {
 
 bool OutboxCleaner::may_change(std::size_t table) const {
   const CleanupTable& wanted = facts_.tables[table];
-  if (wanted.skipped) return false;
+  if (wanted.skipped || wanted.awaits_receipts) return false;
   return !slot_ || (!coverage_changed() && (!wanted.is_match || slot_->relays(wanted.oid)));
 }
 
@@ -278,7 +287,7 @@ void OutboxCleaner::note_leftovers() {
   for (std::size_t i = 0; i < tables.size(); ++i) {
     const CleanupTable& table = facts_.tables[i];
     if (table.skipped && !problems_.contains(table.oid)) tables[i] = {.locked = true};
-    tables[i].of_snapshot = snapshot;
+    tables[i].of_snapshot = snapshot && table.has_reader_without_receipts;
     tables[i].is_polled = !slot_;
     std::ranges::move(table_obstacles(table, tables[i], mark_.covered, verifiable_),
                       std::back_inserter(leftovers_));
@@ -294,6 +303,18 @@ Result<> OutboxCleaner::pause(Now now, milliseconds delay, Resume then) {
 Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(facts_, sql_.take_facts(rows));
   if (slot_) trust_examined_memberships(facts_, slot_->examined_since());
+  return slot_ && slot_->has_receipts()
+             ? query(registered_tables_sql({}), &OutboxCleaner::on_readers, now)
+             : begin_round(now);
+}
+
+Result<> OutboxCleaner::on_readers(const QueryResult& rows, Now now) {
+  add_receipt_readers(facts_, take_registered_tables(rows), slot_name_, config_,
+                      slot_->writes_receipts());
+  return begin_round(now);
+}
+
+Result<> OutboxCleaner::begin_round(Now now) {
   leaf_ = 0;
   leaf_begun_ = false;
   table_ = 0;
@@ -344,7 +365,10 @@ Result<> OutboxCleaner::on_others(const QueryResult& rows, Now now) {
     held_.reset();
     return next_leaf(now);
   }
-  if (!held_ && now.mono - marked_at_ < kMarkPatience) {
+  // An idle pipeline with receipts takes its time to pass WAL without events.
+  const milliseconds idle = ReceiptPace::kIntervalMax * ReceiptPace::kIdleIntervalsMax;
+  const bool may_idle = slot_->has_receipts() && mark_reached_ && !others_.behind(Lsn());
+  if (!held_ && now.mono - marked_at_ < (may_idle ? kMarkPatience + idle : kMarkPatience)) {
     return pause(now, kMarkLook, &OutboxCleaner::ask_others);
   }
   if (!std::exchange(held_, obstacle) && others_.missing()) {
@@ -389,7 +413,8 @@ DueMap::Round OutboxCleaner::round_of(std::size_t leaf) const {
           .ranges_max = std::clamp(share, kLeafRangesMin, kLeafRangesMax),
           .spot_check = (leaf + round_ * kSpotChecks) % leaves < kSpotChecks,
           .horizon = mark_.xid,
-          .deletes = facts_.leaves[leaf].deletes};
+          .deletes = facts_.leaves[leaf].deletes,
+          .has_receipts = !facts_.tables[facts_.leaves[leaf].table].readers.empty()};
 }
 
 Result<> OutboxCleaner::take_mark(Now now) {
@@ -555,7 +580,10 @@ Result<> OutboxCleaner::note_latest(Now now) {
     }
   }
   store_noted_time();
-  if (latest_ != "-infinity") {
+  const bool keeps_rows =
+      late_table_ ? facts_.tables[*late_table_].has_reader_without_receipts
+                  : std::ranges::any_of(facts_.tables, &CleanupTable::has_reader_without_receipts);
+  if (keeps_rows && latest_ != "-infinity") {
     const char* when = slot_->coverage().gap
                            ? "when the slot or the tables changed"
                            : "before it could follow the slot, or when their time column changed";
@@ -566,6 +594,7 @@ Result<> OutboxCleaner::note_latest(Now now) {
                      late_table_ ? "when it was in doubt or could not be read" : when),
          std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
                                  : "once the consumers have them all") +
+             (others_.empty() ? "" : ", for every pipeline that reads the table") +
              ", delete them yourself (docs/operations/cleanup.md)");
   }
   return survey_left_out(now);
@@ -580,6 +609,7 @@ Result<> OutboxCleaner::on_horizon(const QueryResult& rows, Now now) {
 
 Result<> OutboxCleaner::on_wal_end(const QueryResult& rows, Now now) {
   mark_lsn_ = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
+  slot_->await_position(mark_lsn_);
   marked_at_ = now.mono;
   return pause(now, kMarkLook, &OutboxCleaner::await_mark);
 }

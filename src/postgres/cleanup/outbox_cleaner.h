@@ -31,6 +31,8 @@
 
 namespace outrider {
 
+class ReceiptTable;
+
 struct CleanupCounts {
   std::uint64_t removed_rows = 0;
   std::uint64_t ended_partitions = 0;  ///< Dropped or detached.
@@ -50,6 +52,11 @@ struct SlotCoverage {
   std::function<std::int64_t()> examined_since = [] { return std::int64_t{0}; };
   std::function<void(std::string noted, bool anew)> note_other_slots = {};
   std::function<Lsn()> empty_at = [] { return Lsn(); };
+  /// Whether the database has receipts, and whether this pipeline writes them.
+  std::function<bool()> has_receipts = [] { return false; };
+  std::function<bool()> writes_receipts = [] { return false; };
+  /// Has a position confirmed soon, which an idle pipeline with receipts would put off.
+  std::function<void(Lsn)> await_position = [](Lsn) {};
 };
 
 class OutboxCleaner {
@@ -58,7 +65,7 @@ class OutboxCleaner {
   static Result<std::unique_ptr<OutboxCleaner>> create(EventLoop& loop,
                                                        const PipelineConfig& config,
                                                        const DsnProvider& dsn, NoteSink note,
-                                                       WalSource* source);
+                                                       WalSource* source, ReceiptTable* receipts);
   OutboxCleaner(EventLoop& loop, const PipelineConfig& config, CleanupSql sql,
                 const DsnProvider& dsn, NoteSink note, std::optional<SlotCoverage> slot,
                 const Connector& connector = libpq_connector);
@@ -99,6 +106,8 @@ class OutboxCleaner {
 
   Result<> advance(Now now);
   Result<> on_facts(const QueryResult& rows, Now now);
+  Result<> on_readers(const QueryResult& rows, Now now);
+  Result<> begin_round(Now now);
   Result<> ask_others(Now now);
   Result<> on_others(const QueryResult& rows, Now now);
   Result<> take_mark(Now now);
@@ -143,6 +152,7 @@ class OutboxCleaner {
   void tell(LogLevel level, std::string message, std::string hint) const;
 
   const CleanupConfig config_;
+  const std::string slot_name_;
   const bool verifiable_;  ///< `outrider verify` can read the sink.
   const CleanupSql sql_;
   const NoteSink note_;

@@ -211,7 +211,7 @@ std::string published_sql(const CleanupTable& table, std::span<const CleanupMemb
           "x.tid = o.ctid)");
     }
   }
-  if (mark && !mark->empty()) tests.push_back("NOT " + written_since(xid_literal(*mark)));
+  if (mark && !mark->empty()) tests.push_back(behind_mark_sql(*mark));
   if (!table.membership.xid.empty()) tests.push_back(written_once_published(table.membership));
   tests.push_back(written_as_member(members, recheck));
   return fmt::format("({} OR ({}))", marked, join(tests, " AND "));
@@ -236,6 +236,10 @@ std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
                      published_sql(facts, table, covered),
                      own.has_processed_at ? ", processed_at, attempts" : "",
                      has_own_time ? ", " + quote_always(own.time.name) : "");
+}
+
+std::string behind_mark_sql(const std::string& mark) {
+  return "NOT " + written_since(xid_literal(mark));
 }
 
 std::string starts_as_null_sql(std::string_view attribute) {

@@ -65,6 +65,9 @@ std::string published_sql(const CleanupFacts& facts, std::size_t table, const Co
 std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
                                 const CoveredRows& covered);
 
+/// Returns the SQL condition that the row was written by a transaction before `mark`.
+std::string behind_mark_sql(const std::string& mark);
+
 /// Returns the SQL condition that a column is nullable and defaults to NULL. `attribute` is the
 /// alias of the column's pg_attribute row.
 std::string starts_as_null_sql(std::string_view attribute);

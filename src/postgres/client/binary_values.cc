@@ -55,6 +55,17 @@ std::string binary_timestamptz(WallTime time) {
   return binary_int8((time.time_since_epoch() - kEpochShift).count());
 }
 
+void BinaryArray::add(std::string_view item) {
+  if (items_++ == 0) bytes_ = array_head(item_oid_, 1, false);
+  append_int4(bytes_, item.size());
+  bytes_ += item;
+}
+
+std::string_view BinaryArray::bytes() {
+  const std::string head = array_head(item_oid_, items_, false);
+  return bytes_.replace(0, head.size(), head);
+}
+
 std::string binary_bytea_array(const std::vector<std::optional<std::string_view>>& items) {
   const bool has_null = std::ranges::any_of(items, [](const auto& item) { return !item; });
   std::string out = array_head(kByteaOid, items.size(), has_null);

@@ -61,6 +61,8 @@ struct ConnectionOptions {
   /// False if the owner begins its transactions with local_settings_sql() itself.
   bool pin_settings = true;
   bool durable_writes = false;  ///< synchronous_commit=on, and of several hosts one that writes.
+  /// Commits wait for the server's own disk and for no standby, whatever the role's defaults are.
+  bool local_writes = false;
   std::string dsn_name = "source.dsn";  ///< The option that holds the dsn, for messages.
   /// If set, it is told whom a slow statement waits for. Finding out takes a second connection.
   OnLockWait on_lock_wait;

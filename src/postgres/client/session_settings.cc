@@ -43,6 +43,11 @@ std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
   if (options.durable_writes) {
     settings.push_back({"synchronous_commit", "on"});
   }
+  if (options.local_writes) {
+    settings.push_back({"synchronous_commit", "local"});
+    settings.push_back({"default_transaction_isolation", "read committed"});
+    settings.push_back({"default_transaction_read_only", "off"});
+  }
   return settings;
 }
 

@@ -43,6 +43,11 @@ struct ReceiptDefinition {
   std::string encode() const;
   static std::optional<ReceiptDefinition> decode(std::string_view text);
 
+  bool has_time_type(std::uint32_t oid) const {
+    return time_type.starts_with(std::to_string(oid) + '(');
+  }
+  bool lacks_zone() const { return has_time_type(kTimestampOid); }
+
   std::string time_sql() const;
   std::string second_sql() const;
   std::string hash_sql() const;

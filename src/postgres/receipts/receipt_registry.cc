@@ -87,8 +87,8 @@ std::string align_table_sql(const std::string& slot, const CandidateTable& table
   if (known != nullptr && goes_on(known) && known->oid == table.oid && !known->is_absent && !anew) {
     return {};
   }
-  const bool covers_all = !anew && table.usable_definition() && goes_on(known) &&
-                          goes_on(former) && (former == nullptr || former->first_second);
+  const bool covers_all = !anew && table.usable_definition() && goes_on(known) && goes_on(former) &&
+                          (former == nullptr || former->first_second);
   const Second first = former != nullptr ? former->first_second.value_or(kUndated) : kUndated;
   return fmt::format(
       "INSERT INTO outrider.receipt_tables AS t (slot, outbox, table_oid, definition, "
@@ -134,6 +134,13 @@ Trouble receipts_obstacle(const PipelineConfig& config) {
                        "use the section filter in place of source.allow_row_filter");
   }
   return std::nullopt;
+}
+
+Result<> check_receipts_option(const PipelineConfig& config) {
+  Trouble obstacle = receipts_obstacle(config);
+  if (!obstacle || config.delivery.receipts != Receipts::on) return {};
+  obstacle->hint += "; or set delivery.receipts: auto";
+  return fail(prefixed("delivery.receipts is on, but ", *obstacle));
 }
 
 bool wants_receipts(const PipelineConfig& config) {
@@ -203,12 +210,15 @@ std::optional<TableReceipts> RegisteredTable::receipts() const {
   return TableReceipts{slot, outbox, *definition, *first_second};
 }
 
-// The slot is read after the statement's snapshot was taken, so it can seem ahead for a moment.
+// The slot is read after the statement's snapshot was taken, so it can be ahead of a position that
+// was updated since. The row's xmax, which is read after the slot, shows that.
 std::string registered_tables_sql(const std::string& slot) {
   return "SELECT t.slot, t.outbox, t.table_oid, t.definition, t.first_second, t.floor_second, "
          "t.renamed_from, (t.audit_after > pg_catalog.now()) IS NOT TRUE AS is_audit_due, "
          "t.absent_since IS NOT NULL AS is_absent, p.position >= coalesce(s.confirmed_flush_lsn, "
-         "p.position) AS is_current FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
+         "p.position) OR (SELECT q.xmax::text <> '0' FROM outrider.receipt_pipelines q WHERE "
+         "q.slot = s.slot_name) AS is_current "
+         "FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
          "p USING (slot) LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot" +
          (slot.empty() ? "" : " WHERE t.slot = " + quote_literal(slot)) + " ORDER BY 1, 2";
 }

@@ -20,12 +20,18 @@ namespace outrider {
 
 /// Why a pipeline with these settings cannot keep receipts, whatever delivery.receipts says.
 Trouble receipts_obstacle(const PipelineConfig& config);
+/// Fails if delivery.receipts is `on` in spite of such an obstacle.
+Result<> check_receipts_option(const PipelineConfig& config);
 /// Whether the pipeline uses receipts where the database has them.
 bool wants_receipts(const PipelineConfig& config);
 
 /// A boolean expression: the three tables of sql/receipts.sql exist, and with `readable` the
 /// session's role may read them. It needs no right.
 std::string receipts_installed_sql(bool readable = false);
+/// The same, and the server is no standby.
+inline std::string receipts_usable_sql() {
+  return "(NOT pg_catalog.pg_is_in_recovery() AND " + receipts_installed_sql(true) + ")";
+}
 
 /// An outbox table as the catalog has it now.
 struct CandidateTable {

@@ -11,6 +11,7 @@
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/receipts/receipt_registry.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/slot_claim.h"
 
@@ -32,7 +33,9 @@ std::string slot_recheck_sql(const std::string& slot) {
          "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000)::bigint AS clock, "
          "pg_catalog.pg_postmaster_start_time() AS started, "
          "(SELECT t.total_txns > 0 FROM pg_catalog.pg_stat_replication_slots t"
-         " WHERE t.slot_name = s.slot_name) AS decoded "
+         " WHERE t.slot_name = s.slot_name) AS decoded, " +
+         receipts_usable_sql() +
+         " AS has_receipts "
          "FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = " +
          quote_literal(slot);
 }
@@ -511,6 +514,7 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   slot_.restart_lsn = Lsn::parse(rows.text(0, "restart")).value_or(Lsn());
   slot_.server_started = rows.text(0, "started");
   slot_.decoded = rows.text(0, "decoded") == "t";
+  slot_.has_receipts = rows.text(0, "has_receipts") == "t";
   slot_.start_lsn =
       std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan.confirmed_flush_lsn);
   // A dry run does not stream in-progress transactions: that can require a reconnect, which would

@@ -34,6 +34,7 @@ struct OpenedSlot {
   bool waited = false;   ///< True if the relay waited for another process to release the slot.
   bool created = false;  ///< True if this connection attempt created the slot.
   bool decoded = true;   ///< True if the server has decoded a transaction from the slot before.
+  bool has_receipts = false;  ///< True if the role can use the tables of the receipts here.
   bool streams_open_transactions = false;
 
   std::optional<Lsn> fork_of(std::uint32_t timeline) const {

@@ -127,6 +127,7 @@ class WalSource final : public SlotSource {
 
   /// Of the last stream.
   const StartPlan& plan() const { return slot_.plan; }
+  const OpenedSlot& slot() const { return slot_; }
   std::uint64_t opens() const { return opens_; }  ///< Less one: reconnects of the stream.
   std::uint64_t control_reconnects() const { return watch_.reconnects(); }
   /// What the server says about the slot, asked every watch_interval_ms while streaming and while

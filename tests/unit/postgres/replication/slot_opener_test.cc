@@ -119,8 +119,9 @@ class OpenerRig {
       return rows_answer({"content"}, {{"1\t0/28000000\tno recovery target\n"}});
     }
     if (statement.has("AS decoded")) {  // The slot has moved since the preflight.
-      return rows_answer({"names", "confirmed", "restart", "clock", "started", "decoded"},
-                         {{"", "0/20000000", "0/10000000", "0", "today", "f"}});
+      return rows_answer(
+          {"names", "confirmed", "restart", "clock", "started", "decoded", "has_receipts"},
+          {{"", "0/20000000", "0/10000000", "0", "today", "f", "f"}});
     }
     if (statement.has("pg_blocking_pids")) {
       creation_blocked = false;

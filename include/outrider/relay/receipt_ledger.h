@@ -1,0 +1,91 @@
+// ReceiptLedger is the one place that decides which rows get a receipt, and when.
+//
+// It keeps the identity of each row from the moment it is read until it is settled. A row that this
+// process has sent gets its receipt once the tracker has its acknowledgement. A replayed row that
+// is skipped by a position gets one only after WalHistory has verified the replay. Without a store,
+// or with an unused one, the ledger limits nothing. Thread: loop. Pure. Limits: the tracker's span,
+// and kUnverifiedBytesMax.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "outrider/ports/receipt_store.h"
+#include "outrider/relay/ack_tracker.h"
+#include "outrider/relay/wal_history.h"
+
+namespace outrider {
+
+class ReceiptLedger {
+ public:
+  static constexpr std::size_t kUnverifiedBytesMax = std::size_t{8} << 20U;
+
+  /// Why the relay does not have to send a row later.
+  enum class Reason : std::uint8_t { sent, skipped };
+
+  ReceiptLedger(ReceiptStore* store, const AckTracker& tracker, const WalHistory& history)
+      : store_(store), tracker_(tracker), history_(history) {}
+
+  void stream_started(const SlotIdentity& identity, Now now);
+  /// Returns true once the store is claimed or known to be unused. `checkpoints` must be open.
+  bool poll_claimed(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot);
+  /// No relay has confirmed the slot beyond this position; nothing if the receipts cannot tell.
+  std::optional<Lsn> exact_position() const { return exact_; }
+  /// Drops the rows that are not settled, which the new stream brings again. Call it before the
+  /// tracker forgets any. `begins_at` is valid if this relay knows nothing of the rows before it.
+  void stream_joined(Lsn begins_at);
+  void link_lost();
+
+  /// Notes the row that the next keep() is about. Returns false if the row has to wait.
+  bool identify(const Change& change);
+  /// `sequence` is the row's in the tracker, or zero if it has none. A row that was read from a
+  /// table has no `commit_lsn`.
+  void keep(Reason reason, std::uint64_t sequence, Lsn commit_lsn);
+  /// The row will be settled although it was neither sent nor stored.
+  void withhold(std::uint64_t sequence);
+  void count_flushed(std::uint64_t events) { events_ += events; }
+  /// Passes the settled rows to the store, with as much of `flushed` as they complete.
+  void save(Lsn flushed, SaveMode mode);
+
+  bool in_use() const { return in_use_; }
+  /// The highest position that may be confirmed to the slot.
+  Lsn durable() const { return in_use_ ? store_->durable() : Lsn::max(); }
+  bool is_full() const { return in_use_ && store_->is_full(); }
+  bool has_unwritten() const;
+
+ private:
+  struct Entry {
+    std::uint64_t sequence = 0;
+    Lsn commit_lsn;
+    std::uint32_t bytes = 0;
+    Reason reason = Reason::sent;
+  };
+
+  void claim(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot);
+  bool is_settled(const Entry& entry) const;
+  void pop(bool gets_receipt);
+
+  ReceiptStore* const store_;
+  const AckTracker& tracker_;
+  const WalHistory& history_;
+
+  bool in_use_ = false;
+  bool has_run_without_ = false;  ///< The last stream of this process wrote no receipts.
+  bool selection_differed_ = false;
+  std::optional<Lsn> exact_;
+  Lsn begins_at_;
+  std::uint64_t events_ = 0;
+
+  std::string identified_;  ///< Empty if the present change gets no receipt.
+  std::deque<Entry> entries_;
+  std::deque<char> rows_;  ///< The identities of all entries, one after another.
+  std::string popped_;
+  std::set<std::uint64_t> withheld_;
+  bool has_withheld_ = false;
+};
+
+}  // namespace outrider

@@ -1,0 +1,101 @@
+#include "postgres/cleanup/receipted_rows.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "postgres/cleanup/other_slots.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+/// `is_heeded`: the inferred rule waits for this pipeline.
+ReceiptReader reader_of(const RegisteredTable& table, bool is_heeded, bool is_own) {
+  ReceiptReader reader{
+      {table.slot, table.outbox, *table.definition, table.first_second.value_or(kUndated)}};
+  if (is_heeded && !is_own && !table.is_current) {
+    reader.unreceipted = Unreceipted::all_inferred;
+  } else {
+    reader.unreceipted = is_heeded ? Unreceipted::earlier_inferred : Unreceipted::earlier_go;
+  }
+  return reader;
+}
+
+}  // namespace
+
+void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>& registered,
+                         const std::string& slot, const CleanupConfig& cleanup, bool has_own) {
+  std::map<std::string, std::vector<const RegisteredTable*>> by_name;
+  for (const RegisteredTable& each : registered) by_name[each.outbox].push_back(&each);
+  std::map<std::string, std::optional<TableRule>> heeded = {{slot, std::nullopt}};
+  for (const std::string& other : cleanup.other_slots) {
+    std::optional<TableRule>& rule = heeded[other];
+    if (const PipelineConfig* pipeline = pipeline_of_slot(cleanup, other)) {
+      if (Result<TableRule> made = TableRule::create(pipeline->outbox)) rule = std::move(*made);
+    }
+  }
+  for (CleanupTable& table : facts.tables) {
+    table.awaits_receipts = has_own;
+    for (const RegisteredTable* each : by_name[quote_table_name(table.name)]) {
+      const bool is_own = each->slot == slot;
+      if (is_own && !each->oid.empty()) table.awaits_receipts = false;
+      if (!each->definition || (is_own && !has_own)) continue;
+      table.readers.push_back(reader_of(*each, heeded.contains(each->slot), is_own));
+    }
+    table.has_reader_without_receipts = std::ranges::any_of(heeded, [&table](const auto& each) {
+      const auto is_it = [&](const ReceiptReader& one) { return one.receipts.slot == each.first; };
+      return (!each.second || each.second->matches(table.name)) &&
+             std::ranges::none_of(table.readers, is_it);
+    });
+  }
+  for (CleanupLeaf& leaf : facts.leaves) {
+    const CleanupTable& table = facts.tables[leaf.table];
+    if (table.readers.empty()) continue;
+    leaf.version += fmt::format(" {} {}", table.readers.size(), table.has_reader_without_receipts);
+  }
+}
+
+// `is_settled` is NULL for a row without any receipt, and false for an earlier row.
+std::string with_receipts_sql(const CleanupTable& table, const std::string& rows,
+                              const std::string& judged) {
+  if (table.readers.empty()) return rows;
+  std::string sql = fmt::format("(SELECT o.*, o.tableoid, o.ctid, o.xmin, o.cmin FROM {}) o", rows);
+  for (std::size_t i = 0; i < table.readers.size(); ++i) {
+    const TableReceipts& receipts = table.readers[i].receipts;
+    sql += fmt::format(
+        " LEFT JOIN (SELECT hash, pg_catalog.bool_or(kind IN {kinds}) AS is_settled FROM (SELECT "
+        "r.kind, pg_catalog.unnest(r.hashes) AS hash FROM outrider.receipts r WHERE {own} AND "
+        "r.second = ANY (ARRAY(SELECT DISTINCT {second} FROM {rows} AND ({judged}) IS TRUE))) h "
+        "GROUP BY hash) receipt{i} ON receipt{i}.hash = {hash}",
+        fmt::arg("kinds", kSettledKinds), fmt::arg("own", receipts.own_sql("r")),
+        fmt::arg("second", receipts.definition.second_sql()), fmt::arg("rows", rows),
+        fmt::arg("judged", judged), fmt::arg("i", i),
+        fmt::arg("hash", receipts.definition.hash_sql()));
+  }
+  return sql + " WHERE true";
+}
+
+std::string receipted_sql(const CleanupTable& table, const std::string& inferred) {
+  std::vector<RowEvidence> evidence;
+  for (const ReceiptReader& reader : table.readers) {
+    const std::string is_settled = fmt::format("receipt{}.is_settled", evidence.size());
+    evidence.push_back(
+        {reader.receipts.definition.selected_sql(), fmt::format("({} IS TRUE)", is_settled),
+         fmt::format("({} IS FALSE OR {})", is_settled, reader.receipts.predates_sql()),
+         reader.unreceipted});
+  }
+  return removal_condition(evidence, table.has_reader_without_receipts, inferred);
+}
+
+std::string note_cleaned_sql(const CleanupTable& table, const std::string& rows) {
+  return fmt::format(
+      "UPDATE outrider.receipt_tables t SET cleaned_second = c.second FROM (SELECT "
+      "pg_catalog.max({}) AS second FROM {}) c WHERE t.outbox = {} AND c.second > "
+      "coalesce(t.cleaned_second, {})",
+      receipt_second_sql("o." + quote_always(table.time.name)), rows,
+      quote_literal(quote_table_name(table.name)), kUndated);
+}
+
+}  // namespace outrider

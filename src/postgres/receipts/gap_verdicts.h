@@ -1,0 +1,69 @@
+// GapVerdicts turns what the reconciliation has found into gaps, and ends those that receipts prove
+// filled.
+//
+// That no row lacks a receipt proves nothing by itself, since a missed row may have been deleted.
+// Missing rows are repaired when as many have got a receipt. A possible gap is disproved when, in
+// addition to a complete audit, the rows of the receipts around it are still there or went by a
+// clean-up. Pure: the reconciler runs the statements. Thread: loop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "postgres/client/notes.h"
+#include "postgres/gaps/gap_book.h"
+#include "postgres/receipts/table_directory.h"
+#include "postgres/receipts/table_sweep.h"
+
+namespace outrider {
+
+SecondSpan seconds_of(const Gap& gap);
+
+class GapVerdicts {
+ public:
+  GapVerdicts(GapBook& book, NoteSink note) : book_(book), note_(std::move(note)) {}
+
+  /// `oldest_xid` is that of the oldest open transaction, or else `next_xid`.
+  void begin_round(std::int64_t oldest_xid, std::int64_t next_xid);
+  void end_round(const TableDirectory& directory);
+  /// Drops the unfinished proofs, which another server or relay may have outdated.
+  void forget() { proofs_.clear(); }
+
+  std::optional<Gap> missing_in(const std::string& table) const;
+  /// Sets what the open gaps of its table require of a sweep.
+  void prepare(TableSweep::Order& order) const;
+  /// Takes a valid sweep. Returns true if it has found rows that were not known to be missing.
+  bool take_sweep(const TableSweep& sweep);
+
+  /// After a sweep without missing rows: the query for the evidence on the table's next gap, or an
+  /// empty text. `number` is a cursor that starts at zero, and is passed on to take_evidence().
+  std::string next_evidence_sql(const TableReceipts& table, std::int64_t& number) const;
+  void take_evidence(const std::string& table, std::int64_t number, const QueryResult& rows);
+
+ private:
+  /// The progress on one possible gap.
+  struct Proof {
+    Gap gap;
+    /// Transactions before this one may have written hidden rows, which an audit cannot see yet.
+    std::int64_t next_xid = 0;
+    bool writers_ended = false;
+    std::set<std::string> audited = {};
+    std::set<std::string> complete = {};
+
+    bool needs(const std::string& table) const {
+      return (gap.table.empty() || gap.table == table) && !complete.contains(table);
+    }
+  };
+
+  std::optional<Gap> find(std::int64_t number) const;
+  void take_repair(Gap gap, std::int64_t repaired);
+
+  GapBook& book_;
+  const NoteSink note_;
+  std::map<std::int64_t, Proof> proofs_;  ///< By the gap's number.
+};
+
+}  // namespace outrider

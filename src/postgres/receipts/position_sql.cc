@@ -1,0 +1,89 @@
+#include "postgres/receipts/position_sql.h"
+
+#include <fmt/core.h>
+
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+constexpr int kReceiptFormat = 1;
+/// A former holder's checkpoint can land after those of its successors, so several are remembered.
+constexpr int kWritersMax = 16;
+
+}  // namespace
+
+std::string load_position_sql(const std::string& slot, bool registers) {
+  const std::string insert = "INSERT INTO outrider.receipt_pipelines (slot) VALUES (" +
+                             quote_literal(slot) + ") ON CONFLICT DO NOTHING; ";
+  return (registers ? insert : "") +
+         "SELECT format, selection, pg_catalog.array_to_string(writers, ' ') AS writers, "
+         "system_id, timeline, position FROM outrider.receipt_pipelines WHERE slot = " +
+         quote_literal(slot);
+}
+
+Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& rows,
+                                                           const SlotIdentity& identity,
+                                                           std::uint32_t selection) {
+  if (rows.rows.empty()) return std::nullopt;
+  if (rows.number(0, "format") != kReceiptFormat) {
+    return fail(ErrorKind::configuration,
+                "the receipts have format " + rows.text(0, "format") +
+                    ", which this version of Outrider cannot read",
+                "use the version that wrote them, or set delivery.receipts: off");
+  }
+  StoredReceipts stored;
+  stored.is_interrupted = !rows.value(0, "position");
+  if (rows.value(0, "system_id").value_or(identity.system_id) == identity.system_id) {
+    stored.position = Lsn::parse(rows.text(0, "position")).value_or(Lsn());
+  }
+  stored.predates_promotion =
+      rows.number(0, "timeline").value_or(identity.timeline) != identity.timeline;
+  stored.selection_differs = rows.number(0, "selection").value_or(selection) != selection;
+  const std::string writers = rows.text(0, "writers");
+  for (const std::string_view writer : split_at(writers, ' ')) {
+    if (!writer.empty()) stored.writers.emplace_back(writer);
+  }
+  return stored;
+}
+
+// After a dump and restore the stored OIDs name other tables, and would look like renames.
+std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer,
+                               std::string_view predecessor, bool anew) {
+  const bool has_predecessor = !predecessor.empty() && predecessor != writer;
+  return fmt::format(
+      "UPDATE outrider.receipt_tables SET table_oid = NULL WHERE slot = (SELECT slot FROM "
+      "outrider.receipt_pipelines WHERE slot = {slot} AND system_id <> {system}); "
+      "UPDATE outrider.receipt_pipelines SET writers = (ARRAY[{writer}{second}] || "
+      "pg_catalog.array_remove(pg_catalog.array_remove(writers, {writer}), "
+      "{predecessor}))[1:{max}]{reset} WHERE slot = {slot} AND {server} AND {pid} = (SELECT "
+      "active_pid FROM pg_catalog.pg_replication_slots WHERE slot_name = {slot}) RETURNING 1",
+      fmt::arg("slot", quote_literal(slot.identity.slot)),
+      fmt::arg("system", quote_literal(slot.identity.system_id)),
+      fmt::arg("writer", quote_literal(writer)),
+      fmt::arg("second", has_predecessor ? ", " + quote_literal(predecessor) : ""),
+      fmt::arg("predecessor", quote_literal(predecessor)), fmt::arg("max", kWritersMax),
+      fmt::arg("reset", anew ? ", position = NULL" : ""), fmt::arg("server", same_server_sql(slot)),
+      fmt::arg("pid", slot.walsender_pid));
+}
+
+// A write from a connection that was given up can arrive late, so the position only grows.
+std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, Lsn position) {
+  return fmt::format(
+      "UPDATE outrider.receipt_pipelines SET position = greatest('{0}', CASE WHEN system_id = {1} "
+      "THEN position END), system_id = {1}, timeline = {2} WHERE slot = {3} AND writers[1] = {4} "
+      "AND {5} RETURNING 1",
+      position.to_string(), quote_literal(slot.identity.system_id), slot.identity.timeline,
+      quote_literal(slot.identity.slot), quote_literal(writer), same_server_sql(slot));
+}
+
+std::string write_selection_sql(const std::string& slot, std::uint32_t selection) {
+  return fmt::format("UPDATE outrider.receipt_pipelines SET selection = {} WHERE slot = {}; ",
+                     selection, quote_literal(slot));
+}
+
+std::string same_server_sql(const OpenedSlot& slot) {
+  return "pg_catalog.pg_postmaster_start_time() = " + quote_literal(slot.server_started);
+}
+
+}  // namespace outrider

@@ -1,0 +1,36 @@
+// The statements on a pipeline's row in outrider.receipt_pipelines, which holds its exact position.
+//
+// A relay claims the row while the server shows it as the slot's holder, and its later writes
+// require that claim. So a former holder cannot store a position. Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "outrider/ports/receipt_store.h"
+#include "postgres/client/query_result.h"
+#include "postgres/replication/wal_context.h"
+
+namespace outrider {
+
+/// `registers`: a pipeline without a row gets one.
+std::string load_position_sql(const std::string& slot, bool registers);
+/// Nothing if the pipeline has no row. Errors: a format that a later release wrote.
+Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& rows,
+                                                           const SlotIdentity& identity,
+                                                           std::uint32_t selection);
+
+/// The claim and the write each return a row if they took effect.
+std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer,
+                               std::string_view predecessor, bool anew);
+std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, Lsn position);
+
+/// Ends with a semicolon.
+std::string write_selection_sql(const std::string& slot, std::uint32_t selection);
+
+/// The condition that a statement runs on the server from which the slot is read.
+std::string same_server_sql(const OpenedSlot& slot);
+
+}  // namespace outrider

@@ -1,0 +1,110 @@
+// ReceiptTable is the ReceiptStore in the source database (sql/receipts.sql).
+//
+// It owns one connection, which it opens only where the database has receipts, and the receipts
+// that are not written yet. One transaction writes a batch of them together with the position.
+// Thread: loop; nothing blocks. Errors: see ReceiptStore. Limits: two batches of kBatchBytesMax.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "outrider/ports/receipt_store.h"
+#include "postgres/client/sql_runner.h"
+#include "postgres/receipts/receipt_batch.h"
+#include "postgres/receipts/receipt_pace.h"
+#include "postgres/receipts/table_directory.h"
+#include "postgres/replication/wal_context.h"
+
+namespace outrider {
+
+class ReceiptTable final : public ReceiptStore {
+ public:
+  static constexpr std::size_t kBatchBytesMax = std::size_t{1} << 20U;
+
+  /// `slot` describes the present stream, and outlives the store. It is null for `republish`, which
+  /// writes receipts and no position. `config` has passed with_native_columns().
+  ReceiptTable(EventLoop& loop, PipelineConfig config, const DsnProvider& dsn, NoteSink note,
+               const OpenedSlot* slot);
+
+  void open(const SlotIdentity& identity, Now now) override;
+  const StoredReceipts& loaded() const override { return use_.loaded; }
+  void claim(std::string_view writer, std::string_view predecessor, bool anew) override;
+  void withdraw() override;
+  State state() const override;
+  bool identify(const Insert& insert, std::string& row) override;
+  void add(std::string_view row) override { filling_.add(row); }
+  void forgo(std::string_view row) override { filling_.forgo(row); }
+  void save(Lsn position, std::uint64_t events, SaveMode mode) override;
+  Lsn durable() const override { return use_.durable; }
+  bool is_full() const override { return filling_.bytes() >= kBatchBytesMax; }
+  bool has_unwritten() const override { return !filling_.empty() || !writing_.empty(); }
+  Result<> drive(Now now) override;
+  std::optional<MonoTime> deadline() const override;
+
+  /// Closes the connection, and forgets the stream.
+  void disconnect();
+  /// Why the receipts cannot be written, if so.
+  const Trouble& trouble() const { return trouble_; }
+  const TableDirectory& directory() const { return directory_; }
+  /// Has the directory read again, unless that is under way.
+  void refresh();
+  /// The position is stored soon after the stream has reached it, even by an idle pipeline.
+  void await(Lsn position) { use_.awaited = std::max(use_.awaited, position); }
+  /// Grows at a write unless the server shows that no other transaction has written since the last.
+  std::uint64_t server_activity() const { return server_activity_; }
+
+  /// Is called when the pipeline has to go on without the receipts that it had.
+  std::function<void()> on_lost;
+
+ private:
+  enum class Step : std::uint8_t { closed, probe, load, loaded, claim, list, open, unused };
+  /// What is valid for one stream only.
+  struct Use {
+    Step step = Step::closed;
+    StoredReceipts loaded;
+    std::string writer;
+    std::string claim_sql;
+    bool anew = false;
+    Lsn wanted;
+    Lsn durable;
+    Lsn awaited;
+  };
+  using OnRows = std::function<Result<>(const QueryResult&)>;
+
+  ReceiptPace::Unwritten unwritten() const;
+  std::optional<MonoTime> work_due() const;
+  Result<> advance(Now now);
+  Result<> send(const std::string& sql, OnRows on_rows, Now now);
+  Result<> write(Now now);
+  Result<> on_loaded(const QueryResult& rows);
+  Result<> on_claimed(const QueryResult& rows);
+  Result<> on_directory(const QueryResult& rows);
+  Result<> on_written(const Answer& answer, Lsn position);
+  Result<> on_failure(Error error, Now now);
+  Result<> go_without();
+  void recovered();
+
+  const PipelineConfig config_;
+  const NoteSink note_;
+  const OpenedSlot* const slot_;
+  SqlRunner runner_;
+  TableDirectory directory_;
+  ReceiptPace pace_;
+  Use use_;
+
+  ReceiptBatch filling_;
+  ReceiptBatch writing_;  ///< Stays until the server has confirmed it.
+  std::uint64_t events_ = 0;
+  std::uint64_t events_written_ = 0;
+  bool is_urgent_ = false;
+  bool was_used_ = false;
+  std::int64_t lone_xid_ = 0;  ///< Of the last write, if no older transaction was open beside it.
+  std::uint64_t server_activity_ = 0;
+  Trouble trouble_;
+};
+
+}  // namespace outrider

@@ -1,0 +1,359 @@
+#include "postgres/receipts/reconciler.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "postgres/client/sql_text.h"
+#include "postgres/receipts/position_sql.h"
+#include "postgres/replication/wal_source.h"
+
+namespace outrider {
+namespace {
+
+constexpr int kWatchIntervalsPerRound = 5;
+/// The rest after a round, as multiples of its duration. With an index it ends after kRoundRestMax
+/// unless that would break the smaller factor, so that a missed row is found within a minute.
+constexpr int kRestFactor = 500;
+constexpr int kIndexedRestFactorMin = 10;
+constexpr int kUnindexedRestFactorMin = 100;
+constexpr std::chrono::seconds kRoundRestMax{30};
+constexpr int kAuditRestFactor = 1'000;
+/// A longer rest between audits is stored, so that a restart does not repeat the audit.
+constexpr std::chrono::minutes kStoredAuditRestMin{10};
+/// A table that is locked by a migration fails for a round or two.
+constexpr int kFailuresTold = 3;
+constexpr std::chrono::hours kSweepTimeout{1};
+
+// The lock timeout is below the server's deadlock_timeout, so a deadlock never ends a migration.
+ConnectionOptions reconciler_connection(const SourceConfig& source, const DsnProvider& dsn) {
+  ConnectionOptions options = source_connection(source, dsn, "outrider_reconcile");
+  options.lock_timeout = std::chrono::milliseconds(100);
+  options.local_writes = true;
+  return options;
+}
+
+std::string inherit_receipts_sql(const TableReceipts& table, const std::string& former) {
+  return fmt::format(
+      "INSERT INTO outrider.receipts (slot, outbox, second, written_at, kind, hashes) SELECT slot, "
+      "{0}, second, written_at, kind, hashes FROM outrider.receipts WHERE slot = {1} AND outbox = "
+      "{2} ON CONFLICT DO NOTHING; UPDATE outrider.receipt_tables t SET renamed_from = NULL, "
+      "cleaned_second = (SELECT pg_catalog.max(cleaned_second) FROM outrider.receipt_tables WHERE "
+      "slot = {1} AND outbox IN ({0}, {2})) WHERE {3}",
+      quote_literal(table.outbox), quote_literal(table.slot), quote_literal(former),
+      table.own_sql("t"));
+}
+
+std::string unchanged_table_sql(const TableReceipts& table, const OpenedSlot& slot) {
+  return fmt::format(
+      "EXISTS (SELECT FROM outrider.receipt_tables t WHERE {} AND t.definition = {} AND "
+      "t.first_second = {} AND t.renamed_from IS NULL AND t.table_oid = {}::pg_catalog.regclass "
+      "AND {})",
+      table.own_sql("t"), quote_literal(table.definition.encode()), table.first_second,
+      quote_literal(table.outbox), same_server_sql(slot));
+}
+
+std::string missing_condition_sql(const TableReceipts& table, const MissingRows& missing) {
+  if (missing.count == 0) return {};
+  const ReceiptDefinition& rows = table.definition;
+  return fmt::format(
+      "{} AND {} AND {}", rows.between_sql(missing.span.first - 1, missing.span.last + 1),
+      missing.hashes
+          ? fmt::format("{} = ANY ('{{{}}}'::bigint[])", rows.hash_sql(), *missing.hashes)
+          : "true",
+      table.unsent_sql());
+}
+
+}  // namespace
+
+Reconciler::Reconciler(EventLoop& loop, const SourceConfig& config, const DsnProvider& dsn,
+                       NoteSink note, ReceiptTable& store, WalSource& source)
+    : interval_(std::min<std::chrono::milliseconds>(
+          std::chrono::milliseconds(kWatchIntervalsPerRound * config.watch_interval_ms),
+          kRoundRestMax)),
+      note_(std::move(note)),
+      store_(store),
+      source_(source),
+      runner_(libpq_connector(loop, reconciler_connection(config, dsn))),
+      verdicts_(source.gaps(), note_) {
+  store_.on_lost = [this] { on_receipts_lost(); };
+}
+
+void Reconciler::drive(Now now) {
+  const bool was_running = source_.gaps().is_reconciled();
+  source_.gaps().set_reconciled(is_running());
+  if (!is_running()) {
+    if (!was_running) return;
+    runner_.close();
+    round_.reset();
+    verdicts_.forget();
+    next_round_ = {};
+    return;
+  }
+  // The checkpoint's gaps are known once the source has looked at the catalog.
+  if (!round_ && !source_.awaits_first_look() && source_.catalog_watch().facts()) {
+    const bool is_wanted = requested_round_ > rounds_begun_ || source_.gaps().gaps() != seen_gaps_;
+    if (is_wanted || (now.mono >= next_round_ && has_news(now.mono))) begin_round();
+  }
+  if (!round_ && now.mono >= next_round_) next_round_ = now.mono + interval_ / 5;
+  if (Result<> advanced = advance(now); !advanced) {
+    runner_.close();
+    if (!round_) return;
+    note_failure({}, std::move(advanced).error());
+    end_round(now.mono);
+  }
+}
+
+std::optional<MonoTime> Reconciler::deadline() const {
+  if (!is_running()) return std::nullopt;
+  if (!round_) return next_round_;
+  if (!runner_.idle() && !runner_.closed()) return runner_.deadline();
+  return waits() ? std::nullopt : std::optional(MonoTime{});
+}
+
+bool Reconciler::has_news(MonoTime now) const {
+  const std::uint64_t activity = store_.server_activity();
+  const auto owes_audit = [&](const auto& table) {
+    const TableState& state = table.second;
+    return state.audited_activity.value_or(activity) != activity && now >= state.audit_at;
+  };
+  const auto may_end = [](const Gap& gap) { return !gap.rows_may_be_gone; };
+  return seen_activity_ != activity || std::ranges::any_of(seen_gaps_, may_end) ||
+         std::ranges::any_of(tables_, owes_audit);
+}
+
+bool Reconciler::waits() const {
+  return store_.directory().is_refreshing() || store_.durable() < round_->fence;
+}
+
+std::uint64_t Reconciler::request_round(bool audits) {
+  next_round_ = {};
+  seen_activity_.reset();
+  requested_round_ = rounds_begun_ + 1;
+  if (audits) requested_audit_ = requested_round_;
+  return requested_round_;
+}
+
+void Reconciler::begin_round() {
+  round_ = Round{};
+  round_->number = ++rounds_begun_;
+  round_->audits = requested_audit_ > rounds_ended_;
+  seen_activity_ = store_.server_activity();
+  store_.refresh();
+}
+
+Result<> Reconciler::advance(Now now) {
+  if (runner_.closed() && !round_) return {};
+  OUTRIDER_TRY(runner_.drive(now));
+  if (!round_ || !runner_.idle() || waits()) return {};
+  if (round_->stage == Stage::prepare) return prepare_next(now);
+  if (round_->stage == Stage::sweep) return sweep_next(now);
+  const auto on_rows = [this](const QueryResult& rows, Now) {
+    tables_.erase("");
+    round_->stage = Stage::prepare;
+    round_->wal_end = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
+    verdicts_.begin_round(rows.number(0, "oldest").value_or(0), rows.number(0, "next").value_or(0));
+  };
+  return send(fmt::format("SELECT pg_catalog.pg_snapshot_xmin(s) AS oldest, {} AS next, ({}) AS "
+                          "lsn FROM pg_catalog.pg_current_snapshot() s",
+                          kNextXidSql, kLastRecordEndSql),
+              now, on_rows);
+}
+
+const Reconciler::Table* Reconciler::next_table() const {
+  const auto& tables = store_.directory().tables();
+  const auto next = std::find_if(tables.upper_bound(round_->table), tables.end(), [&](auto& each) {
+    const Table& table = each.second;
+    const bool is_prepared = table.first_second && table.renamed_from.empty();
+    return !table.is_absent && table.definition && is_prepared == (round_->stage == Stage::sweep);
+  });
+  return next != tables.end() ? &next->second : nullptr;
+}
+
+Result<> Reconciler::prepare_next(Now now) {
+  const Table* const table = next_table();
+  if (table == nullptr) {
+    if (!std::exchange(round_->table, {}).empty()) store_.refresh();
+    round_->stage = Stage::sweep;
+    return {};
+  }
+  const TableReceipts receipts{table->slot, table->outbox, *table->definition};
+  std::string sql;
+  if (!table->renamed_from.empty()) {
+    // Rows under the former name may still be on their way.
+    store_.await(round_->fence = round_->wal_end);
+    if (waits()) return {};
+    sql = inherit_receipts_sql(receipts, table->renamed_from) + "; ";
+  }
+  if (!table->first_second) {
+    const std::optional<Gap> gap = verdicts_.missing_in(table->outbox);
+    const SecondSpan missing = gap ? seconds_of(*gap) : SecondSpan();
+    sql += begin_receipts_sql(receipts, missing.first, missing.last);
+  }
+  round_->table = table->outbox;
+  return send(sql, now, [](const QueryResult&, Now) {});
+}
+
+Result<> Reconciler::sweep_next(Now now) {
+  if (!round_->sweep) {
+    const Table* const table = next_table();
+    if (table == nullptr) {
+      verdicts_.end_round(store_.directory());
+      end_round(now.mono);
+      return {};
+    }
+    begin_sweep(*table, now.mono);
+  }
+  TableSweep& sweep = *round_->sweep;
+  if (!sweep.is_done()) {
+    return send(sweep.statement(), now, [this, &sweep](const QueryResult& rows, Now) {
+      sweep.take(rows);
+      store_.await(round_->fence = sweep.fence());
+      if (sweep.is_done()) take_sweep();
+    });
+  }
+  const std::string evidence =
+      sweep.missing().count == 0
+          ? verdicts_.next_evidence_sql(sweep.order().table, round_->evidence_for)
+          : std::string();
+  if (evidence.empty()) return end_sweep(now);
+  return send(evidence, now, [this](const QueryResult& rows, Now) {
+    verdicts_.take_evidence(round_->table, round_->evidence_for, rows);
+  });
+}
+
+void Reconciler::begin_sweep(const Table& table, MonoTime now) {
+  TableState& state = tables_[table.outbox];
+  TableSweep::Order order;
+  order.table = *table.receipts();
+  order.unchanged_sql = unchanged_table_sql(order.table, source_.slot());
+  order.has_time_index = table.has_time_index;
+  order.floor = table.floor_second;
+  if (!table.is_audit_due && now >= state.audit_at) state.audit_at = now + kStoredAuditRestMin;
+  order.is_audit = round_->audits || now >= state.audit_at;
+  verdicts_.prepare(order);
+  round_->table = table.outbox;
+  round_->evidence_for = 0;
+  round_->busy = {};
+  round_->sweep.emplace(std::move(order));
+}
+
+void Reconciler::take_sweep() {
+  const TableSweep& sweep = *round_->sweep;
+  if (!sweep.is_valid()) {
+    return note_failure(round_->table, transient("the table has changed meanwhile"));
+  }
+  TableState& state = tables_[round_->table];
+  state.trouble.reset();
+  state.failures = 0;
+  state.missing_sql = missing_condition_sql(sweep.order().table, sweep.missing());
+  if (!verdicts_.take_sweep(sweep)) return;
+  // A clean-up that goes without the receipts, such as an older release's, must keep the rows too.
+  const auto& tables = store_.directory().tables();
+  if (const auto table = tables.find(round_->table); table != tables.end()) {
+    source_.catalog_watch().keep_rows(table->second.oid);
+  }
+}
+
+Result<> Reconciler::end_sweep(Now now) {
+  const TableSweep::Order order = round_->sweep->order();
+  round_->sweep.reset();
+  const Duration busy = round_->busy;
+  round_->rest_wanted += busy * kRestFactor;
+  if (!order.is_audit) {
+    round_->rest_min +=
+        busy * (order.has_time_index ? kIndexedRestFactorMin : kUnindexedRestFactorMin);
+    return {};
+  }
+  // The tables share the time that audits may take.
+  const auto tables = static_cast<std::int64_t>(store_.directory().tables().size());
+  const Duration rest = busy * kAuditRestFactor;
+  TableState& state = tables_[round_->table];
+  state.audit_at = now.mono + std::max(rest, std::min<Duration>(rest * tables, kSweepTimeout));
+  state.audited_activity = seen_activity_.value_or(0);
+  if (rest < kStoredAuditRestMin) return {};
+  return send(fmt::format("UPDATE outrider.receipt_tables t SET audit_after = pg_catalog.now() + "
+                          "{:.0f} * interval '1 second' WHERE {}",
+                          to_seconds(rest), order.table.own_sql("t")),
+              now, [](const QueryResult&, Now) {});
+}
+
+void Reconciler::end_round(MonoTime now) {
+  // The rest shrinks with source.watch_interval_ms, like the interval.
+  const Duration rest_max = std::min<Duration>(kRoundRestMax, interval_ * 6);
+  next_round_ = now + std::max({Duration(interval_), round_->rest_min,
+                                std::min(round_->rest_wanted, rest_max)});
+  rounds_ended_ = round_->number;
+  round_.reset();
+  seen_gaps_ = source_.gaps().gaps();
+  if (std::ranges::any_of(seen_gaps_, &Gap::is_accepted)) next_round_ = now + interval_ / 5;
+  const auto& known = store_.directory().tables();
+  std::erase_if(tables_, [&known](const auto& each) {
+    const auto table = known.find(each.first);
+    return !each.first.empty() &&
+           (table == known.end() || table->second.is_absent || !table->second.definition);
+  });
+}
+
+Result<> Reconciler::send(const std::string& sql, Now now, OnRows on_rows) {
+  auto on_answer = [this, sent = now.mono, on_rows = std::move(on_rows)](const Answer& answer,
+                                                                         Now at) -> Result<> {
+    round_->busy += at.mono - sent;
+    if (!answer.error) {
+      on_rows(answer.rows, at);
+      return {};
+    }
+    Error error = classify_server_error("the server refused", *answer.error);
+    if (round_->table.empty()) return fail(std::move(error));
+    note_failure(round_->table, std::move(error));
+    return {};
+  };
+  return runner_.submit(fmt::format("{}SET LOCAL row_security = off; {}", kJoinSettings, sql), now,
+                        kSweepTimeout, std::move(on_answer));
+}
+
+void Reconciler::note_failure(const std::string& table, Error error) {
+  error.message = fmt::format("{} cannot be compared with the receipts: {}",
+                              table.empty() ? "the outbox" : "table " + table, error.message);
+  error.hint =
+      "events still flow and no unsent row is cleaned up, but a missed row is not reported until "
+      "this works again; the relay keeps trying";
+  TableState& state = tables_[table];
+  if (++state.failures == kFailuresTold) {
+    note_({LogLevel::warn, error.message, {{"hint", error.hint}}});
+  }
+  state.trouble = std::move(error);
+  seen_activity_.reset();
+  round_->sweep.reset();
+}
+
+std::vector<Error> Reconciler::problems(bool all) const {
+  std::vector<Error> found;
+  for (const auto& [name, table] : tables_) {
+    if (is_running() && table.trouble && (all || table.failures >= kFailuresTold)) {
+      found.push_back(*table.trouble);
+    }
+  }
+  return found;
+}
+
+std::map<std::string, std::string> Reconciler::missing_rows_sql() const {
+  std::map<std::string, std::string> conditions;
+  for (const auto& [name, table] : tables_) {
+    if (!table.missing_sql.empty()) conditions[name] = table.missing_sql;
+  }
+  return conditions;
+}
+
+void Reconciler::on_receipts_lost() {
+  for (const auto& [name, table] : store_.directory().tables()) {
+    if (!table.is_absent && !table.oid.empty()) source_.catalog_watch().keep_rows(table.oid);
+  }
+  note_({LogLevel::warn,
+         "the receipts are gone or may not be used, so the relay goes on without them; the "
+         "clean-up keeps the present rows, and a missed row is no longer found",
+         {{"hint", "run \"outrider init --apply\" as an administrator, then restart the relay"}}});
+}
+
+}  // namespace outrider

@@ -1,0 +1,104 @@
+// Reconciler finds the rows that the stream has missed, by comparing the tables with their
+// receipts.
+//
+// A round begins the receipts of the tables that lack them, and then sweeps each table. It rests in
+// proportion to the server's time that it took, and does nothing while no transaction writes. Owns
+// one connection, the schedule and the missing rows of the last sweeps. The store and the source
+// outlive it. Thread: loop; nothing blocks. Errors never end the relay: they show in problems().
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "postgres/client/sql_runner.h"
+#include "postgres/receipts/gap_verdicts.h"
+#include "postgres/receipts/receipt_table.h"
+#include "postgres/receipts/table_sweep.h"
+
+namespace outrider {
+
+class WalSource;
+
+class Reconciler {
+ public:
+  Reconciler(EventLoop& loop, const SourceConfig& config, const DsnProvider& dsn, NoteSink note,
+             ReceiptTable& store, WalSource& source);
+
+  void drive(Now now);
+  std::optional<MonoTime> deadline() const;
+  bool is_running() const { return store_.state() == ReceiptStore::State::open; }
+
+  /// Asks for a round at once. Returns the value that rounds_ended() has after it.
+  std::uint64_t request_round(bool audits);
+  std::uint64_t rounds_ended() const { return rounds_ended_; }
+  /// By their quoted names, the condition on `o` for the missing rows of the tables that have any.
+  std::map<std::string, std::string> missing_rows_sql() const;
+  /// Why tables were not reconciled. Unless `all`, only those that have failed several times.
+  std::vector<Error> problems(bool all = false) const;
+
+ private:
+  using Duration = MonoTime::duration;
+  using Table = TableDirectory::Table;
+  enum class Stage : std::uint8_t { begin, prepare, sweep };
+
+  struct Round {
+    Stage stage = Stage::begin;
+    std::uint64_t number = 0;
+    bool audits = false;
+    Lsn wal_end;
+    Lsn fence;          ///< The next statement waits until this position is stored.
+    std::string table;  ///< The one that is being worked on.
+    std::optional<TableSweep> sweep;
+    std::int64_t evidence_for = 0;
+    Duration busy{};      ///< The time of the statements about the present table.
+    Duration rest_min{};  ///< What the tables so far call for.
+    Duration rest_wanted{};
+  };
+  struct TableState {
+    MonoTime audit_at{};
+    std::optional<std::uint64_t> audited_activity;
+    std::string missing_sql;
+    Trouble trouble;
+    int failures = 0;
+  };
+  using OnRows = std::function<void(const QueryResult&, Now)>;
+
+  bool has_news(MonoTime now) const;
+  bool waits() const;
+  void begin_round();
+  Result<> advance(Now now);
+  const Table* next_table() const;
+  Result<> prepare_next(Now now);
+  Result<> sweep_next(Now now);
+  void begin_sweep(const Table& table, MonoTime now);
+  void take_sweep();
+  Result<> end_sweep(Now now);
+  void end_round(MonoTime now);
+  Result<> send(const std::string& sql, Now now, OnRows on_rows);
+  void note_failure(const std::string& table, Error error);
+  void on_receipts_lost();
+
+  const std::chrono::milliseconds interval_;
+  const NoteSink note_;
+  ReceiptTable& store_;
+  WalSource& source_;
+  SqlRunner runner_;
+  GapVerdicts verdicts_;
+
+  std::optional<Round> round_;
+  /// By their names. The empty name has the failures that concern all tables.
+  std::map<std::string, TableState> tables_;
+  MonoTime next_round_{};
+  std::optional<std::uint64_t> seen_activity_;  ///< Nothing if the last round left work undone.
+  std::vector<Gap> seen_gaps_;
+  std::uint64_t rounds_begun_ = 0;
+  std::uint64_t rounds_ended_ = 0;
+  std::uint64_t requested_round_ = 0;
+  std::uint64_t requested_audit_ = 0;
+};
+
+}  // namespace outrider

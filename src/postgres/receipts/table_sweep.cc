@@ -1,0 +1,221 @@
+#include "postgres/receipts/table_sweep.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+/// A slice ends with the second in which it reaches so many hashes.
+constexpr std::int64_t kSliceHashes = 50'000;
+/// Above the floor, a slice with so many hashes is compared row by row only if the counts differ.
+constexpr std::int64_t kCountedHashesMin = 10'000;
+constexpr Second kFloorStep = 60;
+/// A time without a zone may be local time.
+constexpr Second kZoneAheadMax = Second{14} * 3'600;
+
+}  // namespace
+
+std::string TableSweep::statement() const {
+  const TableReceipts& table = order_.table;
+  const auto rows_until = [&](Second until) {
+    return fmt::format("FROM {} o WHERE {}", table.outbox,
+                       table.definition.between_sql(slice_.from, until));
+  };
+  switch (step_) {
+    case Step::survey:
+      return survey_sql();
+    case Step::plan:
+      return plan_sql();
+    case Step::count:
+      return fmt::format("SELECT pg_catalog.count(*) AS rows {} AND {}", rows_until(slice_.until),
+                         table.definition.selected_sql());
+    case Step::search:
+      return search_sql();
+    case Step::confirm:
+      return confirm_sql();
+    case Step::prune:
+      return prune_sql(fmt::format(
+          "r.second >= {} AND r.second < {} AND NOT EXISTS (SELECT FROM (SELECT DISTINCT {} AS "
+          "second {}) s WHERE s.second = r.second)",
+          slice_.from, slice_.until, table.definition.second_sql(),
+          rows_until(std::min(slice_.until, new_floor_))));
+    case Step::close:
+    case Step::done:
+      break;
+  }
+  return close_sql();
+}
+
+void TableSweep::take(const QueryResult& rows) {
+  if (step_ == Step::survey) {
+    step_ = on_survey(rows);
+  } else if (step_ == Step::plan) {
+    step_ = on_plan(rows);
+  } else if (step_ == Step::count) {
+    const std::int64_t count = rows.number(0, "rows").value_or(0);
+    step_ = count == 0 || count == slice_.receipted ? end_slice() : Step::search;
+  } else if (step_ == Step::search) {
+    step_ = on_search(rows);
+  } else if (step_ == Step::confirm) {
+    step_ = on_confirm(rows);
+  } else {
+    step_ = step_ == Step::prune ? next_slice() : Step::done;
+  }
+}
+
+std::string TableSweep::survey_sql() const {
+  return fmt::format(
+      "SELECT now, (SELECT pg_catalog.min(r.second) FROM outrider.receipts r WHERE {0}) AS oldest, "
+      "(SELECT pg_catalog.max(r.second) FROM outrider.receipts r WHERE {0} AND r.second <= now + "
+      "{1}) AS newest FROM (SELECT {2} AS now) clock",
+      order_.table.own_sql("r"), order_.table.definition.lacks_zone() ? kZoneAheadMax : 0,
+      receipt_second_sql("pg_catalog.now()"));
+}
+
+TableSweep::Step TableSweep::on_survey(const QueryResult& rows) {
+  began_ = rows.number(0, "now").value_or(0);
+  oldest_receipt_ = rows.number(0, "oldest").value_or(kEndOfTime);
+  const Second trailing = rows.number(0, "newest").value_or(kUndated) - kFloorTrail;
+  new_floor_ = trailing >= order_.floor + kFloorStep ? trailing : order_.floor;
+  const Second first = order_.table.first_second;
+  slice_.from = order_.is_audit ? std::min(first, oldest_receipt_)
+                                : std::max(first, std::min(order_.floor, order_.gap.first));
+  // Without an index each slice would read the whole table.
+  return order_.has_time_index && oldest_receipt_ != kEndOfTime ? Step::plan : Step::search;
+}
+
+// The running sum is read from the index, and stops at the first receipt that reaches the limit.
+std::string TableSweep::plan_sql() const {
+  return fmt::format(
+      "SET LOCAL enable_sort = off; "
+      "SELECT until, (SELECT pg_catalog.sum(pg_catalog.cardinality(r.hashes)) FROM "
+      "outrider.receipts r WHERE {0} AND r.second >= {1} AND r.second < until) AS receipted FROM "
+      "(SELECT coalesce((SELECT second + 1 FROM (SELECT r.second, pg_catalog.sum("
+      "pg_catalog.cardinality(r.hashes)) OVER (ORDER BY r.second ROWS UNBOUNDED PRECEDING) AS sum "
+      "FROM outrider.receipts r WHERE {0} AND r.second >= {1}) s WHERE sum >= {2} LIMIT 1), {3}) "
+      "AS until OFFSET 0) slice",
+      order_.table.own_sql("r"), slice_.from, kSliceHashes, kEndOfTime);
+}
+
+// Equal counts prove nothing, since a deleted row can balance a missed one. They only put the
+// comparison off until the floor passes the slice.
+TableSweep::Step TableSweep::on_plan(const QueryResult& rows) {
+  slice_.until = rows.number(0, "until").value_or(kEndOfTime);
+  slice_.receipted = rows.number(0, "receipted").value_or(0);
+  const bool meets_floor = slice_.from < new_floor_ && slice_.until > order_.floor;
+  const bool meets_gap = slice_.from <= order_.gap.last && slice_.until > order_.gap.first;
+  const bool may_wait = !order_.is_audit && !meets_floor && !meets_gap &&
+                        slice_.until != kEndOfTime && slice_.receipted >= kCountedHashesMin;
+  return may_wait ? Step::count : Step::search;
+}
+
+// The end of the WAL is read after the snapshot was taken, so every suspect was committed before
+// it.
+std::string TableSweep::search_sql() const {
+  return fmt::format(
+      "SELECT pg_catalog.count(*) AS rows, pg_catalog.min(second) AS first, pg_catalog.max(second) "
+      "AS last, pg_catalog.string_agg(hash::text, ',') AS hashes, ({}) AS fence, {} AS unchanged "
+      "FROM ({} ORDER BY u.second LIMIT {}) s",
+      kLastRecordEndSql, order_.unchanged_sql,
+      order_.table.unsent_rows_sql(slice_.from, slice_.until), kSuspectsMax);
+}
+
+TableSweep::Step TableSweep::on_search(const QueryResult& rows) {
+  is_valid_ = rows.text(0, "unchanged") == "t";
+  if (!is_valid_) return Step::done;
+  const std::int64_t count = rows.number(0, "rows").value_or(0);
+  if (count == 0) return end_slice();
+  suspects_ = {rows.text(0, "hashes"),
+               {rows.number(0, "first").value_or(0), rows.number(0, "last").value_or(0)},
+               count < kSuspectsMax,
+               Lsn::parse(rows.text(0, "fence")).value_or(Lsn::max())};
+  return Step::confirm;
+}
+
+// If the suspects are only the first of many and one of them is missing, all rows without a receipt
+// count. That may include some in flight, until the next sweep.
+std::string TableSweep::confirm_sql() const {
+  const TableReceipts& table = order_.table;
+  const SecondSpan accepted = order_.accepts_gap ? order_.gap : SecondSpan();
+  return fmt::format(
+      "WITH unsent AS MATERIALIZED (SELECT s.*, s.hash = ANY ('{{{hashes}}}'::bigint[]) AS "
+      "is_suspect FROM ({rows}) s WHERE {unchanged}), accepted AS ({accept} RETURNING 1) "
+      "SELECT pg_catalog.count(*) AS rows, pg_catalog.min(second) AS first, pg_catalog.max(second) "
+      "AS last, pg_catalog.string_agg(hash::text, ',') FILTER (WHERE is_suspect) AS hashes, EXISTS "
+      "(SELECT FROM accepted) AS has_accepted, {unchanged} AS unchanged, "
+      "(pg_catalog.date_part('epoch', pg_catalog.now()) * 1000000)::bigint AS now FROM unsent "
+      "WHERE is_suspect OR {others}",
+      fmt::arg("hashes", suspects_.hashes), fmt::arg("unchanged", order_.unchanged_sql),
+      fmt::arg("rows",
+               table.unsent_rows_sql(std::max(slice_.from, suspects_.span.first - 1),
+                                     suspects_.are_all ? suspects_.span.last + 1 : slice_.until)),
+      fmt::arg("accept",
+               table.insert_sql('a', fmt::format("SELECT * FROM unsent WHERE is_suspect AND second "
+                                                 "BETWEEN {} AND {}",
+                                                 accepted.first, accepted.last))),
+      fmt::arg("others", !suspects_.are_all));
+}
+
+TableSweep::Step TableSweep::on_confirm(const QueryResult& rows) {
+  is_valid_ = rows.text(0, "unchanged") == "t";
+  if (!is_valid_) return Step::done;
+  if (rows.text(0, "has_accepted") == "t") return Step::search;
+  const std::optional<std::string>& hashes = rows.value(0, "hashes");
+  if (!hashes) {
+    // All were in flight. Rows that were written since the sweep began are left to the next one.
+    return suspects_.are_all || suspects_.span.last > began_ ? end_slice() : Step::search;
+  }
+  if (missing_.count == 0) missing_.found_at_us = rows.number(0, "now").value_or(0);
+  missing_.count += rows.number(0, "rows").value_or(0);
+  missing_.span = {std::min(missing_.span.first, rows.number(0, "first").value_or(0)),
+                   std::max(missing_.span.last, rows.number(0, "last").value_or(0))};
+  if (!suspects_.are_all || missing_.count > kSuspectsMax) missing_.hashes.reset();
+  if (missing_.hashes) *missing_.hashes += (missing_.hashes->empty() ? "" : ",") + *hashes;
+  return end_slice();
+}
+
+TableSweep::Step TableSweep::end_slice() {
+  const bool is_new = order_.is_audit || (new_floor_ > order_.floor && slice_.until > order_.floor);
+  const bool has_old_receipts = std::max(slice_.from, oldest_receipt_) < new_floor_;
+  return is_new && has_old_receipts && !order_.keeps_receipts ? Step::prune : next_slice();
+}
+
+TableSweep::Step TableSweep::next_slice() {
+  slice_.from = slice_.until;
+  if (slice_.from < kEndOfTime) return Step::plan;
+  return close_sql().empty() ? Step::done : Step::close;
+}
+
+// A receipt can be visible before its row is, so a young one stays. Those of a gap prove its
+// repair.
+std::string TableSweep::prune_sql(const std::string& condition) const {
+  return fmt::format(
+      "DELETE FROM outrider.receipts r WHERE {} AND r.second < {} AND r.second NOT BETWEEN {} AND "
+      "{} AND r.written_at < pg_catalog.now() - interval '1 minute' AND {} AND {}; ",
+      order_.table.own_sql("r"), new_floor_, order_.gap.first, order_.gap.last, condition,
+      order_.unchanged_sql);
+}
+
+/// Deletes the receipts that are older than every row, which is cheap, and stores the floor.
+std::string TableSweep::close_sql() const {
+  const TableReceipts& table = order_.table;
+  std::string sql;
+  if (order_.has_time_index && oldest_receipt_ < new_floor_ && !order_.keeps_receipts) {
+    sql = prune_sql(fmt::format(
+        "r.second > {0} AND r.second < coalesce((SELECT {1} FROM {2} o WHERE {3} > '-infinity' "
+        "ORDER BY {3} LIMIT 1), {4})",
+        kUndated, table.definition.second_sql(), table.outbox, table.definition.time_sql(),
+        kEndOfTime));
+  }
+  if (new_floor_ > order_.floor) {
+    sql += fmt::format("UPDATE outrider.receipt_tables t SET floor_second = {} WHERE {}",
+                       new_floor_, table.own_sql("t"));
+  }
+  return sql;
+}
+
+}  // namespace outrider
