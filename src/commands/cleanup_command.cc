@@ -93,7 +93,7 @@ class DryRun {
   }
 
   void tell_kept(const std::string& why) const {
-    const bool all = std::ranges::all_of(facts_.tables, &CleanupTable::has_reader_without_receipts);
+    const bool all = std::ranges::all_of(facts_.tables, &CleanupTable::needs_inference);
     std::printf("The rows that are there now are kept%s: %s.\n",
                 all ? "" : " unless they have receipts", why.c_str());
   }
@@ -110,7 +110,7 @@ class DryRun {
     } else if (!mark_.covered.is_surveyed() && !catalog_.coverage.rows_after.empty()) {
       tell_kept("their time column has changed");
     } else if (!mark_.covered.is_surveyed() &&
-               std::ranges::any_of(facts_.tables, &CleanupTable::has_reader_without_receipts)) {
+               std::ranges::any_of(facts_.tables, &CleanupTable::needs_inference)) {
       std::printf(
           "No relay has cleaned up yet. Rows that are there when the first one begins are kept: "
           "nobody knows whether they were published.\n");

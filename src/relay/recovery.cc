@@ -251,12 +251,12 @@ Result<> Recovery::validate_slot(const std::optional<StoredPosition>& stored) {
   // Only the clamp to a promotion lowers the stored position.
   if (const auto loaded = ports_.checkpoints.loaded();
       stored && loaded->flushed > stored->flushed) {
-    verdict.warnings.push_back(
-        transient("timeline " + std::to_string(stored->identity.timeline) + " ended at " +
-                  stored->flushed.to_string() + ", and was relayed at least up to " +
-                  loaded->flushed.to_string() +
-                  ": events between these positions were published, but the "
-                  "new primary does not have their rows (phantoms)"));
+    verdict.warnings.push_back(transient("timeline " + std::to_string(stored->identity.timeline) +
+                                         " ended at " + stored->flushed.to_string() +
+                                         ", and was relayed at least up to " +
+                                         loaded->flushed.to_string() +
+                                         ": events between these positions were published, but the "
+                                         "new primary does not have their rows (phantoms)"));
   }
   // Report the slot's validation result. For a new slot create_slot() has done so already, so
   // only warnings are reported.

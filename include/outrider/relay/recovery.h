@@ -133,7 +133,7 @@ class Recovery {
   /// True if the checkpoint has been loaded but not applied yet.
   bool fresh_ = false;
   StreamStart start_;
-  Lsn slot_at_start_;  ///< In the WAL, even if a snapshot has lowered the positions of `start_`.
+  Lsn slot_at_start_;   ///< In the WAL, even if a snapshot has lowered the positions of `start_`.
   bool joined_ = true;  ///< True once the current stream is validated against the checkpoint.
   MonoTime joined_at_{};
   bool ever_streamed_ = false;

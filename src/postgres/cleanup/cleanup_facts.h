@@ -103,6 +103,7 @@ struct CleanupTable {
   TimeColumn time;
   bool by_time = false;  ///< True if the table is range-partitioned by the time column.
   bool has_processed_at = false;
+  bool is_partitioned = false;
   /// True if outrider.polling_refusals, which tracks the rows that polling failed to send, may list
   /// rows of this table.
   bool has_refusals = false;
@@ -119,8 +120,9 @@ struct CleanupTable {
   /// True if other slots need the rows too, about which a mark by polling says nothing.
   bool is_shared = false;
   std::vector<ReceiptReader> readers;
-  /// True if this pipeline, or one in cleanup.other_slots, is not among the `readers`.
-  bool has_reader_without_receipts = true;
+  /// True if this pipeline, or one in cleanup.other_slots, is not among the `readers`, or if the
+  /// table has inheritance children, whose rows its primary key does not tell apart.
+  bool needs_inference = true;
   /// True if this pipeline keeps receipts, but has not registered the table yet.
   bool awaits_receipts = false;
 };

@@ -7,7 +7,7 @@
 namespace outrider {
 
 std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
-  if (!table.has_reader_without_receipts) {
+  if (!table.needs_inference) {
     return fmt::format(
         "do not delete them; they go once each pipeline that selects them has sent them (slots: "
         "{}): see that each runs, and give each \"outrider republish --missing\", or a --where for "
@@ -83,7 +83,7 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
                      "do not delete them; if \"outrider dead-letters list\" shows them, retry or "
                      "discard them"});
   } else if (left.unknown > 0 || !left.partition.empty()) {
-    const char* why = !table.has_reader_without_receipts ? "have no receipt"
+    const char* why = !table.needs_inference ? "have no receipt"
                       : left.of_snapshot ? "were there when the clean-up began, after a snapshot"
                                          : "are not known to be published";
     std::string message =
@@ -92,7 +92,7 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
             : fmt::format("partition {} of {} stays, because some of its rows {}", left.partition,
                           name, why);
     const KeptTimes kept = covered.noted.times_for(table.oid);
-    if (table.has_reader_without_receipts && !covered.all &&
+    if (table.needs_inference && !covered.all &&
         (kept.until != "-infinity" || !kept.ahead_from.empty())) {
       message += fmt::format(" (all with {} {})", column, kept_times_text(kept));
     }
@@ -105,7 +105,7 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
                      fmt::format("{} rows of {} stay, because their time is NULL or infinity",
                                  left.undated, name),
                      fmt::format("give new rows a time in {}; for these, {}", column,
-                                 table.has_reader_without_receipts
+                                 table.needs_inference
                                      ? kept_rows_remedy(table, verifiable)
                                      : "run \"outrider republish --missing\" for each pipeline, "
                                        "then delete them yourself"),

@@ -229,6 +229,7 @@ CleanupTable CleanupSql::take_table(const QueryResult& rows, std::size_t row) co
                 rows.number(row, "time_number").value_or(0), xid_in(rows, row, "time_xid")};
   table.has_refusals = rows.text(row, "has_refusals") == "t";
   table.has_processed_at = rows.text(row, "has_processed") == "t";
+  table.is_partitioned = rows.value(row, "partition_key").has_value();
   table.by_time =
       rows.text(row, "partition_key") == "RANGE (" + quote_identifier(cleanup_.time_column) + ")";
   if (!table.is_match) {
@@ -408,12 +409,12 @@ std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& 
   if (step.kind != DueMap::Step::Kind::survey) {
     from += " AND " + in_pages_sql(step.first, step.end);
   }
-  if (leaf.is_day && !polls_ && !table.has_processed_at && table.has_reader_without_receipts) {
+  if (leaf.is_day && !polls_ && !table.has_processed_at && table.needs_inference) {
     from += fmt::format(" AND {}::timestamptz > {}::timestamptz", quote_literal(leaf.ends_at),
                         quote_literal(skip_until));
   }
   const std::string inferred = published_sql(table, leaf.members, mark.covered);
-  std::string published = table.has_reader_without_receipts ? inferred : "true";
+  std::string published = table.needs_inference ? inferred : "true";
   // A row is expected to have its receipts by the time it is due, and they are read only then.
   if (!table.readers.empty() && step.kind != DueMap::Step::Kind::survey) {
     const std::string due = old_enough(table) + " AND " + behind_mark_sql(mark.xid);

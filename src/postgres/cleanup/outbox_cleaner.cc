@@ -287,7 +287,7 @@ void OutboxCleaner::note_leftovers() {
   for (std::size_t i = 0; i < tables.size(); ++i) {
     const CleanupTable& table = facts_.tables[i];
     if (table.skipped && !problems_.contains(table.oid)) tables[i] = {.locked = true};
-    tables[i].of_snapshot = snapshot && table.has_reader_without_receipts;
+    tables[i].of_snapshot = snapshot && table.needs_inference;
     tables[i].is_polled = !slot_;
     std::ranges::move(table_obstacles(table, tables[i], mark_.covered, verifiable_),
                       std::back_inserter(leftovers_));
@@ -581,8 +581,8 @@ Result<> OutboxCleaner::note_latest(Now now) {
   }
   store_noted_time();
   const bool keeps_rows =
-      late_table_ ? facts_.tables[*late_table_].has_reader_without_receipts
-                  : std::ranges::any_of(facts_.tables, &CleanupTable::has_reader_without_receipts);
+      late_table_ ? facts_.tables[*late_table_].needs_inference
+                  : std::ranges::any_of(facts_.tables, &CleanupTable::needs_inference);
   if (keeps_rows && latest_ != "-infinity") {
     const char* when = slot_->coverage().gap
                            ? "when the slot or the tables changed"

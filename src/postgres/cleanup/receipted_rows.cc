@@ -44,16 +44,21 @@ void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>
       if (!each->definition || (is_own && !has_own)) continue;
       table.readers.push_back(reader_of(*each, heeded.contains(each->slot), is_own));
     }
-    table.has_reader_without_receipts = std::ranges::any_of(heeded, [&table](const auto& each) {
+    table.needs_inference = std::ranges::any_of(heeded, [&table](const auto& each) {
       const auto is_it = [&](const ReceiptReader& one) { return one.receipts.slot == each.first; };
       return (!each.second || each.second->matches(table.name)) &&
              std::ranges::none_of(table.readers, is_it);
     });
   }
+  for (const CleanupLeaf& leaf : facts.leaves) {
+    CleanupTable& table = facts.tables[leaf.table];
+    const auto is_child = [&table](const CleanupMember& each) { return each.oid != table.oid; };
+    table.needs_inference |= !table.is_partitioned && std::ranges::any_of(leaf.members, is_child);
+  }
   for (CleanupLeaf& leaf : facts.leaves) {
     const CleanupTable& table = facts.tables[leaf.table];
     if (table.readers.empty()) continue;
-    leaf.version += fmt::format(" {} {}", table.readers.size(), table.has_reader_without_receipts);
+    leaf.version += fmt::format(" {} {}", table.readers.size(), table.needs_inference);
   }
 }
 
@@ -86,7 +91,7 @@ std::string receipted_sql(const CleanupTable& table, const std::string& inferred
          fmt::format("({} IS FALSE OR {})", is_settled, reader.receipts.predates_sql()),
          reader.unreceipted});
   }
-  return removal_condition(evidence, table.has_reader_without_receipts, inferred);
+  return removal_condition(evidence, table.needs_inference, inferred);
 }
 
 std::string note_cleaned_sql(const CleanupTable& table, const std::string& rows) {

@@ -20,11 +20,11 @@ std::string sql_not(const std::string& a) {
 
 }  // namespace
 
-std::string removal_condition(std::span<const RowEvidence> pipelines,
-                              bool has_reader_without_receipts, const std::string& inferred) {
+std::string removal_condition(std::span<const RowEvidence> pipelines, bool needs_inference,
+                              const std::string& inferred) {
   std::string none_owes = "true";
   std::string has_any_receipt = "false";
-  std::string receipts_suffice = has_reader_without_receipts ? "false" : "true";
+  std::string receipts_suffice = needs_inference ? "false" : "true";
   for (const RowEvidence& each : pipelines) {
     const std::string is_done = sql_or(each.has_receipt, sql_not(each.is_selected));
     has_any_receipt = sql_or(has_any_receipt, each.has_receipt);

@@ -28,7 +28,7 @@ struct RowEvidence {
 };
 
 /// `inferred` says that the slots have passed the row, and are not known to have missed it.
-std::string removal_condition(std::span<const RowEvidence> pipelines,
-                              bool has_reader_without_receipts, const std::string& inferred);
+std::string removal_condition(std::span<const RowEvidence> pipelines, bool needs_inference,
+                              const std::string& inferred);
 
 }  // namespace outrider

@@ -80,14 +80,17 @@ std::string registry_key_sql(const std::string& slot, const std::string& outbox)
 std::string align_table_sql(const std::string& slot, const CandidateTable& table,
                             const RegisteredTable* known, const RegisteredTable* former,
                             bool anew) {
-  const std::string definition = definition_literal(table.usable_definition());
+  // Writing receipts needs no right on the table, so they go on while it cannot be read.
+  const std::optional<ReceiptDefinition> usable =
+      known != nullptr && known->definition ? table.definition : table.usable_definition();
+  const std::string definition = definition_literal(usable);
   const auto goes_on = [&](const RegisteredTable* before) {
     return before == nullptr || definition_literal(before->definition) == definition;
   };
   if (known != nullptr && goes_on(known) && known->oid == table.oid && !known->is_absent && !anew) {
     return {};
   }
-  const bool covers_all = !anew && table.usable_definition() && goes_on(known) && goes_on(former) &&
+  const bool covers_all = !anew && usable && goes_on(known) && goes_on(former) &&
                           (former == nullptr || former->first_second);
   const Second first = former != nullptr ? former->first_second.value_or(kUndated) : kUndated;
   return fmt::format(
