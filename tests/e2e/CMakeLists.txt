@@ -6,3 +6,4 @@ if(TARGET outrider_postgres)
 endif()
 
 add_subdirectory(harness)
+include(receipts/blind_relay.cmake)

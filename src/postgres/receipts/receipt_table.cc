@@ -43,6 +43,18 @@ tl::unexpected<Error> receipts_superseded() {
       "nothing to do: the relay connects again, and compares the slot with them", kSuperseded);
 }
 
+Error receipts_unavailable(bool on_standby) {
+  if (on_standby) {
+    return {ErrorKind::configuration,
+            "delivery.receipts is on, but the server is a standby, which takes no writes",
+            "point source.dsn at the primary, or set delivery.receipts: auto", ""};
+  }
+  return {ErrorKind::configuration,
+          "delivery.receipts is on, but the table outrider.receipts does not exist or the relay's "
+          "role may not use it",
+          "run \"outrider init --apply\" as an administrator; no event is lost", ""};
+}
+
 }  // namespace
 
 ReceiptTable::ReceiptTable(EventLoop& loop, PipelineConfig config, const DsnProvider& dsn,
@@ -73,6 +85,7 @@ void ReceiptTable::claim(std::string_view writer, std::string_view predecessor, 
   use_.claim_sql = claim_position_sql(*slot_, writer, predecessor, anew);
   use_.anew = anew || use_.loaded.selection_differs;
   use_.durable = anew ? Lsn() : use_.loaded.position;
+  is_urgent_ = true;  // After a promotion, only a new position closes the checkpoint's margin.
 }
 
 void ReceiptTable::withdraw() {
@@ -217,14 +230,9 @@ Result<> ReceiptTable::on_directory(const QueryResult& rows) {
 
 Result<> ReceiptTable::go_without() {
   if (config_.delivery.receipts == Receipts::on && slot_ != nullptr) {
-    return fail(ErrorKind::configuration,
-                slot_->in_recovery
-                    ? "delivery.receipts is on, but the server is a standby, which takes no writes"
-                    : "delivery.receipts is on, but the table outrider.receipts does not exist or "
-                      "the relay's role may not use it",
-                slot_->in_recovery
-                    ? "point source.dsn at the primary, or set delivery.receipts: auto"
-                    : "run \"outrider init --apply\" as an administrator; no event is lost");
+    Error error = receipts_unavailable(slot_->in_recovery);
+    error.stops = !was_used_;
+    return fail(std::move(error));
   }
   use_.step = Step::unused;
   runner_.close();

@@ -1,6 +1,6 @@
 """Receipts alone find the rows that were hidden in any of 21 ways, and the clean-up keeps them.
 
-The relay is a throw-away build whose catalog watch sees nothing (wrong_builds.cmake), and there is
+The relay is a throw-away build whose catalog watch sees nothing (blind_relay.cmake), and there is
 no event trigger. It has its default intervals. The short form takes the ordinary relay, and the
 ways that leave no trace in the catalog.
 """

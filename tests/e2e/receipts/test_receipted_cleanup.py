@@ -31,7 +31,8 @@ def test_rows_that_a_slot_skips_within_the_margin_stay(receipts):
 
 
 def test_rows_that_were_written_unlogged_before_a_crash_stay(receipts):
-    r = receipts(PLAIN, "--all-tables", over=CLEANING).start()
+    over = merged(CLEANING, {"outbox": {"tables": ["publ*.outbox"]}})
+    r = receipts(PLAIN, "--all-tables", over=over).start()
     r.wait_cleaned()
     r.stop()
     for statement in ("SET UNLOGGED; " + rows_sql(3), "SET LOGGED"):

@@ -178,7 +178,7 @@ def test_rows_that_are_deleted_at_once_raise_no_alarm_and_leave_few_receipts(rec
 MIGRATIONS = {
     "key renamed": "ALTER TABLE outbox RENAME part TO shard",
     "key replaced": "ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD PRIMARY KEY (number)",
-    "key widened": "ALTER TABLE outbox ALTER part TYPE bigint",
+    "key narrowed": "ALTER TABLE outbox ALTER number TYPE int",
     "time rounded": "ALTER TABLE outbox ALTER created_at TYPE timestamptz(0)",
     "time shifted": "ALTER TABLE outbox ALTER created_at TYPE timestamp"
     " USING created_at AT TIME ZONE 'America/Lima'",
