@@ -43,7 +43,7 @@ struct ReceiptTables {
 
   /// A failover keeps only what was written before `fork`.
   void lose_from(Lsn fork);
-  /// The slot has jumped to `slot`.
+  /// No relay will send the rows before `slot` again, or knows whether they were sent.
   void skip_to(Lsn slot);
   void clean_up(Lsn confirmed, Invariants& invariants);
   void expect_no_delivered_row(Invariants& invariants) const;

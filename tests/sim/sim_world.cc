@@ -248,6 +248,7 @@ void SimWorld::restore_backup() {
   const Database lost = std::exchange(db_, *std::exchange(backup_, std::nullopt));
   db_.saved_confirmed = db_.confirmed;
   invariants_.restored(db_.confirmed, db_.wal_end);
+  db_.receipts.skip_to(slot_at_start_);
   restored_ = true;
   slot_.replaced = db_.confirmed > lost.confirmed;
   odds_.restore = 0;

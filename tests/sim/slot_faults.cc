@@ -60,7 +60,7 @@ void SimWorld::fail_over() {
   invariants_.restored(db_.confirmed, db_.wal_end);
   receipts_->server_replaced();
   db_.receipts.lose_from(db_.wal_end);
-  db_.receipts.skip_to(db_.confirmed);
+  db_.receipts.skip_to(std::max(db_.confirmed, slot_at_start_));
   now_.wall += std::chrono::seconds(2);
   if (chance(0.6)) {
     replace_slot();

@@ -41,6 +41,10 @@ FEATURES = {
         "test_catalogue.py::test_catalogue_drift_under_pgoutput_is_loud",
         "test_catalogue.py::test_outbox_table_renamed_or_unlogged_under_wal2json_is_loud",
     ),
+    "receipts": (
+        "test_reconciliation.py::test_missed_rows_are_reported_kept_and_sent",
+        "test_exact_position.py::test_a_slot_that_is_moved_by_one_row_*",
+    ),
     "verify": (
         "test_verify.py::test_missing_duplicate_and_differing_events_are_named_and_only_missing_*",
         "test_verify.py::test_dead_letters_and_parked_keys_are_not_missing",
@@ -110,6 +114,8 @@ REPETITIONS = {
     "prove_poison.py": ("test_refused_rows.py",),
     "prove_polling.py": ("test_polling.py",),
     "prove_position_tail.py": ("test_position_reads.py::test_a_recent_checkpoint_in_a_long_*",),
+    "prove_receipt_churn.py": ("test_reconciliation.py",),
+    "prove_receipt_failovers.py": ("test_receipted_cleanup.py", "test_gaps.py"),
     "prove_reloads.py": ("test_reload_command.py",),
     "prove_resumed_snapshot.py": ("test_resumed_snapshot.py",),
     "prove_snapshot.py": ("test_snapshot.py", "test_resumed_snapshot.py"),

@@ -4,6 +4,7 @@ The slot is synced, lost or remade; the standby is level or behind; the relay ru
 killed or is stopped; the broker may hold back its acknowledgements; the clean-up is on. The long
 form has 100 failovers, in which every combination occurs for each of Kafka's guarantees and for
 RabbitMQ. A gap has to stop every start until it is accepted. TEST_SEED chooses other failovers.
+The relay keeps no receipts; prove_receipt_failovers.py has the same failovers with them.
 """
 
 import collections
@@ -30,6 +31,11 @@ _FAULTS = list(
 
 
 def prove(short):
+    run(short, False, lambda _rig: contextlib.nullcontext({}))
+
+
+def run(short, receipts, beside):
+    """`beside` makes a context around each failover, which yields further counts."""
     seed = int(os.environ.get("TEST_SEED", "1"))
     cases = _draw(random.Random(seed), 100)
     if short:
@@ -45,7 +51,10 @@ def prove(short):
         brokers = dict(zip(_SINKS, (kafka, second, stack.enter_context(RabbitNode())), strict=True))
         lanes = [([case for case in cases if case.sink == sink], brokers[sink]) for sink in _SINKS]
         with concurrent.futures.ThreadPoolExecutor(1 if short else len(lanes)) as pool:
-            totals = sum(pool.map(lambda lane: _run_lane(*lane), lanes), collections.Counter())
+            totals = sum(
+                pool.map(lambda lane: _run_lane(*lane, receipts, beside), lanes),
+                collections.Counter(),
+            )
     say(", ".join(f"{count:,} {what}" for what, count in totals.items()))
     assert totals["failovers"] == len(cases), f"{totals['failed']} failovers failed"
 
@@ -56,11 +65,11 @@ def _draw(chance, count):
     return [Case(chance.randrange(10**6), sink, *faults) for sink, faults in chosen]
 
 
-def _run_lane(cases, broker):
+def _run_lane(cases, broker, receipts, beside):
     totals = collections.Counter()
     for case in cases:
         try:
-            counts = _fail_over(case, broker)
+            counts = _fail_over(case, broker, receipts, beside)
         except (AssertionError, RuntimeError, TimeoutError) as error:
             counts = {"failed": 1}
             say(f"FAILED: {error}")
@@ -71,14 +80,18 @@ def _run_lane(cases, broker):
     return totals
 
 
-def _fail_over(case, broker):
+def _fail_over(case, broker, receipts, beside):
     chance = random.Random(case.seed)
     is_kafka = case.sink != "rabbitmq"
-    with failover_rig(
-        KafkaDestination(broker) if is_kafka else broker,
-        major=chance.choice((17, 18) if case.slot == "synced" else (15, 17, 18)),
-        over={"delivery": {"guarantee": case.sink}} if is_kafka else {},
-    ) as rig:
+    with (
+        failover_rig(
+            KafkaDestination(broker) if is_kafka else broker,
+            major=chance.choice((17, 18) if case.slot == "synced" else (15, 17, 18)),
+            over={"delivery": {"guarantee": case.sink}} if is_kafka else {},
+            receipts=receipts,
+        ) as rig,
+        beside(rig.start_and_clean()) as more,
+    ):
         _lose_the_primary(rig, case, broker, chance)
         rig.commit(chance.randint(1, 40))
         if case.slot == "remade":
@@ -107,11 +120,11 @@ def _fail_over(case, broker):
         "rows in gaps, all kept": len(missing),
         "phantoms": len(set(received) - committed),
         "duplicates": duplicates,
+        **more,
     }
 
 
 def _lose_the_primary(rig, case, broker, chance):
-    rig.start_and_clean()
     if case.slot == "synced":
         rig.sync_slot()
     rig.commit(chance.randint(0, 40))

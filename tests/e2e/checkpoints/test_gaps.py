@@ -219,7 +219,7 @@ def test_a_signal_ends_the_wait_for_a_broker_that_cannot_record_the_gap(rig, vic
 
 @pytest.mark.parametrize("way", ["recreate", "forget"])
 def test_the_clean_up_keeps_the_rows_of_an_accepted_gap(init_rig, way):
-    r = init_rig(plain(), over=CLEANING).init()
+    r = init_rig(plain(), over=CLEANING, receipts=False).init()
     relay_a_row(r)
     r.wait_cleaned()
     with unseen(r):

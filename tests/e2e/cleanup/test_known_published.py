@@ -1,6 +1,7 @@
-"""The clean-up removes only what is known to be published, whatever happens to its premises."""
+"""Without receipts the clean-up removes only what it knows to be published, whatever changes."""
 
 import contextlib
+import functools
 
 import pytest
 
@@ -15,6 +16,11 @@ NO_FILTER = "ALTER PUBLICATION {slot} SET TABLE {table}"
 WEST = "SET TIME ZONE 'America/Los_Angeles'"
 ZONELESS = "timestamp DEFAULT (clock_timestamp() AT TIME ZONE 'UTC')"
 OLD = "now() - interval '2 days'"
+
+
+@pytest.fixture
+def init_rig(init_rig):
+    return functools.partial(init_rig, receipts=False)
 
 
 @pytest.mark.parametrize(
@@ -148,7 +154,7 @@ def aged(victim_kafka):
 
         def make(sql, **options):
             cluster = stack.enter_context(PostgresCluster(settings={"autovacuum": "off"}))
-            rig = InitRig(cluster, victim_kafka, sql, **options)
+            rig = InitRig(cluster, victim_kafka, sql, receipts=False, **options)
             return stack.enter_context(contextlib.closing(rig))
 
         yield make

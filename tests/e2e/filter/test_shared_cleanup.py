@@ -14,11 +14,12 @@ from support.rigs.shared_outbox import SharedOutbox
 BILLS = {"filter": {"include": ["Bill*"]}}
 
 
-@pytest.fixture
-def shared(victim_postgres, victim_kafka):
+@pytest.fixture(params=["inferred", pytest.param("receipts", marks=pytest.mark.full)])
+def shared(request, victim_postgres, victim_kafka):
     with contextlib.ExitStack() as stack:
 
         def make(*arguments, **options):
+            options["receipts"] = request.param == "receipts"
             made = SharedOutbox(victim_postgres, victim_kafka, *arguments, **options)
             return stack.enter_context(contextlib.closing(made))
 

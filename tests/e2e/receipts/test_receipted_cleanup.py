@@ -1,12 +1,14 @@
 """The clean-up deletes every row that has its receipts, and no other."""
 
 import contextlib
+import re
 
 import pytest
 
 from support.cleanup import wait_until
 from support.rigs.control import obeyed, socket_in
 from support.rigs.failovers import failover_rig
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.matrix_site import KafkaDestination
 from support.rigs.neighbours import outrider
 from support.rigs.published import CLEANING, plain
@@ -39,6 +41,9 @@ def test_rows_that_were_written_unlogged_before_a_crash_stay(receipts):
         r.sql(f"ALTER TABLE outbox {statement}")
     r.crash_server()
     r.start_past_gap()
+    # The table stays quiet until there is a verdict, so its counters, which are reset, add up.
+    verdict = "rows are missing|the catalogue changed, and no row was missed"
+    wait_until(lambda: re.search(verdict, r.relay.log_text()), 60, "a verdict", 0.2)
     r.wait_cleaned()
     assert r.left() == payloads(3)
     r.wait_missing(3)
@@ -68,12 +73,34 @@ def test_a_partition_that_hid_rows_before_the_first_start_is_reported(receipts):
     assert r.send_missing() == 2
 
 
+def test_a_partitioned_table_that_was_swapped_in_and_out_before_a_crash_is_a_gap(receipts):
+    r = receipts(PARTITIONED, "--all-tables", over={"outbox": {"tables": ["publ*.outbox"]}}).start()
+    r.write("first")
+    r.stop()
+    r.sql("CREATE TABLE next (LIKE outbox INCLUDING ALL) PARTITION BY LIST (part)")
+    r.sql("CREATE TABLE next_child PARTITION OF next DEFAULT")
+    r.write("copy", table="next")
+    r.sql("ALTER TABLE outbox RENAME TO old; ALTER TABLE next RENAME TO outbox")
+    r.write("event")
+    r.sql("ALTER TABLE outbox RENAME TO retired; ALTER TABLE old RENAME TO outbox")
+    r.crash_server()
+    r.start().relay.wait_for_log(GAP_POSSIBLE, 20)
+    r.write("last")
+    r.sql("SELECT pg_sleep(1)")  # Only then is a receipt evidence.
+    assert r.count_missing() == r.count_missing() == 0
+    assert r.arrived() == ["first", "last"]
+    assert [gap["kind"] for gap in r.gaps()] == ["possible"]
+
+
 @pytest.mark.parametrize("fault", ["crash", "gap"])
 def test_delivered_rows_go_after_a_fault(receipts, fault):
     r = receipts(over=KEEPING).start()
     r.wait_first_round()
-    r.sql(rows_sql(20, "seen"))
-    r.wait_confirmed()
+    r.stop()
+    r.start().sql(rows_sql(20, "seen"))
+    for _ in range(3):  # The slot's restart_lsn passes the last checkpoint of the relay.
+        r.sql("CHECKPOINT")
+        r.wait_confirmed()
     r.kill()
     r.crash_server() if fault == "crash" else r.drop_slot()
     r.configure({**CLEANING, "source": {"create_slot": True}}).start_past_gap()
@@ -83,7 +110,7 @@ def test_delivered_rows_go_after_a_fault(receipts, fault):
 
 @pytest.mark.full
 def test_delivered_rows_go_when_the_standby_relay_wins_a_switchover(kafka):
-    with failover_rig(KafkaDestination(kafka), over=KEEPING) as r:
+    with failover_rig(KafkaDestination(kafka), over=KEEPING, receipts=True) as r:
         r.start_and_clean()
         r.sync_slot()
         r.commit(20)

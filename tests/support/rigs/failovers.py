@@ -53,12 +53,18 @@ def failover_rig(destination, major=17, **options):
 class FailoverRig(InitRig):
     """`cluster` is the server that takes writes now."""
 
-    def __init__(self, primary, standby, destination, *, over=None):
+    def __init__(self, primary, standby, destination, *, over=None, receipts=False):
         self.primary, self.standby, self.destination = primary, standby, destination
         self._wal_of = {}
         self._received = []
         ledger = "CREATE TABLE ledger (number int PRIMARY KEY)"
-        super().__init__(primary, None, f"{plain()}; {ledger}", over=merged(CLEANING, over or {}))
+        super().__init__(
+            primary,
+            None,
+            f"{plain()}; {ledger}",
+            over=merged(CLEANING, over or {}),
+            receipts=receipts,
+        )
         self.init(*(["--failover"] if primary.major >= 17 else []))
         self.connect_by(primary.port, standby.port)
 
@@ -84,6 +90,7 @@ class FailoverRig(InitRig):
         self.commit(5)
         self.wait_confirmed(PATIENCE_S)
         self.standby.wait_replayed(PATIENCE_S)
+        return self
 
     def commit(self, count):
         """A transaction for each event; returns their numbers."""

@@ -24,7 +24,7 @@ def _insert(payload="hidden", table="outbox", **columns):
 
 
 def _between(before, after, table="outbox"):
-    return [f"{before}; {_insert(table=table)}; {_insert('hidden too', table)}; {after}"]
+    return [f"{before}; {_insert(table=table)}; {_insert('hidden_too', table)}; {after}"]
 
 
 def _while_killed(*steps):
@@ -154,7 +154,7 @@ INDEPENDENT = {
             "BEGIN",
             _insert("seen before"),
             "ALTER TABLE outbox SET SCHEMA maintenance",
-            "INSERT INTO maintenance.outbox (payload, created_at) SELECT concat('hidden ', at), at FROM"
+            "INSERT INTO maintenance.outbox (payload, created_at) SELECT 'hidden' || md5(concat(at)), at FROM"
             " unnest(ARRAY[NULL, 'infinity', '-infinity', '0044-03-15 BC', '20000-01-01']"
             "::timestamptz[]) at",
             "ALTER TABLE maintenance.outbox SET SCHEMA public",

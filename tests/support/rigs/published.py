@@ -33,11 +33,12 @@ def partitioned(time=NOW):
 class InitRig(Rig):
     """`sql` runs as the superuser, before `init`. The role has the name of the slot."""
 
-    def __init__(self, cluster, kafka, sql, *, over=None, trigger=True, **options):
+    def __init__(self, cluster, kafka, sql, *, over=None, trigger=True, receipts=True, **options):
         own = {"watch_interval_ms": 100, "create_slot": False, "create_publication": False}
         over = merged({"source": own}, over or {})
         super().__init__(cluster, kafka, table=None, over=over, tell=True, **options)
         self._trigger = trigger
+        self._receipts = receipts
         self.sql(f"DROP SCHEMA IF EXISTS outrider CASCADE; {sql}")
         self.configure({"source": {"dsn": cluster.dsn(self.dbname, self.slot)}})
 
@@ -52,6 +53,9 @@ class InitRig(Rig):
         flags = ["--apply", "--role", self.slot, "--dsn", self.cluster.dsn(self.dbname), *more]
         flags += [] if self._trigger else ["--no-event-trigger"]
         outrider("init", "-c", self.relay.config_path, *flags)
+        if not self._receipts:  # As after the `init` of a release that knew none.
+            tables = "outrider.receipts, outrider.receipt_tables, outrider.receipt_pipelines"
+            self.sql(f"DROP TABLE IF EXISTS {tables}")
         return self
 
     def close(self):

@@ -23,6 +23,15 @@ def missing_rows(relay):
     return {gap["table"]: gap["rows"] for gap in gaps if gap["kind"] == "missing"}
 
 
+def active_of(*relays):
+    """The relay that holds the slot and writes receipts, once there is one."""
+
+    def find():
+        return [each for each in relays if each.ready() and status_of(each)["receipts"]]
+
+    return wait_until(find, 60, "an active relay", 0.1)[0]
+
+
 class ReceiptRig(InitRig):
     def gaps(self):
         return status_of(self.relay)["gaps"]
