@@ -31,6 +31,16 @@ bool passes_by_itself(std::string_view code) {
   return is_in_class(code, {"57", "08", "53", "55", "40", "58030"});
 }
 
+/// Before 14.18, 15.13, 16.9 and 17.5, a WAL sender can go on skipping the rows of a table that was
+/// added to the publication beside an open transaction. A new WAL sender does not.
+bool may_miss_added_tables(const StartPlan& plan) {
+  const auto lacks = [version = plan.server_version_num](int fix) {
+    return version / 10'000 == fix / 10'000 && version < fix;
+  };
+  return plan.plugin == Plugin::pgoutput &&
+         (lacks(140018) || lacks(150013) || lacks(160009) || lacks(170005));
+}
+
 }  // namespace
 
 Result<std::unique_ptr<WalSource>> WalSource::create(EventLoop& loop, const SourceConfig& source,
@@ -67,8 +77,11 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
   watch_.near_matches = &near_matches_;
   watch_.on_look = [this] {
     problems_.update(catalog_, settings_);
-    tell_doubts(catalog_.take_doubts(), capabilities_of(settings_.route.sink).verifiable,
-                settings_.note);
+    const std::vector<TableDoubt> doubts = catalog_.take_doubts();
+    tell_doubts(doubts, capabilities_of(settings_.route.sink).verifiable, settings_.note);
+    if (!doubts.empty() && may_miss_added_tables(slot_.plan) && !settings_.dry_run) {
+      stream_->reconnect();
+    }
   };
   watch_.notice = [this, selection = selection_digest(settings_.outbox)] {
     const bool is_sure = catalog_.facts() && !watch_.drift() && catalog_.unrelayed().empty();

@@ -19,10 +19,14 @@ bool is_relayed(const CatalogCheckpoint& checkpoint, const CatalogTable& table) 
   return has(checkpoint, TraceKind::table, table) && !has(checkpoint, TraceKind::unrelayed, table);
 }
 
-/// True if the table was created after the checkpoint and has had its current name ever since.
+/// True if the table was created after the checkpoint and has had its current name ever since. The
+/// event trigger publishes a new match and grants its schema in subtransactions, which makes the
+/// schema look newer than the table.
 bool is_newborn(const CatalogCheckpoint& before, const CatalogTable& table) {
   const std::uint32_t birth = table.created_xmin;
-  return !xid_precedes(birth, before.xid) && table.type_xmin == birth && !table.schema_is_newer;
+  const bool by_trigger = table.joined_before_inserts && table.member_xmin != birth;
+  return !xid_precedes(birth, before.xid) && table.type_xmin == birth &&
+         (!table.schema_is_newer || by_trigger);
 }
 
 /// True if the stream covered the table before it existed, so that it needs no ALTER PUBLICATION.

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from support.rigs.log_messages import CATALOGUE_CHANGED, PIPELINE_STOPS
+from support.rigs.log_messages import CATALOGUE_CHANGED, GAP_POSSIBLE, PIPELINE_STOPS
 from support.servers import postgres_majors
 from support.rigs.changing_outbox import PARTITIONED
 from support.cleanup import wait_until
@@ -59,7 +59,7 @@ def test_the_event_trigger_tells_harmless_ddl_from_a_gap(rig, major):
     assert "never arrive" not in r.relay.log_text()
     r.sql("CREATE UNLOGGED TABLE other () INHERITS (outbox);"
           "INSERT INTO other (payload) VALUES ('2'); ALTER TABLE other SET LOGGED")
-    assert r.relay.wait() == EXIT_FATAL
+    r.relay.wait_for_log(GAP_POSSIBLE)
     assert "public.other was unlogged" in r.relay.log_text()
 
 

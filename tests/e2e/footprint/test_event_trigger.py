@@ -16,7 +16,7 @@ from support.rigs.footprint import (
     many_tables,
     many_tenants,
 )
-from support.rigs.relay import EXIT_FATAL
+from support.rigs.log_messages import GAP_POSSIBLE
 from support.servers.postgres_cluster import PostgresCluster
 
 INHERITED = f"CREATE TABLE outbox {COLUMNS}"
@@ -107,7 +107,7 @@ def test_no_disguise_hides_rows_from_the_log(installed, disguise):
     r.expect([1])
     hide, undo = disguise.format("UNLOGGED"), disguise.format("LOGGED")
     r.sql(f"{hide}; INSERT INTO outbox (payload) VALUES ('hidden'); {undo}")
-    assert r.relay.wait(15) == EXIT_FATAL
+    r.relay.wait_for_log(GAP_POSSIBLE)
     assert "public.outbox was unlogged" in r.relay.log_text()
 
 

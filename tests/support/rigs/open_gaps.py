@@ -13,8 +13,9 @@ CLEANING = {"cleanup": {"retention_ms": 1_000}}
 
 def open_gaps(relay):
     """As the status has them. That of 0.3.0 has none."""
-    assert relay.running(), relay.log_text()[-3000:]
-    (pipeline,) = json.loads(relay.get("/status", timeout_s=20)[1])["pipelines"]
+    code, status = relay.get("/status", timeout_s=20)
+    assert code == 200, f"the relay has ended\n{relay.log_text()[-3000:]}"
+    (pipeline,) = json.loads(status)["pipelines"]
     return pipeline.get("gaps", [])
 
 
