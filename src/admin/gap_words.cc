@@ -33,6 +33,9 @@ std::string gap_message(const Gap& gap) {
 std::string gap_remedy(const Gap& gap, bool is_reconciled) {
   if (gap.is_accepted) return "nothing: it is accepted, and ends once the receipts record that";
   const std::string accept = fmt::format("outrider gaps accept --number {}", gap.number);
+  if (gap.kind == Gap::Kind::missing && gap.rows_may_be_gone) {
+    return "insert the rows again from a backup, or accept their loss with " + accept;
+  }
   if (gap.kind == Gap::Kind::missing && is_reconciled) {
     return fmt::format(
         "send them with outrider republish --missing; or give them up with {}, after which the "

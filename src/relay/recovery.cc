@@ -410,7 +410,10 @@ void Recovery::save(SaveMode mode, Now now) {
 }
 
 void Recovery::save_receipts(SaveMode mode) {
-  if (receipts_.in_use()) receipts_.save(state_ == State::open ? position() : Lsn(), mode);
+  if (!receipts_.in_use()) return;
+  // The stored position is the evidence of a moved slot, so it stays until that gap is durable.
+  const bool advances = state_ == State::open && (slot_ == nullptr || !slot_->has_unstored_gaps());
+  receipts_.save(advances ? position() : Lsn(), mode);
 }
 
 /// Sets the snapshot state and WAL fingerprint of the next checkpoint, and returns its position.

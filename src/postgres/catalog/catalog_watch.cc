@@ -47,6 +47,28 @@ std::string members_trace(const CatalogTable& table) {
   return trace_of(TraceKind::members, fmt::format("{}.{}", table.oid, murmur2(table.leaves)));
 }
 
+/// Marks a table in the stored state from a stop for drift until the next good look.
+std::string stopped_trace(const std::string& oid) { return 'h' + oid; }
+
+/// Rows stayed hidden from the stop until the repair, which may have left no trace of its own.
+Findings find_repairs(const Traces& old, const CatalogFacts& seen, const Findings& found) {
+  Findings repairs;
+  for (const auto* tables : {&seen.tables, &seen.matches}) {
+    for (const CatalogTable& table : *tables) {
+      const auto doubts_table = [&table](const CatalogFinding& each) {
+        return each.weight != Weight::harmless && each.members.empty() &&
+               (each.tables.empty() || std::ranges::count(each.tables, table.name) > 0);
+      };
+      if (old.contains(stopped_trace(table.oid)) && std::ranges::none_of(found, doubts_table)) {
+        repairs.push_back(doubt_about(table, Evidence::window,
+                                      "a change of outbox table " + quote_table_name(table.name) +
+                                          " stopped the relay, and was undone since"));
+      }
+    }
+  }
+  return repairs;
+}
+
 }  // namespace
 
 CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink)
@@ -144,7 +166,15 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   // A publication that is gone concerns no table of a pattern that has no match.
   if (stop != found.end() && doubts.empty()) doubts.push_back(doubt_of(*stop, {}, seen, floor));
   for (Gap& gap : possible_gaps(doubts)) gaps_.open(std::move(gap));
-  if (stop != found.end()) return report_on(CatalogReport::Kind::drift, doubts, verifiable_);
+  if (stop != found.end()) {
+    for (const TableDoubt& doubt : doubts) {
+      if (state_.checkpoint && !doubt.oid.empty()) {
+        state_.checkpoint->traces.insert(stopped_trace(doubt.oid));
+      }
+    }
+    encode();
+    return report_on(CatalogReport::Kind::drift, doubts, verifiable_);
+  }
   const bool continues = !state_.identity.empty() && !fresh;
   const std::vector<std::string> left_out = tables_to_leave_out(state_, seen);
   state_.coverage = coverage_after_look(state_, seen, rules_,
@@ -321,6 +351,13 @@ Findings CatalogWatch::look(const CatalogFacts& seen, Floor& floor) const {
   }
   floor = infers || !found.empty() ? floor_of(seen) : Floor{seen.lsn, seen.oldest_xid};
   append(found, find_recorded(seen, floor));
+  if (state_.checkpoint) {
+    const Findings repairs = find_repairs(state_.checkpoint->traces, seen, found);
+    if (const Floor last = floor_of(seen); !repairs.empty()) {
+      floor = {std::min(floor.lsn, last.lsn), std::min(floor.xid, last.xid, xid_precedes)};
+    }
+    append(found, repairs);
+  }
   drop_covered_traces(found);
   if (found.empty() && question().is_recorded() &&
       (!recorded || !seen.checkpoint.bookmark.empty())) {

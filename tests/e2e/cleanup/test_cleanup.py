@@ -9,7 +9,7 @@ from support.cleanup import wait_until
 from support.plugins import wal2json_in_full
 from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.polled import POLLING, PolledRig
-from support.rigs.relay import EXIT_FATAL, binary, environment
+from support.rigs.relay import binary, environment
 from support.rigs.rig import merged
 from support.rigs.shipped_sql import run_file
 
@@ -185,7 +185,8 @@ def test_rows_that_passed_the_publication_by_stay(cleaned):
     r.sql(f"BEGIN; ALTER PUBLICATION {r.slot} DROP TABLE outbox;"
           " INSERT INTO outbox (payload) VALUES ('passed-by');"
           f" ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT")
-    assert r.relay.wait() == EXIT_FATAL, "the catalogue drifted"
+    r.relay.wait_for_log(GAP_POSSIBLE)
+    assert r.relay.stop() == 0
     begin(r)
     r.insert("after")
     wait_until(lambda: "after" not in left(r), 20, "the last row to be removed")

@@ -260,4 +260,4 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     assert [gap.covers(row) for row in (before, hidden, last)] == [False, True, False], gap
     usual = {json.loads(line)["message"] for line in of_the_release}
     alarms = [line for line in r.complaints() if json.loads(line)["message"] not in usual]
-    assert len(alarms) == 1 and alarm in alarms[0], alarms
+    assert len(alarms) == 1 and GAP_POSSIBLE in alarms[0], alarms

@@ -104,9 +104,10 @@ def test_the_gap_of_a_stop_outlasts_a_repair_that_leaves_no_trace(watched):
         " INSERT INTO outbox (payload, part) VALUES ('hidden', 1)"
     )
     assert r.relay.wait() == EXIT_FATAL
+    still_hidden = now(r)
     r.sql("DROP TABLE odd")
     (gap,) = wait_gaps(r.start().relay)
-    assert gap["rows_may_be_gone"]
+    assert gap["rows_may_be_gone"] and spans(gap, still_hidden)
 
 
 def test_the_checkpoint_table_keeps_a_gap_and_its_end(sink_rig, elasticmq):

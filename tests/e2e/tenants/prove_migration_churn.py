@@ -14,7 +14,6 @@ import time
 from support.cleanup import wait_until
 from support.proofs import PLUGINS, say
 from support.rigs.footprint import counting_cluster
-from support.rigs.open_gaps import open_gaps
 from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.migrating_tenants import (
     CHANGES,
@@ -24,8 +23,10 @@ from support.rigs.migrating_tenants import (
     SIGN_UPS,
     MigratingTenants,
 )
+from support.rigs.open_gaps import open_gaps
 from support.servers.kafka_broker import shared_broker
 
+_NO_RECEIPTS = {"delivery": {"receipts": "off"}}
 #: Without the trigger's log these leave the same catalog as a migration that hides rows.
 _AMBIGUOUS = {
     "pgoutput": {"publish next", "aside, empty", "publish again"},
@@ -46,7 +47,9 @@ def prove(short):
     tenants, harmless = (10, 30) if short else (50, 200)
     with shared_broker() as kafka, counting_cluster() as cluster:
         for plugin, trigger, harmful in [("pgoutput", False, 6)] if short else runs:
-            rig = MigratingTenants(cluster, kafka, plugin=plugin, trigger=trigger)
+            rig = MigratingTenants(
+                cluster, kafka, plugin=plugin, trigger=trigger, over=_NO_RECEIPTS
+            )
             with contextlib.closing(rig):
                 chance = random.Random(int(os.environ.get("SEED", "1")))
                 done = _churn(rig.start_cleaning(), chance, tenants, harmless, harmful)
