@@ -7,6 +7,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/server_facts.h"
 #include "postgres/schema/embedded_sql.h"
 #include "postgres/schema/outbox_access.h"
 

@@ -123,7 +123,7 @@ def operate(s):
 
 
 def verify(s, dead_letters):
-    if s.setup.sink != "kafka":
+    if s.setup.sink != "kafka" and not s.setup.has_receipts:
         assert "verify" in s.run("verify", code=EXIT_CONFIGURATION).stderr
         return
     if s.setup.polls:
@@ -132,6 +132,9 @@ def verify(s, dead_letters):
     summary = s.json("verify", "--wait", str(PATIENCE_S), code=code)[-1]
     assert (summary["rows"], summary["dead_lettered"]) == (count(s), dead_letters)
     assert summary["delivered"] == summary["rows"] - dead_letters
+    if s.setup.has_receipts and s.setup.sink == "kafka":
+        by_receipts = s.json("verify", "--receipts", "--wait", "0", code=code)[-1]
+        assert by_receipts["delivered"] == summary["delivered"]
 
 
 def count(s, condition="true"):

@@ -18,6 +18,7 @@ DIMENSIONS = {
     "cleanup": ("no_cleanup", "rows", "drop_partitions", "detach_partitions"),
     "on_poison": ("dead_letter", "park_key"),
     "connection": ("direct", "pooler"),
+    "receipts": ("receipts", "no_receipts"),
 }
 
 
@@ -36,6 +37,10 @@ class Setup(collections.namedtuple("Setup", DIMENSIONS)):
     @property
     def polls(self):
         return self.source == "polling"
+
+    @property
+    def has_receipts(self):
+        return self.receipts == "receipts" and not self.polls
 
     @property
     def ends_partitions(self):

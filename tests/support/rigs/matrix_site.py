@@ -143,6 +143,8 @@ class Site(Rig):
         }
         if setup.names == "quoted":
             settings["outbox"]["columns"] = {name: columns[name] for name in ("id", "aggregate_id")}
+        if setup.receipts == "no_receipts":
+            settings["delivery"]["receipts"] = "off"
         if setup.cleanup != "no_cleanup":
             settings["cleanup"] |= {"method": setup.cleanup, "retention_ms": SHORT_RETENTION_MS}
         # A slow machine must not make the relay send again.
