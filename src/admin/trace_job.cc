@@ -147,6 +147,12 @@ class TraceJob final : public LetterJob {
       const bool follows =
           each.state == event_state::kWaiting && (each.was_set_aside() || polled());
       if (follows && !parked_by_.empty() && each.id != parked_by_) each.behind = parked_by_;
+      // A dead letter has a receipt too.
+      if (each.reason == row_receipt::kSent && !stored_.gaps.empty()) {
+        each.set(event_state::kUnknown, row_receipt::kSent,
+                 "Its row has a receipt, so it was delivered or is a dead letter. The dead "
+                 "letters were not searched.");
+      }
       if (each.number || !each.was_set_aside()) continue;
       if (!letter_topic().empty()) {
         each.set_dead_letter(std::string(each.reason), {}, letter_topic());
