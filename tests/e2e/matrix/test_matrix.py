@@ -36,6 +36,7 @@ COMMANDS = {
         lambda _setup: True,
     ),
     **{f"dead-letters {verb}": lambda _setup: True for verb in ("list", "show", "discard")},
+    **{f"gaps {verb}": lambda setup: not setup.polls for verb in ("list", "accept")},
     "dead-letters retry": lambda setup: not parks(setup),
     "dead-letters release": lambda setup: parks(setup),
 }
@@ -199,6 +200,12 @@ def clean_up(s):
             wait_until(lambda t=table: s.sql(ahead, (str(t),))[0][0] > 7, PATIENCE_S, "new days")
 
 
+def expect_no_gap(s):
+    """Nothing that the set-up has gone through may need an operator."""
+    assert "no open gap" in s.run("gaps list").stdout
+    assert "no gap is open" in s.run("gaps accept", "--all").stdout
+
+
 def change_over(s):
     """To the other source mode (docs/guides/migrating.md), with events waiting at each step."""
     assert s.relay.stop() == 0
@@ -261,6 +268,8 @@ def test_what_init_sets_up_works(site, setup):
     republish(s)
     s.doctor()
     clean_up(s)
+    if not setup.polls:
+        expect_no_gap(s)
     change_over(s)
     tear_down(s)
     assert s.denials() == []

@@ -133,7 +133,8 @@ def test_discard_asks_first_and_a_pause_holds_events_back(shop, browser):
     log = shop.relay.log_text()
     actions = [line for line in log.splitlines() if "command received over HTTP" in line]
     names = [re.search(r"command=(\S+)", line)[1] for line in actions]
-    assert names == ["dead-letters.show", "dead-letters.discard", "pause", "trace", "resume"]
+    searches = ["trace", "trace"]  # The table is searched by id and by key.
+    assert names == ["dead-letters.show", "dead-letters.discard", "pause", *searches, "resume"]
     assert all("peer=127.0.0.1" in line for line in actions) and f"number={number}" in actions[1]
     assert key not in log[log.index(actions[0]) :] and ADMIN not in log and REFUSED not in log
 

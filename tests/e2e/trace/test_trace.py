@@ -148,13 +148,14 @@ def test_older_events_are_found_through_the_table_and_kafka(traced, source):
         s.expect_delivered(gone, "--topic", s.topic, source="kafka")
     s.trace(kept.upper(), state="delivered", id=kept)
     no_kafka = f"pipelines.0.kafka.bootstrap_servers=127.0.0.1:{free_port()}"
-    assert s.trace(kept, "--timeout", "1", "--set", no_kafka, reason="passed")["cause"]
+    reason = "receipt" if s.setup.has_receipts else "passed"
+    assert s.trace(kept, "--timeout", "1", "--set", no_kafka, reason=reason)["cause"]
     assert s.denials() == []
 
 
 @pytest.mark.parametrize("sink", ["rabbitmq", pytest.param("sqs", marks=pytest.mark.full)])
 def test_a_broker_that_keeps_nothing_cannot_confirm_an_older_event(traced, sink):
-    s = traced(sink=sink)
+    s = traced(sink=sink, receipts="no_receipts")
     event = s.emit()
     s.expect_delivered(event)
     s.relay.stop()

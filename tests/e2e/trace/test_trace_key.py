@@ -96,9 +96,9 @@ def test_the_events_of_a_key_in_order_before_and_after_a_restart(traced, source)
     s.start()
     s.expect_delivered(s.emit(key="later"), source="relay")
     expect(s, KEY, [*wanted, (fourth, follower)])
-    # The relay, unlike the command, does not read Kafka.
+    # The relay, unlike the command, does not read Kafka. It reads receipts, which polling lacks.
     known = [event["state"] for event in ask(s, key=KEY, search_table=True)["events"]]
-    assert known == ["unknown", "dead_letter", "waiting" if behind else "unknown", follower]
+    assert known == ["unknown" if behind else "delivered", "dead_letter", follower, follower]
     s.route_all_to_the_topic()
     s.run_line(events[1]["command"])
     expect(s, KEY, [(each, "delivered") for each in (first, poison, third, fourth)])

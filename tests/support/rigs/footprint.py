@@ -15,6 +15,7 @@ COLUMNS = """(id uuid DEFAULT gen_random_uuid(), aggregate_type text DEFAULT 'or
 
 STATE_QUERY = "%AS sync_state%"
 CATALOG_QUERY = "%SELECT w.lsn%"
+RECONCILING_QUERIES = ("%AS has_time_index%", "%outrider.receipts r%")
 
 _USUAL = (
     "max_slot_wal_keep_size",
@@ -157,7 +158,16 @@ def added_by_trigger(r):
 
 def idle_buffers(r, per=STATE_QUERY):
     """Buffers that the running relay reads in each watch_interval_ms, or for each query `per`."""
-    for turns in (24, 30):  # The first turns warm the session.
+
+    def measure(turns):
         r.reset_counts()
-        wait_until(lambda t=turns: r.relay_counts(STATE_QUERY)[0] >= t, 120, "turns", 0.2)
-    return r.relay_counts()[1] / r.relay_counts(per)[0]
+        wait_until(lambda: r.relay_counts(STATE_QUERY)[0] >= turns, 120, "turns", 0.2)
+        return r.relay_counts()[1] / max(r.relay_counts(per)[0], 1)
+
+    measure(24)  # The first turns warm the session.
+    # The relay is not idle while it reconciles the last write, which it may do some time later.
+    for _attempt in range(5):
+        buffers = measure(30)
+        if not any(r.relay_counts(query)[0] for query in RECONCILING_QUERIES):
+            return buffers
+    raise AssertionError("the relay keeps reconciling although nothing is written")
