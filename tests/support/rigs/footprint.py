@@ -15,7 +15,9 @@ COLUMNS = """(id uuid DEFAULT gen_random_uuid(), aggregate_type text DEFAULT 'or
 
 STATE_QUERY = "%AS sync_state%"
 CATALOG_QUERY = "%SELECT w.lsn%"
-RECONCILING_QUERIES = ("%AS has_time_index%", "%outrider.receipts r%")
+_RECEIPT_TABLES_QUERY = "%AS has_time_index%"
+_RECONCILED_AT = """SELECT state_change FROM pg_stat_activity
+  WHERE datname = current_database() AND application_name = 'outrider_reconcile'"""
 
 _USUAL = (
     "max_slot_wal_keep_size",
@@ -143,6 +145,8 @@ def added_by_trigger(r):
     Rounds with and without it alternate, because each leaves dead rows in the catalogs.
     """
     r.relay.stop()
+    # The slot of a stopped relay would keep those rows, and each round would read them all.
+    r.drop_slot()
     ((newest,),) = r.sql("SELECT max(oid) FROM pg_class")
     added = {statement: [] for statement in OTHER_DDL}
     for _ in range(8):
@@ -166,8 +170,9 @@ def idle_buffers(r, per=STATE_QUERY):
 
     measure(24)  # The first turns warm the session.
     # The relay is not idle while it reconciles the last write, which it may do some time later.
-    for _attempt in range(5):
+    for _attempt in range(10):
+        before = r.sql(_RECONCILED_AT)
         buffers = measure(30)
-        if not any(r.relay_counts(query)[0] for query in RECONCILING_QUERIES):
+        if r.sql(_RECONCILED_AT) == before and not r.relay_counts(_RECEIPT_TABLES_QUERY)[0]:
             return buffers
     raise AssertionError("the relay keeps reconciling although nothing is written")

@@ -117,6 +117,8 @@ class Shop(Site):
         browser.open(self.url + "livez")
         browser.wait_text("body", "ok")
         browser.script("sessionStorage.clear()")
+        # Leaving ends the browser's own request for that text's icon, which gets a 404.
+        browser.open("about:blank")
         browser.errors.clear()
         browser.open(self.url)
         if self.token():
