@@ -95,8 +95,11 @@ HttpAnswer error_answer(int status, const Error& error) {
 
 /// Names every argument, with the value only of those that cannot be a key.
 std::string logged_arguments(const ControlArguments& arguments) {
-  return join(arguments, " ", [](const auto& argument) {
+  // The page searches the tables for one text both as a key and as an id.
+  const bool id_may_be_key = arguments.contains("search_table");
+  return join(arguments, " ", [id_may_be_key](const auto& argument) {
     const auto& [name, values] = argument;
+    if (name == "id" && id_may_be_key) return name;
     const bool shown = name == "pipeline" || name == "number" || name == "id" || name == "reason" ||
                        name == "dry_run" || name.ends_with("topic") || name.ends_with("_ms");
     return shown ? name + "=" + join(values, ",") : name;
