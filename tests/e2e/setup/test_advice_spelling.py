@@ -113,10 +113,11 @@ def commands_in(help_text):
 def test_every_command_in_a_message_exists_with_its_flags(messages):
     commands = commands_in(outrider("--help"))
     helps = {name: outrider(name, "--help") for name in commands}
-    for name in commands_in(helps["dead-letters"]):
-        helps[f"dead-letters {name}"] = outrider("dead-letters", name, "--help")
+    for group in ("dead-letters", "gaps"):
+        for name in commands_in(helps[group]):
+            helps[f"{group} {name}"] = outrider(group, name, "--help")
     # Without a verb before it or a flag behind it, "outrider" may begin an ordinary sentence.
-    call = r"(\b(?:run|see|(?<!it )with) \\?\"?)?\boutrider (dead-letters [a-z]+|[a-z][a-z-]+)"
+    call = r"(\b(?:run|see|(?<!it )with) \\?\"?)?\boutrider ((?:dead-letters |gaps )?[a-z][a-z-]+)"
     flags = r"((?: --[a-z][a-z-]*(?: (?:[A-Z{'][^ ]*|wal|polling))?)*)"
     calls = [
         (file, name, re.findall(r"--[a-z-]+", rest))

@@ -311,7 +311,7 @@ TEST_F(CatalogWatchTest, ReportsAPublicationThatWasDroppedAndMadeAgain) {
   row["member"] = "17001";
   row["member_xmin"] = "960";
   row["column_list"] = "id, payload";
-  EXPECT_EQ(look(row).kind, Kind::doubt);
+  EXPECT_EQ(look(row).kind, Kind::drift);
 }
 
 TEST_F(CatalogWatchTest, DoubtsButGoesOnAfterAnAlterThatShowsNothing) {
@@ -626,6 +626,7 @@ class CatalogPatternTest : public ::testing::Test {
   CatalogReport look(std::vector<Row> rows) {
     Row patterns = tenant();
     patterns["oid"] = patterns["traces"] = patterns["member"] = std::nullopt;
+    patterns["schema_name"] = patterns["table_name"] = "";
     rows.push_back(patterns);
     return take_and_settle(watch_, rows_of(rows));
   }

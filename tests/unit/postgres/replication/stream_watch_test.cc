@@ -97,7 +97,11 @@ class WatchRig {
                {"awaited_standbys", std::nullopt},
                {"replay", std::nullopt},
                {"timeline", "00000002"}};
-  Row probe = {{"snapshot", "950:951:"}, {"digest", "1"}, {"lsn", "0/2000"}, {"oldest_xid", "950"}};
+  Row probe = {{"snapshot", "950:951:"},
+               {"digest", "1"},
+               {"lsn", "0/2000"},
+               {"time_ms", "2000"},
+               {"oldest_xid", "950"}};
   Row table = healthy_catalog_row();
   std::string revoked;             ///< Statements that name it are refused.
   std::set<std::string> answered;  ///< Kinds of statements whose answer has reached the client.
