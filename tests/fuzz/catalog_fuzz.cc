@@ -12,6 +12,7 @@
 #include "postgres/cleanup/noted_time.h"
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/gaps/stored_gaps.h"
+#include "postgres/receipts/receipt_definition.h"
 #include "postgres/snapshot/snapshot_matches.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -24,6 +25,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto gaps = outrider::StoredGaps::decode(text);
   OUTRIDER_CHECK(gaps.encode().find_first_of(";@") == std::string::npos, "gaps are one field");
   OUTRIDER_CHECK(outrider::StoredGaps::decode(gaps.encode()) == gaps, "gaps survive a round trip");
+  if (const auto definition = outrider::ReceiptDefinition::decode(text)) {
+    const std::string stored = definition->encode();
+    OUTRIDER_CHECK(outrider::ReceiptDefinition::decode(stored).value().encode() == stored,
+                   "the definition of receipts survives a round trip");
+    (void)(definition->hash_sql() + definition->selected_sql());
+  }
   outrider::GapBook book;
   book.adopt(text);
   book.open({});

@@ -75,6 +75,14 @@ WHERE n.nspname = {schema} AND c.relname = {table}
        FROM (SELECT xmin FROM pg_type WHERE oid = c.reltype
              UNION ALL SELECT xmin FROM pg_attribute WHERE attrelid = c.oid) x))";
 
+constexpr char kRenamedRoot[] = R"(SET LOCAL search_path = pg_catalog;
+SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+JOIN pg_type ty ON ty.oid = c.reltype
+JOIN pg_attribute birth ON birth.attrelid = c.oid AND birth.attnum = -1
+JOIN pg_replication_slots s ON s.slot_name = {slot}
+WHERE c.oid = {oid} AND c.relkind = 'p' AND ty.xmin <> birth.xmin
+  AND age(ty.xmin) BETWEEN 0 AND age(s.catalog_xmin))";
+
 }  // namespace
 
 std::string suspect_facts_sql(const CatalogQuestion& question) {
@@ -97,6 +105,10 @@ std::string stood_alone_sql(const QualifiedName& table, std::uint32_t xid,
   return fmt::format(kStoodAlone, fmt::arg("slot", quote_literal(slot)),
                      fmt::arg("schema", quote_literal(table.schema)),
                      fmt::arg("table", quote_literal(table.table)), fmt::arg("xid", xid));
+}
+
+std::string renamed_root_sql(std::uint32_t oid, const std::string& slot) {
+  return fmt::format(kRenamedRoot, fmt::arg("oid", oid), fmt::arg("slot", quote_literal(slot)));
 }
 
 }  // namespace outrider

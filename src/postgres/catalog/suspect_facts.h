@@ -18,4 +18,8 @@ std::string suspect_facts_sql(const CatalogQuestion& question);
 /// transaction `xid` wrote to it. `slot` has not passed that transaction yet.
 std::string stood_alone_sql(const QualifiedName& table, std::uint32_t xid, const std::string& slot);
 
+/// A query for the present `nspname` and `relname` of a partitioned table that may have been
+/// renamed within what the slot has yet to pass. It has no row for any other table.
+std::string renamed_root_sql(std::uint32_t oid, const std::string& slot);
+
 }  // namespace outrider

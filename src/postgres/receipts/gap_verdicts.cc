@@ -99,8 +99,8 @@ SecondSpan seconds_of(const Gap& gap) {
 }
 
 std::optional<Gap> GapVerdicts::find(std::int64_t number) const {
-  const auto gap = std::ranges::find(book_.gaps(), number, &Gap::number);
-  return gap != book_.gaps().end() ? std::optional(*gap) : std::nullopt;
+  const Gap* const gap = book_.find(number);
+  return gap != nullptr ? std::optional(*gap) : std::nullopt;
 }
 
 std::optional<Gap> GapVerdicts::missing_in(const std::string& table) const {

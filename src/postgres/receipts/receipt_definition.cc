@@ -72,14 +72,14 @@ std::string ReceiptDefinition::selected_sql() const {
 
 std::string ReceiptDefinition::between_sql(Second from, Second until) const {
   const std::string end =
-      until >= kEndOfTime ? "'infinity'" : fmt::format("pg_catalog.to_timestamp({})", until);
+      until >= kEndOfTime ? "'infinity'"
+                          : fmt::format("pg_catalog.to_timestamp({})", std::max(until, kFirstDate));
   if (from > kUndated) {
     return fmt::format("({0} >= pg_catalog.to_timestamp({1}) AND {0} < {2})", time_sql(),
                        std::max(from, kFirstDate), end);
   }
   if (until >= kEndOfTime) return "true";
-  return fmt::format("({0} < {1} OR {0} IS NULL OR {0} = 'infinity')", time_sql(),
-                     until > kFirstDate ? end : "'4714-11-24 BC'");
+  return fmt::format("({0} < {1} OR {0} IS NULL OR {0} = 'infinity')", time_sql(), end);
 }
 
 std::string receipt_hash_sql(std::string_view key, std::string_view time) {
@@ -113,12 +113,6 @@ std::string TableReceipts::hashes_sql(std::string_view kinds, std::string_view s
       "SELECT pg_catalog.unnest(r.hashes) AS hash FROM outrider.receipts r WHERE {} AND r.kind IN "
       "{} AND {}",
       own_sql("r"), kinds, seconds);
-}
-
-// The array hides the number of hashes from the planner, which would search a long list row by row.
-std::string TableReceipts::among_sql(std::string_view kinds, std::string_view seconds) const {
-  return fmt::format("(({} IN (SELECT pg_catalog.unnest(ARRAY({})))) IS TRUE)",
-                     definition.hash_sql(), hashes_sql(kinds, seconds));
 }
 
 std::string TableReceipts::predates_sql() const {

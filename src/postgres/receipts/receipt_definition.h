@@ -79,9 +79,6 @@ struct TableReceipts {
   /// When the row got a receipt of these kinds, or NULL. This searches the receipts of the row's
   /// second, so it suits few rows.
   std::string written_at_sql(std::string_view kinds) const;
-  /// Whether the row has a receipt of these kinds, for many rows. The server hashes the receipts
-  /// that the condition `seconds` on `r.second` selects, once and in memory, so keep them bounded.
-  std::string among_sql(std::string_view kinds, std::string_view seconds) const;
   /// Whether the row's time alone shows that it predates the receipts.
   std::string predates_sql() const;
   /// Whether the pipeline owes the row and has no receipt for it. A row in flight is such a row.

@@ -286,11 +286,13 @@ std::string begin_receipts_sql(const TableReceipts& table, Second keep_from, Sec
   return fmt::format(
       "WITH start AS MATERIALIZED (SELECT at, {second} AS second FROM (SELECT (SELECT "
       "pg_catalog.date_trunc('second', {time}) FROM {table} o WHERE {time} <= pg_catalog.now() "
+      "AND {before_gap} "
       "ORDER BY {time} DESC OFFSET {rows} LIMIT 1) AS at OFFSET 0) s),\nearlier AS ({insert})\n"
       "UPDATE outrider.receipt_tables t SET first_second = (SELECT second FROM start), "
       "floor_second = NULL WHERE {own} AND t.definition = {definition}",
       fmt::arg("second", receipt_second_sql("at")), fmt::arg("time", rows.time_sql()),
       fmt::arg("table", table.outbox), fmt::arg("rows", kEarlierRowsMax),
+      fmt::arg("before_gap", rows.between_sql(kUndated + 1, keep_from)),
       fmt::arg("insert", table.insert_sql('e', unknown)), fmt::arg("own", table.own_sql("t")),
       fmt::arg("definition", quote_literal(rows.encode())));
 }

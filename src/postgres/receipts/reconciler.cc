@@ -93,7 +93,8 @@ void Reconciler::drive(Now now) {
   }
   // The checkpoint's gaps are known once the source has looked at the catalog.
   if (!round_ && !source_.awaits_first_look() && source_.catalog_watch().facts()) {
-    const bool is_wanted = requested_round_ > rounds_begun_ || source_.gaps().gaps() != seen_gaps_;
+    const bool is_wanted =
+        requested_round_ > rounds_begun_ || source_.gaps().revision() != seen_gaps_;
     if (is_wanted || (now.mono >= next_round_ && has_news(now.mono))) begin_round();
   }
   if (!round_ && now.mono >= next_round_) next_round_ = now.mono + interval_ / 5;
@@ -118,8 +119,8 @@ bool Reconciler::has_news(MonoTime now) const {
     const TableState& state = table.second;
     return state.audited_activity.value_or(activity) != activity && now >= state.audit_at;
   };
-  const auto may_end = [](const Gap& gap) { return !gap.rows_may_be_gone; };
-  return seen_activity_ != activity || std::ranges::any_of(seen_gaps_, may_end) ||
+  const auto may_end = [](const Gap& gap) { return gap.is_accepted || !gap.rows_may_be_gone; };
+  return seen_activity_ != activity || std::ranges::any_of(source_.gaps().gaps(), may_end) ||
          std::ranges::any_of(tables_, owes_audit);
 }
 
@@ -286,8 +287,9 @@ void Reconciler::end_round(MonoTime now) {
                                 std::min(round_->rest_wanted, rest_max)});
   rounds_ended_ = round_->number;
   round_.reset();
-  seen_gaps_ = source_.gaps().gaps();
-  if (std::ranges::any_of(seen_gaps_, &Gap::is_accepted)) next_round_ = now + interval_ / 5;
+  seen_gaps_ = source_.gaps().revision();
+  if (std::ranges::any_of(source_.gaps().gaps(), &Gap::is_accepted))
+    next_round_ = now + interval_ / 5;
   const auto& known = store_.directory().tables();
   std::erase_if(tables_, [&known](const auto& each) {
     const auto table = known.find(each.first);

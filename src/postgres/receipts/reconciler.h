@@ -94,7 +94,7 @@ class Reconciler {
   std::map<std::string, TableState> tables_;
   MonoTime next_round_{};
   std::optional<std::uint64_t> seen_activity_;  ///< Nothing if the last round left work undone.
-  std::vector<Gap> seen_gaps_;
+  std::uint64_t seen_gaps_ = 0;                 ///< The revision of the gaps after the last round.
   std::uint64_t rounds_begun_ = 0;
   std::uint64_t rounds_ended_ = 0;
   std::uint64_t requested_round_ = 0;

@@ -87,12 +87,15 @@ void TableDirectory::finish(std::vector<RegisteredTable> registered) {
     if (table != tables_.end()) table->second.has_time_index = candidate.has_time_index;
     if (!candidate.usable_definition()) obstacles_.push_back(table_without_receipts(candidate));
   }
-  // A layout that a refresh has not found stays as it is, or two of them would refresh in turns.
+  // A layout that fits no definition stays until that changes, or two would refresh in turns.
   std::erase_if(layouts_, [&](const auto& layout) {
     const IdentityColumns& columns = layout.second.columns;
     const auto table = tables_.find(columns.outbox);
-    return columns.is_known || (table != tables_.end() && table->second.definition &&
-                                !before[columns.outbox].definition);
+    const auto text = [](const Table& each) {
+      return each.definition.value_or(ReceiptDefinition()).encode();
+    };
+    return columns.is_known ||
+           (table != tables_.end() && text(table->second) != text(before[columns.outbox]));
   });
   corrections_.clear();
   step_ = Step::none;

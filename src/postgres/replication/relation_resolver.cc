@@ -1,5 +1,6 @@
 #include "postgres/replication/relation_resolver.h"
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 
@@ -105,8 +106,11 @@ Result<bool> RelationResolver::resume(Change& change, Now now) {
   if (lookup_ != Lookup::none) {
     const std::optional<QueryResult> rows = watch_.take_lookup();
     if (!rows) return false;
-    if (std::exchange(lookup_, Lookup::none) == Lookup::stood_alone) {
+    const Lookup answered = std::exchange(lookup_, Lookup::none);
+    if (answered == Lookup::stood_alone) {
       stood_alone_ = !rows->rows.empty();
+    } else if (answered == Lookup::renamed_root) {
+      doubt_renamed_root(*rows, now);
     } else {
       // The catalog query returns the table's current column definitions, which may be newer than
       // the streamed row. Every pgoutput client has this limitation.
@@ -182,7 +186,35 @@ Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& re
              "cover it: the relay then opens a gap, and prints the command that sends them; if "
              "not, list it in source.foreign_tables"}}});
   }
+  if (unproven && plugin_ == Plugin::pgoutput) {
+    lookup_ = Lookup::renamed_root;
+    watch_.look_up(renamed_root_sql(relation.oid, watch_.slot_name()));
+    return Row::waits;
+  }
   return Row::other;
+}
+
+// pgoutput does not announce a partitioned table's new name, so one that was renamed may have been
+// the outbox for some of the rows that are skipped.
+void RelationResolver::doubt_renamed_root(const QueryResult& rows, Now now) {
+  if (rows.rows.empty()) return;
+  const QualifiedName name{rows.text(0, "nspname"), rows.text(0, "relname")};
+  if (partitions_.rule().matches(name)) return;
+  Gap gap;
+  gap.table = quote_table_name(name);
+  gap.from = transaction_.commit_time;
+  gap.until = gap.found_at = std::max(now.wall, gap.from);
+  gap.cause =
+      "partitioned table " + gap.table + " was renamed, and may have been the outbox for a while";
+  gap.rows_may_be_gone = true;
+  note_({LogLevel::warn,
+         "cannot rule out missing rows: " + gap.cause,
+         {{"hint",
+           "if " + gap.table +
+               " holds events, insert them into the outbox; then run \"outrider gaps accept\""}},
+         ErrorCause::other,
+         true});
+  watch_.gaps().open(std::move(gap));
 }
 
 Result<> RelationResolver::check_timeout(Now now) const {

@@ -60,12 +60,13 @@ class RelationResolver {
 
  private:
   enum class Row : std::uint8_t { waits, event, other };
-  enum class Lookup : std::uint8_t { none, table_facts, stood_alone };
+  enum class Lookup : std::uint8_t { none, table_facts, stood_alone, renamed_root };
 
   bool resolve_begin(const Begin& begin, Now now);
   Change resolve_commit(const Commit& commit);
   Result<Row> resolve_insert(Insert& insert, Now now);
   Result<Row> resolve_table(const Relation& relation, Insert& insert, Now now);
+  void doubt_renamed_root(const QueryResult& rows, Now now);
   bool admits_event(Now now);
 
   const Plugin plugin_;

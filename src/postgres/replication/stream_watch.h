@@ -67,6 +67,7 @@ class StreamWatch {
   /// Until then the stream waits, or a relay that stops at its first look could have confirmed a
   /// gap without storing where that began.
   bool awaits_first_look() const { return stream_.awaits_first_look; }
+  GapBook& gaps() { return catalog_.gaps(); }
   const std::string& slot_name() const { return source_.slot; }
   CatalogGate& gate() { return gate_; }
   const CatalogGate& gate() const { return gate_; }
