@@ -172,8 +172,8 @@ Result<> Pipeline::attach_receipts(RelayPorts& ports) {
   OUTRIDER_TRY(check_receipts_option(config_));
   if (!wants_receipts(config_)) return {};
   const NoteSink note = observer_->source_notes();
-  receipts_ = std::make_shared<ReceiptTable>(loop_, with_native_columns(config_), source_dsn(), note,
-                                             &source_->slot());
+  receipts_ = std::make_shared<ReceiptTable>(loop_, with_native_columns(config_), source_dsn(),
+                                             note, &source_->slot());
   reconciler_ =
       std::make_shared<Reconciler>(loop_, config_.source, source_dsn(), note, *receipts_, *source_);
   ports.receipts = receipts_.get();

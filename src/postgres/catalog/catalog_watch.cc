@@ -237,7 +237,10 @@ bool CatalogWatch::failed() {
 
 bool CatalogWatch::probe_suffices() const {
   if (!good_ || !good_->settled || checked_until_ < check_wanted_) return false;
-  const auto tables = static_cast<int>(good_->tables.size() + good_->matches.size());
+  int tables = 0;
+  for (const auto* outboxes : {&good_->tables, &good_->matches}) {
+    for (const CatalogTable& table : *outboxes) tables += static_cast<int>(table.members.size());
+  }
   const int probes = std::clamp(kProbesPerTable * tables, kProbesPerLookMin, kProbesPerLookMax);
   return probes_since_look_ < probes && question().trusts_log();
 }

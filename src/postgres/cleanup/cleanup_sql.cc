@@ -499,8 +499,8 @@ std::string CleanupSql::remove(const CleanupFacts& facts, const CleanupLeaf& lea
                   old_enough(table), published_behind(table, leaf, mark));
   std::string returning = "1)";
   if (!table.readers.empty()) {
-    due = fmt::format("{} AND ((o.tableoid, o.ctid) IN (SELECT o.tableoid, o.ctid FROM {})) IS TRUE",
-                      rows, due);
+    due = fmt::format(
+        "{} AND ((o.tableoid, o.ctid) IN (SELECT o.tableoid, o.ctid FROM {})) IS TRUE", rows, due);
     returning = fmt::format("o.{}), noted AS ({})", quote_always(table.time.name),
                             note_cleaned_sql(table, "gone o"));
   }

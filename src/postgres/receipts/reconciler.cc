@@ -16,7 +16,7 @@ constexpr int kWatchIntervalsPerRound = 5;
 /// The rest after a round, as multiples of its duration. With an index it ends after kRoundRestMax
 /// unless that would break the smaller factor, so that a missed row is found within a minute.
 constexpr int kRestFactor = 500;
-constexpr int kIndexedRestFactorMin = 10;
+constexpr int kIndexedRestFactorMin = 4;
 constexpr int kUnindexedRestFactorMin = 100;
 constexpr std::chrono::seconds kRoundRestMax{30};
 constexpr int kAuditRestFactor = 1'000;

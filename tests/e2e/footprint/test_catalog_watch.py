@@ -52,6 +52,22 @@ def test_without_the_trigger_the_cost_is_linear_in_the_tables(cluster, kafka):
     assert many <= 1.5 * 4 * few
 
 
+@pytest.mark.full
+def test_500_idle_tenants_with_receipts_cost_as_much_as_one(cluster, kafka):
+    def cost(count):
+        over = {"source": {"watch_interval_ms": 100}}
+        with contextlib.closing(Installed(cluster, kafka, *many_tenants(count), over=over)) as r:
+            r.start(timeout_s=120).sql("INSERT INTO t_0.outbox (payload) VALUES ('1')")
+            r.expect([1], 120)
+            buffers = idle_buffers(r)
+            assert r.sql("SELECT count(first_second) FROM outrider.receipt_tables") == [(count,)]
+            return buffers
+
+    one, many = cost(1), cost(500)
+    print(f"buffers a turn: {one:.1f}, 500 tenants {many:.1f}")
+    assert many <= 3 * one
+
+
 def test_the_log_of_one_tenant_is_found_without_reading_the_others(cluster, kafka):
     with contextlib.closing(Installed(cluster, kafka, *many_tenants(50))) as r:
         read = (
