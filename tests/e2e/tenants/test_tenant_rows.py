@@ -325,7 +325,8 @@ def test_republish_sends_all_matches_or_one(tenants):
 
 @pytest.mark.parametrize("count", [50, pytest.param(2_000, marks=pytest.mark.full)])
 def test_the_cost_is_linear_in_the_tenants(tenants, count):
-    r = tenants(merged(SNAPSHOT, CLEANUP))
+    # With receipts the clean-up would delete the snapshot's rows, and the tables would be empty.
+    r = tenants({**merged(SNAPSHOT, CLEANUP), "delivery": {"receipts": "off"}})
     for n in range(count):
         r.sql(f"{r.creation(n)}; {row(n, n)}")
     r.reset_counts()
