@@ -12,6 +12,7 @@
 #include "admin/reload_job.h"
 #include "admin/republish_job.h"
 #include "admin/restart_job.h"
+#include "admin/skip_job.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 
@@ -247,6 +248,9 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   if (request.command == "log-level") {
     return set_log_level(request);
   }
+  if (request.command == "skip") {
+    return begin_skip(request, now);
+  }
   if (request.command == "republish") {
     return begin_republish(request, now);
   }
@@ -419,6 +423,14 @@ Result<> ControlCommands::begin_gaps(const ControlRequest& request, Now now) {
   }
   OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
   OUTRIDER_TRY(auto job, accept_gaps(server_, log_, request, *target, now));
+  running_.push_back({target, request.session, std::move(job)});
+  return {};
+}
+
+Result<> ControlCommands::begin_skip(const ControlRequest& request, Now now) {
+  OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
+  OUTRIDER_TRY(Relay* const relay, target->running_relay());
+  OUTRIDER_TRY(auto job, make_skip_job(server_, request, *relay, now));
   running_.push_back({target, request.session, std::move(job)});
   return {};
 }

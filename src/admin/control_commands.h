@@ -1,7 +1,7 @@
 // ControlCommands: carries out what comes over the control socket, a piece a turn.
 //
 // Commands: status, pause, resume, restart, reload, log-level, republish, dead-letters.list|show|
-// retry|discard|release, gaps.list|accept; the arguments and answers of each are in
+// retry|discard|release, gaps.list|accept, skip; the arguments and answers of each are in
 // docs/reference/control-protocol.md. Owns the jobs under way, bounded by the server's clients.
 // Server, log and settings outlive it, and so does a target until it is removed. Thread: loop.
 // Errors: told to the client.
@@ -70,6 +70,7 @@ class ControlCommands {
                          Now now);
   Result<> begin_letters(const ControlRequest& request, LetterCommand command, Now now);
   Result<> begin_gaps(const ControlRequest& request, Now now);
+  Result<> begin_skip(const ControlRequest& request, Now now);
   Result<> begin_republish(const ControlRequest& request, Now now);
   Result<ControlTarget*> only_target_of(const ControlRequest& request) const;
   Result<std::vector<ControlTarget*>> targets_of(const ControlRequest& request) const;

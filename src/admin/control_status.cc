@@ -8,6 +8,7 @@
 
 #include "admin/gap_words.h"
 #include "admin/reload_job.h"
+#include "admin/skip_job.h"
 #include "admin/status_fault.h"
 #include "admin/status_health.h"
 #include "admin/table_problems.h"
@@ -96,6 +97,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_slot_health(json, current(), now);
   append_latency(json, current());
   append_sink(json, current(), now);
+  append_stuck_event(json, current().released() ? nullptr : &relay, now);
   append_letters(json, now);
   append_links(json);
   append_gaps(json, current().gaps());
@@ -212,6 +214,13 @@ Result<GapBook*> PipelineTarget::gaps() {
   return fail(ErrorKind::transient,
               "pipeline \"" + name() + "\" does not hold its slot, and so does not know its gaps",
               "ask the relay that holds the slot, or run outrider doctor");
+}
+
+Result<Relay*> PipelineTarget::running_relay() {
+  if (current().released()) {
+    return fail(not_running());
+  }
+  return &current().relay();
 }
 
 void PipelineTarget::pause(Now) { current().relay().pause(); }

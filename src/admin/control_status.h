@@ -43,6 +43,7 @@ class PipelineTarget final : public ControlTarget {
   Result<GapBook*> gaps() override;
   Error no_letters() const override;
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) override;
+  Result<Relay*> running_relay() override;
   bool start_retry(const RetryRequest& request) override;
   bool hold_retries(bool on) override;
   RetryProgress retry_progress() const override;

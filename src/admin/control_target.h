@@ -18,6 +18,7 @@
 namespace outrider {
 
 class GapBook;
+class Relay;
 class SupervisedPipeline;
 
 /// How a command on this host names this process, so that the status page can print whole ones.
@@ -61,6 +62,11 @@ class ControlTarget {
   virtual Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) {
     static_cast<void>(order);
     return fail(ErrorKind::configuration, "this pipeline has no tables to read");
+  }
+
+  /// For `skip`. Errors: the pipeline does not run.
+  virtual Result<Relay*> running_relay() {
+    return fail(ErrorKind::configuration, "this pipeline has no events to skip");
   }
 
   virtual bool start_retry(const RetryRequest& request) = 0;

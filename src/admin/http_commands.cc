@@ -25,7 +25,7 @@ struct OfferedCommand {
   std::string_view limit_value = {};
 };
 
-constexpr std::array<OfferedCommand, 11> kOfferedCommands = {{
+constexpr std::array<OfferedCommand, 12> kOfferedCommands = {{
     {"trace", false},
     {"tail", false},
     {"dead-letters.list", false, "limit", "100"},
@@ -35,6 +35,7 @@ constexpr std::array<OfferedCommand, 11> kOfferedCommands = {{
     {"dead-letters.release", true},
     {"gaps.list", false},
     {"gaps.accept", true},
+    {"skip", true},
     {"pause", true},
     {"resume", true},
 }};

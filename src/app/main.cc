@@ -277,9 +277,12 @@ void add_doctor(CLI::App& app, CommandLine& line) {
   doctor->add_flag("--json", flags.json, "print one JSON object per pipeline");
   doctor->add_flag("--list", flags.list, "list the checks without running them");
   doctor->add_flag("--all", flags.all, "also print the checks that found nothing wrong");
+  doctor->add_flag("--test-event", flags.test_event,
+                   "post one signed test event to the webhook, and show its answer");
   doctor->footer(
-      "Changes nothing on any server. Exit code 0: nothing failed (there may be warnings). 1: a\n"
-      "check failed; each says what to run. 78: the configuration cannot be read at all.\n");
+      "Changes nothing on any server, and sends an event only with --test-event.\n"
+      "Exit code 0: nothing failed (there may be warnings). 1: a check failed; each says what to\n"
+      "run. 78: the configuration cannot be read at all.\n");
   doctor->callback([&line] { line.code = doctor_command(request_of(line.flags), line.doctor); });
 }
 
@@ -564,6 +567,19 @@ void add_gaps(CLI::App& app, CommandLine& line) {
       "unsent. To send them instead, run outrider republish --missing.\n");
 }
 
+void add_skip(CLI::App& app, CommandLine& line) {
+  CLI::App* skip =
+      add_control(app, line, "skip", "make the event that is stuck a dead letter", "skip");
+  skip->group(kRunning);
+  skip->add_option("ID,--id", line.control.letters.ids, "only if the stuck event has this id")
+      ->expected(1);
+  add_timeout(*skip, line.control);
+  skip->footer(
+      "For every sink but Kafka. outrider status names the event. An attempt that is under way\n"
+      "ends first. After a timeout or Ctrl-C the relay still skips the event.\n"
+      "Exit code 78: no event is stuck, or another one, or the pipeline keeps no dead letters.\n");
+}
+
 void add_reload(CLI::App& app, CommandLine& line) {
   CLI::App* reload =
       add_control(app, line, "reload",
@@ -605,6 +621,7 @@ void add_running(CLI::App& app, CommandLine& line) {
       ->required()
       ->expected(1);
   add_republish(app, line);
+  add_skip(app, line);
   add_dead_letters(app, line);
   add_gaps(app, line);
 }

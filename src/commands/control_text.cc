@@ -105,6 +105,7 @@ std::string letters_counted(const JsonDom& number) {
 std::string counts_text(const std::string& command, const JsonDom& progress) {
   if (command == "reload") return "reloading";
   if (command == "gaps.accept") return "accepting";
+  if (command == "skip") return "skipping";
   if (command == "restart") return "restarting";
   const std::string matched = progress["matched"].text();
   if (progress.has("discarded")) return "discarded " + progress["discarded"].text();
@@ -311,6 +312,13 @@ int ControlText::result(const JsonDom& tree) {
   if (flags_.command.starts_with("gaps.")) {
     const auto text = flags_.command == "gaps.list" ? gap_list_text : accepted_gaps_text;
     std::fputs(text(tree).c_str(), stdout);
+    return kExitOk;
+  }
+  if (flags_.command == "skip") {
+    std::printf("event %s %s\n", shown_text(tree["event_id"].text()).c_str(),
+                tree["skipped"].is_true()
+                    ? "is now a dead letter"
+                    : "left by itself before it could be skipped; see outrider trace");
     return kExitOk;
   }
   if (flags_.command == "log-level") {

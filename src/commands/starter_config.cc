@@ -27,12 +27,19 @@ namespace {
 constexpr char kStarterHeader[] =
     "# Check it with outrider doctor -c FILE. All options: outrider options\nversion: 1\n";
 
+/// With pauses that double from five seconds to an hour, less their jitter.
+constexpr std::int64_t kAttemptsOfADay = 36;
+
 /// Returns the YAML comment to write above an option; empty if the option needs none.
 std::string_view starter_comment(std::string_view path) {
   if (path == "on_pipeline_failure") return "A pipeline that fails leaves the others running.";
   if (path == "control.socket") return "For outrider status, dead-letters, pause and resume.";
   if (path == "pipelines[].outbox.columns.headers") return "Each JSON member becomes a header.";
   if (path == "pipelines[].kafka.topics.create") return "Create the topics that are missing.";
+  if (path == "pipelines[].dead_letters.on_poison")
+    return "What becomes of an event that keeps failing.";
+  if (path == "pipelines[].dead_letters.max_attempts")
+    return "Pauses between attempts double, up to retry_max_ms.";
   return {};
 }
 
@@ -219,6 +226,19 @@ Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& fl
         return fail(std::move(checked).error());
       }
     }
+  }
+  // Users of webhooks expect a failed event to be retried for about a day.
+  if (DeadLetterConfig& letters = pipeline.dead_letters; pipeline.sink() == SinkKind::webhook &&
+                                                         letters.topic.empty() &&
+                                                         letters.on_poison != OnPoison::stop) {
+    if (pipeline.source.mode != SourceMode::polling) {
+      fill("pipelines[0].dead_letters.on_poison", letters.on_poison, OnPoison::park_key);
+      fill("pipelines[0].dead_letters.automatic_retry", letters.automatic_retry,
+           AutomaticRetry::on);
+    }
+    fill("pipelines[0].dead_letters.max_attempts", letters.max_attempts, kAttemptsOfADay);
+    fill("pipelines[0].dead_letters.retry_max_ms", letters.retry_max_ms,
+         std::max(kHourMs, letters.retry_first_ms));
   }
   OUTRIDER_TRY(const std::string process, given_options_yaml(loaded, nullptr));
   OUTRIDER_TRY(std::string item, given_options_yaml(loaded, &pipeline));

@@ -96,6 +96,17 @@ std::string dead_letter_row(const JsonDom& letters, bool polled) {
   return status_row("dead letters", out);
 }
 
+std::string stuck_event_rows(const JsonDom& event) {
+  if (!event.has("event_id")) return "";
+  return status_row("stuck event",
+                    fmt::format("{} (topic {}), {} in {} s; the last: {}", event["event_id"].text(),
+                                event["topic"].text(), with_noun(event["attempts"], "attempt"),
+                                event["seconds"].text(), event["message"].text())) +
+         status_row("  remedy",
+                    "if the event itself is the cause, make it a dead letter with "
+                    "outrider skip");
+}
+
 /// Formats a row for each component's current error, since the headline names only one cause.
 std::string trouble_rows(const JsonDom& pipeline) {
   if (pipeline["stop_error"].has("message")) return status_row("detail", pipeline["detail"].text());
@@ -144,7 +155,8 @@ std::string gap_rows(const std::vector<JsonDom>& gaps) {
 std::string pipeline_rows(const JsonDom& pipeline) {
   return source_rows(pipeline) + backlog_rows(pipeline) + counter_rows(pipeline["counters"]) +
          dead_letter_row(pipeline["dead_letters"], pipeline["mode"].text() == "polling") +
-         trouble_rows(pipeline) + gap_rows(pipeline["gaps"].elements()) +
+         trouble_rows(pipeline) + stuck_event_rows(pipeline["stuck_event"]) +
+         gap_rows(pipeline["gaps"].elements()) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
                       " in all; see outrider doctor") +
          problem_rows(pipeline["cleanup_blocked"], "clean-up", "clean-up",

@@ -24,10 +24,16 @@ PipelineConfig* named(Config& config, const std::string& name) {
 
 /// The rows of the process that differ, or those of a pipeline if the scopes have one.
 std::vector<const Option*> differing_options(Scope before, Scope after) {
+  // Setting this option means something even if the value is the default.
+  const auto explicitness_differs = [&](const Option& option) {
+    return option.path == "pipelines[].webhook.dead_letter_statuses" &&
+           before.pipeline->webhook.has_own_dead_letter_statuses !=
+               after.pipeline->webhook.has_own_dead_letter_statuses;
+  };
   std::vector<const Option*> found;
   for (const Option& option : options()) {
     if (option.in_pipeline() == (after.pipeline != nullptr) &&
-        !same_value(option.field(before), option.field(after))) {
+        (!same_value(option.field(before), option.field(after)) || explicitness_differs(option))) {
       found.push_back(&option);
     }
   }

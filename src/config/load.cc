@@ -84,6 +84,10 @@ ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& pr
   loaded.config_name = std::filesystem::path(request.path.value_or("")).stem().string();
   apply_overrides(request, written, loaded, problems);
   expand_config_name(loaded, problems);
+  for (std::size_t i = 0; i < loaded.config.pipelines.size(); ++i) {
+    loaded.config.pipelines[i].webhook.has_own_dead_letter_statuses = loaded.origins.contains(
+        "pipelines[" + std::to_string(i) + "].webhook.dead_letter_statuses");
+  }
   validate(source, request.complete, loaded, problems);
   return to_report(std::move(loaded), problems);
 }

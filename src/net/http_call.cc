@@ -15,9 +15,11 @@ constexpr long kConnectTimeoutMs = 10'000;
 /// A connection is replaced at this age, so that new addresses and certificates come into use.
 constexpr long kConnectionLifetimeS = 60;
 
-int hold_or_send(void* time, char* /*peer*/, char* /*own*/, int /*peer_port*/, int /*own_port*/) {
-  const bool early = std::chrono::steady_clock::now() < *static_cast<const MonoTime*>(time);
-  return early ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
+/// These errors can follow a connection too, when libcurl resends after a kept one has died.
+bool is_connection_failure(int code) {
+  return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+         code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
+         code == CURLE_SSL_CERTPROBLEM || code == CURLE_ABORTED_BY_CALLBACK;
 }
 
 }  // namespace
@@ -48,6 +50,8 @@ HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::mill
   curl_easy_setopt(handle_, CURLOPT_MAXLIFETIME_CONN, kConnectionLifetimeS);
   curl_easy_setopt(handle_, CURLOPT_CONNECTTIMEOUT_MS, kConnectTimeoutMs);
   curl_easy_setopt(handle_, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+  curl_easy_setopt(handle_, CURLOPT_PREREQFUNCTION, on_connected);
+  curl_easy_setopt(handle_, CURLOPT_PREREQDATA, this);
   curl_easy_setopt(handle_, CURLOPT_HEADERFUNCTION, on_header);
   curl_easy_setopt(handle_, CURLOPT_HEADERDATA, this);
   curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, on_body);
@@ -73,9 +77,13 @@ void HttpCall::set_timeout(std::chrono::milliseconds timeout) {
   curl_easy_setopt(handle_, CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
 }
 
-void HttpCall::hold_until(const MonoTime& time) {
-  curl_easy_setopt(handle_, CURLOPT_PREREQFUNCTION, hold_or_send);
-  curl_easy_setopt(handle_, CURLOPT_PREREQDATA, &time);
+int HttpCall::on_connected(void* self, char* /*peer*/, char* /*own*/, int /*peer_port*/,
+                           int /*own_port*/) {
+  auto& call = *static_cast<HttpCall*>(self);
+  call.connected_ = true;
+  const bool early =
+      call.held_until_ != nullptr && std::chrono::steady_clock::now() < *call.held_until_;
+  return early ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
 // libcurl only reads the list, so it is linked in place instead of allocated line by line.
@@ -124,6 +132,7 @@ std::size_t HttpCall::on_body(char* bytes, std::size_t /*one*/, std::size_t size
 
 HttpReply HttpCall::finish(int code) {
   HttpReply reply{std::exchange(status_, 0), std::exchange(answer_, {})};
+  reply.connected = std::exchange(connected_, false) && !is_connection_failure(code);
   header_bytes_ = 0;
   body_owner_.reset();
   if (only_connects_ && code == CURLE_OK) reply.status = 200;
@@ -131,6 +140,10 @@ HttpReply HttpCall::finish(int code) {
     curl_off_t seconds = 0;
     curl_easy_getinfo(handle_, CURLINFO_RETRY_AFTER, &seconds);
     reply.retry_after = std::chrono::seconds(std::max<curl_off_t>(seconds, 0));
+    curl_header* header = nullptr;
+    reply.has_retry_after =
+        reply.status >= 300 &&
+        curl_easy_header(handle_, "Retry-After", 0, CURLH_HEADER, -1, &header) == CURLHE_OK;
     return reply;
   }
   // libcurl reports success if the connection ends within the headers.

@@ -12,6 +12,7 @@
 #include "pipeline/pipeline.h"
 #include "postgres/receipts/reconciler.h"
 #include "postgres/snapshot/snapshot_reader.h"
+#include "sinks/keyed/keyed_sink.h"
 
 namespace outrider {
 namespace {
@@ -315,6 +316,12 @@ Pipeline::Readiness Pipeline::readiness() const {
   }
   const std::string why = causes();
   if (const std::optional<Stall> found = stall()) {
+    // Requests that were in flight as the stall began do not count as later deliveries.
+    if (keyed() != nullptr && found->why.side == ErrorSide::sink &&
+        keyed()->last_delivery() > stalled_->since + std::chrono::seconds(1)) {
+      return {false, fmt::format("stalled: an event has waited {} s while others arrived: {}",
+                                 found->duration.count(), why)};
+    }
     return {false, fmt::format("stalled: nothing {} for {} s: {}",
                                stalled_->of_source ? "received" : "acknowledged",
                                found->duration.count(), why)};

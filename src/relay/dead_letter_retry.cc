@@ -15,6 +15,8 @@ constexpr milliseconds kRest{5};
 constexpr milliseconds kAutomaticInterval{1'000};
 /// Letters of a topic that is away stay due, and each run reads them all.
 constexpr milliseconds kTopicAwayInterval{10'000};
+/// While failures use no attempt, the delay grows with the event's age up to this.
+constexpr milliseconds kOutageDelayMax{60'000};
 /// Every letter of a further route is tried.
 constexpr std::size_t kRoutesAwayMax = 10'000;
 constexpr std::size_t kLayoutsMax = 256;
@@ -43,11 +45,10 @@ Result<> check_outcome(MapOutcome outcome, bool message) {
 
 }  // namespace
 
-DeadLetterRetry::DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& config)
-    : mapper_(mapper), config_(config) {
-  automatic_ = config.automatic_retry == AutomaticRetry::on ||
-               (config.automatic_retry == AutomaticRetry::automatic &&
-                config.on_poison == OnPoison::park_key);
+DeadLetterRetry::DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& config,
+                                 std::optional<std::uint64_t> jitter_seed)
+    : mapper_(mapper), config_(config), automatic_(retries_automatically(config)) {
+  if (jitter_seed) jitter_.emplace(*jitter_seed);
 }
 
 /// True: no run is left.
@@ -263,11 +264,25 @@ void DeadLetterRetry::delivered(DeadLetterReader& place, Now now) {
   finish_letter(place, nullptr, now);
 }
 
-void DeadLetterRetry::refused(DeadLetterReader& place, const Error& error, Now now) {
-  finish_letter(place, &error, now);
+void DeadLetterRetry::refused(DeadLetterReader& place, const Error& error, bool uses_attempt,
+                              Now now) {
+  finish_letter(place, &error, now, uses_attempt);
 }
 
-void DeadLetterRetry::finish_letter(DeadLetterReader& place, const Error* error, Now now) {
+milliseconds DeadLetterRetry::next_delay(const StoredLetter& letter, bool uses_attempt, Now now) {
+  milliseconds delay = retry_delay(config_, letter.attempts + (uses_attempt ? 1 : 0));
+  if (!uses_attempt) {
+    const auto age = std::chrono::floor<milliseconds>(now.wall - letter.commit_time);
+    const milliseconds most = std::min(kOutageDelayMax, milliseconds(config_.retry_max_ms));
+    delay = std::max(delay, std::min(age / 4, most));
+  }
+  if (!jitter_) return delay;
+  std::uniform_int_distribution<milliseconds::rep> sooner(0, delay.count() / 5);
+  return delay - milliseconds(sooner(*jitter_));
+}
+
+void DeadLetterRetry::finish_letter(DeadLetterReader& place, const Error* error, Now now,
+                                    bool uses_attempt) {
   const StoredLetter& letter = letters_.front();
   rest_until_ = catching_up() ? now.mono : now.mono + kRest;
   RetryOutcome outcome;
@@ -281,7 +296,8 @@ void DeadLetterRetry::finish_letter(DeadLetterReader& place, const Error* error,
     }
     outcome.code = error->code;
     outcome.message = error->message;
-    outcome.retry_after = retry_delay(config_, letter.attempts + 1);
+    outcome.retry_after = next_delay(letter, uses_attempt, now);
+    outcome.uses_attempt = uses_attempt;
   }
   place.resolve(outcome, now);
   put_down(error != nullptr, now);

@@ -37,8 +37,7 @@ FailurePolicy::Decision FailurePolicy::to_dead_letters(std::string_view key, con
   if (!breaker_.allows(now)) {
     return rate_limited(error, now);
   }
-  if (parks_keys() && !key.empty() &&
-      parked_.size() >= static_cast<std::size_t>(config_.parked_keys_max)) {
+  if (parks_keys() && !key.empty() && !may_park_another()) {
     const char* way_out = can_release
                               ? "release some (outrider dead-letters release KEY), or raise it "
                                 "and run outrider reload"

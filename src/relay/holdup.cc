@@ -6,12 +6,17 @@
 
 namespace outrider {
 
-bool Holdup::hold(std::uint64_t sequence, const MappedRow& row, Error why) {
+bool Holdup::hold(std::uint64_t sequence, const OutboxEvent& event, std::string_view topic,
+                  Error why, MonoTime now) {
   const bool is_new = !why_ || why.message != why_->message;
-  sequence_ = sequence;
+  if (!why_ || sequence != event_.sequence) {
+    event_ = {sequence, std::string(event.event_id), std::string(topic), 0, now, {}};
+  }
+  if (!row_waits_ || event_.attempts == 0) ++event_.attempts;
+  event_.error = why;
   row_waits_ = true;
   // Leave out the event's key, which must not be exposed: this text appears on the status page.
-  if (const OutboxEvent& event = row.event; !event.event_id.empty()) {
+  if (!event.event_id.empty()) {
     why.event = fmt::format("{} (type {})", quote_escaping(event.event_id, '"'),
                             quote_escaping(event.event_type, '"'));
   }

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "outrider/base/murmur2.h"
+#include "outrider/base/text.h"
 #include "outrider/relay/origins.h"
 #include "outrider/relay/recent_events.h"
 #include "outrider/route/topic_name.h"
@@ -90,7 +91,8 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
       counters_(counters),
       traffic_(traffic),
       policy_(options.dead_letters, options.random_seed),
-      retry_(ports.mapper, options.dead_letters) {
+      retry_(ports.mapper, options.dead_letters,
+             answers_ != nullptr ? std::optional(options.random_seed) : std::nullopt) {
   if (ports_.journal != nullptr) ports_.journal->begin_run();
 }
 
@@ -116,9 +118,12 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
     note_row(ports_.journal, row, EventStage::none, now);
     return true;
   }
+  if (skip_ && skips(row.sequence)) {
+    return dead_letter(row, DeadLetterReason::refused, skip_->why, now);
+  }
   if (row.fault != nullptr && row.fault->kind == ErrorKind::transient) {
     // The row waits for a schema registry look-up. No timer is needed: the result wakes the loop.
-    return row.fault->message.empty() ? false : hold(row, now.mono, *row.fault);
+    return row.fault->message.empty() ? false : hold(row, now.mono, *row.fault, now);
   }
   if (policy_.follows_parked(row.mapped.event.aggregate_id, row.place)) {
     return dead_letter(row, DeadLetterReason::key_parked, follows_parked_key(), now);
@@ -212,12 +217,13 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   transactions_->mark(written, whole || !written.snapshot.empty(), now);
 }
 
-bool Publisher::hold(const OutgoingRow& row, MonoTime until, Error why) {
+bool Publisher::hold(const OutgoingRow& row, MonoTime until, Error why, Now now) {
   held_until_ = until;
   // Forget the topic and route errors of later rows, so that those rows get another attempt: a
   // missing topic, for example, may be created while this row is blocked.
   refusals_.forget_destination_verdicts();
-  if (holdup_.hold(row.sequence, row.mapped, std::move(why))) {
+  const std::string_view topic = row.fault == nullptr ? row.mapped.record.topic : "";
+  if (holdup_.hold(row.sequence, row.mapped.event, topic, std::move(why), now.mono)) {
     ports_.observer.on_rows_held(holdup_.trouble());
   }
   return false;
@@ -242,6 +248,54 @@ Trouble Publisher::trouble() const {
   // Report consecutive dead letters only if several keys are parked (blocked). The dead letters of
   // a single key, however many, do not affect other keys.
   return parked_keys() > 1 ? streak_.trouble(counters_.acknowledged) : Trouble();
+}
+
+std::optional<StuckEvent> Publisher::stuck_event() const {
+  if (answers_ == nullptr || ports_.source.state() == SourceState::waiting) return std::nullopt;
+  std::optional<StuckEvent> stuck = answers_->stuck_event();
+  const bool held = holdup_.active() && tracker_.awaits(holdup_.sequence());
+  if (held && (!stuck || holdup_.sequence() < stuck->sequence)) return holdup_.event();
+  return stuck;
+}
+
+Result<StuckEvent> Publisher::skip(std::string_view event_id) {
+  if (answers_ == nullptr) {
+    return fail(ErrorKind::configuration, "events for Kafka cannot be skipped",
+                "dead_letters.on_poison and on_topic_error decide about those that Kafka refuses");
+  }
+  std::optional<StuckEvent> stuck = stuck_event();
+  if (!stuck) {
+    return fail(ErrorKind::configuration, "no event is stuck at this relay, so none was skipped",
+                "see outrider status; of several relays, ask the active one");
+  }
+  if (!event_id.empty() && event_id != stuck->id) {
+    return fail(
+        ErrorKind::configuration,
+        "the event that is stuck is " + quote_escaping(stuck->id, '"') + ", so none was skipped",
+        "only the oldest failing event can be skipped; see outrider status");
+  }
+  if (ports_.letter_writer == nullptr && letter_topic_.empty()) {
+    return fail(ErrorKind::configuration, "this pipeline keeps no dead letters, so the event stays",
+                "set dead_letters.on_poison to dead_letter or park_key, and run outrider reload");
+  }
+  if (policy_.parks_keys() && !policy_.may_park_another()) {
+    return fail(ErrorKind::configuration, "no further key can be parked, so the event stays",
+                "raise dead_letters.parked_keys_max, and run outrider reload");
+  }
+  if (skip_ && tracker_.awaits(skip_->sequence)) {
+    if (skips(stuck->sequence)) return std::move(*stuck);
+    return fail(transient("another event is being skipped", "try again in a moment"));
+  }
+  skip_ = {stuck->sequence,
+           {ErrorKind::poison, "skipped by an operator: " + stuck->error.message,
+            "once the cause is removed, run outrider dead-letters retry", stuck->error.code}};
+  held_until_ = {};
+  return std::move(*stuck);
+}
+
+SkipState Publisher::skip_state(std::uint64_t sequence) const {
+  if (tracker_.awaits(sequence)) return SkipState::pending;
+  return skip_ && skips(sequence) && skip_->has_letter ? SkipState::dead_letter : SkipState::gone;
 }
 
 /// True if an operator can unblock parked keys now by retrying their dead letters. Retries wait
@@ -290,7 +344,7 @@ Result<bool> Publisher::follow(const FailurePolicy::Decision& decision, const Ou
     case FailurePolicy::Decision::Action::dead_letter:
       return dead_letter(row, reason, error, now);
     case FailurePolicy::Decision::Action::wait:
-      return hold(row, decision.until, decision.why);
+      return hold(row, decision.until, decision.why, now);
     case FailurePolicy::Decision::Action::stop:
       break;
   }
@@ -340,6 +394,7 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
   const std::string raw_row = row.fault != nullptr ? raw_row_of(row) : std::string();
   letter.record = row.fault == nullptr ? &row.mapped.record : nullptr;
   letter.raw_row = raw_row;
+  letter.skipped = skips(row.sequence);
   OUTRIDER_TRY(const bool taken, ports_.letter_writer != nullptr
                                      ? store_letter(row.sequence, letter, now)
                                      : send_letter(row, letter, now));
@@ -358,7 +413,9 @@ void Publisher::count_letter(const DeadLetter& letter, std::uint64_t sequence, c
     policy_.park(*letter.parked_key, letter.row);
     retry_.parked(*letter.parked_key);
   }
-  if (!follower) {
+  if (skip_ && skips(sequence)) {
+    skip_->has_letter = true;
+  } else if (!follower) {
     policy_.dead_lettered();
   }
   if (is_topic_fault(letter.reason)) {
@@ -393,13 +450,13 @@ Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& le
     return false;
   }
   if (const auto why = std::exchange(letter_topic_refusal_, std::nullopt)) {
-    return hold(row, now.mono + kLetterTopicPause, prefixed("dead-letter topic: ", *why));
+    return hold(row, now.mono + kLetterTopicPause, prefixed("dead-letter topic: ", *why), now);
   }
   const Record& record = letter_record_.make(letter, letter_topic_, now.wall);
   auto produced = produce(record, row, true, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return hold(row, now.mono + kLetterTopicPause,
-                prefixed("dead-letter topic: ", produced.error()));
+                prefixed("dead-letter topic: ", produced.error()), now);
   }
   if (!produced && produced.error().kind == ErrorKind::transient) {
     return fail(std::move(produced).error());
@@ -507,6 +564,9 @@ Result<> Publisher::answer_refusals(Now now) {
     }
     producer_.followers -= follower ? 1 : 0;
   }
+  if (skip_ && !skip_->has_letter && tracker_.awaits(skip_->sequence)) {
+    answers_->recall(skip_->sequence);
+  }
   return {};
 }
 
@@ -520,8 +580,12 @@ Result<bool> Publisher::answer(const TurnedDown& report, Now now) {
     // The journal forgets the attempt, so that the event shows as a dead letter again.
     EventJournal* const journal = ports_.journal;
     if (journal != nullptr) journal->note(report.sequence, EventStage::none, {}, {}, now.wall);
-    retry_rejected(error, now);
+    retry_rejected(error, now, report.blame);
     return true;
+  }
+  if (skip_ && skips(report.sequence)) {
+    return dead_letter(TurnedDown{report.sequence, {skip_->why}, report.message},
+                       DeadLetterReason::refused, skip_->why, now);
   }
   const bool poison = error.kind == ErrorKind::poison;
   if (!policy_.dead_letters(error.kind) || letter_topic_refusal_) {
@@ -553,6 +617,7 @@ Result<bool> Publisher::dead_letter(const TurnedDown& report, DeadLetterReason r
   DeadLetter letter = letter_of(report.message->row, tracker_.place_of(sequence), reason, error);
   letter.record = &report.message->record;
   letter.message = message;
+  letter.skipped = skips(sequence);
   if (ports_.letter_writer == nullptr) {
     // The topic gets one dead letter at a time, so that the parts of two never interleave.
     const PoisonIsolator& isolator = producer_.isolator;
@@ -579,7 +644,7 @@ Result<bool> Publisher::dead_letter(const TurnedDown& report, DeadLetterReason r
   }
   // After a crash a row without a dead letter is sent again, so its successors wait for the letter.
   // A key that keeps failing does not, or it would advance at the pace of the database's commits.
-  if (report.repeats) {
+  if (report.blame == Blame::key) {
     answers_->drop(sequence, now);
   } else {
     producer_.held_for_letter.push_back(sequence);
@@ -774,12 +839,12 @@ bool Publisher::send_retry(Now now) {
   return true;
 }
 
-void Publisher::retry_rejected(const Rejection& error, Now now) {
+void Publisher::retry_rejected(const Rejection& error, Now now, Blame blame) {
   if (error.kind == ErrorKind::poison) {
     ports_.observer.on_retried(retry_.number(), retry_.event_id(), &error);
     Error stored = error;
     stored.message = with_answer(error);
-    retry_.refused(*ports_.letter_reader, stored, now);
+    retry_.refused(*ports_.letter_reader, stored, blame != Blame::unproven, now);
     return;
   }
   if (error.kind == ErrorKind::configuration) {

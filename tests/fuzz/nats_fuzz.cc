@@ -6,6 +6,7 @@
 
 #include "outrider/base/check.h"
 #include "sinks/nats/nats_message.h"
+#include "sinks/nats/stream_whereabouts.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace outrider;
@@ -15,6 +16,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     OUTRIDER_CHECK(text.find_first_of("123456789") != text.npos, "an ack has a sequence");
   }
   (void)read_nats_stream_name(text);
+  StreamWhereabouts whereabouts;
+  whereabouts.take_answer(text);
+  OUTRIDER_CHECK(whereabouts.is_new_stream(text), "the first stream is new");
+  OUTRIDER_CHECK(!whereabouts.is_new_stream(text), "a stream is asked about once");
   (void)nats_denial_names(text, "s");
   if (is_nats_subject(text)) {
     OUTRIDER_CHECK(text.find_first_of(" \t\r\n*>") == text.npos, "a subject is one word");

@@ -29,7 +29,9 @@ endforeach()
 outrider_sanitized_test(sim sim_objects MODULES relay postgres route decode base
                         ARGUMENTS --seeds 300)
 
-add_custom_target(simulators DEPENDS sim)
+add_subdirectory(outages)
+
+add_custom_target(simulators DEPENDS sim sim_outages)
 
 include(${CMAKE_SOURCE_DIR}/tests/support/cpp/mutant.cmake)
 

@@ -179,7 +179,7 @@ void SimWorld::start_relay() {
     receiver_ = receiver.get();
     keyed_sink_ =
         std::make_unique<KeyedSink>(std::move(receiver), nullptr, options.shutdown_timeout,
-                                    odds_.policy.on_poison == OnPoison::park_key);
+                                    odds_.policy);
   }
   EventSink& sink = keyed_ ? *keyed_sink_ : *sink_;
   receipts_ = std::make_unique<FakeReceipts>(random_, db_, invariants_);

@@ -17,7 +17,7 @@ from support.rigs.relay import ROOT
 
 #: What the tests download or build once, below build/.
 _FETCHED = """aws debezium deploy-tools elasticmq kafka patroni postgres promtool rabbitmq
-    rabbitmq-4 released shipped-librdkafka""".split()
+    rabbitmq-4 released shipped-librdkafka nats nginx standard-webhooks""".split()
 
 
 def find(tests):

@@ -49,7 +49,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
          "sinks/keyed/keyed_driver.h"}}},
       {"sinks/webhook",
        {{"model", "ports", "loop", "net", "config", "sinks/driver"},
-        {"sinks/keyed/transport.h", "sinks/keyed/paced_transport.h",
+        {"sinks/keyed/transport.h", "sinks/keyed/paced_transport.h", "sinks/keyed/request_pace.h",
          "sinks/keyed/keyed_driver.h"}}},
       {"sinks/nats",
        {{"model", "ports", "loop", "config", "sinks/driver"},

@@ -24,11 +24,13 @@ class Receiver(http.server.BaseHTTPRequestHandler):
         return matches and abs(time.time() - int(sent)) < 300
 
     def store(self, body: bytes) -> None:
-        # Do the event's work in the transaction that records its id.
+        # Do the event's work in the transaction that records its ids. A republished or retried
+        # event keeps only outrider-id, and only webhook-id is signed.
+        columns = "id PRIMARY KEY, event, body, UNIQUE (event, body)"
         with contextlib.closing(sqlite3.connect("events.db", timeout=20)) as db, db:
-            db.execute("CREATE TABLE IF NOT EXISTS events (id PRIMARY KEY, body)")
-            row = (self.headers["webhook-id"], body)
-            if db.execute("INSERT OR IGNORE INTO events VALUES (?, ?)", row).rowcount:
+            db.execute(f"CREATE TABLE IF NOT EXISTS events ({columns})")
+            row = (self.headers["webhook-id"], self.headers["outrider-id"], body)
+            if db.execute("INSERT OR IGNORE INTO events VALUES (?, ?, ?)", row).rowcount:
                 print("verified", self.headers["outrider-type"], body, flush=True)
 
     def do_POST(self) -> None:

@@ -88,6 +88,7 @@ struct DeadLetter {
   /// Under park_key: what later rows of the same key are recognised by; nothing parks alone.
   std::optional<std::string_view> parked_key;
   std::uint32_t attempts = 1;  ///< Refusals so far; 0 for a follower of a parked key.
+  bool skipped = false;        ///< An operator has moved the row aside.
 };
 
 /// A dead letter read back, to be sent again.

@@ -28,6 +28,9 @@ struct HttpReply {
   bool bad_certificate = false;           ///< True if our own certificate or key is unusable.
   bool held_back = false;                 ///< True if hold_until() kept the request from going.
   std::chrono::seconds retry_after{0};
+  bool has_retry_after = false;  ///< True also if that header asks for no pause.
+  /// Without a response: true if there was a connection, so the server may have got the request.
+  bool connected = false;
 };
 
 struct HttpTls {
@@ -54,7 +57,7 @@ class HttpCall {
   void accept_cut_bodies() { needs_body_ = false; }
   /// Ends a request unsent whose connection is ready before `time`, which must outlive the call.
   /// This also binds the resend that libcurl makes by itself when a kept connection has died.
-  void hold_until(const MonoTime& time);
+  void hold_until(const MonoTime& time) { held_until_ = &time; }
 
   /// Prepares a request. Each line of `headers` ends in '\n'. `owner` keeps `body` alive.
   void post(std::string headers, std::string_view body, std::shared_ptr<const void> owner);
@@ -68,6 +71,7 @@ class HttpCall {
   HttpReply perform();
 
  private:
+  static int on_connected(void* self, char* peer, char* own, int peer_port, int own_port);
   static std::size_t on_header(char* line, std::size_t one, std::size_t size, void* self);
   static std::size_t on_body(char* bytes, std::size_t one, std::size_t size, void* self);
 
@@ -76,6 +80,8 @@ class HttpCall {
   const std::size_t answer_bytes_max_;
   bool needs_body_ = true;
   bool only_connects_ = false;
+  const MonoTime* held_until_ = nullptr;
+  bool connected_ = false;
   std::string headers_;
   std::vector<curl_slist> lines_;  ///< Points into `headers_`.
   std::shared_ptr<const void> body_owner_;

@@ -58,7 +58,14 @@ struct RetryOutcome {
   std::string message;
   std::chrono::milliseconds retry_after{0};  ///< Else: earliest next automatic attempt, from now.
   RowPlace row = {};                         ///< Of the letter.
+  bool uses_attempt = true;                  ///< False if the destination may be at fault.
 };
+
+inline bool retries_automatically(const DeadLetterConfig& config) {
+  return config.automatic_retry == AutomaticRetry::on ||
+         (config.automatic_retry == AutomaticRetry::automatic &&
+          config.on_poison == OnPoison::park_key);
+}
 
 /// Until the next automatic attempt, after so many that were refused; doubles with each.
 inline std::chrono::milliseconds retry_delay(const DeadLetterConfig& config,

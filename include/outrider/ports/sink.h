@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -93,7 +94,7 @@ struct ProduceOptions {
   bool divisible = false;
   /// Valid during produce(). A sink that reports TurnedDown keeps a copy.
   const RowDetails* row = nullptr;
-  /// The record is a dead letter's retry. If the receiver fails on it, that counts as a refusal.
+  /// The record is a dead letter's retry. If the receiver fails on it, it is turned down at once.
   bool refused_before = false;
 };
 
@@ -129,13 +130,19 @@ struct Refused {
   bool named = false;  ///< The broker has named this very record.
 };
 
+enum class Blame : std::uint8_t {
+  record,
+  key,       ///< The key's previous record was turned down too.
+  unproven,  ///< A dead letter's retry has failed, but so may everything else.
+};
+
 /// Reports that the broker refused this very record, while the sink goes on with other keys. The
 /// record holds back its key until the relay has answered through Refusals.
 struct TurnedDown {
   std::uint64_t sequence = 0;
   Rejection error;
   MessagePtr message;
-  bool repeats = false;  ///< The key's previous record was turned down too.
+  Blame blame = Blame::record;
 };
 
 /// Reports that the sink is unusable until restart(). Every Refused is followed by this report, so
@@ -145,6 +152,16 @@ struct SinkLost {
 };
 
 using SinkReport = std::variant<Delivered, Accepted, Refused, TurnedDown, SinkLost>;
+
+/// A row that has failed and is tried again, so that the slot cannot advance past it.
+struct StuckEvent {
+  std::uint64_t sequence = 0;
+  std::string id;
+  std::string topic;
+  std::uint32_t attempts = 0;
+  MonoTime since{};
+  Error error;  ///< Of the last attempt.
+};
 
 /// The relay's answers to TurnedDown. A record that restart() has dropped gets none.
 class Refusals {
@@ -165,6 +182,12 @@ class Refusals {
 
   /// True if the sink has an earlier record that this one would have to wait for.
   virtual bool holds_key_of(const Record& record) = 0;
+
+  /// Returns the oldest row that the sink keeps trying.
+  virtual std::optional<StuckEvent> stuck_event() const = 0;
+  /// Asks for TurnedDown for this record. One that is in flight is given back only if it fails, so
+  /// repeat the call after each drive().
+  virtual void recall(std::uint64_t sequence) = 0;
 };
 
 /// The part of a sink that commits records and their checkpoint atomically.

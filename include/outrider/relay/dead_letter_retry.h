@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <random>
 #include <set>
 #include <string>
 #include <vector>
@@ -55,7 +56,9 @@ class DeadLetterRetry {
   /// Marks sequences of retries at the sink; the tracker's never get there.
   static constexpr std::uint64_t kSequenceBit = 1ULL << 62;
 
-  DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& config);
+  /// With a `jitter_seed`, letters that failed together do not come back together.
+  DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& config,
+                  std::optional<std::uint64_t> jitter_seed);
 
   bool start(RetryRequest request);
   const RetryProgress& progress() const { return progress_; }
@@ -91,7 +94,7 @@ class DeadLetterRetry {
   /// The producer was replaced: what was sent is sent again.
   void lost();
   void delivered(DeadLetterReader& place, Now now);
-  void refused(DeadLetterReader& place, const Error& error, Now now);
+  void refused(DeadLetterReader& place, const Error& error, bool uses_attempt, Now now);
   /// Its topic or route is away: the letter is left for another run, no attempt is burnt.
   void give_up(const Error& error, Now now, FaultScope scope = FaultScope::topic);
 
@@ -115,7 +118,9 @@ class DeadLetterRetry {
   void await_mapper(const Error& error, Now now);
   Result<> build(StoredLetter& letter);
   Result<> map_raw_row(StoredLetter& letter);
-  void finish_letter(DeadLetterReader& place, const Error* error, Now now);
+  void finish_letter(DeadLetterReader& place, const Error* error, Now now,
+                     bool uses_attempt = true);
+  std::chrono::milliseconds next_delay(const StoredLetter& letter, bool uses_attempt, Now now);
   void end_job(Now now);
   bool end_automatic_run();
   void put_down(bool with_followers, Now now);
@@ -123,7 +128,8 @@ class DeadLetterRetry {
 
   RecordMapper& mapper_;
   const DeadLetterConfig config_;
-  bool automatic_ = false;
+  const bool automatic_;
+  std::optional<std::minstd_rand> jitter_;
   std::optional<Job> job_;
   std::deque<RetryRequest> waiting_;  ///< Keys to release, in this run.
   std::set<Destination> away_;        ///< In this run; bounded, see the .cc.

@@ -75,6 +75,9 @@ class FailurePolicy {
   void reset_backoff() { backoff_.reset(); }
 
   bool parks_keys() const { return config_.on_poison == OnPoison::park_key; }
+  bool may_park_another() const {
+    return parked_.size() < static_cast<std::size_t>(config_.parked_keys_max);
+  }
   void park(std::string_view key, const RowPlace& row);
   /// Parks (blocks) a key that the dead-letter store lists as parked, unless it already is.
   void restore_parked(const std::string& key, const RowPlace& first) {

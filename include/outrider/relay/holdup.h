@@ -10,6 +10,7 @@
 
 #include "outrider/base/result.h"
 #include "outrider/model/kafka_record.h"
+#include "outrider/ports/sink.h"
 
 namespace outrider {
 
@@ -17,20 +18,23 @@ namespace outrider {
 /// because the outcome is unknown until the broker answers.
 class Holdup {
  public:
-  /// Records that `row` is blocked because of `why`. Returns true if the reason has changed.
-  bool hold(std::uint64_t sequence, const MappedRow& row, Error why);
+  /// Records that a row is blocked because of `why`. Returns true if the reason has changed.
+  bool hold(std::uint64_t sequence, const OutboxEvent& event, std::string_view topic, Error why,
+            MonoTime now);
   /// Records that the blocked row no longer waits: it has been sent, or will be read again.
   void release() { row_waits_ = false; }
   void end() { *this = {}; }
 
   bool active() const { return why_.has_value(); }
   bool row_waits() const { return row_waits_; }
-  std::uint64_t sequence() const { return sequence_; }
+  std::uint64_t sequence() const { return event_.sequence; }
+  /// The blocked row, while active().
+  const StuckEvent& event() const { return event_; }
   /// Returns the reason, which names the blocked event.
   const Trouble& trouble() const { return why_; }
 
  private:
-  std::uint64_t sequence_ = 0;
+  StuckEvent event_;
   bool row_waits_ = false;
   Trouble why_;
 };

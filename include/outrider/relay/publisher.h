@@ -45,6 +45,12 @@ struct OutgoingRow : AckTracker::Row {
   const Error* fault;  ///< The decoding or mapping error, if any; `mapped` is then incomplete.
 };
 
+enum class SkipState : std::uint8_t {
+  pending,
+  dead_letter,  ///< The row's dead letter is durable.
+  gone,         ///< The row has left in another way, most likely by its delivery.
+};
+
 class Publisher {
  public:
   Publisher(const RelayOptions& options, const RelayPorts& ports, AckTracker& tracker,
@@ -83,6 +89,13 @@ class Publisher {
   void poll_store(Now now);
   std::size_t parked_keys() const { return policy_.parked_keys(); }
 
+  /// Returns the oldest row that keeps failing. Only a sink with Refusals has one.
+  std::optional<StuckEvent> stuck_event() const;
+  /// Makes that row a dead letter, whatever the rate limit. Errors: no row is stuck, it has another
+  /// `event_id` (unless that is empty), or there is no place for it.
+  Result<StuckEvent> skip(std::string_view event_id);
+  SkipState skip_state(std::uint64_t sequence) const;
+
   DeadLetterRetry& retry() { return retry_; }
   const DeadLetterRetry& retry() const { return retry_; }
   /// Advances dead-letter retries, once per event loop iteration. Returns true if a dead letter was
@@ -104,6 +117,14 @@ class Publisher {
     std::vector<std::uint64_t> held_for_letter;
   };
 
+  /// The row that an operator has last asked to skip.
+  struct Skip {
+    std::uint64_t sequence = 0;
+    Error why;
+    bool has_letter = false;
+  };
+
+  bool skips(std::uint64_t sequence) const { return skip_ && skip_->sequence == sequence; }
   Result<bool> offer(const OutgoingRow& row, Now now);
   Result<bool> send_row(const OutgoingRow& row, Now now);
   ProduceResult produce(const Record& record, const OutgoingRow& row, bool divisible, Now now);
@@ -130,14 +151,14 @@ class Publisher {
   bool has_letter(const OutgoingRow& row) const;
   void read_known_letters(Now now);
   void in_broker_log(std::uint64_t sequence);
-  bool hold(const OutgoingRow& row, MonoTime until, Error why);
+  bool hold(const OutgoingRow& row, MonoTime until, Error why, Now now);
   void end_holdup();
   AckTracker::HandOver hand_over(const Record& record, Now now);
   bool retry_may_begin() const;
   bool retry_awaits_commit() const;
   bool retry_unresolved() const;
   bool send_retry(Now now);
-  void retry_rejected(const Rejection& error, Now now);
+  void retry_rejected(const Rejection& error, Now now, Blame blame = Blame::record);
 
   const RelayPorts ports_;
   Transactional* const transactions_;
@@ -163,6 +184,7 @@ class Publisher {
   MonoTime held_until_{};
   Holdup holdup_;
   LetterStreak streak_;
+  std::optional<Skip> skip_;
 };
 
 }  // namespace outrider

@@ -66,6 +66,11 @@ class Relay {
   /// See DeadLetterRetry::hold().
   bool hold_retries(bool on) { return publisher_.retry().hold(on); }
 
+  /// See Publisher.
+  std::optional<StuckEvent> stuck_event() const { return publisher_.stuck_event(); }
+  Result<StuckEvent> skip(std::string_view event_id) { return publisher_.skip(event_id); }
+  SkipState skip_state(std::uint64_t sequence) const { return publisher_.skip_state(sequence); }
+
   /// Why rows wait although both links are up; nothing when they do not.
   Trouble trouble() const;
   /// Why it backs off from the sink, until that works again.

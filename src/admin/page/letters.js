@@ -203,6 +203,16 @@ byId("retry-all").addEventListener("click", async () => {
   }
 });
 
+async function skipStuckEvent(pipeline) {
+  const event = lastStatus.pipelines.find((p) => p.name === pipeline)?.stuck_event;
+  if (!event || !await confirmed(`Skip event ${clip(event.event_id, NAME_CHARS)} of ${pipeline}?`,
+      "It becomes a dead letter. That does not help if its destination is down.", "Skip")) return;
+  const outcome = ({ skipped }) => skipped ? ["The event is now a dead letter.", "good"]
+    : ["The event left by itself before it could be skipped.", "watch"];
+  await act("skip", { pipeline, id: event.event_id || undefined }, outcome, byId("said"), []);
+  poll();
+}
+
 // One letter --------------------------------------------------------------------------------------
 
 const bytesText = (value) => value === null ? "null" : (value.text ?? "hex " + value.hex);

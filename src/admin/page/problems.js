@@ -5,6 +5,7 @@
 const PROBLEMS_SHOWN = 5;   // The others are folded.
 const ACTIONS = { "Show them": (names) => goToLetters(names[0]),
                   "Accept": (names, gap) => acceptGap(names[0], gap),
+                  "Skip it": (names) => skipStuckEvent(names[0]),
                   "Resume": (names) => names.forEach((name) => setPaused(name, false)) };
 
 const shellWord = (word) =>
@@ -41,6 +42,17 @@ function flowProblems(p, run) {
       steps: access.admin ? [] : [["Resume it", run.control("resume")]] });
   }
   return problems;
+}
+function stuckProblems({ stuck_event: e, dead_letters: letters }, run) {
+  if (!e) return [];
+  const skippable = letters.place !== "none";
+  const skip = run.control("skip", ...(e.event_id ? ["--id=" + e.event_id] : []));
+  return [{ level: "watch", title: "An event is stuck", since: "for " + duration(e.seconds),
+    text: `Event ${clip(e.event_id, NAME_CHARS)} is the oldest that waits, after ` +
+      `${counted(e.attempts, "attempt")}. The last one: ${e.message}`,
+    action: skippable && access.admin && "Skip it",
+    steps: !skippable || access.admin ? []
+      : [["If the event itself is the cause, make it a dead letter", skip]] }];
 }
 // A polled row is refused once for each attempt, and is still one dead letter.
 const distinctLetters = (p) => p.dead_letters.recent.filter((each, i, all) =>
@@ -139,7 +151,8 @@ function fileProblems({ config_file: file, control_socket: socket }) {
 }
 function problemsOf(status, p) {
   const run = commandsFor(status, p);
-  return [flowProblems, gapProblems, tableProblems, letterProblems, slotProblems, cleanupProblems]
+  return [flowProblems, gapProblems, stuckProblems, tableProblems, letterProblems, slotProblems,
+          cleanupProblems]
     .flatMap((find) => find(p, run));
 }
 const levelOf = (problems) => problems.length === 0 ? "good"

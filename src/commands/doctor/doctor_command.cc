@@ -67,8 +67,9 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
     input.numbered_before = numbered;
     numbered.insert(numbered.end(), input.numbered.begin(), input.numbered.end());
     const std::vector<Check> checks = judge_all(input);
+    const bool all = flags.all || flags.test_event;
     const std::string text = flags.json ? doctor_json(pipeline.name, checks)
-                                        : doctor_text(pipeline.name, checks, flags.all);
+                                        : doctor_text(pipeline.name, checks, all);
     std::fputs(text.c_str(), stdout);
     std::fflush(stdout);
     if (count(checks, Verdict::fail) > 0) code = kExitChecksFailed;

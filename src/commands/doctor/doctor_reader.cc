@@ -294,7 +294,8 @@ std::vector<std::string> Reader::event_topics() const {
 }
 
 void Reader::sink() {
-  const SinkQuestion question{in_.pipeline, event_topics(), in_.identity, &in_.checkpoint};
+  const SinkQuestion question{in_.pipeline, event_topics(), in_.identity, &in_.checkpoint,
+                              flags_.test_event};
   in_.sink_checks = driver_of(in_.pipeline.sink()).run_doctor(question);
 }
 

@@ -18,6 +18,7 @@ struct DoctorFlags {
   bool json = false;
   bool list = false;
   bool all = false;  ///< Also print the checks that found nothing wrong.
+  bool test_event = false;
 };
 
 DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,

@@ -234,7 +234,8 @@ Statement refusal_statement(const SlotIdentity& identity, const RetryOutcome& ou
   const std::string own = own_letters(statement, identity);
   const std::string mark = statement.own(kInt8Oid, binary_int8(token));
   statement.sql =
-      "UPDATE outrider.dead_letters SET attempts = attempts + 1, "
+      std::string("UPDATE outrider.dead_letters SET ") +
+      (outcome.uses_attempt ? "attempts = attempts + 1, " : "") +
       "last_failure = statement_timestamp(), code = " +
       statement.own(kTextOid, plain_code(outcome.code)) +
       ", message = " + statement.own(kByteaOid, shortened(outcome.message)) +

@@ -86,8 +86,13 @@ void PolledBatch::refuse(Lsn position, std::string why, bool follows) {
   }
 }
 
+void PolledBatch::raise_attempt(Lsn position, std::int64_t attempt) {
+  const auto row = std::ranges::find(rows_, position, &Row::position);
+  if (row != rows_.end()) row->attempt_min = attempt;
+}
+
 std::int64_t PolledBatch::attempt_of(const Row& row) const {
-  return page_.number(row.at, kPolledAttempts).value_or(0) + 1;
+  return std::max(page_.number(row.at, kPolledAttempts).value_or(0) + 1, row.attempt_min);
 }
 
 std::int64_t PolledBatch::attempt_at(Lsn position) const {

@@ -45,6 +45,8 @@ class PolledBatch {
 
   void flush(Lsn position) { flushed_ = std::max(flushed_, position); }
   void refuse(Lsn position, std::string why, bool follows);
+  /// Makes this attempt count as at least the given one.
+  void raise_attempt(Lsn position, std::int64_t attempt);
   /// Returns which delivery attempt this is for the row, or 1 if the row is not in the batch.
   std::int64_t attempt_at(Lsn position) const;
   /// Splits the finished rows into published and rejected ones, to be recorded in the table.
@@ -69,6 +71,7 @@ class PolledBatch {
     bool refused = false;
     bool follows = false;
     std::string why = {};
+    std::int64_t attempt_min = 0;
   };
   enum class Part : std::uint8_t { begin, insert, commit };
 

@@ -47,6 +47,7 @@ PollingLetters::PollingLetters(EventLoop& loop, PollingSource& source, const Con
 Result<ProduceStatus> PollingLetters::store(const DeadLetter& letter, std::uint64_t sequence, Now) {
   source_.refuse(letter.row.commit_lsn, refusal_text(letter),
                  letter.reason == DeadLetterReason::key_parked);
+  if (letter.skipped) source_.use_up_attempts(letter.row.commit_lsn);
   stored_.push_back(sequence);
   return ProduceStatus::accepted;
 }

@@ -66,6 +66,8 @@ class PollingSource final : public ChangeSource {
   void refuse(Lsn commit_lsn, std::string why, bool follows) {
     batch_.refuse(commit_lsn, std::move(why), follows);
   }
+  /// Keeps a refused row from coming again by itself, which would hold up its batch anew.
+  void use_up_attempts(Lsn commit_lsn) { batch_.raise_attempt(commit_lsn, letters_.max_attempts); }
   std::int64_t attempt_at(Lsn commit_lsn) const { return batch_.attempt_at(commit_lsn); }
   /// Tells which rows to mark when a batch ends before all of it is flushed.
   void learn_settled_from(PolledBatch::IsSettled is_settled) {

@@ -1,14 +1,16 @@
-// FailureJudge tells a message that makes the receiver fail from a receiver that fails.
+// FailureJudge tells a message that makes its destination fail from a destination that fails.
 //
-// A message is at fault once it has kept failing although later ones were delivered and few others
-// fail. Its key's next messages are then at fault on their first failure, until one is delivered.
-// The state outlives a restart of the sink, since polling restarts it to read other rows. Thread:
-// loop. Pure. Limits: one entry for each failing key, and kKeysKept of earlier ones.
+// A message gets a strike when it fails, a later message is delivered, and it then fails again. It
+// is at fault once it has kStrikes and patience has ended; an outage gives no strikes. The state
+// outlives a restart of the sink, since polling restarts it to read other rows. Thread: loop. Pure.
+// Limits: one entry for each failing key, kKeysKept of earlier ones, and kDestinationsMax. Reasons:
+// docs/adr/0038-who-is-at-fault.md.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <unordered_map>
 
@@ -18,58 +20,103 @@ namespace outrider {
 
 class FailureJudge {
  public:
-  /// The failures that a message must have after a later message was delivered.
-  static constexpr std::uint32_t kStrikes = 6;
-  /// Patience ends early once records this much newer are delivered, since the relay reads only a
-  /// limited distance past its oldest open record.
+  /// One strike proves nothing, since requests overtake each other as an outage begins.
+  static constexpr std::uint32_t kStrikes = 2;
+  /// Patience is cut to kShortPatience once records this much newer are delivered, since the relay
+  /// reads only a limited distance past its oldest open record.
   static constexpr std::uint64_t kOvertakenMax = 20'000;
-  /// If a larger share of the recent first attempts fails, the receiver is at fault.
-  static constexpr double kFailingShareMax = 0.25;
+  static constexpr std::chrono::milliseconds kShortPatience{1'000};
+  /// If a larger share of the recent messages fails, the few deliveries count against none.
+  static constexpr double kFailingShareMax = 2.0 / 3;
+  /// So many messages in a row may be called invalid before that counts as an outage.
+  static constexpr std::uint32_t kInvalidRunMax = 5;
   static constexpr std::size_t kKeysKept = 4'096;
+  static constexpr std::size_t kDestinationsMax = 16'384;
 
   enum class Verdict : std::uint8_t {
-    unknown,   ///< The receiver may be failing for all messages.
-    suspect,   ///< Other messages are delivered, but this one gets further attempts.
+    unknown,   ///< The destination may be failing for all messages.
+    suspect,   ///< A later message was delivered, but this one gets further attempts.
     at_fault,  ///< The message counts as refused.
     repeated,  ///< As at_fault, and so was the previous message of its key.
   };
 
-  FailureJudge(std::chrono::milliseconds patience, Lanes lanes)
-      : patience_(patience), by_topic_(lanes == Lanes::by_topic_and_key) {}
+  FailureJudge(std::chrono::milliseconds patience, Lanes lanes, bool destination_per_topic)
+      : patience_(patience),
+        lanes_by_topic_(lanes == Lanes::by_topic_and_key),
+        destination_per_topic_(destination_per_topic) {}
 
-  /// While the relay reads no rows, no further message can show that the receiver works. It then
-  /// suffices that a newer one was delivered before.
+  /// While the relay reads no rows, no further message can show that the destination works.
   void set_reading(bool on) { reading_ = on; }
 
-  /// Counts the outcome of a first attempt, except those that go to failed().
-  void count(bool failure);
-  void delivered(const QueuedMessage& queued, std::uint64_t ticket);
-  Verdict failed(const QueuedMessage& queued, std::uint64_t ticket, MonoTime now);
-  /// True if the last message with this record's key has failed.
-  bool is_failing(const Record& record) const;
+  /// Call it for each send, with its first message.
+  void sending(const QueuedMessage& queued, std::uint64_t ticket);
+  void delivered(const QueuedMessage& queued, std::uint64_t ticket, MonoTime now);
+  /// Judges a message that has failed alone. A dead letter's retry is judged by this one attempt.
+  Verdict failed(const QueuedMessage& queued, const SendOutcome& outcome, MonoTime now);
+
+  /// Counts a message that was called invalid. Returns false if that is part of an outage.
+  bool believes_invalid(const Record& record);
+  /// True if the last kInvalidRunMax messages were all called invalid.
+  bool calls_all_invalid() const { return whole_.invalid_run >= kInvalidRunMax; }
+  /// True if the record's destination keeps failing while other destinations work.
+  bool destination_fails_alone(const Record& record, MonoTime now);
+
+  std::optional<MonoTime> last_delivery() const { return whole_.delivered_at; }
 
  private:
+  struct Deliveries {
+    std::uint64_t at_once = 0;
+    std::uint64_t after_failure = 0;
+  };
+
+  struct Destination {
+    void note_delivery(std::uint64_t ticket, bool had_failed, MonoTime now);
+
+    Deliveries deliveries;
+    std::uint64_t newest_ticket = 0;  ///< Of the sends that were delivered.
+    std::optional<MonoTime> delivered_at;
+    double failing_share = 0;
+    // These three describe the time since the last delivery.
+    std::optional<MonoTime> failing_since;
+    bool has_new_failure = false;  ///< A further key has begun to fail, as in an outage.
+    bool has_blind_verdict = false;
+    std::uint32_t invalid_run = 0;
+    std::uint64_t run_ticket = 0;  ///< Only the delivery of a later send ends the run.
+  };
+
   struct Failure {
-    std::size_t event = 0;  ///< A hash of the id of the failing event.
-    std::uint64_t first_ticket = 0;
-    MonoTime since{};
+    std::size_t event = 0;     ///< A hash of the id of the failing event.
+    std::uint64_t ticket = 0;  ///< Of the last strike, or else of the first failure.
     MonoTime last{};
+    /// The time and the deliveries at the failure before the first strike.
+    MonoTime since{};
+    Deliveries before = {};
     std::uint32_t strikes = 0;
+    std::size_t code = 0;           ///< A hash of the error code of the last strike.
+    bool follows_delivery = false;  ///< If the attempt in flight fails, that is a strike.
     bool at_fault = false;
   };
 
-  std::size_t lane_of(const Record& record, std::string_view otherwise) const;
+  std::size_t lane_of(const QueuedMessage& queued) const;
+  Destination& destination_of(const Record& record);
+  /// How long a delivery, or a verdict against a key, still says something.
+  MonoTime::duration memory() const;
+  bool has_delivered_lately(const Destination& destination, MonoTime now) const;
+  void note_new_failure(Destination& destination, std::uint64_t ticket);
+  bool is_at_fault(const QueuedMessage& queued, const Failure& failure, Destination& destination,
+                   MonoTime now) const;
   void forget_old(MonoTime now);
 
   const std::chrono::milliseconds patience_;
-  const bool by_topic_;
+  const bool lanes_by_topic_;
+  const bool destination_per_topic_;
   bool reading_ = true;
-  std::unordered_map<std::size_t, Failure> failures_;  ///< By a hash of the lane's name.
+  Destination whole_;                                    ///< All destinations together.
+  std::unordered_map<std::size_t, Destination> topics_;  ///< By a hash of the topic.
+  std::unordered_map<std::size_t, Failure> failures_;    ///< By a hash of the lane's name.
   std::size_t sweep_at_ = kKeysKept;
-  /// The highest ticket and sequence number that were delivered.
-  std::uint64_t newest_ticket_ = 0;
-  std::uint64_t newest_sequence_ = 0;
-  double failing_share_ = 0;
+  std::uint64_t last_ticket_ = 0;      ///< Of the last send.
+  std::uint64_t newest_sequence_ = 0;  ///< Of the records that were delivered.
 };
 
 }  // namespace outrider

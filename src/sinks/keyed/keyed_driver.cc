@@ -11,13 +11,20 @@
 namespace outrider {
 namespace {
 
+DeadLetterConfig letter_policy(const PipelineConfig& config) {
+  DeadLetterConfig letters = config.dead_letters;
+  // A polled row that is refused comes again by itself.
+  if (config.source.mode == SourceMode::polling) letters.automatic_retry = AutomaticRetry::on;
+  return letters;
+}
+
 class KeyedPipelineSink final : public PipelineSink {
  public:
   KeyedPipelineSink(std::unique_ptr<Transport> transport,
                     std::unique_ptr<DrivenCheckpointStore> store, const PipelineConfig& config)
       : sink_(std::move(transport), std::move(store),
-              std::chrono::milliseconds(config.limits.shutdown_timeout_ms),
-              config.dead_letters.on_poison == OnPoison::park_key) {}
+              std::chrono::milliseconds(config.limits.shutdown_timeout_ms), letter_policy(config)) {
+  }
 
   EventSink& events() override { return sink_; }
   CheckpointStore& checkpoints() override { return sink_.checkpoints(); }

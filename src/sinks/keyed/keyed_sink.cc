@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "outrider/ports/dead_letter_store.h"
+
 namespace outrider {
 namespace {
 
@@ -15,6 +17,8 @@ constexpr std::size_t kErrorCodesMax = 64;
 constexpr std::chrono::milliseconds kLaneTimeMin{2'000};
 constexpr std::chrono::milliseconds kRoundTripAssumed{50};
 constexpr int kRoundTripSmoothing = 16;
+/// A run of invalid messages counts as an outage for so long after the last one.
+constexpr std::chrono::minutes kInvalidRunMemory{2};
 
 bool is_too_large(const Rejection& error) { return error.reason == RejectReason::too_large; }
 
@@ -37,13 +41,15 @@ class MessageOrigin final : public RecordOrigin {
 
 KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store,
-                     std::chrono::milliseconds shutdown_timeout, bool parks_keys)
+                     std::chrono::milliseconds shutdown_timeout, const DeadLetterConfig& letters)
     : transport_(std::move(transport)),
       store_(std::move(store)),
-      lanes_(lanes_of(*transport_, parks_keys)),
+      lanes_(lanes_of(*transport_, letters.on_poison == OnPoison::park_key)),
       batch_limits_(transport_->batch_limits()),
+      destination_per_topic_(transport_->has_destination_per_topic()),
+      letters_(letters),
       lane_time_max_(std::max(shutdown_timeout / 4, kLaneTimeMin)),
-      judge_(transport_->patience(), lanes_),
+      judge_(transport_->patience(), lanes_, destination_per_topic_),
       run_(lanes_) {
   if (transport_->deduplicates()) identities_.emplace();
 }
@@ -78,12 +84,13 @@ ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
 // are already delivered. The limit is lifted while a message keeps failing, because a clean
 // shutdown is then impossible anyway, and the other keys would wait for that message.
 bool KeyedSink::lane_is_full(const Record& record) {
+  if (transport_->takes_bursts()) return false;
   const MonoTime::duration step = round_trip_.value_or(kRoundTripAssumed);
   const auto too_long = [&](std::size_t messages) {
     return step * static_cast<std::int64_t>(messages / batch_limits_.messages) >= lane_time_max_;
   };
   return too_long(run_.lanes.size()) && !run_.retries.overdue() &&
-         too_long(run_.lanes.length_before(record)) && !judge_.is_failing(record);
+         too_long(run_.lanes.length_before(record));
 }
 
 std::string KeyedSink::identity_of(const Record& record, const RecordOrigin* origin) {
@@ -101,6 +108,11 @@ Result<> KeyedSink::drive(Now now) {
   Result<> driven = transport_->drive(now);
   if (!driven) count_failure(driven.error());
   for (SendOutcome outcome; transport_->next_outcome(outcome);) take(outcome, now);
+  if (all_invalid_ && (!judge_.calls_all_invalid() || now.mono >= all_invalid_until_)) {
+    all_invalid_.reset();
+  }
+  give_back_recalled();
+  run_.recalled.reset();
   if (run_.halted) {
     report_refusals();
   } else if (driven) {
@@ -108,10 +120,9 @@ Result<> KeyedSink::drive(Now now) {
   }
   // If the checkpoint store and the transport both fail, return the store's error, because the
   // store reports each error only once.
-  if (store_) {
-    OUTRIDER_TRY(store_->drive(now));
-  }
-  return driven;
+  if (!store_) return driven;
+  OUTRIDER_TRY(store_->drive(now));
+  return first_start_.weigh(std::move(driven), *transport_, *store_);
 }
 
 void KeyedSink::take(SendOutcome& outcome, Now now) {
@@ -120,6 +131,7 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
   if (sent.empty()) return;  // Ignore the outcome of a message sent before a restart.
   Flight& flight = sent.mapped();
   run_.messages_in_flight -= flight.messages.size();
+  run_.doubtful_in_flight -= flight.doubtful ? 1 : 0;
   if (std::exchange(run_.suspect_in_flight, false) &&
       outcome.kind == SendOutcome::Kind::suspected) {
     outcome.kind = SendOutcome::Kind::refused;
@@ -127,15 +139,13 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
   if (outcome.kind == SendOutcome::Kind::delivered) {
     const MonoTime::duration took = now.mono - flight.sent_at;
     round_trip_ = round_trip_ ? *round_trip_ + (took - *round_trip_) / kRoundTripSmoothing : took;
-    if (flight.messages.front().is_untried()) judge_.count(false);
+    run_.retries.destination_works(destination_of(flight.messages.front()), run_.lanes, now.mono);
     for (QueuedMessage& each : flight.messages) take_delivery(std::move(each), outcome.ticket, now);
     return;
   }
   count_failure(outcome.error);
   QueuedMessage& first = flight.messages.front();
-  // A dead letter on its way to a topic has no other place to go, so it is never given up.
-  if (flight.messages.size() > 1 || outcome.kind == SendOutcome::Kind::again ||
-      (outcome.kind == SendOutcome::Kind::failed && first.parts)) {
+  if (flight.messages.size() > 1 || outcome.kind == SendOutcome::Kind::again) {
     retry_batch(flight, outcome, now);
   } else if (outcome.kind == SendOutcome::Kind::failed) {
     take_failure(std::move(first), outcome, now);
@@ -143,14 +153,14 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
     first.suspect = true;
     run_.lanes.put_back(std::move(first));
   } else {
-    take_refusal(std::move(first), outcome.error, false, now);
+    take_refusal(std::move(first), outcome.error, Blame::record, now);
   }
 }
 
 void KeyedSink::take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now) {
   const MessagePtr part = queued.parts ? queued.parts->current(nullptr) : nullptr;
   count_delivery((part ? part : queued.message)->record, queued.taken_at, now);
-  if (!part) judge_.delivered(queued, ticket);
+  if (!part) judge_.delivered(queued, ticket, now.mono);
   run_.retries.finished(queued, now.mono);
   if (part && queued.parts->advance()) {
     run_.lanes.put_back(std::move(queued));
@@ -162,13 +172,11 @@ void KeyedSink::take_delivery(QueuedMessage queued, std::uint64_t ticket, Now no
 
 /// Retries the messages of a send. If one of them may be at fault, they go in smaller batches.
 void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now) {
-  const bool passes =
-      outcome.kind == SendOutcome::Kind::again || outcome.kind == SendOutcome::Kind::failed;
-  if (passes && flight.messages.front().is_untried()) judge_.count(true);
+  const bool blameless = outcome.kind == SendOutcome::Kind::again;
   const auto half = static_cast<std::uint32_t>((flight.messages.size() + 1) / 2);
   for (auto each = flight.messages.rbegin(); each != flight.messages.rend(); ++each) {
-    if (outcome.kind != SendOutcome::Kind::again) each->batch_max = half;
-    if (passes && !each->follows) {
+    if (!blameless) each->batch_max = half;
+    if (blameless && !each->follows) {
       run_.retries.put_off(std::move(*each), outcome.error, now.mono, outcome.pause);
     } else {
       run_.lanes.put_back(std::move(*each));
@@ -177,20 +185,76 @@ void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now)
 }
 
 void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now) {
-  using Blame = FailureJudge::Verdict;
-  const Blame verdict =
-      queued.refused_before ? Blame::at_fault : judge_.failed(queued, outcome.ticket, now.mono);
-  if (verdict == Blame::unknown || verdict == Blame::suspect) {
-    queued.batch_max = 1;
-    run_.retries.put_off(std::move(queued), outcome.error, now.mono, outcome.pause,
-                         verdict == Blame::suspect);
-    return;
+  using Finding = FailureJudge::Verdict;
+  const Record& record = queued.message->record;
+  Rejection& error = outcome.error;
+  const auto refuse = [&](Blame blame, ErrorKind kind = ErrorKind::poison) {
+    error.kind = kind;
+    take_refusal(std::move(queued), error, blame, now);
+  };
+  // A dead letter on its way to a topic has no other place to go, so it is never given up.
+  if (queued.parts) {
+    if (is_too_large(error)) return refuse(Blame::record);
+    return run_.retries.put_off(std::move(queued), error, now.mono);
   }
-  outcome.error.kind = ErrorKind::poison;
-  take_refusal(std::move(queued), outcome.error, verdict == Blame::repeated, now);
+  if (outcome.failure == FailureClass::invalid) {
+    const bool believed = judge_.believes_invalid(record);
+    if (judge_.calls_all_invalid()) {
+      all_invalid_ = prefixed("every event is refused: ", error);
+      all_invalid_until_ = now.mono + kInvalidRunMemory;
+    }
+    if (believed) return refuse(Blame::record);
+  }
+  const Finding finding = judge_.failed(queued, outcome, now.mono);
+  const bool at_fault = finding == Finding::at_fault || finding == Finding::repeated;
+  // Dead letters are retried one at a time, so one that waited here would hold up all others.
+  if (queued.refused_before) return refuse(at_fault ? Blame::record : Blame::unproven);
+  if (at_fault && may_give_up(outcome.failure)) {
+    error.hint = "other events were delivered, so look for this one in the receiver's log";
+    return refuse(finding == Finding::repeated ? Blame::key : Blame::record);
+  }
+  if (outcome.failure == FailureClass::denied &&
+      letters_.on_topic_error == OnTopicError::dead_letter &&
+      judge_.destination_fails_alone(record, now.mono)) {
+    return refuse(Blame::record, ErrorKind::configuration);
+  }
+  const std::string_view destination = destination_of(queued);
+  queued.batch_max = 1;
+  run_.retries.put_off_failed(std::move(queued), outcome, destination, transport_->patience(),
+                              now.mono);
+  if (finding == Finding::suspect)
+    run_.retries.destination_works(destination, run_.lanes, now.mono);
 }
 
-void KeyedSink::take_refusal(QueuedMessage queued, const Rejection& error, bool repeats, Now now) {
+/// Whether the relay's policy has a use for a message that is at fault in this way.
+bool KeyedSink::may_give_up(FailureClass failure) const {
+  if (failure == FailureClass::error || failure == FailureClass::invalid) return true;
+  if (letters_.on_poison == OnPoison::stop) return false;
+  return failure == FailureClass::denied || retries_automatically(letters_);
+}
+
+std::string_view KeyedSink::destination_of(const QueuedMessage& queued) const {
+  return destination_per_topic_ ? queued.message->record.topic : std::string_view();
+}
+
+void KeyedSink::recall(std::uint64_t sequence) {
+  run_.recalled = sequence;
+  give_back_recalled();
+}
+
+// The relay repeats its wish in each turn, so a message in flight is caught before its next send.
+void KeyedSink::give_back_recalled() {
+  if (!run_.recalled || run_.halted) return;
+  const std::uint64_t sequence = *run_.recalled;
+  std::optional<QueuedMessage> queued = run_.retries.take_out(sequence);
+  if (!queued) queued = run_.lanes.take_out(sequence);
+  if (!queued) return;
+  const Rejection error{{ErrorKind::poison, "skipped by an operator", {}, {}}};
+  run_.other_reports.emplace_back(TurnedDown{sequence, error, queued->message});
+  run_.turned_down.try_emplace(sequence, std::move(*queued), error);
+}
+
+void KeyedSink::take_refusal(QueuedMessage queued, const Rejection& error, Blame blame, Now now) {
   if (queued.parts && is_too_large(error) && queued.parts->halve()) {
     run_.retries.finished(queued, now.mono);
     run_.lanes.put_back(std::move(queued));
@@ -200,7 +264,7 @@ void KeyedSink::take_refusal(QueuedMessage queued, const Rejection& error, bool 
   const bool divisible = queued.parts != nullptr;
   queued.batch_max = 1;
   if (!divisible) {
-    run_.other_reports.emplace_back(TurnedDown{sequence, error, queued.message, repeats});
+    run_.other_reports.emplace_back(TurnedDown{sequence, error, queued.message, blame});
   }
   run_.turned_down.try_emplace(sequence, std::move(queued), error);
   if (divisible) halt(sequence);
@@ -248,34 +312,59 @@ void KeyedSink::halt(std::uint64_t sequence) {
   run_.halted = true;
 }
 
+bool KeyedSink::has_sound_to_send() const {
+  const QueuedMessage* const next = run_.lanes.next();
+  return next != nullptr && (!next->suspect || run_.in_flight.empty());
+}
+
+bool KeyedSink::has_doubtful_to_send() const {
+  const QueuedMessage* const next = run_.lanes.next();
+  return run_.lanes.has_doubtful() && (next == nullptr || !next->suspect) &&
+         run_.doubtful_in_flight < transport_->doubtful_sends_max();
+}
+
 /// Ignores a pause that the receiver has asked for.
 bool KeyedSink::can_send() const {
-  const QueuedMessage* const next = run_.lanes.next();
-  return next != nullptr && !run_.halted && !run_.suspect_in_flight &&
-         (!next->suspect || run_.in_flight.empty()) && transport_->has_room();
+  return (has_sound_to_send() || has_doubtful_to_send()) && !run_.halted &&
+         !run_.suspect_in_flight && transport_->has_room();
 }
 
 void KeyedSink::send_ready(Now now) {
   run_.retries.release_due(run_.lanes, now.mono);
   const std::uint64_t first_ticket = next_ticket_;
   while (now.mono >= paused_until_ && can_send()) {
-    const std::uint64_t ticket = next_ticket_++;
-    Flight& flight = run_.in_flight[ticket] = {run_.lanes.take(batch_limits_), now.mono};
-    run_.messages_in_flight += flight.messages.size();
-    for (const QueuedMessage& each : flight.messages) retries_ += each.times_put_off > 0 ? 1 : 0;
-    QueuedMessage& first = flight.messages.front();
-    run_.suspect_in_flight = std::exchange(first.suspect, false);
-    if (flight.messages.size() == 1) {
-      transport_->send(ticket, first.parts ? first.parts->current(identities()) : first.message,
-                       now);
-      continue;
+    const QueuedMessage* const next = run_.lanes.next();
+    if (next != nullptr && !next->suspect && run_.retries.is_out(destination_of(*next))) {
+      run_.lanes.doubt_next();
+    } else {
+      send_next(now);
     }
-    std::vector<MessagePtr> batch;
-    batch.reserve(flight.messages.size());
-    for (const QueuedMessage& each : flight.messages) batch.push_back(each.message);
-    transport_->send_batch(ticket, batch, now);
   }
   if (next_ticket_ != first_ticket) transport_->flush(now);
+}
+
+/// Sound and doubtful messages take turns, which matters where only one send may be in flight.
+void KeyedSink::send_next(Now now) {
+  const bool doubtful = has_doubtful_to_send() && !(run_.sent_doubtful_last && has_sound_to_send());
+  run_.sent_doubtful_last = doubtful;
+  run_.doubtful_in_flight += doubtful ? 1 : 0;
+  const std::uint64_t ticket = next_ticket_++;
+  Flight& flight = run_.in_flight[ticket] = {
+      doubtful ? run_.lanes.take_doubtful(batch_limits_) : run_.lanes.take(batch_limits_), now.mono,
+      doubtful};
+  run_.messages_in_flight += flight.messages.size();
+  for (const QueuedMessage& each : flight.messages) retries_ += each.times_put_off > 0 ? 1 : 0;
+  QueuedMessage& first = flight.messages.front();
+  run_.suspect_in_flight = std::exchange(first.suspect, false);
+  judge_.sending(first, ticket);
+  if (flight.messages.size() == 1) {
+    transport_->send(ticket, first.parts ? first.parts->current(identities()) : first.message, now);
+    return;
+  }
+  std::vector<MessagePtr> batch;
+  batch.reserve(flight.messages.size());
+  for (const QueuedMessage& each : flight.messages) batch.push_back(each.message);
+  transport_->send_batch(ticket, batch, now);
 }
 
 void KeyedSink::report_refusals() {
@@ -316,8 +405,8 @@ std::optional<MonoTime> KeyedSink::deadline() const {
 }
 
 Trouble KeyedSink::broker_trouble() const {
-  const Trouble own = transport_->trouble();
-  return !own && run_.retries.overdue() ? run_.retries.reason() : own;
+  if (Trouble own = transport_->trouble()) return own;
+  return run_.retries.overdue() ? run_.retries.reason() : all_invalid_;
 }
 
 Trouble KeyedSink::trouble() const {

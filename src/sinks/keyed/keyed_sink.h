@@ -4,8 +4,9 @@
 // transient failure a message is retried while its key waits. A rejected message is reported as
 // TurnedDown, and only its key waits for the relay's answer. Owns and drives the transport and the
 // checkpoint store; drive() returns their errors. Thread: loop. Limits: one copy of each record, so
-// the relay's flow control bounds the memory; a key's queue holds only what can be sent in a
-// quarter of the shutdown timeout. Reasons: docs/adr/0032-one-message-per-key.md.
+// the relay's flow control bounds the memory; unless the transport takes bursts, a key's queue
+// holds only what can be sent in a quarter of the shutdown timeout. Reasons:
+// docs/adr/0032-one-message-per-key.md.
 #pragma once
 
 #include <chrono>
@@ -21,9 +22,11 @@
 #include <vector>
 
 #include "outrider/base/delivery_counts.h"
+#include "outrider/config/config.h"
 #include "outrider/ports/checkpoint_store.h"
 #include "outrider/ports/sink.h"
 #include "sinks/keyed/failure_judge.h"
+#include "sinks/keyed/first_start.h"
 #include "sinks/keyed/identity.h"
 #include "sinks/keyed/lane_queues.h"
 #include "sinks/keyed/retry_schedule.h"
@@ -33,12 +36,12 @@ namespace outrider {
 
 class KeyedSink final : public EventSink, private Refusals {
  public:
-  /// With a null `store`, no checkpoints are kept. If the relay `parks_keys`, a key has one lane
-  /// for all topics, as it is parked for all.
+  /// With a null `store`, no checkpoints are kept. `letters` is the relay's policy: it decides
+  /// which faults are worth reporting, and a key that may be parked has one lane for all topics.
   explicit KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store = nullptr,
                      std::chrono::milliseconds shutdown_timeout = std::chrono::seconds(30),
-                     bool parks_keys = false);
+                     const DeadLetterConfig& letters = {});
 
   Result<> drive(Now now) override;
   std::optional<MonoTime> deadline() const override;
@@ -61,6 +64,7 @@ class KeyedSink final : public EventSink, private Refusals {
   const DeliveryCounts& counts() const { return counts_; }
   /// Returns the total number of resends.
   std::uint64_t retries() const { return retries_; }
+  std::optional<MonoTime> last_delivery() const { return judge_.last_delivery(); }
   /// in_flight() counts the messages that await the broker's answer. waiting() counts those that
   /// wait for an earlier message of their key, for transport capacity or for a retry.
   std::size_t in_flight() const { return run_.messages_in_flight; }
@@ -71,6 +75,7 @@ class KeyedSink final : public EventSink, private Refusals {
   struct Flight {
     std::vector<QueuedMessage> messages;
     MonoTime sent_at{};
+    bool doubtful = false;
   };
 
   /// The state that restart() discards: queued and in-flight messages, and the delivery reports
@@ -82,6 +87,9 @@ class KeyedSink final : public EventSink, private Refusals {
     RetrySchedule retries;
     std::unordered_map<std::uint64_t, Flight> in_flight;  ///< By ticket.
     std::size_t messages_in_flight = 0;
+    std::size_t doubtful_in_flight = 0;
+    bool sent_doubtful_last = false;
+    std::optional<std::uint64_t> recalled;  ///< The sequence number that the relay wants back.
     bool suspect_in_flight = false;
     /// The rejected messages that await the relay's answer, by sequence number.
     std::unordered_map<std::uint64_t, std::pair<QueuedMessage, Rejection>> turned_down;
@@ -98,6 +106,8 @@ class KeyedSink final : public EventSink, private Refusals {
   std::vector<TurnedDown> take_followers(std::uint64_t sequence) override;
   void halt(std::uint64_t sequence) override;
   bool holds_key_of(const Record& record) override { return run_.lanes.length_before(record) > 0; }
+  std::optional<StuckEvent> stuck_event() const override { return run_.retries.oldest(); }
+  void recall(std::uint64_t sequence) override;
 
   ProduceResult admit_parts(MessageParts& parts, Now now);
   std::string identity_of(const Record& record, const RecordOrigin* origin);
@@ -106,11 +116,17 @@ class KeyedSink final : public EventSink, private Refusals {
   void take(SendOutcome& outcome, Now now);
   void take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now);
   void take_failure(QueuedMessage queued, SendOutcome& outcome, Now now);
-  void take_refusal(QueuedMessage queued, const Rejection& error, bool repeats, Now now);
+  void take_refusal(QueuedMessage queued, const Rejection& error, Blame blame, Now now);
+  bool may_give_up(FailureClass failure) const;
+  std::string_view destination_of(const QueuedMessage& queued) const;
+  void give_back_recalled();
   void retry_batch(Flight& flight, const SendOutcome& outcome, Now now);
   void count_delivery(const Record& record, MonoTime taken_at, Now now);
   void count_failure(const Error& error);
+  bool has_sound_to_send() const;
+  bool has_doubtful_to_send() const;
   bool can_send() const;
+  void send_next(Now now);
   void send_ready(Now now);
   void report_refusals();
 
@@ -118,13 +134,20 @@ class KeyedSink final : public EventSink, private Refusals {
   const std::unique_ptr<DrivenCheckpointStore> store_;
   const Lanes lanes_;
   const BatchLimits batch_limits_;
+  const bool destination_per_topic_;
+  const DeadLetterConfig letters_;
   const MonoTime::duration lane_time_max_;
   /// The moving average of the time from sending a message to its acknowledgement.
   std::optional<MonoTime::duration> round_trip_;
   NoCheckpoints no_checkpoints_;
   std::optional<IdentityMaker> identities_;
   FailureJudge judge_;
+  FirstStart first_start_;
   Run run_;
+  /// Set while the receiver calls everything invalid. With all keys parked, no message would wait
+  /// and show that outage.
+  Trouble all_invalid_;
+  MonoTime all_invalid_until_{};
   MonoTime paused_until_{};  ///< The receiver's request to pause also outlasts a restart.
   std::uint64_t next_ticket_ = 1;
   DeliveryCounts counts_;

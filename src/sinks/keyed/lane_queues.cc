@@ -96,6 +96,36 @@ std::vector<QueuedMessage> LaneQueues::take(const BatchLimits& limits) {
   return std::move(batch.messages());
 }
 
+std::vector<QueuedMessage> LaneQueues::take_doubtful(const BatchLimits& limits) {
+  took_last_ = !took_last_;
+  const auto taken = took_last_ ? doubtful_.end() - 1 : doubtful_.begin();
+  taken->has_failed = false;
+  Batch batch(limits);
+  batch.add(std::move(*taken));
+  doubtful_.erase(taken);
+  if (!batch.is_full()) batch.add_from(lane_of(batch.messages().back()));
+  return std::move(batch.messages());
+}
+
+void LaneQueues::trust_untried() {
+  for (QueuedMessage& each : std::exchange(doubtful_, {})) put_back(std::move(each));
+}
+
+std::optional<QueuedMessage> LaneQueues::take_out(std::uint64_t sequence) {
+  std::optional<QueuedMessage> taken;
+  const auto take_from = [&](auto& messages) {
+    const auto found = std::ranges::find(messages, sequence, &QueuedMessage::sequence);
+    if (found == messages.end()) return false;
+    taken = std::move(*found);
+    messages.erase(found);
+    return true;
+  };
+  if (!take_from(doubtful_) && take_from(ready_)) {
+    std::ranges::make_heap(ready_, std::greater(), &QueuedMessage::sequence);
+  }
+  return taken;
+}
+
 std::list<QueuedMessage> LaneQueues::take_followers(const QueuedMessage& queued) {
   std::list<QueuedMessage> followers;
   std::list<QueuedMessage>* const lane = lane_of(queued);
@@ -122,6 +152,10 @@ void LaneQueues::put_back(QueuedMessage queued) {
   if (std::exchange(queued.follows, false)) {
     std::list<QueuedMessage>* const lane = lane_of(queued);
     lane->push_front(std::move(queued));
+    return;
+  }
+  if (queued.has_failed) {
+    doubtful_.push_back(std::move(queued));
     return;
   }
   ready_.push_back(std::move(queued));

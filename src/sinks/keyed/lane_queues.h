@@ -2,15 +2,18 @@
 //
 // A lane is a queue of messages that must stay in order, usually those of one key. A lane's next
 // message becomes ready when finish() is called for the previous one. The oldest ready message is
-// sent first, since it keeps the slot's confirmed LSN from advancing. Thread: loop. Pure. Limits:
-// none of its own; the relay's flow control bounds the input.
+// sent first, since it keeps the slot's confirmed LSN from advancing. Messages that are likely to
+// fail (the doubtful ones) wait apart, so that they cannot crowd out the rest. Thread: loop. Pure.
+// Limits: none of its own; the relay's flow control bounds the input.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <limits>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -34,8 +37,7 @@ struct QueuedMessage {
   bool refused_before = false;  ///< See ProduceOptions.
   bool suspect = false;         ///< It is next sent with nothing else in flight.
   bool follows = false;         ///< It is in a batch, behind the first message of its lane.
-
-  bool is_untried() const { return times_put_off == 0 && batch_max == kAnyBatch; }
+  bool has_failed = false;      ///< Its last attempt had the outcome `failed`.
 };
 
 class LaneQueues {
@@ -48,6 +50,15 @@ class LaneQueues {
   /// Removes and returns next(), and the messages that may share its batch. Later messages of their
   /// lanes wait until finish(). To retry a batch, call put_back() from its last to its first.
   std::vector<QueuedMessage> take(const BatchLimits& limits);
+  /// Makes next() doubtful, until trust_untried().
+  void doubt_next() { doubtful_.push_back(take_oldest()); }
+  void trust_untried();
+  bool has_doubtful() const { return !doubtful_.empty(); }
+  /// As take(). It takes the first and the last doubtful message in turn, so that a sound message
+  /// behind many bad ones is soon tried.
+  std::vector<QueuedMessage> take_doubtful(const BatchLimits& limits);
+  /// Removes this message, if it is ready or doubtful.
+  std::optional<QueuedMessage> take_out(std::uint64_t sequence);
   void put_back(QueuedMessage queued);
   void finish(const QueuedMessage& queued);
   /// Removes the messages of the same aggregate that wait behind a message that was taken.
@@ -69,6 +80,8 @@ class LaneQueues {
   /// For each ordering key, the messages that wait behind its first undelivered message.
   std::unordered_map<std::string, std::list<QueuedMessage>> behind_;
   std::vector<QueuedMessage> ready_;  ///< The sendable messages, as a heap with the oldest on top.
+  std::deque<QueuedMessage> doubtful_;
+  bool took_last_ = true;
   std::string name_;
   std::size_t size_ = 0;
 };

@@ -10,42 +10,104 @@
 namespace outrider {
 
 void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now,
-                            std::chrono::milliseconds pause, bool alone) {
-  using std::chrono::milliseconds;
-  constexpr std::uint32_t kDoublingsMax = 16;
-  const auto [entry, is_new] =
-      undelivered_.try_emplace(queued.sequence, Undelivered{causes_.end(), queued.message, now});
-  Undelivered& undelivered = entry->second;
-  const auto cause = join(queued.message->record, why, undelivered.since, now);
-  if (!is_new) leave(undelivered.cause);
-  undelivered.cause = cause;
-  if (alone) ++cause->second.allowance;
-  if (!alone && !undelivered.overdue && now + pause - undelivered.since >= kOverdue) {
+                            std::chrono::milliseconds pause) {
+  CauseName name(queued.message->record.topic, why.code);
+  Undelivered& undelivered = hold(std::move(queued), std::move(name), why, kPauseMax, now);
+  if (!undelivered.overdue && now + pause - undelivered.since >= kOverdue) {
     undelivered.overdue = true;
     ++overdue_;
   }
-  const milliseconds most =
-      std::min(kPauseFirst * (std::int64_t{1} << queued.times_put_off), kPauseMax);
-  queued.times_put_off = std::min(queued.times_put_off + 1, kDoublingsMax);
-  std::uniform_int_distribution<milliseconds::rep> backoff(most.count() / 2, most.count());
-  cause->second.paused.emplace(now + milliseconds(backoff(jitter_)), std::move(queued));
 }
 
-RetrySchedule::Causes::iterator RetrySchedule::join(const Record& record, const Error& why,
-                                                    MonoTime since, MonoTime now) {
-  const auto [entry, is_new] = causes_.try_emplace({std::string(record.topic), why.code});
-  Cause& cause = entry->second;
-  if (is_new) {
-    cause.failing_since = since;
+void RetrySchedule::put_off_failed(QueuedMessage queued, const SendOutcome& outcome,
+                                   std::string_view destination, std::chrono::milliseconds patience,
+                                   MonoTime now) {
+  queued.has_failed = true;
+  Undelivered& undelivered =
+      hold(std::move(queued), CauseName(destination, std::nullopt), outcome.error,
+           std::clamp(patience / 4, kProbeIntervalMin, kPauseMax), now);
+  overdue_ -= std::exchange(undelivered.overdue, false) ? 1 : 0;
+  Cause& cause = undelivered.cause->second;
+  // A receiver that does not answer may be overloaded, and needs the pause.
+  if (outcome.failure != FailureClass::unanswered && undelivered.hurries < kHurriesMax) {
+    cause.hurried.insert(undelivered.due);
+  }
+  if (now - cause.failing_since >= kOverdue && !std::exchange(cause.outage, true)) ++overdue_;
+}
+
+RetrySchedule::Undelivered& RetrySchedule::hold(QueuedMessage queued, CauseName name,
+                                                const Error& why,
+                                                std::chrono::milliseconds pause_max, MonoTime now) {
+  using std::chrono::milliseconds;
+  constexpr std::uint32_t kDoublingsMax = 16;
+  const bool is_row = !queued.refused_before && !queued.parts;
+  const auto [entry, is_new] = undelivered_.try_emplace(
+      queued.sequence, Undelivered{causes_.end(), queued.message, now, is_row});
+  Undelivered& undelivered = entry->second;
+  const auto [joined, is_new_cause] = causes_.try_emplace(std::move(name));
+  Cause& cause = joined->second;
+  if (is_new_cause) {
+    cause.failing_since = undelivered.since;
     cause.next_probes_at = now + kProbeIntervalMin;
   }
-  cause.error = why;
+  // Messages that fail alike share one copy of the error.
+  if (is_new_cause || cause.error->message != why.message) {
+    cause.error = std::make_shared<const Error>(why);
+  }
   ++cause.messages;
-  return entry;
+  if (!is_new) leave(undelivered.cause);
+  undelivered.cause = joined;
+  undelivered.error = cause.error;
+  ++undelivered.attempts;
+  const milliseconds most =
+      std::min(kPauseFirst * (std::int64_t{1} << queued.times_put_off), pause_max);
+  queued.times_put_off = std::min(queued.times_put_off + 1, kDoublingsMax);
+  std::uniform_int_distribution<milliseconds::rep> backoff(most.count() / 2, most.count());
+  undelivered.due = {now + milliseconds(backoff(jitter_)), queued.sequence};
+  cause.paused.emplace(undelivered.due, std::move(queued));
+  return undelivered;
 }
 
 void RetrySchedule::leave(Causes::iterator cause) {
-  if (--cause->second.messages == 0) causes_.erase(cause);
+  if (--cause->second.messages > 0) return;
+  overdue_ -= cause->second.outage ? 1 : 0;
+  causes_.erase(cause);
+}
+
+void RetrySchedule::destination_works(std::string_view destination, LaneQueues& lanes,
+                                      MonoTime now) {
+  if (causes_.empty()) return;
+  const auto found = causes_.find(CauseName(destination, std::nullopt));
+  if (found == causes_.end()) return;
+  Cause& cause = found->second;
+  if (std::exchange(cause.outage, false)) {
+    --overdue_;
+    lanes.trust_untried();
+  }
+  cause.allowance = std::max(cause.allowance, cause.messages);
+  cause.failing_since = cause.worked_at = now;
+  cause.next_probes_at = std::min(cause.next_probes_at, now + kProbeIntervalMin);
+  for (const Due& due : std::exchange(cause.hurried, {})) {
+    ++undelivered_.at(due.second).hurries;
+    lanes.put_back(std::move(cause.paused.extract(due).mapped()));
+  }
+}
+
+bool RetrySchedule::is_out(std::string_view destination) const {
+  if (overdue_ == 0) return false;
+  const auto found = causes_.find(CauseName(destination, std::nullopt));
+  return found != causes_.end() && found->second.outage &&
+         found->second.messages >= kMessagesOfAnOutage;
+}
+
+std::optional<QueuedMessage> RetrySchedule::take_out(std::uint64_t sequence) {
+  const auto found = undelivered_.find(sequence);
+  if (found == undelivered_.end()) return std::nullopt;
+  Cause& cause = found->second.cause->second;
+  cause.hurried.erase(found->second.due);
+  auto paused = cause.paused.extract(found->second.due);
+  if (paused.empty()) return std::nullopt;
+  return std::move(paused.mapped());
 }
 
 void RetrySchedule::finished(QueuedMessage& queued, MonoTime now) {
@@ -61,7 +123,7 @@ void RetrySchedule::finished(QueuedMessage& queued, MonoTime now) {
 
 void RetrySchedule::release_due(LaneQueues& lanes, MonoTime now) {
   for (auto& [name, cause] : causes_) {
-    while (!cause.paused.empty() && cause.paused.begin()->first <= now) {
+    while (!cause.paused.empty() && cause.paused.begin()->first.first <= now) {
       if (cause.allowance == 0) {
         if (now < cause.next_probes_at) break;
         cause.allowance = kProbes;
@@ -70,6 +132,7 @@ void RetrySchedule::release_due(LaneQueues& lanes, MonoTime now) {
                                                  kProbeIntervalMax);
       }
       --cause.allowance;
+      cause.hurried.erase(cause.paused.begin()->first);
       lanes.put_back(std::move(cause.paused.extract(cause.paused.begin()).mapped()));
     }
   }
@@ -79,17 +142,44 @@ std::optional<MonoTime> RetrySchedule::deadline() const {
   std::optional<MonoTime> due;
   for (const auto& [name, cause] : causes_) {
     if (cause.paused.empty()) continue;
-    const MonoTime first = cause.paused.begin()->first;
+    const MonoTime first = cause.paused.begin()->first.first;
     due = earliest(due, cause.allowance > 0 ? first : std::max(first, cause.next_probes_at));
   }
   return due;
 }
 
+/// The transport's advice is about the destination, and would mislead if that works.
+Error RetrySchedule::explain(const Undelivered& undelivered) {
+  const Cause& cause = undelivered.cause->second;
+  Error error = *undelivered.error;
+  if (undelivered.is_row && cause.worked_at > undelivered.since &&
+      (!cause.outage || cause.worked_at > undelivered.since + kOverdue)) {
+    error.cause = ErrorCause::other;
+    error.hint =
+        "later events were delivered, so look for this one in the receiver's log; "
+        "outrider skip makes it a dead letter";
+  }
+  return error;
+}
+
+std::optional<StuckEvent> RetrySchedule::oldest() const {
+  for (const auto& [sequence, each] : undelivered_) {
+    if (!each.is_row) continue;
+    return StuckEvent{sequence,
+                      std::string(each.message->row.event.event_id),
+                      std::string(each.message->record.topic),
+                      each.attempts,
+                      each.since,
+                      explain(each)};
+  }
+  return std::nullopt;
+}
+
 Trouble RetrySchedule::reason() const {
   if (undelivered_.empty()) return {};
-  const Undelivered& oldest = undelivered_.begin()->second;
-  const Record& record = oldest.message->record;
-  Error why = prefixed("messages wait to be sent again: ", oldest.cause->second.error);
+  const Undelivered& first = undelivered_.begin()->second;
+  const Record& record = first.message->record;
+  Error why = prefixed("messages wait to be sent again: ", explain(first));
   why.event = fmt::format("{} (topic {})", quote_escaping(event_id_in(record), '"'),
                           quote_escaping(record.topic, '"'));
   return why;

@@ -24,6 +24,15 @@ MessagePtr make_message(const Record& record, std::string identity = {},
 /// Returns the value of the record's `id` header, or an empty view if there is none.
 std::string_view event_id_in(const Record& record);
 
+/// What kind of failure the receiver had with a message. It never says who is at fault, only what
+/// may follow once the message is.
+enum class FailureClass : std::uint8_t {
+  error,       ///< As HTTP's 500. The policy for poison rows applies.
+  invalid,     ///< As 400. It is believed at once, unless the destination says so of everything.
+  denied,      ///< As 403 or 404. It never stops the relay, and may mean a missing destination.
+  unanswered,  ///< As a timeout. The message becomes a dead letter only if those are retried.
+};
+
 /// The result of one send().
 struct SendOutcome {
   enum class Kind : std::uint8_t {
@@ -31,7 +40,7 @@ struct SendOutcome {
     /// The failure is transient (nack, full queue, throttling) or the outcome unknown (timeout,
     /// lost connection). The message is retried indefinitely; `error` tells the operator why.
     again,
-    /// The receiver failed while it handled the message, as with HTTP status 500. The message is
+    /// The message reached the receiver and was not taken, which may be the fault of either. It is
     /// retried, and counts as refused once it has kept failing while others were delivered.
     failed,
     /// The broker has rejected this message permanently. `error.kind` is poison (the message is
@@ -46,6 +55,7 @@ struct SendOutcome {
   Rejection error = {};
   /// The sink sends nothing at all for this long, because the receiver has asked for a pause.
   std::chrono::milliseconds pause{0};
+  FailureClass failure = FailureClass::error;  ///< Of `failed`.
 };
 
 /// The most that send_batch() takes.
@@ -62,9 +72,9 @@ enum class Lanes : std::uint8_t {
   single,            ///< All messages are sent one at a time, in order.
 };
 
-/// An error from a transport's drive(), such as a refused login, affects the whole sink. At startup
-/// it stops the pipeline; later it causes restart() after a pause. Outages are not errors: report
-/// them through trouble().
+/// An error from a transport's drive(), such as a refused login, affects the whole sink. It stops a
+/// pipeline that has never worked; otherwise restart() follows. Outages are not errors: report them
+/// through trouble().
 class Transport : public Pollable {
  public:
   /// Checks a record before it is queued. Fails if it can never be sent (poison) or its destination
@@ -75,6 +85,8 @@ class Transport : public Pollable {
   /// Returns false while the transport is disconnected, blocked or at its in-flight limit. It must
   /// wake the loop when that changes.
   virtual bool has_room() const = 0;
+  /// Returns how many sends that are likely to fail may be in flight, so that they leave room.
+  virtual std::size_t doubtful_sends_max() const { return SIZE_MAX; }
 
   /// Sends a message; requires has_room(). Exactly one outcome with the same unique `ticket`
   /// follows, unless restart() comes first. The transport may buffer the message until flush().
@@ -111,6 +123,11 @@ class Transport : public Pollable {
   virtual Lanes lanes() const { return Lanes::by_topic_and_key; }
   /// Returns true if the broker drops duplicates by a deduplication id (Message::identity).
   virtual bool deduplicates() const { return false; }
+  /// Returns true if each topic has a destination of its own, which may fail while others work.
+  virtual bool has_destination_per_topic() const { return false; }
+  /// Returns true if one key may fill the relay's window. Its burst then delays no other key, but
+  /// a shutdown may not have the time to send it all.
+  virtual bool takes_bursts() const { return false; }
   virtual BatchLimits batch_limits() const { return {}; }
   /// Returns how long a message that has `failed` is retried before it may count as refused. It is
   /// given up sooner if it is about to hold back the other keys.

@@ -3,6 +3,7 @@
 
 #include <poll.h>
 
+#include <algorithm>
 #include <map>
 
 #include "outrider/base/json.h"
@@ -75,6 +76,15 @@ void judge_nats_stream(const std::string& name, const JsonDom& info, Outcome& ke
       "raise duplicate_window above the time from a crash to the next start");
 }
 
+/// Any user may ask for the statistics of its own account, unless its permissions forbid it.
+bool has_leaf_link(NatsLink& link, const NatsConfig& config) {
+  const auto body = ask_nats(link, nats_request("$SYS.REQ.ACCOUNT.PING.STATZ"), config);
+  const JsonDom answer = JsonDom::parse(body.value_or("")).value_or(JsonDom());
+  return std::ranges::any_of(
+      answer["data"]["account_statz"].elements(),
+      [](const JsonDom& account) { return account["leafnodes"].as_uint64().value_or(0) > 0; });
+}
+
 std::unique_ptr<NatsLink> reach_nats(const NatsAccess& access, Outcome& outcome) {
   std::unique_ptr<NatsLink> reached;
   for (const std::string& address : access.addresses) {
@@ -114,7 +124,7 @@ std::vector<Check> run_nats_checks(const SinkQuestion& question) {
   for (const std::string& subject : question.all_topics()) {
     Result<std::string> name = fail(ErrorKind::poison, "it is not a subject", kNatsSubjectHint);
     if (is_nats_subject(subject)) {
-      name = ask_nats(*link, nats_stream_lookup(subject), access->config);
+      name = ask_nats(*link, nats_stream_lookup(access->config.domain, subject), access->config);
       if (name) name = read_nats_stream_name(*name);
     }
     if (name && !name->empty()) {
@@ -122,15 +132,22 @@ std::vector<Check> run_nats_checks(const SinkQuestion& question) {
       continue;
     }
     const Error error = name ? no_nats_stream(subject) : prefixed(subject + ": ", name.error());
+    if ((name || error.code == "NO_JETSTREAM") && access->config.domain.empty() &&
+        has_leaf_link(*link, access->config)) {
+      add_nats_finding(streams, Verdict::warn,
+                       subject +
+                           " has no stream on this server, but may have one beyond its link to a "
+                           "leaf node or hub",
+                       "to check it, set nats.domain to the JetStream domain of the streams");
+      continue;
+    }
     add_nats_finding(streams, error.code == "NOT_PERMITTED" ? Verdict::warn : Verdict::fail,
                      error.message, error.hint);
   }
   for (const auto& [name, subjects] : subjects_of) {
     add_nats_finding(streams, Verdict::pass, name + " stores " + join(subjects, ", "));
-    const std::string subject = "$JS.API.STREAM.INFO." + name;
-    Record request;
-    request.topic = subject;
-    const Result<std::string> body = ask_nats(*link, make_message(request), access->config);
+    const std::string subject = nats_api_subject(access->config.domain, "STREAM.INFO." + name);
+    const Result<std::string> body = ask_nats(*link, nats_request(subject), access->config);
     const JsonDom info = JsonDom::parse(body.value_or("")).value_or(JsonDom());
     if (info.has("config")) {
       judge_nats_stream(name, info, checks[2].outcome, checks[3].outcome);

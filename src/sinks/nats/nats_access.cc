@@ -51,6 +51,11 @@ Result<NatsAccess> NatsAccess::of(const NatsConfig& config) {
   if (!is_nats_subject(own.inbox_prefix)) {
     return fail(ErrorKind::configuration, "nats.inbox_prefix is not a subject", kNatsSubjectHint);
   }
+  if (!own.domain.empty() &&
+      (!is_nats_subject(own.domain) || own.domain.find('.') != own.domain.npos)) {
+    return fail(ErrorKind::configuration, "nats.domain is not the name of a JetStream domain",
+                "write the one word that the hub has as jetstream.domain");
+  }
   return access;
 }
 

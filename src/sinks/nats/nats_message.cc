@@ -114,22 +114,30 @@ std::optional<SendOutcome> read_nats_ack(std::string_view body, std::string_view
                                 "DUPLICATE_NOT_STORED")}};
 }
 
-MessagePtr nats_stream_lookup(std::string_view subject) {
-  const std::string body = "{\"subject\":" + json_quoted(subject) + "}";
+std::string nats_api_subject(std::string_view domain, std::string_view call) {
+  return "$JS." + (domain.empty() ? "" : std::string(domain) + ".") + "API." + std::string(call);
+}
+
+MessagePtr nats_request(std::string_view subject, std::string_view body) {
   Record request;
-  request.topic = kNatsStreamNames;
+  request.topic = subject;
   request.value = body;
   return make_message(request);
+}
+
+MessagePtr nats_stream_lookup(std::string_view domain, std::string_view subject) {
+  return nats_request(nats_api_subject(domain, "STREAM.NAMES"),
+                      "{\"subject\":" + json_quoted(subject) + "}");
 }
 
 Result<std::string> read_nats_stream_name(std::string_view body) {
   const JsonDom answer = JsonDom::parse(body).value_or(JsonDom());
   if (answer.has("error") || !answer.has("streams")) {
     const std::string said = one_line_of(answer["error"]["description"].text(), 200);
-    return fail(
-        transient("JetStream is not available" + (said.empty() ? "" : ": " + said),
-                  "check that it is enabled for the account, and that most of its servers run",
-                  "NO_JETSTREAM"));
+    return fail(transient("JetStream is not available" + (said.empty() ? "" : ": " + said),
+                          "check that it is enabled for the account, that most of its servers run, "
+                          "and that a leaf node has its link",
+                          "NO_JETSTREAM"));
   }
   const std::vector<JsonDom> names = answer["streams"].elements();
   return names.empty() ? "" : one_line_of(names.front().text(), 255);

@@ -14,7 +14,6 @@ namespace outrider {
 
 inline constexpr char kNatsSubjectHint[] =
     "use words between single dots, without white space, * or >, and no $ at the start";
-inline constexpr char kNatsStreamNames[] = "$JS.API.STREAM.NAMES";
 
 /// False also for wildcards, and for the server's own subjects, by which streams are deleted.
 bool is_nats_subject(std::string_view subject);
@@ -26,8 +25,11 @@ void nats_headers(const Message& message, std::string_view key_header,
 /// Returns nothing for an answer that is not a stream's, since any subscriber may answer.
 std::optional<SendOutcome> read_nats_ack(std::string_view body, std::string_view subject);
 
+/// Returns the subject of a call of JetStream's API. An empty `domain` is the server's own.
+std::string nats_api_subject(std::string_view domain, std::string_view call);
+MessagePtr nats_request(std::string_view subject, std::string_view body = {});
 /// Returns the request for the names of the streams that store `subject`.
-MessagePtr nats_stream_lookup(std::string_view subject);
+MessagePtr nats_stream_lookup(std::string_view domain, std::string_view subject);
 /// Returns the name in the answer to it, or an empty one if there is no such stream.
 Result<std::string> read_nats_stream_name(std::string_view body);
 Error no_nats_stream(std::string_view subject);

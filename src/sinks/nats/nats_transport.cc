@@ -7,6 +7,7 @@
 #include "sinks/keyed/paced_transport.h"
 #include "sinks/nats/nats_link.h"
 #include "sinks/nats/nats_message.h"
+#include "sinks/nats/stream_whereabouts.h"
 
 namespace outrider {
 namespace {
@@ -17,6 +18,10 @@ constexpr std::size_t kNatsLinksMax = 32;
 constexpr std::size_t kNatsSubjectsMax = 4'096;
 /// Longer than the election of a stream's leader takes.
 constexpr std::chrono::seconds kNatsElectionMax{20};
+/// The number of the requests whose answers go to StreamWhereabouts.
+constexpr std::uint64_t kNatsSurvey = UINT64_MAX;
+/// JetStream's error for a cluster that has no leader, as far as this server can see.
+constexpr std::string_view kNatsUnavailable = "10008";
 
 class NatsTransport final : public PacedTransport {
  public:
@@ -65,7 +70,7 @@ class NatsTransport final : public PacedTransport {
     if (leaving_ && waiting_.empty()) close({});
     if (!link_ && !pace_.pause_end()) open(now);
     flush(now);
-    // Wrong settings stop a first start. Once they have worked, a refusal is an outage.
+    // Until the settings have worked, the sink decides whether a refusal stops the pipeline.
     const Trouble failure = std::exchange(failure_, std::nullopt);
     if (failure && !has_worked_) return fail(*failure);
     return {};
@@ -84,6 +89,8 @@ class NatsTransport final : public PacedTransport {
   }
 
   bool deduplicates() const override { return true; }
+  /// One stream may store all subjects, so a key keeps its order across them.
+  Lanes lanes() const override { return Lanes::by_key; }
 
  private:
   using Kind = SendOutcome::Kind;
@@ -120,6 +127,8 @@ class NatsTransport final : public PacedTransport {
     switch (event.kind) {
       case NatsEvent::Kind::connected:
         connected_ = has_worked_ = true;
+        connected_at_ = now.mono;
+        survey(nats_request(nats_api_subject({}, "INFO")));
         // A server that takes connections and answers nothing is still out.
         if (!std::exchange(was_silent_, false)) pace_.succeed(pace_.round());
         return note_reply();
@@ -135,22 +144,45 @@ class NatsTransport final : public PacedTransport {
         return lose(link_->explain(event), now);
       case NatsEvent::Kind::answer:
       case NatsEvent::Kind::too_large:
+        if (event.ticket == kNatsSurvey) whereabouts_.take_answer(event.text);
         if (waiting_.contains(event.ticket)) settle(event, now);
     }
+  }
+
+  /// With nats.domain, lookups reach the streams' own servers, and their answers can be believed.
+  void survey(MessagePtr question) {
+    if (config_.domain.empty()) unsent_.push_back({kNatsSurvey, std::move(question)});
+  }
+
+  /// Notes that this server cannot store a subject, and returns since when none could. A server may
+  /// be cut off from its cluster and still answer, so after a while the next one gets its turn.
+  MonoTime note_unstored(const std::string& subject, Now now) {
+    if (unanswered_.size() > kNatsSubjectsMax) unanswered_.clear();
+    const MonoTime since = unanswered_.try_emplace(subject, now.mono).first->second;
+    const bool has_other = access_.addresses.size() + discovered_.size() > 1;
+    if (has_other && !leaving_ && now.mono - std::max(since, connected_at_) >= timeout()) {
+      leaving_ = true;
+      ++turn_;
+    }
+    return since;
+  }
+
+  Error explain_lookup(const std::string& subject, std::string_view answer) const {
+    const Result<std::string> stream = read_nats_stream_name(answer);
+    if (!stream) return stream.error();
+    if (stream->empty()) return whereabouts_.explain_unknown(subject);
+    return transient("the stream \"" + *stream + "\" does not acknowledge \"" + subject + "\"",
+                     "events wait; check that it has a leader (nats stream info), and not no_ack",
+                     "NO_LEADER");
   }
 
   void settle(const NatsEvent& event, Now now) {
     const Waiting& sent = waiting_.at(event.ticket);
     if (sent.request.ticket == 0) {
       const std::string subject = forget(event.ticket).asks_for;
-      const Result<std::string> stream = read_nats_stream_name(event.text);
-      if (!stream) return resolve(subject, stream.error());
-      if (stream->empty()) return resolve(subject, no_nats_stream(subject));
-      return resolve(
-          subject,
-          transient("the stream \"" + *stream + "\" does not acknowledge \"" + subject + "\"",
-                    "events wait; check that it has a leader (nats stream info), and not no_ack",
-                    "NO_LEADER"));
+      const Error why = explain_lookup(subject, event.text);
+      if (why.kind == ErrorKind::transient) note_unstored(subject, now);
+      return resolve(subject, why);
     }
     const std::string_view subject = sent.request.message->record.topic;
     std::optional<SendOutcome> outcome;
@@ -174,10 +206,13 @@ class NatsTransport final : public PacedTransport {
     }
     if (outcome->kind == Kind::delivered) {
       pace_.succeed(sent.round);
+      if (whereabouts_.is_new_stream(event.text)) survey(nats_stream_lookup({}, subject));
       if (const auto known = unanswered_.find(subject); known != unanswered_.end())
         unanswered_.erase(known);
     } else if (outcome->error.code == "429" || outcome->error.code == "10167") {
       pace_.set_back(sent.round, now.mono);
+    } else if (outcome->error.code == kNatsUnavailable) {
+      note_unstored(std::string(subject), now);
     }
     outcome->ticket = forget(event.ticket).request.ticket;
     outcomes_.push_back(std::move(*outcome));
@@ -188,7 +223,8 @@ class NatsTransport final : public PacedTransport {
   void doubt(const Waiting& sent, Now now) {
     const std::string subject(sent.request.message->record.topic);
     std::vector<std::uint64_t>& tickets = doubts_[subject];
-    if (tickets.empty()) request({0, nats_stream_lookup(subject)}, now).asks_for = subject;
+    if (tickets.empty())
+      request({0, nats_stream_lookup(config_.domain, subject)}, now).asks_for = subject;
     tickets.push_back(sent.request.ticket);
     ++doubted_;
   }
@@ -221,11 +257,11 @@ class NatsTransport final : public PacedTransport {
 
   /// For a user who may not ask, only time tells a missing stream from an election.
   Error guess_stream(const std::string& subject, Now now) {
-    if (unanswered_.size() > kNatsSubjectsMax) unanswered_.clear();
     Error error = no_nats_stream(subject);
     error.message += ", or its stream has no leader";
-    error.hint += std::string("; to tell which, let the user publish to ") + kNatsStreamNames;
-    const MonoTime since = unanswered_.try_emplace(subject, now.mono).first->second;
+    error.hint += "; to tell which, let the user publish to " +
+                  nats_api_subject(config_.domain, "STREAM.NAMES");
+    const MonoTime since = note_unstored(subject, now);
     if (now.mono - since < kNatsElectionMax) error.kind = ErrorKind::transient;
     return error;
   }
@@ -247,6 +283,8 @@ class NatsTransport final : public PacedTransport {
   }
 
   void discover(std::string_view addresses) {
+    // A server that is cut off from its cluster names no other, just when one is needed.
+    if (addresses.empty()) return;
     // As in nats.c, a discovered server must have a certificate for the name that led to it.
     const std::string host = server_.address.substr(0, server_.address.rfind(':'));
     const bool named = std::ranges::any_of(host, is_letter) && !host.starts_with('[');
@@ -318,6 +356,8 @@ class NatsTransport final : public PacedTransport {
   std::unique_ptr<FdWatch> watch_;
   std::vector<std::weak_ptr<const void>> lives_;
   MonoTime connect_by_{};
+  MonoTime connected_at_{};
+  StreamWhereabouts whereabouts_;
   bool connected_ = false;
   bool leaving_ = false;  ///< The link is closed once its answers are in.
   bool was_silent_ = false;

@@ -1,6 +1,6 @@
 // The checks of `outrider doctor` for a webhook.
 //
-// They connect to the endpoint and fetch a token, but post no event. They block.
+// They connect to the endpoint and fetch a token, and post an event only on request. They block.
 #pragma once
 
 #include <vector>
@@ -10,6 +10,6 @@
 namespace outrider {
 
 std::vector<Check> list_webhook_checks();
-std::vector<Check> run_webhook_checks(WebhookConfig config);
+std::vector<Check> run_webhook_checks(const SinkQuestion& question);
 
 }  // namespace outrider

@@ -1,4 +1,6 @@
 // The webhook driver, which validates settings, creates the transport and runs doctor's checks.
+#include <algorithm>
+
 #include "outrider/config/secrets.h"
 #include "sinks/keyed/keyed_driver.h"
 #include "sinks/webhook/doctor.h"
@@ -7,12 +9,14 @@
 namespace outrider {
 namespace {
 
+constexpr std::int64_t kPolledPatienceMs = 1'000;
+
 class WebhookDriver final : public KeyedDriver {
  public:
   std::vector<Check> doctor_checks() const override { return list_webhook_checks(); }
 
   std::vector<Check> run_doctor(const SinkQuestion& question) const override {
-    return run_webhook_checks(question.pipeline.webhook);
+    return run_webhook_checks(question);
   }
 
   std::string destination(const PipelineConfig& config) const override {
@@ -40,7 +44,9 @@ class WebhookDriver final : public KeyedDriver {
   Result<std::unique_ptr<Transport>> make_transport(const SinkContext& context) const override {
     WebhookConfig config = context.config.webhook;
     // A polled row that fails holds up its whole batch, and is retried from the table anyway.
-    if (context.config.source.mode == SourceMode::polling) config.patience_ms = 0;
+    if (context.config.source.mode == SourceMode::polling) {
+      config.patience_ms = std::min(config.patience_ms, kPolledPatienceMs);
+    }
     return make_webhook_transport(context.loop, config, resolve_secret);
   }
 };

@@ -40,11 +40,15 @@ Result<> read_url(WebhookAccess& access, std::string_view text) {
   access.origin = url->origin();
   access.per_topic = plain.size() != url->path.size();
   access.topic_in_path = url->path.find(kTopicPlace) < url->path.find('?');
-  if (url->scheme == "http://" && !(access.config.ca_file + access.tls.certificate_file).empty()) {
-    return bad_setting("url begins with http://, so the certificate options have no effect",
-                       "write https://, or remove them");
-  }
   return {};
+}
+
+Result<> check_certificate_use(const WebhookAccess& access) {
+  const bool has_tls =
+      access.origin.starts_with("https:") || access.token_origin.starts_with("https:");
+  if (has_tls || (access.config.ca_file + access.tls.certificate_file).empty()) return {};
+  return bad_setting("url begins with http://, so the certificate options have no effect",
+                     "write https://, or remove them");
 }
 
 Result<> read_signing_keys(WebhookAccess& access, std::string secrets) {
@@ -155,6 +159,7 @@ Result<WebhookAccess> WebhookAccess::of(const WebhookConfig& config,
   OUTRIDER_TRY(std::string secrets, noting(config.secret));
   OUTRIDER_TRY(read_signing_keys(access, std::move(secrets)));
   OUTRIDER_TRY(read_oauth(access, noting));
+  OUTRIDER_TRY(check_certificate_use(access));
   OUTRIDER_TRY(access.tls.key_password, noting(config.key_password));
   return access;
 }

@@ -11,23 +11,20 @@
 namespace outrider {
 namespace {
 
-/// Returns one line of valid UTF-8, which any database or broker takes.
-std::string start_of(std::string_view answer) {
-  std::string start;
-  while (!answer.empty() && start.size() < kWebhookAnswerKept) {
-    const Utf8Character character = front_character(answer);
-    const bool control = character.code < 0x20 || (character.code >= 0x7F && character.code < 0xA0);
-    start += control ? " " : character.bytes;
-    answer.remove_prefix(character.size);
-  }
-  return std::string(trim(start, " "));
+/// The errors of RFC 6749, 5.2, and RFC 8707. Other text of an answer may quote a secret.
+constexpr std::string_view kOauthErrors[] = {
+    "invalid_request",        "invalid_client", "invalid_grant",  "unauthorized_client",
+    "unsupported_grant_type", "invalid_scope",  "invalid_target", "access_denied"};
+
+bool is_listed(const std::vector<std::string>& statuses, long status) {
+  return std::ranges::count(statuses, std::to_string(status)) > 0;
 }
 
 bool is_overload(long status) {
   return status == 408 || status == 429 || (status >= 502 && status <= 504);
 }
 
-/// Returns the advice for a status that says nothing about the event, or else null.
+/// Returns the advice for a status that usually concerns the endpoint, or else null.
 const char* advice_for_endpoint(long status) {
   if (status < 400) return "redirects are not followed, so put the final address into webhook.url";
   if (status == 401 || status == 403 || status == 407) {
@@ -47,6 +44,23 @@ Error answered(const HttpReply& reply, const std::string& server, const std::str
 
 }  // namespace
 
+std::string start_of_answer(std::string_view answer) {
+  std::string start;
+  while (!answer.empty() && start.size() < kWebhookAnswerKept) {
+    const Utf8Character character = front_character(answer);
+    const bool control = character.code < 0x20 || (character.code >= 0x7F && character.code < 0xA0);
+    start += control ? " " : character.bytes;
+    answer.remove_prefix(character.size);
+  }
+  return std::string(trim(start, " "));
+}
+
+std::chrono::milliseconds asked_pause(const HttpReply& reply, const WebhookConfig& config) {
+  const std::chrono::milliseconds cap(config.retry_after_max_ms);
+  const auto asked = std::min(reply.retry_after, std::chrono::ceil<std::chrono::seconds>(cap));
+  return std::min<std::chrono::milliseconds>(asked, cap);
+}
+
 Error explain_no_answer(const HttpReply& reply, const std::string& server,
                         const std::string& origin) {
   const std::string at = server + " at \"" + origin + "\"";
@@ -63,33 +77,54 @@ Error explain_no_answer(const HttpReply& reply, const std::string& server,
   Error error = transient("no answer from " + at + ": " + reply.body,
                           "check that it runs, its URL, and whether it wants a client certificate",
                           reply.timed_out ? "TIMEOUT" : "NO_ANSWER");
+  if (reply.connected) {
+    if (reply.timed_out)
+      error.hint = "check the receiver and its load, or raise webhook.timeout_ms";
+    return error;
+  }
   if (reply.network_failure.empty()) return caused_by(ErrorCause::unreachable, std::move(error));
   return unreachable(server, origin, reply.network_failure, std::move(error));
 }
 
-SendOutcome judge_webhook_reply(const HttpReply& reply, const WebhookAccess& access) {
+SendOutcome judge_webhook_reply(const HttpReply& reply, const WebhookAccess& access,
+                                std::size_t events) {
   using Kind = SendOutcome::Kind;
-  if (reply.status >= 200 && reply.status < 300) return {};
-  if (reply.status == 0) {
-    SendOutcome outcome{0, Kind::again, {explain_no_answer(reply, "the webhook", access.origin)}};
+  const WebhookConfig& config = access.config;
+  const long status = reply.status;
+  if (status >= 200 && status < 300) return {};
+  if (status == 0) {
+    SendOutcome outcome{0,
+                        reply.connected ? Kind::failed : Kind::again,
+                        {explain_no_answer(reply, "the webhook", access.origin)}};
     outcome.error.kind = ErrorKind::transient;
+    outcome.failure = FailureClass::unanswered;
     return outcome;
   }
+  // The receiver may know only some events of a batch, so that is split as after a refusal.
+  const bool known = is_listed(config.delivered_statuses, status);
+  if (known && events == 1 && !reply.has_retry_after) return {};
   SendOutcome outcome{0, Kind::failed, {answered(reply, "the webhook", access.origin)}};
   Rejection& error = outcome.error;
-  error.hint = "see the receiver's log; the start of its answer is kept only in a dead letter";
-  error.answer = start_of(reply.body);
-  if (std::ranges::count(access.config.dead_letter_statuses, std::to_string(reply.status)) > 0) {
+  const char* const advice = advice_for_endpoint(status);
+  error.hint = "see the receiver's log; outrider doctor --test-event shows an answer";
+  error.answer = start_of_answer(reply.body);
+  const bool invalid = is_listed(config.dead_letter_statuses, status);
+  if (invalid && status == 413) error.reason = RejectReason::too_large;
+  if ((invalid && config.has_own_dead_letter_statuses) || (known && !reply.has_retry_after)) {
     outcome.kind = Kind::refused;
     error.kind = ErrorKind::poison;
-    if (reply.status == 413) error.reason = RejectReason::too_large;
-  } else if (const char* const advice = advice_for_endpoint(reply.status)) {
+    return outcome;
+  }
+  if (advice != nullptr) error.hint = advice;
+  if (status == 401) error.cause = ErrorCause::login;
+  if (status == 401 || status == 403 || status == 407) error.reason = RejectReason::not_authorised;
+  if (status == 429 || reply.has_retry_after) {
     outcome.kind = Kind::again;
-    error.hint = advice;
-    if (reply.status == 401) error.cause = ErrorCause::login;
-    const std::chrono::milliseconds cap(access.config.retry_after_max_ms);
-    const auto asked = std::min(reply.retry_after, std::chrono::ceil<std::chrono::seconds>(cap));
-    outcome.pause = std::min<std::chrono::milliseconds>(asked, cap);
+    outcome.pause = asked_pause(reply, config);
+  } else if (invalid) {
+    outcome.failure = FailureClass::invalid;
+  } else if (advice != nullptr) {
+    outcome.failure = is_overload(status) ? FailureClass::unanswered : FailureClass::denied;
   }
   return outcome;
 }
@@ -107,8 +142,12 @@ Result<WebhookToken> read_webhook_token(const HttpReply& reply, const WebhookAcc
   }
   Error error = answered(reply, server, access.token_origin);
   error.message += " and gave no token";
+  if (const std::string said = body["error"].text(); std::ranges::count(kOauthErrors, said) > 0) {
+    error.message += ": " + said;
+  }
   error.hint = "check the options under webhook.oauth, and the provider's log";
-  if (reply.status < 500 && !is_overload(reply.status)) error.kind = ErrorKind::configuration;
+  if (reply.status < 500 && !is_overload(reply.status) && !reply.has_retry_after)
+    error.kind = ErrorKind::configuration;
   return fail(caused_by(ErrorCause::login, std::move(error)));
 }
 

@@ -16,13 +16,20 @@ namespace outrider {
 /// How much of an answer a dead letter gets.
 inline constexpr std::size_t kWebhookAnswerKept = 500;
 
+/// Returns one line of valid UTF-8, which any database, broker or terminal takes.
+std::string start_of_answer(std::string_view answer);
+
+/// Returns the reply's Retry-After, up to webhook.retry_after_max_ms.
+std::chrono::milliseconds asked_pause(const HttpReply& reply, const WebhookConfig& config);
+
 /// Explains a reply without a status. Untrusted or unusable certificates give a `configuration`
 /// error, and all else a transient one.
 Error explain_no_answer(const HttpReply& reply, const std::string& server,
                         const std::string& origin);
 
-/// Returns the outcome of a request with events, without its ticket.
-SendOutcome judge_webhook_reply(const HttpReply& reply, const WebhookAccess& access);
+/// Returns the outcome of a request with so many events, without its ticket.
+SendOutcome judge_webhook_reply(const HttpReply& reply, const WebhookAccess& access,
+                                std::size_t events = 1);
 
 struct WebhookToken {
   std::string text;

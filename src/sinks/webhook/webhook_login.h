@@ -36,11 +36,13 @@ class WebhookLogin {
     return true;
   }
 
-  void take(Result<WebhookToken> token, MonoTime now) {
+  /// `pause` is what the token endpoint has asked for by Retry-After.
+  void take(Result<WebhookToken> token, MonoTime now, std::chrono::milliseconds pause = {}) {
     const MonoTime asked_at = std::exchange(asked_at_, std::nullopt).value_or(now);
     if (!token) {
       failure_ = std::move(token).error();
-      fetch_at_ = now + backoff_.next();
+      paused_until_ = now + pause;
+      fetch_at_ = std::max(now + backoff_.next(), paused_until_);
       return;
     }
     failure_.reset();
@@ -62,7 +64,7 @@ class WebhookLogin {
 
   void renew() {
     forget();
-    if (!asked_at_) fetch_at_ = MonoTime{};
+    if (!asked_at_) fetch_at_ = paused_until_;
   }
 
  private:
@@ -76,6 +78,7 @@ class WebhookLogin {
   std::optional<MonoTime> asked_at_;  ///< Set while a fetch is under way.
   std::optional<MonoTime> expires_at_;
   MonoTime next_refusal_at_{};
+  MonoTime paused_until_{};
   Trouble failure_ = transient("the token endpoint has not answered yet");
   Backoff backoff_{std::chrono::milliseconds(250), std::chrono::seconds(15),
                    std::random_device()()};

@@ -62,7 +62,8 @@ std::string_view add_event_headers(std::string& out, const Message& message,
                                    const WebhookConfig& config) {
   const Record& record = message.record;
   const std::string_view type = message.row.event.event_type;
-  std::string_view content_type = config.content_type;
+  std::string_view content_type;
+  std::string_view data_content_type = config.content_type;
   if (!id_of(message).empty()) add_value(out.append("outrider-id"), id_of(message));
   if (!type.empty()) add_value(out.append("outrider-type"), type);
   if (record.key) add_value(out.append("outrider-key"), *record.key);
@@ -71,7 +72,10 @@ std::string_view add_event_headers(std::string& out, const Message& message,
   for (const auto& [name, value] : record.headers) {
     if (!value || (name == "id" && *value == id_of(message))) continue;
     const bool plain = is_header_text(*value) && !trim(*value, " ").empty();
-    if (name.starts_with("ce_")) {
+    if (name.starts_with("ce_") && to_lower(name) == "ce_datacontenttype") {
+      // The HTTP binding of CloudEvents carries this attribute only as Content-Type.
+      if (plain) data_content_type = *value;
+    } else if (name.starts_with("ce_")) {
       append_percent_encoded(out.append("ce-"), name.substr(3), kNameMarks);
       add_value(out, *value);
     } else if (name == "content-type" && plain) {
@@ -82,7 +86,7 @@ std::string_view add_event_headers(std::string& out, const Message& message,
       add_prefixed(out, name, *value, config);
     }
   }
-  return content_type;
+  return content_type.empty() ? data_content_type : content_type;
 }
 
 void add_to_batch(JsonWriter& json, const Message& message) {

@@ -9,6 +9,7 @@
 #include "outrider/net/curl_setup.h"
 #include "outrider/net/http_client.h"
 #include "sinks/keyed/paced_transport.h"
+#include "sinks/webhook/receiver_pace.h"
 #include "sinks/webhook/webhook_answer.h"
 #include "sinks/webhook/webhook_login.h"
 #include "sinks/webhook/webhook_request.h"
@@ -18,8 +19,6 @@ namespace {
 
 constexpr std::chrono::seconds kSecretsRecheck{1};
 constexpr std::chrono::seconds kIdleRecheck{10};
-/// More than the sink resends at once during an outage, so that a few events that hang leave room.
-constexpr std::size_t kRequestsMin = 6;
 /// The numbers of the calls that carry no events. The others have their ticket.
 constexpr std::uint64_t kConnectCall = std::numeric_limits<std::uint64_t>::max();
 constexpr std::uint64_t kTokenCall = kConnectCall - 1;
@@ -27,7 +26,8 @@ constexpr std::uint64_t kTokenCall = kConnectCall - 1;
 class WebhookTransport final : public PacedTransport {
  public:
   WebhookTransport(EventLoop& loop, WebhookAccess access, WebhookSecrets resolve)
-      : PacedTransport(kRequestsMin, static_cast<std::size_t>(access.config.requests_max),
+      : PacedTransport(ReceiverPace::kRequestsFirst,
+                       static_cast<std::size_t>(access.config.requests_max),
                        transient("the webhook at \"" + access.origin + "\" has not answered yet")),
         access_(std::move(access)),
         resolve_(std::move(resolve)),
@@ -43,9 +43,11 @@ class WebhookTransport final : public PacedTransport {
   }
 
   bool has_room() const override {
-    return has_worked_ && running_.size() < pace_.window() && !unresolved_ &&
+    return has_worked_ && running_.size() < receiver_.window() && !unresolved_ &&
            (!has_login() || !login_.header().empty());
   }
+
+  std::size_t doubtful_sends_max() const override { return receiver_.doubtful_sends_max(); }
 
   void send(std::uint64_t ticket, MessagePtr message, Now now) override {
     post(ticket, {&message, 1}, now);
@@ -58,10 +60,11 @@ class WebhookTransport final : public PacedTransport {
   void flush(Now /*now*/) override { client_.flush(); }
 
   Result<> drive(Now now) override {
-    pace_.advance(now.mono);
+    receiver_.advance(now.mono);
     for (HttpClient::Ended& ended : client_.drive()) {
       if (ended.number == kTokenCall) {
-        login_.take(read_webhook_token(ended.reply, access_), now.mono);
+        login_.take(read_webhook_token(ended.reply, access_), now.mono,
+                    asked_pause(ended.reply, access_.config));
         if (!failure_) failure_ = login_.trouble();
       } else if (ended.number == kConnectCall) {
         settle_connection(ended.reply, now);
@@ -75,7 +78,7 @@ class WebhookTransport final : public PacedTransport {
       connecting_ = true;
       client_.start(kConnectCall, access_.connect_call());
     }
-    // Wrong settings stop a first start. Once they have worked, a refusal is an outage.
+    // Until the settings have worked, the sink decides whether a refusal stops the pipeline.
     const Trouble failure = std::exchange(failure_, std::nullopt);
     has_worked_ = has_worked_ || !trouble();
     if (failure && failure->kind == ErrorKind::configuration && !has_worked_) return fail(*failure);
@@ -84,7 +87,7 @@ class WebhookTransport final : public PacedTransport {
 
   std::optional<MonoTime> deadline() const override {
     if (!outcomes_.empty()) return MonoTime{};
-    std::optional<MonoTime> next = earliest(client_.deadline(), pace_.pause_end());
+    std::optional<MonoTime> next = earliest(client_.deadline(), receiver_.deadline());
     if (is_idle()) next = earliest(next, connect_at_);
     if (unresolved_) next = earliest(next, secrets_at_);
     return earliest(next, login_.deadline());
@@ -106,6 +109,8 @@ class WebhookTransport final : public PacedTransport {
   bool deduplicates() const override { return true; }
   /// One receiver may serve all topics, so a key keeps its order across them.
   Lanes lanes() const override { return Lanes::by_key; }
+  bool has_destination_per_topic() const override { return access_.per_topic; }
+  bool takes_bursts() const override { return true; }
   BatchLimits batch_limits() const override {
     return {static_cast<std::size_t>(access_.config.batch_events_max),
             static_cast<std::size_t>(access_.config.batch_bytes_max), !access_.per_topic};
@@ -116,8 +121,8 @@ class WebhookTransport final : public PacedTransport {
 
  private:
   struct Running {
-    std::uint64_t round;
-    MonoTime sent_at;
+    ReceiverPace::Request began;
+    std::size_t events;
     bool large;
     bool outdated = false;  ///< True if its handle has settings that have changed since.
   };
@@ -149,29 +154,28 @@ class WebhookTransport final : public PacedTransport {
     request.headers += login_.header();
     call->post(std::move(request.headers), request.body, std::move(request.owner));
     client_.start(ticket, std::move(call));
-    running_.emplace(ticket, Running{pace_.round(), now.mono, large});
+    running_.emplace(ticket,
+                     Running{receiver_.begin(running_.size(), now.mono), messages.size(), large});
   }
 
   void settle(HttpClient::Ended& ended, Now now) {
     const Running request = running_.extract(ended.number).mapped();
     const HttpReply& reply = ended.reply;
     if (!request.outdated) spare_.push_back(std::move(ended.call));
-    SendOutcome& outcome = outcomes_.emplace_back(judge_webhook_reply(reply, access_));
+    SendOutcome& outcome =
+        outcomes_.emplace_back(judge_webhook_reply(reply, access_, request.events));
     outcome.ticket = ended.number;
     awaits_resend_ = outcome.kind == SendOutcome::Kind::again;
     connect_at_ = now.mono + kIdleRecheck;
-    if (!awaits_resend_) {
-      pace_.succeed(request.round);
-      note_reply();
-      return;
-    }
     if (reply.held_back) {
       outcome.error = {pause_reason_};
       return;
     }
-    if (reply.timed_out && request.large) timeout_.expired(request.sent_at, now.mono);
+    if (reply.timed_out && request.large) timeout_.expired(request.began.sent_at, now.mono);
     if (reply.status == 401 || reply.status == 403) login_.refused(now.mono);
-    pace_.set_back(request.round, now.mono);
+    receiver_.end(request.began, reply, outcome, now.mono);
+    // The endpoint was reached. Whether it or the event is at fault is for the sink to judge.
+    if (!awaits_resend_) return note_reply();
     note_setback(outcome.error, reply.status == 429);
     if (outcome.pause.count() > 0) {
       // The answer may be younger than the turn's `now`.
@@ -213,6 +217,7 @@ class WebhookTransport final : public PacedTransport {
 
   WebhookAccess access_;
   const WebhookSecrets resolve_;
+  ReceiverPace receiver_{pace_, access_.config};
   MonoTime secrets_at_{};
   Trouble unresolved_;  ///< Why the secrets cannot be read just now. Nothing is sent meanwhile.
   MonoTime paused_until_{};

@@ -38,6 +38,7 @@ class Wire:
         self.unanswered = {}  # {reply subject: when it was sent}
         self.events = {}  # {reply subject: event id}
         self.acknowledged = set()  # Reply subjects.
+        self.last_tap = None  # The one that the relay has last published through.
 
 
 class Tap(TcpProxy):
@@ -65,6 +66,7 @@ class Tap(TcpProxy):
                     self._replies[side] = reply
                     wire.unanswered[reply] = time.monotonic()
                     wire.counts["published"] += 1
+                    wire.last_tap = self
                 else:
                     wire.events[self._replies[side]] = event_id.decode()
         return super()._pass(link, data, from_server)
@@ -92,7 +94,7 @@ class Broker:
     rate = 100
 
     def __init__(self):
-        self._cluster = NatsCluster(advertise=False)
+        self._cluster = NatsCluster(advertise=False, divisible=True)
         self.version = f"NATS {self._cluster.version}"
         # 2.10 stores a refused message only after the window, which each full stream has to await.
         self._window_s = 15 if self._cluster.version.startswith("2.10.") else 120
@@ -119,16 +121,12 @@ class Broker:
         settings = {"duplicate_window": window, "max_msgs": self._limit, "retention": retention}
         self._cluster.declare(self._name, subjects=[_SUBJECTS], **settings)
         servers = ",".join(f"127.0.0.1:{tap.port}" for tap in self._taps)
-        # With one subject, a key has one order in the stream.
-        return {
-            "nats": {"servers": servers, "timeout_ms": _TIMEOUT_S * 1000},
-            "route": {"topic": _SUBJECTS.replace(">", "all")},
-        }
+        return {"nats": {"servers": servers, "timeout_ms": _TIMEOUT_S * 1000}}
 
     def prepare(self, step):
         self._make_room()
         self._episode.load.large(self._rows_a_fault)
-        if step.kind in ("leader_kill", "leader_steps_down"):
+        if step.kind in ("leader_kill", "leader_steps_down", "partition"):
             self._leader = self._cluster.leader(self._name, whole=True)
 
     def in_flight(self):
@@ -173,6 +171,17 @@ class Broker:
         self._cluster.insist(f"STREAM.LEADER.STEPDOWN.{self._name}")
         self._episode.hold(step)
         return int(self._cluster.leader(self._name) is not self._leader)
+
+    def partition(self, step):
+        """It lasts until events are stored through another node."""
+        tap, before = self._wire.last_tap, self._connections()
+        with self._cluster.cut_off(self._cluster.nodes[self._taps.index(tap)]):
+            self._episode.hold(step)
+            self._episode.wait(lambda: self._wire.last_tap is not tap, "a move to another node")
+            stored = self.accepted()
+            self._episode.wait(lambda: self.accepted() > stored, "events to be stored there")
+        self._cluster.leader(self._name, whole=True)
+        return self._connections() - before
 
     def stream_full(self, step):
         before = self._counts["refused"]

@@ -68,6 +68,7 @@ KINDS = {
         **_COMMON,
         "leader_kill": Kind(4, "SIGKILL of the stream's leader", "new leaders"),
         "leader_steps_down": Kind(1, "the leader steps down", "new leaders"),
+        "partition": Kind(2, "the relay's node is cut off from its cluster", "new connections"),
         "stream_full": Kind(3, "the stream is full and refuses", "messages refused"),
         "link_cut": Kind(2, "the connection is reset", "new connections"),
         "link_half_open": Kind(1, "the connection goes silent", "new connections"),

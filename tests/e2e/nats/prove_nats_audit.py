@@ -1,4 +1,4 @@
-"""NATS: through kills of relay and leader and a full stream, each event is stored once, in order.
+"""NATS: through kills, a partition and a full stream, each event is stored once, in order.
 
 100,000 events on three nodes; the long form repeats it on each generation of the server.
 """

@@ -3,7 +3,7 @@
 import pytest
 
 from support.rigs.nats_rig import assert_each_once_in_order, start, until, wait_status
-from support.servers.nats import NatsCluster
+from support.servers.nats import NatsCluster, Streams
 
 # Any fault that is taken for a missing stream then loses its place.
 TO_LETTERS = {"dead_letters": {"on_topic_error": "dead_letter"}}
@@ -24,6 +24,25 @@ def test_the_relay_finds_another_node_when_the_leader_goes(sink_rig, generation,
         cluster.addresses.remove(f"127.0.0.1:{leader.port}")
         cluster.disconnect()
         assert_each_once_in_order(r, 1600, 3)
+
+
+@pytest.mark.parametrize("restart", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_the_relay_leaves_a_node_that_is_cut_off(sink_rig, generation, restart):
+    with NatsCluster(generation, divisible=True) as cluster:
+        cluster.options["timeout_ms"] = 1000
+        r = sink_rig(cluster, over=TO_LETTERS)
+        start(r).numbers(30, keys=3)
+        r.wait_confirmed()
+        cluster.leader(r.topic, whole=True)
+        first = cluster.nodes[0]
+        with cluster.cut_off(first), Streams([first.port]) as alone:
+            # Until it misses its leader the node is silent, which any timeout would mend.
+            until(lambda: "error" in alone.ask("STREAM.NAMES"), "the node to notice")
+            if restart:
+                r.relay.stop()
+                start(r)
+            r.numbers(30, start=31, keys=3)
+            assert_each_once_in_order(r, 60, 3)
 
 
 @pytest.mark.full

@@ -20,6 +20,7 @@ ACTIONS = {
     "dead-letters.discard": {"all": True},
     "gaps.accept": {"all": True},
     "dead-letters.release": {"key": KEY},
+    "skip": {},
     "pause": {},
     "resume": {},
     "trace": {"key": KEY, "search_table": True},

@@ -69,7 +69,7 @@ def test_refusals_and_a_failing_key_never_restart_the_stream(start):
 
 
 def test_the_default_rate_limit_holds_back_an_endpoint_that_refuses_everything(start):
-    rig, endpoint = start(lambda _request: 422)
+    rig, endpoint = start(lambda _request: 422, {"webhook": {"dead_letter_statuses": [422]}})
     rig.singles(ROWS, keys=KEYS)
     wait_until(lambda: len(dead_letters(rig)) >= DEFAULT_BURST, PATIENCE_S, "the burst")
     wait_until(lambda: not rig.relay.ready(), PATIENCE_S, "the relay to hold back")
@@ -125,5 +125,14 @@ def test_a_polled_row_that_fails_alone_lets_later_rows_pass(polled):
     assert rig.sql("SELECT attempts FROM outbox") == [(0,)]
     write_keys(rig, 2, 5)
     failed = "SELECT 1 FROM outbox WHERE aggregate_id = '1' AND last_error LIKE '%500%'"
-    wait_until(lambda: rig.sql(failed), PATIENCE_S, "the row to be refused")
-    assert set(accepted(endpoint)) == {2, 3, 4, 5}
+    written = 5
+
+    def is_refused():
+        """A row is blamed only while others keep succeeding."""
+        nonlocal written
+        written += 1
+        write_keys(rig, written, written)
+        return rig.sql(failed)
+
+    wait_until(is_refused, PATIENCE_S, "the row to be refused", 0.5)
+    assert set(accepted(endpoint)) >= {2, 3, 4, 5}

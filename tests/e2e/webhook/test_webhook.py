@@ -29,12 +29,6 @@ full = pytest.mark.full
 
 
 @pytest.fixture
-def receiver():
-    with WebhookReceiver() as made:
-        yield made
-
-
-@pytest.fixture
 def hook(sink_rig, receiver):
     """Makes a rig whose receiver takes everything, until a test gives it a script."""
 

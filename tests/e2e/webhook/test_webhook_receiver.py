@@ -43,10 +43,11 @@ def test_the_manuals_receiver_verifies_and_deduplicates(tmp_path):
     port = cleanup.free_port()
     signer = standard_webhooks.library().Webhook(SECRET)
 
-    def post(name, body, signed=None, age_s=0):
+    def post(name, body, signed=None, age_s=0, event=None):
         time = datetime.now(UTC) - timedelta(seconds=age_s)
         headers = {
             "webhook-id": name,
+            "outrider-id": event or name,
             "webhook-timestamp": str(int(time.timestamp())),
             "webhook-signature": "v1,b3RoZXI= " + signer.sign(name, time, signed or body),
         }
@@ -61,8 +62,13 @@ def test_the_manuals_receiver_verifies_and_deduplicates(tmp_path):
         try:
             assert wait_until(lambda: post("a", b"1"), 60, "the receiver") == 204
             assert (post("a", b"1"), post("b", b"2")) == (204, 204)
+            assert post("republished", b"1", event="a") == 204
+            assert post("a", b"1", event="replayed") == 204
             assert (post("c", b"forged", signed=b"3"), post("d", b"4", age_s=600)) == (401, 401)
         finally:
             receiver.kill()
     with contextlib.closing(sqlite3.connect(tmp_path / "events.db")) as stored:
-        assert stored.execute("SELECT * FROM events").fetchall() == [("a", b"1"), ("b", b"2")]
+        assert stored.execute("SELECT id, body FROM events").fetchall() == [
+            ("a", b"1"),
+            ("b", b"2"),
+        ]

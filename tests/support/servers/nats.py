@@ -7,6 +7,7 @@ import asyncio
 import base64
 import contextlib
 import dataclasses
+import itertools
 import json
 import re
 import signal
@@ -19,6 +20,7 @@ from support import cleanup
 from support.downloads import nats_tools
 from support.downloads.fetch import run
 from support.process import OwnedProcess, start_server
+from support.proxies.tcp_proxy import TcpProxy
 
 PATIENCE_S = 90
 _BATCH = 2_000
@@ -182,9 +184,10 @@ class Streams:
 
 
 class NatsProcess(OwnedProcess):
-    """`settings` are lines of the server's configuration file."""
+    """`settings` are lines of the server's configuration file, and `jetstream` of that block."""
 
-    def __init__(self, settings="", generation=None):
+    def __init__(self, settings="", generation=None, jetstream=""):
+        self._jetstream = jetstream
         self._program = nats_tools.server(generation)
         self.version = run(self._program, "--version").split("v")[-1].strip()
         self.port = cleanup.free_port()
@@ -197,7 +200,7 @@ class NatsProcess(OwnedProcess):
     def configure(self, settings):
         (self._folder / "conf").write_text(
             f'listen: "127.0.0.1:{self.port}"\nserver_name: {self.name}\n'
-            f'jetstream {{ store_dir: "{self._folder}" }}\n{settings}\n'
+            f'jetstream {{ store_dir: "{self._folder}"\n{self._jetstream} }}\n{settings}\n'
         )
 
     def reload(self, settings):
@@ -229,8 +232,8 @@ class NatsProcess(OwnedProcess):
 
 
 class NatsServer(Streams):
-    def __init__(self, settings="", generation=None, login=None):
-        self.process = NatsProcess(settings, generation).start()
+    def __init__(self, settings="", generation=None, login=None, jetstream=""):
+        self.process = NatsProcess(settings, generation, jetstream).start()
         self.version, self.port = self.process.version, self.process.port
         super().__init__([self.port], login)
 
@@ -247,20 +250,29 @@ class NatsCluster(Streams):
 
     replicas = 3
 
-    def __init__(self, generation=None, advertise=True):
-        ports = [cleanup.free_port() for _ in range(self.replicas)]
-        routes = ", ".join(f'"nats://127.0.0.1:{port}"' for port in ports)
-        settings = (
-            'cluster {{ name: c, listen: "127.0.0.1:{}", routes: [{}], no_advertise: {} }}\n'
-            'lame_duck_duration: "30s"\nlame_duck_grace_period: "20s"'
-        )
-        hidden = json.dumps(not advertise)
+    def __init__(self, generation=None, advertise=True, divisible=False):
+        self._route_ports = [cleanup.free_port() for _ in range(self.replicas)]
+        self._closed_port = cleanup.free_port()
+        pairs = itertools.permutations(range(self.replicas), 2) if divisible else ()
+        self._routes = {pair: TcpProxy(self._route_ports[pair[1]]) for pair in pairs}
         self.nodes = [
-            NatsProcess(settings.format(port, routes, hidden), generation).start() for port in ports
+            NatsProcess(self._settings(index, advertise), generation).start()
+            for index in range(self.replicas)
         ]
         self.version = self.nodes[0].version
         super().__init__([node.port for node in self.nodes])
         self._await_all_peers()
+
+    def _settings(self, index, advertise):
+        proxied = [route.port for pair, route in self._routes.items() if pair[0] == index]
+        routes = ", ".join(f'"nats://127.0.0.1:{port}"' for port in proxied or self._route_ports)
+        # Nodes that learnt each other's true addresses would go round the proxies.
+        decoy = f'advertise: "127.0.0.1:{self._closed_port}", ' if proxied else ""
+        return (
+            f'cluster {{ name: c, listen: "127.0.0.1:{self._route_ports[index]}", {decoy}'
+            f"routes: [{routes}], no_advertise: {json.dumps(not advertise)} }}\n"
+            'lame_duck_duration: "30s"\nlame_duck_grace_period: "20s"'
+        )
 
     def _await_all_peers(self):
         """A few new clusters of 2.10 in a hundred have no peers for a stream until a restart."""
@@ -296,6 +308,25 @@ class NatsCluster(Streams):
         super().close()
         for node in self.nodes:
             node.kill()
+        for route in self._routes.values():
+            route.close()
+
+    @contextlib.contextmanager
+    def cut_off(self, node):
+        """The node loses its routes, and keeps its clients. Our own client avoids it meanwhile."""
+        index, addresses = self.nodes.index(node), self.addresses
+        cut = {pair: route for pair, route in self._routes.items() if index in pair}
+        assert cut, "the cluster must be divisible"
+        for route in cut.values():
+            route.lead_to(self._closed_port)
+        self.addresses = addresses[:index] + addresses[index + 1 :]
+        self.disconnect()
+        try:
+            yield
+        finally:
+            self.addresses = addresses
+            for (_source, target), route in cut.items():
+                route.lead_new_to(self._route_ports[target])
 
     async def _fetch(self, client, stream, first, last):
         """Asks the leader for each message, since a consumer may be placed on a dead node."""

@@ -31,6 +31,7 @@ struct SinkQuestion {
   SlotIdentity slot;
   /// A sink that stores the slot's checkpoint itself reads it into this.
   Result<std::optional<StoredPosition>>* checkpoint = nullptr;
+  bool test_event = false;  ///< The operator has asked for a test event to be sent.
 };
 
 template <typename Facts>

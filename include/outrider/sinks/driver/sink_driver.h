@@ -52,7 +52,7 @@ class SinkDriver {
   virtual std::vector<Check> doctor_checks() const = 0;
 
   /// Queries the broker and evaluates the sink's doctor checks. It may block, but must not publish
-  /// anything.
+  /// anything unless the question asks for it.
   virtual std::vector<Check> run_doctor(const SinkQuestion& question) const = 0;
 
   /// Returns a line for `outrider --version` if the sink needs an optional library.

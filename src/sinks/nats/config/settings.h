@@ -26,6 +26,7 @@ struct NatsConfig {
   std::string ca_file;
   std::string certificate_file;
   std::string key_file;
+  std::string domain;  ///< The streams' JetStream domain; if empty, that of the server.
   std::string inbox_prefix = "_INBOX";
   std::string key_header = "key";  ///< If empty, the key is not sent.
   bool tombstones = true;

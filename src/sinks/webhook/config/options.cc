@@ -34,7 +34,12 @@ const Option kWebhookOptions[] = {
     {PIPELINE_OPTION(webhook.key_password),
      "That key's password.",
      {.may_be_empty = true, .hidden = true}},
-    {PIPELINE_OPTION(webhook.requests_max), "Concurrent requests.", {.min = 1, .max = 512}},
+    {PIPELINE_OPTION(webhook.requests_max),
+     "Most concurrent requests. A slow receiver gets fewer.",
+     {.min = 1, .max = 512}},
+    {PIPELINE_OPTION(webhook.rate_max),
+     "Most requests a second. 0: no limit.",
+     {.min = 0, .max = 1'000'000}},
     {PIPELINE_OPTION(webhook.timeout_ms),
      "Timeout of a request. From 64 KiB it doubles after each timeout, up to 16 times this.",
      {.min = 100, .max = kHourMs, .advanced = true}},
@@ -45,7 +50,11 @@ const Option kWebhookOptions[] = {
      "Payload bytes in one batch. A larger event goes alone.",
      {.min = 1, .max = kGiB, .advanced = true}},
     {PIPELINE_OPTION(webhook.dead_letter_statuses),
-     "Statuses that make an event a dead letter at once.",
+     "Statuses that make an event a dead letter at once. Unless this is set, five in a row count "
+     "as an outage.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(webhook.delivered_statuses),
+     "Statuses that count as delivered besides 2xx, such as 409 for a repeat.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(webhook.patience_ms),
      "How long an event may keep failing, while others succeed, before it is a dead letter.",
@@ -86,6 +95,16 @@ std::vector<OptionFault> validate_webhook(const PipelineConfig& config) {
   };
   if (!std::ranges::all_of(webhook.dead_letter_statuses, is_failure)) {
     faults.push_back({"webhook.dead_letter_statuses", "takes only statuses from 400 to 599"});
+  }
+  if (!std::ranges::all_of(webhook.delivered_statuses, is_failure)) {
+    faults.push_back({"webhook.delivered_statuses",
+                      "takes only statuses from 400 to 599; 2xx always counts as delivered"});
+  }
+  const auto in_both =
+      std::ranges::find_first_of(webhook.delivered_statuses, webhook.dead_letter_statuses);
+  if (webhook.has_own_dead_letter_statuses && in_both != webhook.delivered_statuses.end()) {
+    faults.push_back({"webhook.delivered_statuses",
+                      "has " + *in_both + ", as dead_letter_statuses has; remove it from one"});
   }
   if (webhook.oauth.token_url.empty() != webhook.oauth.client_id.empty()) {
     faults.push_back({"webhook.oauth.token_url", "goes together with client_id; set both or none"});

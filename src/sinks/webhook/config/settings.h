@@ -40,10 +40,14 @@ struct WebhookConfig {
   std::string key_file;
   SecretText key_password;
   std::int64_t requests_max = 32;
+  std::int64_t rate_max = 0;  ///< Requests a second; 0 is no limit.
   std::int64_t timeout_ms = 30'000;
   std::int64_t batch_events_max = 1;  ///< With 1, the body is the payload itself.
   std::int64_t batch_bytes_max = 256 * 1024;
   std::vector<std::string> dead_letter_statuses = {"400", "413", "415", "422"};
+  /// Not an option: the user has set dead_letter_statuses, so they are always believed.
+  bool has_own_dead_letter_statuses = false;
+  std::vector<std::string> delivered_statuses;
   std::int64_t patience_ms = 30'000;
   std::int64_t retry_after_max_ms = 600'000;
   std::string content_type = "application/json";

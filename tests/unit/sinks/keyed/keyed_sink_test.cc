@@ -65,6 +65,16 @@ class KeyedSinkTest : public ::testing::Test {
     now_.mono = end;
   }
 
+  /// Offers an event of a sound key each second, and forgets that those were delivered.
+  void run_beside_others(std::chrono::seconds time) {
+    for (; time > 0s; time -= 1s) {
+      const std::string sequence = std::to_string(next_);
+      ASSERT_TRUE(offer("good"));
+      run_for(1s);
+      EXPECT_EQ(std::erase(reports_, sequence), 1U);
+    }
+  }
+
   /// How many of these go out before any answer.
   std::size_t sent_at_once(Lanes lanes) {
     broker_.lanes = lanes;
@@ -99,7 +109,8 @@ class KeyedSinkTest : public ::testing::Test {
     } else if (const auto* refused = std::get_if<Refused>(&report)) {
       reports_.push_back("refused " + std::to_string(refused->sequence) + " " + refused->topic);
     } else if (const auto* down = std::get_if<TurnedDown>(&report); down != nullptr && drops_) {
-      reports_.push_back("dropped " + std::to_string(down->sequence));
+      reports_.push_back((down->blame == Blame::unproven ? "unproven " : "dropped ") +
+                         std::to_string(down->sequence));
       sink().refusals()->drop(down->sequence, now_);
     } else if (down != nullptr) {
       sink().refusals()->halt(down->sequence);
@@ -330,21 +341,22 @@ TEST_F(KeyedSinkTest, AKeyThatFailsWhileOthersPassIsGivenUpPatientlyAndThenAtOnc
   drops_ = true;
   only_key("bad", Fate::crash);
   for (const char* key : {"bad", "good", "bad", "bad"}) ASSERT_TRUE(offer(key));
-  run_for(9s);
+  run_beside_others(9s);
   EXPECT_THAT(reports_, ElementsAre("2"));
   EXPECT_FALSE(sink().trouble());
-  run_for(2s + 10ms);
+  run_beside_others(3s);
   EXPECT_THAT(reports_, ElementsAre("2", "dropped 1", "dropped 3", "dropped 4"));
 
   run_for(1h);
-  ASSERT_TRUE(offer("bad") && offer("good"));
-  run_for(9s);
-  EXPECT_EQ(reports_.back(), "6") << "an old verdict says nothing about this event";
+  ASSERT_TRUE(offer("bad"));
+  run_beside_others(9s);
+  EXPECT_EQ(reports_.back(), "dropped 4") << "an old verdict says nothing about this event";
 }
 
 TEST_F(KeyedSinkTest, AFailingMessageIsGivenUpBeforeItHoldsBackTheOthers) {
   drops_ = true;
   only_key("bad", Fate::crash);
+  broker_.room = 1'000;
   ASSERT_TRUE(offer("bad"));
   for (std::uint64_t i = 0; i < FailureJudge::kOvertakenMax; ++i) {
     ASSERT_TRUE(offer(std::to_string(i)));
@@ -360,23 +372,44 @@ TEST_F(KeyedSinkTest, AVerdictAgainstAKeyHoldsForAllTopicsOfItsLane) {
   broker_.lanes = Lanes::by_key;
   only_key("bad", Fate::crash);
   ASSERT_TRUE(offer("bad") && offer("good") && offer("bad", "u"));
-  run_for(12s);
+  run_beside_others(12s);
   EXPECT_THAT(reports_, ElementsAre("2", "dropped 1", "dropped 3"));
 }
 
-TEST_F(KeyedSinkTest, AFailingMessageThatLetsNoOtherBeReadIsJudgedByThoseThatPassedIt) {
+TEST_F(KeyedSinkTest, OneDeliveryAsAnOutageBeginsBlamesNothing) {
   drops_ = true;
-  only_key("slow", Fate::put_off);
-  ASSERT_TRUE(offer("slow") && offer("slow") && offer("good"));
-  run_for(1s);
-  broker_.fate = [](const Message& message) {
-    return message.record.value == "2" ? Fate::crash : Fate::store;
-  };
-  run_for(1min);
-  EXPECT_THAT(reports_, ElementsAre("3", "1"));
+  only_key("a", Fate::crash);
+  for (const char* key : {"a", "a", "a", "b"}) ASSERT_TRUE(offer(key));
+  run_for(10min);
+  sink().set_reading(false);
+  run_for(10min);
+  EXPECT_THAT(reports_, ElementsAre("4"));
+  EXPECT_TRUE(sink().trouble());
+}
+
+TEST_F(KeyedSinkTest, AKeyThatHasFilledTheWindowIsGivenUpWithoutFurtherDeliveries) {
+  drops_ = true;
+  only_key("bad", Fate::crash);
+  ASSERT_TRUE(offer("bad") && offer("bad") && offer("bad"));
+  run_beside_others(2s);
   sink().set_reading(false);
   run_for(1min);
-  EXPECT_THAT(reports_, ElementsAre("3", "1", "dropped 2"));
+  EXPECT_THAT(reports_, ElementsAre("dropped 1", "dropped 2", "dropped 3"));
+}
+
+TEST_F(KeyedSinkTest, ABacklogInWhichEveryKeyMeetsBadMessagesIsWorkedOff) {
+  drops_ = true;
+  broker_.batch_limits = {100, 100'000, true};
+  broker_.latency_max_ms = 5;
+  broker_.fate = [](const Message& message) {
+    return message.record.value->ends_with("00") ? Fate::crash : Fate::store;
+  };
+  for (int i = 0; i < 5'000; ++i) ASSERT_TRUE(offer(std::to_string(i % 11)));
+  run_for(10min);
+  EXPECT_GT(broker_.log.size(), 4'800U) << "only the last bad messages may lack others to compare";
+  run_beside_others(30s);
+  EXPECT_EQ(reports_.size(), 5'000U);
+  EXPECT_EQ(broker_.log.size(), 4'950U + 30U);
 }
 
 TEST_F(KeyedSinkTest, AVerdictIsReachedOverRestarts) {
@@ -388,20 +421,40 @@ TEST_F(KeyedSinkTest, AVerdictIsReachedOverRestarts) {
   Record record;
   record.topic = "t";
   record.key = "bad";
-  for (std::uint64_t batch = 101; batch <= 103; ++batch) {
+  for (std::uint64_t batch = 101; batch <= 104; ++batch) {
     sink().restart(now_);
     ASSERT_TRUE(sink().produce(record, batch, {.row = &row}, now_) && offer("good"));
     run_for(4s);
   }
-  EXPECT_THAT(reports_, ElementsAre("1", "2", "3", "dropped 103"));
+  EXPECT_THAT(reports_, ElementsAre("1", "2", "3", "4", "dropped 104"));
 }
 
-TEST_F(KeyedSinkTest, ADeadLetterThatFailsAgainIsRefusedAtOnce) {
+TEST_F(KeyedSinkTest, ADeadLetterThatFailsAgainUsesAnAttemptOnlyIfOthersPass) {
   drops_ = retries_letters_ = true;
   only_key("bad", Fate::crash);
   ASSERT_TRUE(offer("bad"));
   EXPECT_EQ(sends_in(1s), 1U);
-  EXPECT_THAT(reports_, ElementsAre("dropped 1"));
+  EXPECT_THAT(reports_, ElementsAre("unproven 1"));
+  run_beside_others(1s);
+  ASSERT_TRUE(offer("bad"));
+  EXPECT_EQ(sends_in(1s), 1U);
+  EXPECT_THAT(reports_, ElementsAre("unproven 1", "dropped 3"));
+}
+
+TEST_F(KeyedSinkTest, TheOldestFailingMessageIsNamedAndCanBeRecalled) {
+  drops_ = true;
+  only_key("a", Fate::put_off);
+  ASSERT_TRUE(offer("b") && offer("a") && offer("a"));
+  run_for(1min);
+  const StuckEvent stuck = sink().refusals()->stuck_event().value();
+  EXPECT_EQ(stuck.id, "2");
+  EXPECT_EQ(stuck.error.code, "FULL");
+  EXPECT_EQ(stuck.attempts, sink().retries() + 1);
+  sink().refusals()->recall(stuck.sequence);
+  only_key("a", Fate::store);
+  run_for(1s);
+  EXPECT_THAT(reports_, ElementsAre("1", "dropped 2", "3"));
+  EXPECT_FALSE(sink().trouble() || sink().refusals()->stuck_event());
 }
 
 TEST_F(KeyedSinkTest, ARecordWithoutAnOriginKeepsItsIdentityOverItsTries) {

@@ -151,12 +151,36 @@ TEST(WebhookAnswer, OnlyTheListedStatusesRefuseAnEvent) {
     }
   };
   expect(Kind::delivered, {200, 202, 204, 299});
-  expect(Kind::again, {0, 301, 304, 308, 401, 403, 404, 405, 407, 408, 410, 429, 502, 503, 504});
-  expect(Kind::refused, {400, 413, 415, 422});
-  expect(Kind::failed, {409, 431, 500, 501, 999});
+  expect(Kind::again, {0, 429});
+  expect(Kind::failed, {301, 400, 401, 404, 409, 500, 503, 999});
   access.config.dead_letter_statuses = {"404"};
+  access.config.has_own_dead_letter_statuses = true;
   expect(Kind::refused, {404});
   expect(Kind::failed, {400});
+}
+
+TEST(WebhookAnswer, AStatusSaysOnlyWhatMayFollowFromAFault) {
+  const WebhookAccess access = access_of(hook_at());
+  const auto expect = [&access](FailureClass failure, std::initializer_list<long> statuses) {
+    for (const long status : statuses) {
+      HttpReply reply{.status = status, .body = "", .connected = true};
+      EXPECT_EQ(judge_webhook_reply(reply, access).kind, Kind::failed) << status;
+      EXPECT_EQ(judge_webhook_reply(reply, access).failure, failure) << status;
+      reply.has_retry_after = true;
+      EXPECT_TRUE(status == 0 || judge_webhook_reply(reply, access).kind == Kind::again) << status;
+    }
+  };
+  expect(FailureClass::invalid, {400, 413, 415, 422});
+  expect(FailureClass::denied, {301, 304, 308, 401, 403, 404, 405, 407, 410});
+  expect(FailureClass::unanswered, {0, 408, 502, 503, 504});
+  expect(FailureClass::error, {409, 431, 500, 501, 999});
+}
+
+TEST(WebhookAnswer, ADeliveredStatusSettlesOnlyASingleEvent) {
+  WebhookAccess access = access_of(hook_at());
+  access.config.delivered_statuses = {"409"};
+  EXPECT_EQ(judge_webhook_reply({409, ""}, access, 1).kind, Kind::delivered);
+  EXPECT_EQ(judge_webhook_reply({409, ""}, access, 2).kind, Kind::refused);
 }
 
 TEST(WebhookAnswer, ATokenMustFitIntoAHeader) {
