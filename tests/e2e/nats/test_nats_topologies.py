@@ -54,7 +54,8 @@ def through_leaf(sink_rig, generation):
 
         def make(leaf_jetstream, **options):
             port, closed = cleanup.free_port(), cleanup.free_port()
-            listen = f'leafnodes {{ listen: "127.0.0.1:{port}", no_advertise: true }}'
+            # A leaf that learnt the true address would go round the proxy.
+            listen = f'leafnodes {{ listen: "127.0.0.1:{port}", advertise: "127.0.0.1:{closed}" }}'
             hub = stack.enter_context(NatsServer(listen, generation, jetstream="domain: hub"))
             link = stack.enter_context(TcpProxy(port))
             remote = f'leafnodes {{ remotes: [{{ url: "nats://127.0.0.1:{link.port}" }}] }}'

@@ -159,8 +159,14 @@ def test_tls_checks_the_authority_and_the_host(make, rabbit):
     assert_in_order_by_key(rig.records(40), 40, 20)
     assert rig.relay.stop(timeout_s=TIMEOUT_S) == 0
 
+    # The pipeline has worked, so it waits for a trusted certificate. Only a first start ends.
+    reconfigure(rig, ca_file=Authority().path)
+    rig.start(wait_ready=False).relay.wait_for_log("certificate is not trusted", TIMEOUT_S)
+    assert rig.relay.running() and not rig.relay.ready()
+    assert rig.relay.stop(timeout_s=TIMEOUT_S) != EXIT_CONFIGURATION
     for wrong in ({"hosts": f"127.0.0.1:{rabbit.tls_port}"}, {"ca_file": Authority().path}):
         reconfigure(rig, **{**trusted, **wrong})
+        rig.sql("DELETE FROM outrider.checkpoints")
         before = len(rig.relay.log_text())
         assert rig.start(wait_ready=False).relay.wait(TIMEOUT_S) == EXIT_CONFIGURATION
         assert "certificate is not trusted" in rig.relay.log_text()[before:]
