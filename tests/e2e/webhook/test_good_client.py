@@ -5,9 +5,9 @@ import time
 
 import pytest
 
+from support.downloads import standard_webhooks
 from support.rigs.relay import EXIT_CONFIGURATION
 from support.rigs.webhook_site import PATIENCE_S, numbers_of, until
-from support.downloads import standard_webhooks
 from support.servers.certificates import Authority
 from support.servers.login_endpoints import TokenEndpoint, server_tls
 from support.servers.webhook_receiver import SECRET, Answer, WebhookReceiver

@@ -11,6 +11,7 @@ _DOWNLOADS = {
     "kafka": "servers.kafka_broker:fetch_libs",
     "librdkafka": "downloads.shipped_librdkafka:fetch",
     "nats": "downloads.nats_tools:fetch",
+    "nginx": "servers.nginx:fetch",
     "patroni": "servers.patroni:fetch",
     "postgres": "servers.postgres_majors:fetch",
     "promtool": "downloads.promtool:fetch",
