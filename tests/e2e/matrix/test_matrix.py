@@ -32,7 +32,7 @@ SNAPSHOT_PAGE_ROWS = 1_000
 COMMANDS = {
     **dict.fromkeys(
         """init check-config doctor run status pause resume restart reload log-level republish
-        verify cleanup change-over forget-position teardown trace tail""".split(),
+        verify cleanup change-over forget-position teardown trace tail skip""".split(),
         lambda _setup: True,
     ),
     **{f"dead-letters {verb}": lambda _setup: True for verb in ("list", "show", "discard")},
@@ -112,6 +112,7 @@ def operate(s):
     assert s.relay.ready()
     assert s.json("status")
     s.run("log-level", "info")
+    assert "skipped" in s.run("skip", "no-such-event", code=EXIT_CONFIGURATION).stderr
     s.run("restart")
     s.run("pause")
     s.write(8)
