@@ -147,5 +147,7 @@ def _lose_the_primary(rig, case, broker, chance):
 def _answer_a_stop(rig):
     """A supervisor starts the relay again, and then an operator accepts the gap."""
     assert rig.relay.exit_code() == EXIT_FATAL, rig.relay.log_text()[-2000:]
+    for other in rig.other_relays:
+        assert other.wait(PATIENCE_S) == EXIT_FATAL, other.log_text()[-2000:]
     assert reported_gaps(refused_start(rig.relay))
     return rig.accept_gap()

@@ -35,14 +35,31 @@ TESTS = {
     "a partitioned table is swapped in and out before a crash": [
         _CLEANUP + "test_a_partitioned_table_that_was_swapped_in_and_out_before_a_crash_is_a_gap"
     ],
-    "rows that PostgreSQL 19 excepts are deleted": ["test_hidden_rows.py::test_a_table_that_postgresql_19_excepts_costs_no_row"],
-    "rows are deleted after DDL that skips the trigger": ["test_hidden_rows.py::test_ddl_that_skips_the_event_trigger_costs_no_row"],
-    "counters acquit a loss": ["test_hidden_rows.py::test_counters_do_not_acquit_the_loss_of_rows_that_were_deleted_at_once"],
-    "a loss reaches no monitoring": ["test_stored_gaps.py::test_a_possible_loss_reaches_the_monitoring_and_stays_until_accepted"],
-    "an accepted gap is forgotten": ["test_stored_gaps.py::test_the_gap_of_a_recreated_slot_is_not_forgotten"],
-    "a hand-over after a harmless change stops the relay": ["test_needless_stops.py::test_a_hand_over_soon_after_a_harmless_change_of_the_publication"],
-    "a backfill stops the relay": ["test_needless_stops.py::test_a_backfill_between_drop_table_and_add_table"],
-    "a crash beside a table like the outbox stops the relay": ["test_needless_stops.py::" "test_a_crash_empties_the_triggers_log_beside_a_table_like_the_outbox"],
+    "rows that PostgreSQL 19 excepts are deleted": [
+        "test_hidden_rows.py::test_a_table_that_postgresql_19_excepts_costs_no_row"
+    ],
+    "rows are deleted after DDL that skips the trigger": [
+        "test_hidden_rows.py::test_ddl_that_skips_the_event_trigger_costs_no_row"
+    ],
+    "counters acquit a loss": [
+        "test_hidden_rows.py::test_counters_do_not_acquit_the_loss_of_rows_that_were_deleted_at_once"
+    ],
+    "a loss reaches no monitoring": [
+        "test_stored_gaps.py::test_a_possible_loss_reaches_the_monitoring_and_stays_until_accepted"
+    ],
+    "an accepted gap is forgotten": [
+        "test_stored_gaps.py::test_the_gap_of_a_recreated_slot_is_not_forgotten"
+    ],
+    "a hand-over after a harmless change stops the relay": [
+        "test_needless_stops.py::test_a_hand_over_soon_after_a_harmless_change_of_the_publication"
+    ],
+    "a backfill stops the relay": [
+        "test_needless_stops.py::test_a_backfill_between_drop_table_and_add_table"
+    ],
+    "a crash beside a table like the outbox stops the relay": [
+        "test_needless_stops.py::"
+        "test_a_crash_empties_the_triggers_log_beside_a_table_like_the_outbox[history]"
+    ],
     "the advice of a shared clean-up loses an event": [
         _CLEANUP + "test_the_advice_after_a_widened_filter_loses_no_event"
     ],

@@ -21,7 +21,7 @@ def _with_second_relay_and_repair(rig):
     counts = {}
     with rig.another_relay() as second:
         socket_in(second)
-        second.start(timeout_s=90)
+        rig.other_relays.append(second.start(timeout_s=90))
         yield counts
         active = active_of(rig.relay, second)
         committed = {number for (number,) in rig.sql("SELECT number FROM ledger")}

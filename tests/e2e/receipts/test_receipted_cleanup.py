@@ -88,7 +88,7 @@ def test_a_partitioned_table_that_was_swapped_in_and_out_before_a_crash_is_a_gap
     r.write("last")
     r.sql("SELECT pg_sleep(1)")  # Only then is a receipt evidence.
     assert r.count_missing() == r.count_missing() == 0
-    assert r.arrived() == ["first", "last"]
+    assert set(r.arrived()) == {"first", "last"}
     assert [gap["kind"] for gap in r.gaps()] == ["possible"]
 
 

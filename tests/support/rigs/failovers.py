@@ -55,6 +55,7 @@ class FailoverRig(InitRig):
 
     def __init__(self, primary, standby, destination, *, over=None, receipts=False):
         self.primary, self.standby, self.destination = primary, standby, destination
+        self.other_relays = []
         self._wal_of = {}
         self._received = []
         ledger = "CREATE TABLE ledger (number int PRIMARY KEY)"
