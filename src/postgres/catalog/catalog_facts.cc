@@ -90,11 +90,15 @@ FROM outrider_ddl.history({0}, t.schema_name, t.table_name, {1}, {2})))";
 // OFFSET 0 keeps the planner from merging the parts; the reference to w in the second makes it run
 // after the first. A filter or list is compared as it is stored: printing it would lock the table.
 // So would its size, which is asked once in a pipeline's life and not of a table that is locked.
+// The postmaster survives the crash of a backend, but the statistics do not.
 // Only index look-ups are allowed, so that the cost follows the outboxes and not the whole catalog.
 constexpr char kLook[] = R"({resume}SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
 SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
 SELECT w.lsn, w.snapshot, w.oldest_xid, w.next_xid, w.digest, w.time_ms, slot.*, f.*,
   ceil(date_part('epoch', clock_timestamp()) * 1000)::int8 AS now_ms,
+  CASE WHEN {asks_for_server_run} AND NOT pg_is_in_recovery() THEN
+    (SELECT (date_part('epoch', greatest(pg_postmaster_start_time(), stats_reset)) * 1e6)::int8
+     FROM pg_stat_archiver) END AS server_run,
   (SELECT CASE WHEN NOT pg_is_in_recovery() THEN {trigger_version} END {trigger}) AS log
 FROM ({position} OFFSET 0) w LEFT JOIN (
   SELECT catalog_xmin, restart_lsn, EXISTS (SELECT FROM pg_replication_slots
@@ -304,6 +308,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
   return fmt::format(
       kLook, arg("resume", reads_log && question.resume_log ? resume : ""), arg("slot", slot),
       arg("position", position_sql(question, "s")), arg("asks_for_slot", question.asks_for_slot),
+      arg("asks_for_server_run", question.asks_for_server_run),
       arg("trigger", kEventTriggerRow), arg("trigger_version", kEventTriggerVersion),
       arg("filter", since_15 ? "pr.prqual" : "NULL"), arg("list", since_15 ? "pr.prattrs" : "NULL"),
       arg("asks_for_rows", question.asks_for_rows), arg("tree", tree),
@@ -334,6 +339,7 @@ CatalogFacts take_catalog(const QueryResult& rows) {
   facts.moment = {rows.number(0, "next_xid").value_or(0), rows.number(0, "now_ms").value_or(0)};
   facts.slot_catalog_xmin = parse_number<std::uint32_t>(rows.text(0, "catalog_xmin"));
   facts.slot_restart_lsn = lsn_of(rows.text(0, "restart_lsn"));
+  facts.server_run = rows.text(0, "server_run");
   facts.other_slots = flag("other_slots");
   facts.publication = {rows.text(0, "publication"),
                        xid_of(rows.text(0, "publication_xmin")),

@@ -102,6 +102,7 @@ struct CatalogFacts {
   std::uint32_t oldest_xid = 0;  ///< All transactions before it had ended.
   std::uint32_t next_xid = 0;    ///< None from it on had begun.
   ServerMoment moment;
+  std::string server_run;  ///< See TraceKind::server_run. Empty if not asked, and on a standby.
   /// Nobody was changing any of these rows: a change not seen here was committed after `lsn`.
   bool settled = true;
   CatalogPublication publication;
@@ -124,6 +125,7 @@ struct CatalogQuestion {
   bool wal2json = false;
   bool resume_log = false;  ///< Start the log again if it is out of date.
   bool asks_for_slot = false;
+  bool asks_for_server_run = false;
   bool asks_for_rows = false;                ///< CatalogTable::may_have_rows.
   std::vector<std::string> known_oids = {};  ///< As many as the rule lists tables, or none.
   std::vector<std::string> suspects = {};    ///< The OIDs of the tables in doubt.

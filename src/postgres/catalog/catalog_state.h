@@ -46,6 +46,8 @@ enum class TraceKind : char {
   loaded = 'l',
   trigger = 'g',  ///< The xid that last altered Outrider's event trigger, which logs DDL.
   rule = 'n',     ///< A digest of the names and patterns of the outbox tables.
+  /// A number that changes when the primary restarts, recovers from a crash or is another server.
+  server_run = 'w',
   /// A data file that is not its table's first, as after a TRUNCATE or any rewrite.
   later_file = 'v',
   membership = 'b',  ///< The OID of the publication's entry for a pattern's match, or its schema.

@@ -126,6 +126,7 @@ CatalogQuestion CatalogWatch::question() const {
   question.wal2json = rules_.plugin == Plugin::wal2json;
   question.resume_log = !good_ || log_may_be_stale_;
   question.asks_for_slot = !good_ && !stream_.new_slot;
+  question.asks_for_server_run = !stream_has_looked_;
   question.asks_for_rows = !rule_.has_patterns() && state_.identity.empty();
   question.suspects = suspects_;
   for (std::size_t i = 0; good_ && i < good_->tables.size(); ++i) {
@@ -375,7 +376,10 @@ Findings CatalogWatch::look(const CatalogFacts& seen, Floor& floor) const {
 void CatalogWatch::settle(CatalogFacts seen) {
   floor_ = seen.settled ? Floor{seen.lsn, seen.oldest_xid, seen.time_ms} : floor_of(seen);
   checked_until_ = seen.settled || !good_ ? floor_.lsn : std::min(checked_until_, floor_.lsn);
-  stream_has_looked_ = true;
+  if (std::exchange(stream_has_looked_, true) && good_) seen.server_run = good_->server_run;
+  if (!seen.server_run.empty()) {
+    seen.checkpoint.traces.insert(trace_of(TraceKind::server_run, seen.server_run));
+  }
   if (state_.checkpoint && seen.checkpoint.bookmark.empty()) {
     seen.checkpoint.bookmark = state_.checkpoint->bookmark;
   }
@@ -475,7 +479,7 @@ bool CatalogWatch::has_lost_table(const CatalogTable& table, const CatalogFacts&
 }
 
 /// By a TRUNCATE, which looks like VACUUM FULL, or by a crash while the table was unlogged. A crash
-/// ends the stream, and empties the event trigger's log.
+/// ends the stream and the server's run, and empties the event trigger's log.
 bool CatalogWatch::may_have_been_emptied(const CatalogTable& table,
                                          const CatalogFacts& seen) const {
   const Traces none;
@@ -483,9 +487,10 @@ bool CatalogWatch::may_have_been_emptied(const CatalogTable& table,
   if (!has_trace(table.traces, TraceKind::rewrite, old)) {
     return has_trace(table.traces, TraceKind::later_file, old);
   }
+  const bool may_have_crashed = !stream_has_looked_ && !is_recorded(seen) &&
+                                !old.contains(trace_of(TraceKind::server_run, seen.server_run));
   // A match that was not relayed may have been unlogged since before the last look.
-  return (!stream_has_looked_ && !is_recorded(seen)) ||
-         old.contains(trace_of(TraceKind::unrelayed, table.oid));
+  return may_have_crashed || old.contains(trace_of(TraceKind::unrelayed, table.oid));
 }
 
 TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTable& table,

@@ -49,9 +49,8 @@ def prove(short):
                     socket_in(relay)
                     relay.start()
                 done = _churn(rig, random.Random(int(os.environ.get("SEED", "1"))), *sizes)
-                say(
-                    f"{plugin}, {'with' if trigger else 'without'} the trigger: {_repair(rig, done)}"
-                )
+                title = f"{plugin}, {'with' if trigger else 'without'} the trigger"
+                say(f"{title}: {_repair(rig, done)}")
 
 
 def _repair(rig, done):

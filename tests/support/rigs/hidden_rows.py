@@ -114,7 +114,8 @@ INDEPENDENT = {
         "pgoutput",
         PLAIN,
         [
-            f"{_insert('draft')}; UPDATE outbox SET id = {_ID}, payload = 'hidden' WHERE payload = 'draft'",
+            f"{_insert('draft')}; UPDATE outbox SET id = {_ID}, payload = 'hidden'"
+            " WHERE payload = 'draft'",
         ],
     ),
     "upsert over a delivered id": (
@@ -154,7 +155,8 @@ INDEPENDENT = {
             "BEGIN",
             _insert("seen before"),
             "ALTER TABLE outbox SET SCHEMA maintenance",
-            "INSERT INTO maintenance.outbox (payload, created_at) SELECT 'hidden' || md5(concat(at)), at FROM"
+            "INSERT INTO maintenance.outbox (payload, created_at)"
+            " SELECT 'hidden' || md5(concat(at)), at FROM"
             " unnest(ARRAY[NULL, 'infinity', '-infinity', '0044-03-15 BC', '20000-01-01']"
             "::timestamptz[]) at",
             "ALTER TABLE maintenance.outbox SET SCHEMA public",

@@ -697,6 +697,24 @@ TEST_F(CatalogWatchTest, AGapSpansTheTimeBetweenTwoLooksAndKnowsOfATruncate) {
   EXPECT_TRUE(gaps[1].rows_may_be_gone);
 }
 
+TEST_F(CatalogWatchTest, ARewriteAtAHandOverEmptiesNoTableWithoutACrash) {
+  Row row = healthy();
+  row["server_run"] = "7";
+  look(row);
+  const std::string seen(watch_.seen());
+  row["lsn"] = "0/2000";
+  row["traces"] = "t16400,r940";
+  for (const bool has_crashed : {false, true}) {
+    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+    begin(Plugin::pgoutput);
+    watch_.remember(seen, false, {});
+    row["server_run"] = has_crashed ? "8" : "7";
+    look(row);
+    ASSERT_EQ(watch_.gaps().gaps().size(), 1U);
+    EXPECT_EQ(watch_.gaps().gaps()[0].rows_may_be_gone, has_crashed);
+  }
+}
+
 TEST_F(CatalogWatchTest, ATableThatNeverHadARowHasNoGap) {
   Row row = healthy();
   row["member"] = "16502";

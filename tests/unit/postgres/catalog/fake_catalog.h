@@ -38,6 +38,7 @@ inline Row healthy_catalog_row() {
           {"oldest_xid", "900"},
           {"now_ms", "1000"},
           {"time_ms", "999"},
+          {"server_run", std::nullopt},
           {"excepted", std::nullopt},
           {"written_members", std::nullopt},
           {"joined_before_inserts", std::nullopt},
