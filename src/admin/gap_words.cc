@@ -43,8 +43,9 @@ std::string gap_remedy(const Gap& gap, bool is_reconciled) {
         accept);
   }
   if (is_reconciled && !gap.rows_may_be_gone) {
-    return "wait for the receipts to settle it; if it stays, missed rows may have been deleted: "
-           "have the application write those events again, then run " +
+    return "wait for the receipts to settle it; if it stays, send the rows from before the "
+           "receipts began with outrider republish --where, have the application write deleted "
+           "events again, then run " +
            accept;
   }
   const std::string send =

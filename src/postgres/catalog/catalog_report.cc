@@ -73,7 +73,9 @@ std::string sending_hint(std::span<const TableDoubt> doubts, const DoubtSpan& sp
     hint += republish_sql(
         tables, fmt::format("age(xmin) <= age('{}'::xid){}", span.from_xid, in_force ? "" : until));
   }
-  return hint + " (docs/operations/troubleshooting.md, \"Missing rows\")";
+  return hint +
+         " (docs/operations/troubleshooting.md, \"Missing rows\"); with receipts, "
+         "republish --missing sends exactly the missed rows instead";
 }
 
 }  // namespace

@@ -112,6 +112,7 @@ std::optional<Gap> GapVerdicts::missing_in(const std::string& table) const {
 
 void GapVerdicts::begin_round(std::int64_t oldest_xid, std::int64_t next_xid) {
   std::erase_if(proofs_, [this](const auto& each) { return find(each.first) != each.second.gap; });
+  std::erase_if(reported_, [this](const auto& each) { return !find(each.first); });
   for (const Gap& gap : book_.gaps()) {
     if (gap.kind != Gap::Kind::possible || gap.rows_may_be_gone) continue;
     Proof& proof = proofs_.try_emplace(gap.number, Proof{gap, next_xid}).first->second;
@@ -124,6 +125,9 @@ void GapVerdicts::prepare(TableSweep::Order& order) const {
   if (const std::optional<Gap> gap = missing_in(table)) {
     order.gap = seconds_of(*gap);
     order.accepts_gap = gap->is_accepted;
+    if (gap->is_accepted && reported_.contains(gap->number)) {
+      order.reported = reported_.at(gap->number);
+    }
   }
   for (const auto& [number, proof] : proofs_) {
     if (!proof.needs(table)) continue;
@@ -160,7 +164,12 @@ bool GapVerdicts::take_sweep(const TableSweep& sweep) {
   gap.rows_found += std::max<std::int64_t>(more, 0);
   gap.from = std::min(gap.from, shown_time(found.span.first));
   gap.until = std::max(gap.until, shown_time(found.span.last));
+  // A gap that grows gets a new number, so that its old one accepts no row that nobody has seen.
+  if (known && (more > 0 || gap.from != known->from || gap.until != known->until)) {
+    book_.close(std::exchange(known, std::nullopt)->number);
+  }
   known ? book_.update(gap) : book_.open(gap);
+  reported_[known ? gap.number : book_.gaps().back().number] = found.hashes;
   if (more > 0) {
     note_(gap_alarm(gap, "rows are missing: the slot has passed them, and they have no receipt",
                     "they stay in the table; send them with \"outrider republish --missing\""));
@@ -227,7 +236,7 @@ void GapVerdicts::end_round(const TableDirectory& directory) {
     if (find(each.first) != proof.gap) continue;
     book_.close(each.first);
     note_({LogLevel::info,
-           "a possible gap is closed: the receipts show that no row is missing",
+           "a possible gap is closed: every row that is still in the table has its receipt",
            {{"gap", std::to_string(each.first)}}});
   }
   // No sweep comes to record the acceptance for a table that has no receipts any more.

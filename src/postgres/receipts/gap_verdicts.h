@@ -64,6 +64,8 @@ class GapVerdicts {
   GapBook& book_;
   const NoteSink note_;
   std::map<std::int64_t, Proof> proofs_;  ///< By the gap's number.
+  /// By the gap's number, the hashes of the missing rows that this relay has reported.
+  std::map<std::int64_t, std::optional<std::string>> reported_;
 };
 
 }  // namespace outrider

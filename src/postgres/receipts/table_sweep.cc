@@ -140,7 +140,10 @@ TableSweep::Step TableSweep::on_search(const QueryResult& rows) {
 // count. That may include some in flight, until the next sweep.
 std::string TableSweep::confirm_sql() const {
   const TableReceipts& table = order_.table;
-  const SecondSpan accepted = order_.accepts_gap ? order_.gap : SecondSpan();
+  const SecondSpan span = order_.accepts_gap ? order_.gap : SecondSpan();
+  std::string accepted = fmt::format(
+      "SELECT * FROM unsent WHERE is_suspect AND second BETWEEN {} AND {}", span.first, span.last);
+  if (order_.reported) accepted += " AND hash = ANY ('{" + *order_.reported + "}'::bigint[])";
   return fmt::format(
       "WITH unsent AS MATERIALIZED (SELECT s.*, s.hash = ANY ('{{{hashes}}}'::bigint[]) AS "
       "is_suspect FROM ({rows}) s WHERE {unchanged}), accepted AS ({accept} RETURNING 1) "
@@ -153,11 +156,7 @@ std::string TableSweep::confirm_sql() const {
       fmt::arg("rows",
                table.unsent_rows_sql(std::max(slice_.from, suspects_.span.first - 1),
                                      suspects_.are_all ? suspects_.span.last + 1 : slice_.until)),
-      fmt::arg("accept",
-               table.insert_sql('a', fmt::format("SELECT * FROM unsent WHERE is_suspect AND second "
-                                                 "BETWEEN {} AND {}",
-                                                 accepted.first, accepted.last))),
-      fmt::arg("others", !suspects_.are_all));
+      fmt::arg("accept", table.insert_sql('a', accepted)), fmt::arg("others", !suspects_.are_all));
 }
 
 TableSweep::Step TableSweep::on_confirm(const QueryResult& rows) {

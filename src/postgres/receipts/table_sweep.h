@@ -46,6 +46,8 @@ class TableSweep {
     bool is_audit = false;  ///< Compare every row since the receipts began.
     SecondSpan gap;         ///< Of the rows that are known to be missing.
     bool accepts_gap = false;
+    /// The hashes of the gap's rows. Without them an acceptance covers the gap's whole span.
+    std::optional<std::string> reported = {};
     bool keeps_receipts = false;  ///< A proof still needs the receipts whose rows are gone.
   };
 

@@ -149,6 +149,17 @@ def test_accepted_rows_are_cleaned_up_and_never_sent(receipts, count):
     assert r.arrived() == []
 
 
+def test_an_old_number_accepts_no_row_that_was_found_later(receipts):
+    r = receipts(over=CLEANING).start()
+    r.hide(rows_sql(2))
+    r.wait_missing(2)
+    (seen,) = [gap["number"] for gap in r.gaps() if gap["kind"] == "missing"]
+    r.hide(rows_sql(2, "later"))
+    r.wait_missing(4)
+    assert command(r.relay, "gaps", "accept", "--number", str(seen))[0] != EXIT_OK
+    assert r.send_missing() == 4
+
+
 @pytest.mark.parametrize("history", ["kept", "deleted", "none"])
 def test_only_receipts_whose_rows_are_there_disprove_a_gap(receipts, history):
     r = receipts().start()
