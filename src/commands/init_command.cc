@@ -110,6 +110,7 @@ class StepRunner {
   void restart() {
     left_.clear();
     refusal_.reset();
+    extra_refused_ = false;
   }
 
   /// Prints what an administrator has to run. Fails if the server has refused a statement.
@@ -142,6 +143,7 @@ class StepRunner {
     // These would do nothing, and not fail, while their table is left to the administrator.
     const bool unchecked = part == InitPart::table && statement.present.empty();
     if (refusal_ && (unchecked || part == InitPart::ownership)) return leave(statement);
+    if (statement.is_extra && extra_refused_) return leave(statement);
     if (!statement.alone) OUTRIDER_TRY(session_.query("SAVEPOINT step"));
     Result<QueryResult> done = execute(statement);
     const bool optional = part == InitPart::event_trigger;
@@ -162,7 +164,8 @@ class StepRunner {
       OUTRIDER_TRY(const QueryResult rows, session_.query(statement.installed));
       if (!rows.rows.empty()) return "kept as it is: this role may not replace it";
     }
-    if (!refusal_) refusal_ = done.error();
+    extra_refused_ |= statement.is_extra;
+    if (!refusal_ && !statement.is_extra) refusal_ = done.error();
     return leave(statement);
   }
 
@@ -213,6 +216,7 @@ class StepRunner {
   bool line_open_ = false;
   std::string left_;              ///< The psql script for an administrator.
   std::optional<Error> refusal_;  ///< Of the first statement in it that failed.
+  bool extra_refused_ = false;    ///< The later extras build on that one.
 };
 
 /// What run would decide about the slot. Tables that are missing get a layout that suits both

@@ -152,6 +152,7 @@ Result<ReceiptPlan> plan_receipts(SqlSession& session, const ServerFacts& facts,
 
 void add_receipt_statements(const PipelineConfig& pipeline, const InitOptions& options,
                             std::vector<InitStatement>& statements) {
+  const std::size_t first = statements.size();
   if (options.wants("receipts", options.receipts.registers)) {
     const std::string_view objects = sql_file_objects("receipts");
     statements.push_back({InitPart::table, fmt::format("tables {}", kReceiptTables),
@@ -167,6 +168,9 @@ void add_receipt_statements(const PipelineConfig& pipeline, const InitOptions& o
     }
   }
   if (options.receipts.registers) statements.push_back(registration_statement(pipeline, options));
+  for (std::size_t added = first; added < statements.size(); ++added) {
+    statements[added].is_extra = !insists_on_receipts(pipeline, options);
+  }
   if (options.receipts.unregisters) {
     const std::string& slot = pipeline.source.slot;
     statements.push_back(

@@ -448,6 +448,9 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   const bool receipts = options.wants("receipts", options.receipts.registers);
   if (functions || dead_letters || checkpoints || receipts) {
     statements.push_back(create_schema("outrider", ""));
+    statements.back().is_extra = !functions && !dead_letters && !checkpoints &&
+                                 options.helpers.empty() &&
+                                 pipeline.delivery.receipts != Receipts::on;
   }
   if (functions) statements.push_back(message_functions(options.helpers.contains("messages")));
   if (dead_letters) {

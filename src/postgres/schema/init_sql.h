@@ -98,6 +98,8 @@ struct InitStatement {
   PsqlVariables variables = {};  ///< For `script`.
   std::vector<NewTable> tables = {};  ///< What it creates, if that is missing.
   std::string installed = {};         ///< As `present`, for a helper that is always replaced.
+  /// The pipeline works without it, so init does not fail if it is left for an administrator.
+  bool is_extra = false;
 };
 
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,
