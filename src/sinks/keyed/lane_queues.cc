@@ -97,18 +97,20 @@ std::vector<QueuedMessage> LaneQueues::take(const BatchLimits& limits) {
 }
 
 std::vector<QueuedMessage> LaneQueues::take_doubtful(const BatchLimits& limits) {
-  took_last_ = !took_last_;
-  const auto taken = took_last_ ? doubtful_.end() - 1 : doubtful_.begin();
+  took_untried_ = failed_.messages.empty() || (!took_untried_ && !untried_.messages.empty());
+  auto& [messages, took_last] = took_untried_ ? untried_ : failed_;
+  took_last = !took_last;
+  const auto taken = took_last ? messages.end() - 1 : messages.begin();
   taken->has_failed = false;
   Batch batch(limits);
   batch.add(std::move(*taken));
-  doubtful_.erase(taken);
+  messages.erase(taken);
   if (!batch.is_full()) batch.add_from(lane_of(batch.messages().back()));
   return std::move(batch.messages());
 }
 
 void LaneQueues::trust_untried() {
-  for (QueuedMessage& each : std::exchange(doubtful_, {})) put_back(std::move(each));
+  for (QueuedMessage& each : std::exchange(untried_.messages, {})) put_back(std::move(each));
 }
 
 std::optional<QueuedMessage> LaneQueues::take_out(std::uint64_t sequence) {
@@ -120,7 +122,7 @@ std::optional<QueuedMessage> LaneQueues::take_out(std::uint64_t sequence) {
     messages.erase(found);
     return true;
   };
-  if (!take_from(doubtful_) && take_from(ready_)) {
+  if (!take_from(failed_.messages) && !take_from(untried_.messages) && take_from(ready_)) {
     std::ranges::make_heap(ready_, std::greater(), &QueuedMessage::sequence);
   }
   return taken;
@@ -155,7 +157,7 @@ void LaneQueues::put_back(QueuedMessage queued) {
     return;
   }
   if (queued.has_failed) {
-    doubtful_.push_back(std::move(queued));
+    failed_.messages.push_back(std::move(queued));
     return;
   }
   ready_.push_back(std::move(queued));

@@ -51,11 +51,11 @@ class LaneQueues {
   /// lanes wait until finish(). To retry a batch, call put_back() from its last to its first.
   std::vector<QueuedMessage> take(const BatchLimits& limits);
   /// Makes next() doubtful, until trust_untried().
-  void doubt_next() { doubtful_.push_back(take_oldest()); }
+  void doubt_next() { untried_.messages.push_back(take_oldest()); }
   void trust_untried();
-  bool has_doubtful() const { return !doubtful_.empty(); }
-  /// As take(). It takes the first and the last doubtful message in turn, so that a sound message
-  /// behind many bad ones is soon tried.
+  bool has_doubtful() const { return !failed_.messages.empty() || !untried_.messages.empty(); }
+  /// As take(). Untried and failed messages take turns, and so do the first and the last of each,
+  /// so that a sound message behind many bad ones is soon tried.
   std::vector<QueuedMessage> take_doubtful(const BatchLimits& limits);
   /// Removes this message, if it is ready or doubtful.
   std::optional<QueuedMessage> take_out(std::uint64_t sequence);
@@ -80,8 +80,13 @@ class LaneQueues {
   /// For each ordering key, the messages that wait behind its first undelivered message.
   std::unordered_map<std::string, std::list<QueuedMessage>> behind_;
   std::vector<QueuedMessage> ready_;  ///< The sendable messages, as a heap with the oldest on top.
-  std::deque<QueuedMessage> doubtful_;
-  bool took_last_ = true;
+  struct Doubtful {
+    std::deque<QueuedMessage> messages;
+    bool took_last = true;
+  };
+  Doubtful failed_;
+  Doubtful untried_{{}, false};
+  bool took_untried_ = false;
   std::string name_;
   std::size_t size_ = 0;
 };

@@ -47,6 +47,17 @@ def test_a_burst_of_one_key_delays_no_other(make_site, receiver):
     assert other in site.arrived()[:20]
 
 
+def test_events_that_hang_from_the_start_starve_no_other(make_site, receiver):
+    receiver.script = lambda request: Answer(delay_s=3 if numbers_of(request)[0] <= 30 else 0)
+    site = make_site(timeout_ms=700).start()
+    site.write(*range(30))
+    until(lambda: len(receiver.requests) >= 16, "an outage")
+    (sound,) = site.write("sound")
+    before = len(receiver.requests)
+    until(lambda: site.attempts_at(sound) or len(receiver.requests) > before + 10, "its turn")
+    assert site.attempts_at(sound)
+
+
 def test_rate_max_spaces_the_requests(make_site, receiver):
     site = make_site(rate_max=40).start()
     began = time.monotonic()
