@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/replication/wal_source.h"
@@ -145,7 +146,10 @@ void Reconciler::begin_round() {
 }
 
 Result<> Reconciler::advance(Now now) {
-  if (runner_.closed() && !round_) return {};
+  if (runner_.closed()) {
+    if (!round_) return {};
+    unsent_settings_ = replace_all(kJoinSettings, " LOCAL", "") + "SET row_security = off; ";
+  }
   OUTRIDER_TRY(runner_.drive(now));
   if (!round_ || !runner_.idle() || waits()) return {};
   if (round_->stage == Stage::prepare) return prepare_next(now);
@@ -311,8 +315,8 @@ Result<> Reconciler::send(const std::string& sql, Now now, OnRows on_rows) {
     note_failure(round_->table, std::move(error));
     return {};
   };
-  return runner_.submit(fmt::format("{}SET LOCAL row_security = off; {}", kJoinSettings, sql), now,
-                        kSweepTimeout, std::move(on_answer));
+  return runner_.submit(std::exchange(unsent_settings_, {}) + sql, now, kSweepTimeout,
+                        std::move(on_answer));
 }
 
 void Reconciler::note_failure(const std::string& table, Error error) {

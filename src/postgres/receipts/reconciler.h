@@ -87,6 +87,8 @@ class Reconciler {
   ReceiptTable& store_;
   WalSource& source_;
   SqlRunner runner_;
+  /// They go with a connection's first statement, whose failure closes the connection.
+  std::string unsent_settings_;
   GapVerdicts verdicts_;
 
   std::optional<Round> round_;

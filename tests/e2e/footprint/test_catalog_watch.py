@@ -84,10 +84,13 @@ def test_the_log_of_one_tenant_is_found_without_reading_the_others(cluster, kafk
 
 
 def statements_a_second(r, statement):
-    """Of the relay, while another session runs `statement` a thousand times a second."""
+    """Of the relay, while another session runs `statement` a thousand times a second.
+
+    It takes five seconds, because that is the period of the reconciliation.
+    """
     r.reset_counts()
     began = time.monotonic()
-    for number in range(3_000):
+    for number in range(5_000):
         r.sql(statement)
         time.sleep(max(0, began + number / 1_000 - time.monotonic()))
     return r.relay_counts()[0] / (time.monotonic() - began)

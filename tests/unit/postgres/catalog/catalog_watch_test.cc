@@ -698,6 +698,7 @@ TEST_F(CatalogWatchTest, AGapSpansTheTimeBetweenTwoLooksAndKnowsOfATruncate) {
 }
 
 TEST_F(CatalogWatchTest, ARewriteAtAHandOverEmptiesNoTableWithoutACrash) {
+  begin(Plugin::wal2json);
   Row row = healthy();
   row["server_run"] = "7";
   look(row);
@@ -706,7 +707,7 @@ TEST_F(CatalogWatchTest, ARewriteAtAHandOverEmptiesNoTableWithoutACrash) {
   row["traces"] = "t16400,r940";
   for (const bool has_crashed : {false, true}) {
     watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
-    begin(Plugin::pgoutput);
+    begin(Plugin::wal2json);
     watch_.remember(seen, false, {});
     row["server_run"] = has_crashed ? "8" : "7";
     look(row);
