@@ -198,12 +198,17 @@ def test_a_run_that_times_out_is_a_failure(project):
 
 @pytest.mark.parametrize("exit_code", [0, 1])
 @pytest.mark.parametrize(
-    ("part", "program"),
-    [("simulator", "build/ci/tests/sim/sim"), ("fuzz", "build/fuzz/tests/fuzz/fuzz_small")],
+    ("part", "runs"),
+    [
+        ("simulator", ["build/ci/tests/sim/sim"] * 2 + ["build/ci/tests/sim/outages/sim_outages"]),
+        ("fuzz", ["build/fuzz/tests/fuzz/fuzz_small"]),
+    ],
 )
-def test_a_part_without_a_junit_file_counts_as_its_program_ends(project, part, program, exit_code):
-    project.write(program, f"#!/bin/sh\nexit {exit_code}\n")
-    (project.folder / program).chmod(0o755)
+def test_a_part_without_a_junit_file_counts_as_its_program_ends(project, part, runs, exit_code):
+    for program in runs:
+        project.write(program, f"#!/bin/sh\nexit {exit_code}\n")
+        (project.folder / program).chmod(0o755)
     code, summary = project.run("dev", "test", "full", part)
     assert code == exit_code, summary
-    assert summary.endswith(f"{1 - exit_code} passed, {exit_code} failed\n"), summary
+    failed = len(runs) * exit_code
+    assert summary.endswith(f"{len(runs) - failed} passed, {failed} failed\n"), summary
