@@ -37,7 +37,7 @@ bool has_trace(const Traces& traces, TraceKind kind, const Traces& other) {
 }
 
 std::string CatalogState::encode() const {
-  const std::string only_gaps = gaps.empty() ? "" : std::string(kGapsField, ';') + gaps;
+  std::string only_gaps = gaps.empty() ? "" : std::string(kGapsField, ';') + gaps;
   if (identity.empty()) return only_gaps;
   if (!checkpoint) return identity + only_gaps + '@' + coverage.encode();
   const CatalogCheckpoint& at = *checkpoint;

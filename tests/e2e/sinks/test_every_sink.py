@@ -497,7 +497,7 @@ def test_what_the_sink_cannot_give_is_refused_with_the_reason(sink, tmp_path):
         assert done.returncode == 78 and reason in done.stderr, done.stderr
 
     path = tmp_path / "outrider.yaml"
-    path.write_text(json.dumps(file_of(sink)))
+    path.write_text(json.dumps(file_of(sink, delivery={"receipts": "off"})))
     done = subprocess.run(
         [binary(), "verify", "-c", path], capture_output=True, text=True, env=environment()
     )
