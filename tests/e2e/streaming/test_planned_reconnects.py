@@ -1,5 +1,7 @@
 """Switching streaming off or on takes a reconnect, which must harm neither topics nor relays."""
 
+import time
+
 import pytest
 
 from support.cleanup import wait_until
@@ -32,6 +34,24 @@ def refusing(proxy, topic, partition):
     def script(request):
         stuck = (request.topic, request.partition) == (topic, partition)
         return Action(refuse=Error.NOT_ENOUGH_REPLICAS) if stuck else None
+
+    return scripted(proxy, script)
+
+
+def refusing_the_next_rows_checkpoint(proxy):
+    """An idle checkpoint that comes first is only delayed, or the row would wait behind it."""
+    has_row, refused_at = False, None
+
+    def script(request):
+        nonlocal has_row, refused_at
+        if request.topic != "outrider.positions":
+            has_row = has_row or request.api == "Produce"
+            return None
+        refused_at = refused_at or time.monotonic()
+        if has_row or time.monotonic() < refused_at + 3:
+            return Action(refuse=Error.NOT_ENOUGH_REPLICAS)
+        refused_at = None
+        return None
 
     return scripted(proxy, script)
 
@@ -123,7 +143,7 @@ def test_an_exactly_once_holder_that_loses_the_slot_becomes_the_standby(proxy, s
         rig.write("1")
         expect(rig, [1])
         rig.sql(f"ALTER ROLE {rig.slot} NOLOGIN")
-        with refusing(proxy, "outrider.positions", 0):
+        with refusing_the_next_rows_checkpoint(proxy):
             rig.write("2")
             wait_until(lambda: rig.relay.metric("outbox_events_pending"), 30, "the row")
             if cause == "terminated":
