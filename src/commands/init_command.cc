@@ -164,7 +164,7 @@ class StepRunner {
       OUTRIDER_TRY(const QueryResult rows, session_.query(statement.installed));
       if (!rows.rows.empty()) return "kept as it is: this role may not replace it";
     }
-    extra_refused_ |= statement.is_extra;
+    extra_refused_ |= statement.is_extra && !refusal_;
     if (!refusal_ && !statement.is_extra) refusal_ = done.error();
     return leave(statement);
   }
