@@ -189,7 +189,9 @@ def test_a_tenant_that_cannot_be_cleaned_up_holds_up_no_other(tenants):
         migration.cursor().execute("BEGIN; LOCK TABLE tenant_locked.outbox")
         r.reset_counts()
         wait_until(lambda: r.relay_counts("%AS leaf_oid%")[0] >= 3, 30, "three rounds")
-    assert len(said(r, "clean")) == 2
+        r.relay.wait_for_log("tenant_locked.outbox cannot be compared")
+    assert len(said(r, "is not cleaned up")) == 2
+    assert len(said(r, "clean")) == 3, "the third is the reconciliation's"
 
 
 def test_processed_rows_of_all_polled_tenants_are_removed(tenants):
