@@ -216,7 +216,7 @@ class StepRunner {
   bool line_open_ = false;
   std::string left_;              ///< The psql script for an administrator.
   std::optional<Error> refusal_;  ///< Of the first statement in it that failed.
-  bool extra_refused_ = false;    ///< The later extras build on that one.
+  bool extra_refused_ = false;    ///< An extra was refused, and later extras build on it.
 };
 
 /// What run would decide about the slot. Tables that are missing get a layout that suits both

@@ -59,7 +59,8 @@ void GapBook::add(Gap gap) {
 
 // Two gaps of one table are merged first, because the result still names that table.
 void GapBook::merge_surplus() {
-  while (std::cmp_greater(std::ranges::count_if(gaps_, is_possible_gap), kGapsMax)) {
+  const std::size_t most = is_reconciled_ ? kReconciledGapsMax : kGapsMax;
+  while (std::cmp_greater(std::ranges::count_if(gaps_, is_possible_gap), most)) {
     std::vector<Gap> possible;
     std::ranges::copy_if(gaps_, std::back_inserter(possible), is_possible_gap);
     std::ranges::stable_sort(possible, {}, &Gap::table);
@@ -126,7 +127,6 @@ void GapBook::adopt(std::string_view text) {
       open(std::move(gap));
     }
   }
-  merge_surplus();
 }
 
 void GapBook::mark_stored() {

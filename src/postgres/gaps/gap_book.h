@@ -49,6 +49,9 @@ class GapBook {
   /// Possible gaps beyond this number are merged. Gaps of missing rows beyond it are stored as one
   /// possible gap.
   static constexpr std::size_t kGapsMax = 32;
+  /// The limit of possible gaps under a reconciliation. It ends most of them soon, table by table,
+  /// while a merged one stays for as long as any table is in doubt.
+  static constexpr std::size_t kReconciledGapsMax = 256;
   static constexpr std::size_t kCauseBytesMax = 300;
 
   /// In the order of their numbers.

@@ -87,7 +87,7 @@ class Reconciler {
   ReceiptTable& store_;
   WalSource& source_;
   SqlRunner runner_;
-  /// They go with a connection's first statement, whose failure closes the connection.
+  /// The settings go with a connection's first statement, whose failure closes the connection.
   std::string unsent_settings_;
   GapVerdicts verdicts_;
 
