@@ -8,6 +8,7 @@
 
 // These symbols are null in programs that are not linked with mimalloc.
 #pragma weak mi_heap_new
+#pragma weak mi_heap_collect
 #pragma weak mi_heap_delete
 #pragma weak mi_heap_visit_blocks
 #ifdef OUTRIDER_MIMALLOC_THEAP
@@ -29,8 +30,11 @@ LibpqHeap::LibpqHeap() {
 }
 
 // mi_heap_delete() does not free live blocks, such as OpenSSL's; they move to the thread's heap.
+// Unless the heap is collected first, mimalloc 2.0 never gives its pages back.
 LibpqHeap::~LibpqHeap() {
-  if (heap_ != nullptr) mi_heap_delete(heap_);
+  if (heap_ == nullptr) return;
+  mi_heap_collect(heap_, true);
+  mi_heap_delete(heap_);
 }
 
 void* LibpqHeap::make_default(void* thread_heap) {
