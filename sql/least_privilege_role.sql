@@ -7,8 +7,9 @@
 -- Cost:  none. Mind that REPLICATION lets a role read every change of the database's tables through
 --        a slot; restrict its addresses in pg_hba.conf (both the database and "replication" lines).
 -- The role can make and read the slot. It needs no right on the outbox table or its schema: rows
--- come from the WAL. It may use the tables of sql/dead_letters.sql, sql/checkpoints.sql and
--- sql/receipts.sql where they are. Receipts also need SELECT on the outbox, which is not given here.
+-- come from the WAL. It may use the tables of sql/dead_letters.sql, sql/checkpoints.sql,
+-- sql/relays.sql and sql/receipts.sql where they are. Receipts also need SELECT on the outbox, which
+-- is not given here.
 -- The publication belongs to the outbox table's owner (sql/publication.sql).
 \set ON_ERROR_STOP on
 \if :{?role} \else \set role outrider_relay \endif
@@ -47,3 +48,11 @@ FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
 WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
               JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
               WHERE n.nspname = 'outrider' AND c.relname = 'receipts') \gexec
+
+SELECT format(statement, :'role')
+FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
+             ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.pauses, outrider.discards, '
+              'outrider.active_relays TO %I')) AS grants(statement)
+WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
+              JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+              WHERE n.nspname = 'outrider' AND c.relname = 'active_relays') \gexec

@@ -68,6 +68,9 @@ FROM unnest(ARRAY['outrider.receipt_pipelines', 'outrider.receipt_tables', 'outr
 WHERE to_regclass(name) IS NOT NULL \gexec
 \endif
 
+SELECT format('DELETE FROM outrider.pauses WHERE slot = %L', :'slot')
+WHERE to_regclass('outrider.pauses') IS NOT NULL \gexec
+
 -- All that follows may serve other readers too, and PostgreSQL does not record what a slot reads.
 SELECT count(*) > 0 AS is_shared, coalesce(string_agg(reader, ', '), '') AS readers
 FROM (SELECT format('slot "%s"', slot_name) FROM pg_catalog.pg_replication_slots
@@ -115,6 +118,7 @@ FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespa
 WHERE n.nspname = 'outrider' AND p.proname IN ('emit', 'emit_message', 'annotate') \gexec
 
 DROP TABLE IF EXISTS outrider.polling_refusals;
+DROP TABLE IF EXISTS outrider.pauses, outrider.discards, outrider.active_relays;
 DROP TABLE IF EXISTS outrider.receipt_pipelines, outrider.receipt_tables, outrider.receipts;
 
 -- The checkpoint table goes with the last slot that it serves.

@@ -9,6 +9,7 @@
 #include "admin/control_status.h"
 #include "admin/empty_arguments.h"
 #include "admin/gap_commands.h"
+#include "admin/pause_job.h"
 #include "admin/reload_job.h"
 #include "admin/republish_job.h"
 #include "admin/restart_job.h"
@@ -126,6 +127,8 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
     }
     if (name == "all" || name == "dry_run") {
       OUTRIDER_TRY(take_flag(name == "all" ? all : order.dry_run, name, values));
+    } else if (command == LetterCommand::retry && name == "ahead") {
+      OUTRIDER_TRY(take_flag(order.ahead, name, values));
     } else if (name == "topic") {
       OUTRIDER_TRY(take_text(order.topic, name, values));
     } else if (lists && name == "newest_first") {
@@ -153,6 +156,9 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
   if (command == LetterCommand::show && order.filter.numbers.empty() &&
       order.filter.event_ids.empty()) {
     return refused("show needs a dead letter's number, or an event's --id");
+  }
+  if (order.ahead && order.filter.numbers.empty() && order.filter.event_ids.empty()) {
+    return refused("--ahead needs a dead letter's number, or an event's --id");
   }
   if (command == LetterCommand::release && order.filter.parked_key.empty()) {
     return refused("release needs a key");
@@ -257,9 +263,14 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   if (request.command == "reload" && settings_ != nullptr) {
     return begin_reload(request, now);
   }
-  const bool sets = request.command == "pause" || request.command == "resume";
+  if (request.command == "pause" || request.command == "resume") {
+    return begin_pause(request, now);
+  }
+  if (request.command == "dead-letters.cancel") {
+    return cancel_letter_jobs(request);
+  }
   const bool restarts = request.command == "restart";
-  if (!sets && !restarts && request.command != "status") {
+  if (!restarts && request.command != "status") {
     return fail(ErrorKind::configuration, "this relay has no command \"" + request.command + "\"",
                 "use the outrider of the same version as the running relay");
   }
@@ -271,10 +282,6 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   }
   if (restarts) {
     return begin_restart(request, targets, now);
-  }
-  if (sets) {
-    set_paused(request, targets, now);
-    return {};
   }
   if (settings_ != nullptr) {
     settings_->look_at_file(now);
@@ -351,24 +358,33 @@ Result<> ControlCommands::set_log_level(const ControlRequest& request) {
   return {};
 }
 
-void ControlCommands::set_paused(const ControlRequest& request,
-                                 const std::vector<ControlTarget*>& targets, Now now) {
-  const bool paused = request.command == "pause";
-  JsonWriter json;
-  json.open_object().name("result").open_object().name("pipelines").open_array();
-  for (ControlTarget* target : targets) {
-    paused ? target->pause(now) : target->resume(now);
-    log_.write(
-        LogLevel::warn,
-        paused ? "paused by an operator: events wait in PostgreSQL until you run outrider resume"
-               : "resumed by an operator",
-        {{"pipeline", target->name()},
-         request.peer.empty() ? LogField("uid", request.uid) : LogField("peer", request.peer)});
-    json.open_object().name("name").text(target->name());
-    json.name("paused_by_operator").boolean(paused).close_object();
+Result<> ControlCommands::begin_pause(const ControlRequest& request, Now now) {
+  OUTRIDER_TRY(const std::vector<ControlTarget*> targets, targets_of(request));
+  OUTRIDER_TRY(auto job, make_pause_job(server_, log_, request, targets, now));
+  running_.push_back({nullptr, request.session, std::move(job)});
+  return {};
+}
+
+Result<> ControlCommands::cancel_letter_jobs(const ControlRequest& request) {
+  if (request.arguments.size() > request.arguments.count("pipeline")) {
+    return refused("cancel takes no argument but the pipeline");
   }
-  json.close_array().close_object().close_object();
-  server_.finish(request.session, json.json());
+  OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
+  OUTRIDER_TRY(target->require_active());
+  // A retry outlives its command, so it may have no job.
+  const RetryProgress retry = target->retry_progress();
+  target->cancel_retry();
+  bool cancelled = retry.running;
+  for (const Running& each : running_) {
+    cancelled |= each.target == target && each.job->cancel();
+  }
+  JsonWriter json;
+  json.open_object().name("result").open_object().name("cancelled").boolean(cancelled);
+  if (retry.running) {
+    json.name("delivered").number(retry.delivered).name("refused").number(retry.refused);
+  }
+  server_.finish(request.session, json.close_object().close_object().json());
+  return {};
 }
 
 Result<> ControlCommands::begin_restart(const ControlRequest& request,
@@ -402,6 +418,13 @@ Result<> ControlCommands::begin_letters(const ControlRequest& request, LetterCom
   if (!order.filter.topic.empty() && !target.letters()->names_rows()) {
     return fail(ErrorKind::configuration, "the refused rows of a polled table record no topic",
                 "select them by event type, reason or time instead");
+  }
+  if (order.ahead && !target.letters()->names_rows()) {
+    return fail(ErrorKind::configuration, "the rows of a polled table go only in their order",
+                "correct the refused row in its table, and retry it");
+  }
+  if (!only_lists(order) || !target.letters()->ready()) {
+    OUTRIDER_TRY(target.require_active());
   }
   if (!target.letters()->ready()) {
     const std::string trouble = describe(target.letters()->trouble());

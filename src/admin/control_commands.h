@@ -1,7 +1,7 @@
 // ControlCommands: carries out what comes over the control socket, a piece a turn.
 //
 // Commands: status, pause, resume, restart, reload, log-level, republish, dead-letters.list|show|
-// retry|discard|release, gaps.list|accept, skip; the arguments and answers of each are in
+// retry|discard|release|cancel, gaps.list|accept, skip; the arguments and answers of each are in
 // docs/reference/control-protocol.md. Owns the jobs under way, bounded by the server's clients.
 // Server, log and settings outlive it, and so does a target until it is removed. Thread: loop.
 // Errors: told to the client.
@@ -64,8 +64,8 @@ class ControlCommands {
   Result<> answer_about_events(const ControlRequest& request, Now now);
   Result<> begin_reload(const ControlRequest& request, Now now);
   Result<> set_log_level(const ControlRequest& request);
-  void set_paused(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
-                  Now now);
+  Result<> begin_pause(const ControlRequest& request, Now now);
+  Result<> cancel_letter_jobs(const ControlRequest& request);
   Result<> begin_restart(const ControlRequest& request, const std::vector<ControlTarget*>& targets,
                          Now now);
   Result<> begin_letters(const ControlRequest& request, LetterCommand command, Now now);

@@ -80,6 +80,9 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   json.name("guarantee")
       .text(config.delivery.guarantee == Delivery::exactly_once ? "exactly_once" : "at_least_once");
   const WalSource* wal = current().wal();
+  json.name("paused_for_all").boolean(relay.paused_for_all());
+  json.name("can_pause_all").boolean(wal != nullptr && wal->peers().has_tables());
+  json.name("active_relay").text(current().active_relay());
   json.name("mode").text(wal != nullptr ? "wal" : "polling");
   json.name("slot").text(wal != nullptr ? config.source.slot : std::string());
   json.name("plugin");
@@ -100,7 +103,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_stuck_event(json, current().released() ? nullptr : &relay, now);
   append_letters(json, now);
   append_links(json);
-  append_gaps(json, current().gaps());
+  append_gaps(json, current().shown_gaps());
   append_table_problems(json, current().table_problems());
   append_cleanup_obstacles(json, current().cleaner() != nullptr ? current().cleaner()->obstacles()
                                                                 : std::vector<CleanupObstacle>());
@@ -206,11 +209,21 @@ Result<std::unique_ptr<Republish>> PipelineTarget::republish(const RepublishOrde
   if (current().released()) {
     return fail(not_running());
   }
+  if (order.missing) OUTRIDER_TRY(require_active());
   return current().republish(order);
+}
+
+Result<> PipelineTarget::require_active() const {
+  const std::string active = current().active_relay();
+  if (active.empty()) return {};
+  return fail(ErrorKind::transient,
+              "this relay is a standby of pipeline \"" + name() + "\", so nothing was done",
+              "ask the relay that holds the slot: " + active, kStandbyCode);
 }
 
 Result<GapBook*> PipelineTarget::gaps() {
   if (current().gaps() != nullptr || current().wal() == nullptr) return current().gaps();
+  OUTRIDER_TRY(require_active());
   return fail(ErrorKind::transient,
               "pipeline \"" + name() + "\" does not hold its slot, and so does not know its gaps",
               "ask the relay that holds the slot, or run outrider doctor");
@@ -220,6 +233,7 @@ Result<Relay*> PipelineTarget::running_relay() {
   if (current().released()) {
     return fail(not_running());
   }
+  OUTRIDER_TRY(require_active());
   return &current().relay();
 }
 

@@ -40,11 +40,17 @@ class PipelineTarget final : public ControlTarget {
   Health health() const override;
   Result<> request_restart() override;
   DeadLetterReader* letters() override { return current().dead_letters(); }
+  Result<> require_active() const override;
+  std::uint64_t tenure() const override { return current().relay().counters().tenures_ended; }
+  const GapBook* gaps_of_active() const override {
+    return current().gaps() == nullptr ? current().shown_gaps() : nullptr;
+  }
   Result<GapBook*> gaps() override;
   Error no_letters() const override;
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) override;
   Result<Relay*> running_relay() override;
   bool start_retry(const RetryRequest& request) override;
+  void cancel_retry() override { current().relay().cancel_retry(); }
   bool hold_retries(bool on) override;
   RetryProgress retry_progress() const override;
 

@@ -21,6 +21,8 @@ class GapBook;
 class Relay;
 class SupervisedPipeline;
 
+inline constexpr char kStandbyCode[] = "STANDBY";
+
 /// How a command on this host names this process, so that the status page can print whole ones.
 struct CommandAccess {
   std::string control_socket;            ///< Empty: none.
@@ -50,6 +52,13 @@ class ControlTarget {
   /// Of a failed pipeline. Errors: its configuration is refused, or the process is stopping.
   virtual Result<> request_restart() = 0;
 
+  /// Fails with kStandbyCode, and names the active relay, if this relay waits for the slot.
+  virtual Result<> require_active() const { return {}; }
+  /// Changes when another relay has held the slot, which ends what this one had begun.
+  virtual std::uint64_t tenure() const { return 0; }
+
+  /// On a standby, the gaps that the active relay has told of; else null.
+  virtual const GapBook* gaps_of_active() const { return nullptr; }
   /// Null with polling, which has no gaps. Errors: this relay does not know them now.
   virtual Result<GapBook*> gaps() { return nullptr; }
 
@@ -70,6 +79,7 @@ class ControlTarget {
   }
 
   virtual bool start_retry(const RetryRequest& request) = 0;
+  virtual void cancel_retry() {}
   /// While on, no letter is sent again. True as soon as none is on its way.
   virtual bool hold_retries(bool on) = 0;
   virtual RetryProgress retry_progress() const = 0;

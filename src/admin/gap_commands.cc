@@ -73,7 +73,8 @@ Result<std::string> list_gaps(const ControlArguments& arguments,
   JsonWriter json;
   json.open_object().name("result").open_object().name("pipelines").open_array();
   for (ControlTarget* target : targets) {
-    const Result<GapBook*> book = target->gaps();
+    Result<const GapBook*> book = target->gaps_of_active();
+    if (*book == nullptr) book = target->gaps();
     if (!book && targets.size() == 1) return fail(book.error());
     json.open_object().name("name").text(target->name());
     append_gaps(json, book.value_or(nullptr));

@@ -25,7 +25,7 @@ struct OfferedCommand {
   std::string_view limit_value = {};
 };
 
-constexpr std::array<OfferedCommand, 12> kOfferedCommands = {{
+constexpr std::array<OfferedCommand, 13> kOfferedCommands = {{
     {"trace", false},
     {"tail", false},
     {"dead-letters.list", false, "limit", "100"},
@@ -33,6 +33,7 @@ constexpr std::array<OfferedCommand, 12> kOfferedCommands = {{
     {"dead-letters.retry", true},
     {"dead-letters.discard", true},
     {"dead-letters.release", true},
+    {"dead-letters.cancel", true},
     {"gaps.list", false},
     {"gaps.accept", true},
     {"skip", true},
@@ -50,8 +51,9 @@ bool is_from_another_origin(const HttpRequest& request) {
   if (const std::string site = request.header("sec-fetch-site"); !site.empty()) {
     return site != "same-origin";
   }
-  // Browsers send that header only to HTTPS and loopback. A page of another origin cannot forge
-  // X-Forwarded-Host, because the preflight request for it is refused.
+  // Browsers send that header only to HTTPS and loopback. A page of another origin can set neither
+  // our page's header nor X-Forwarded-Host, because the preflight request for them is refused.
+  if (!request.header("outrider-page").empty()) return false;
   const std::string origin = to_lower(request.header("origin"));
   const auto names = [&](const char* header) {
     const std::string host = to_lower(request.header(header));

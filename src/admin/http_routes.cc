@@ -77,6 +77,10 @@ std::optional<HttpResponse> refusal_of(const HttpRequest& request,
   if (token->empty() || bearer_matches(request.authorization, *token)) {
     return std::nullopt;
   }
+  // After status 401 a browser may forget the password that it has for a proxy.
+  if (!request.header("outrider-page").empty() && !request.header("authorization").empty()) {
+    return HttpResponse{.status = 403, .body = "a token is needed (http.token)\n"};
+  }
   return HttpResponse{.status = 401,
                       .body = "a bearer token is needed (http.token)\n",
                       .headers = {{"WWW-Authenticate", "Bearer realm=\"outrider\""}}};
@@ -245,7 +249,7 @@ HttpResponse HttpRoutes::readyz(bool any) const {
     ready += readiness.ready ? 1 : 0;
     const std::string& name = each.pipeline->name();
     body += readiness.ready ? name + ": ready: " + readiness.reason +
-                                  readiness_gap_words(each.pipeline->current().gaps()) +
+                                  readiness_gap_words(each.pipeline->current().shown_gaps()) +
                                   table_problem_words(each.pipeline->current().table_problems())
                             : unready_line(*each.pipeline);
     body += '\n';

@@ -125,11 +125,6 @@ void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
   json.close_object();
 }
 
-bool only_lists(const LetterOrder& order) {
-  return order.command == LetterCommand::list || order.command == LetterCommand::show ||
-         order.dry_run;
-}
-
 /// The letters of a filter, one after the other, read in batches. A command that acts on them reads
 /// from the newest down, since it might never reach the end of a table that keeps growing.
 class LetterCursor {
@@ -185,7 +180,8 @@ class BaseJob : public LetterJob {
       : LetterJob(server, session, now),
         target_(target),
         order_(std::move(order)),
-        cursor_(*target.letters(), order_) {}
+        cursor_(*target.letters(), order_),
+        tenure_(target.tenure()) {}
 
   bool step(bool at_place, Now now) final {
     if (!server_.is_open(session_)) {
@@ -210,15 +206,26 @@ class BaseJob : public LetterJob {
 
   bool reads() const override { return true; }
   bool outlives_client() const override { return true; }
+  bool cancel() override { return cancelled_ = !only_lists(order_); }
 
  protected:
   virtual void advance(Now now) = 0;
   virtual void progress(JsonWriter& json) const = 0;
   virtual std::string wait_reason() { return describe(target_.letters()->trouble()); }
 
+  /// Ends the job with an error, and returns true, if another relay has taken over.
+  bool fails_without_slot(const std::string& done) {
+    if (target_.tenure() == tenure_ && target_.require_active()) return false;
+    fail_with(transient("another relay has taken the slot; " + done,
+                        "see outrider dead-letters list, and go on with the active relay"));
+    return true;
+  }
+
   ControlTarget& target_;
   const LetterOrder order_;
   LetterCursor cursor_;
+  const std::uint64_t tenure_;
+  bool cancelled_ = false;
 };
 
 /// list, show, and --dry-run of the others.
@@ -268,6 +275,8 @@ class DiscardJob final : public BaseJob {
 
  private:
   void advance(Now now) override {
+    if (fails_without_slot("at most " + std::to_string(discarded_) + " were discarded")) return;
+    if (cancelled_ && discarded_ == 0) return finish();
     // The core's retry and a removal of the same letter must not cross.
     if (discarded_ == 0 && target_.retry_progress().running) {
       fail_with({ErrorKind::transient, "a retry is running", kRetryRunningHint, {}});
@@ -279,17 +288,22 @@ class DiscardJob final : public BaseJob {
     if (!target_.hold_retries(true) || (discarded_ == 0 && place.unresolved() > 0)) {
       return;
     }
-    while (place.unresolved() < kUnresolvedMax) {
+    while (!cancelled_ && place.unresolved() < kUnresolvedMax) {
       const StoredLetter* letter = cursor_.next(now);
       if (letter == nullptr) break;
       place.discard(letter->number, now);
       ++discarded_;
     }
-    if (cursor_.ended() && place.unresolved() == 0) {
-      finish_with([this](JsonWriter& json) {
-        json.name("matched").number(discarded_).name("discarded").number(discarded_);
-      });
-    }
+    if ((cancelled_ || cursor_.ended()) && place.unresolved() == 0) finish();
+  }
+  void finish() {
+    finish_with([this](JsonWriter& json) {
+      json.name("matched").number(discarded_).name("discarded").number(discarded_);
+      if (cancelled_) json.name("cancelled").boolean(true);
+      if (discarded_ > 0 && !target_.letters()->remembers_discards()) {
+        json.name("replayable").boolean(true);
+      }
+    });
   }
   void progress(JsonWriter& json) const override { json.name("discarded").number(discarded_); }
 
@@ -307,7 +321,14 @@ class RetryJob final : public BaseJob {
   bool releases() const { return order_.command == LetterCommand::release; }
 
   void advance(Now now) override {
-    while (matched_ < kCountMax && cursor_.next(now) != nullptr) ++matched_;
+    if (!started_ && fails_without_slot("nothing was retried")) return;
+    if (!started_ && cancelled_) {
+      return fail_with(transient("the retry was cancelled before it had sent anything"));
+    }
+    while (matched_ < kCountMax && cursor_.next(now) != nullptr) {
+      ++matched_;
+      newest_ = std::max(newest_, cursor_.after());
+    }
     const bool counted = matched_ == kCountMax || cursor_.ended();
     if (counted && !started_ && server_.is_open(session_)) {
       start(now);
@@ -334,7 +355,10 @@ class RetryJob final : public BaseJob {
       return;
     }
     give_up_at_ = give_up_at_.value_or(now.mono + kStartPatience);
-    started_ = target_.start_retry({order_.filter, order_.topic, releases()});
+    RetryRequest request{order_.filter, order_.topic, releases(), order_.ahead};
+    // A key is free only when none of its letters is left, so a release takes later ones too.
+    if (!releases()) request.filter.number_max = newest_;
+    started_ = target_.start_retry(request);
     // One letter that an automatic retry has on its way is soon done; a whole run is not.
     if (!started_ && now.mono >= *give_up_at_) {
       fail_with({ErrorKind::transient, "another retry is running", kRetryRunningHint, {}});
@@ -359,6 +383,7 @@ class RetryJob final : public BaseJob {
       matched(json);
       counts(json, now_at);
       refusals(json, now_at);
+      if (now_at.cancelled) json.name("cancelled").boolean(true);
     });
   }
 
@@ -397,6 +422,7 @@ class RetryJob final : public BaseJob {
   }
 
   std::uint64_t matched_ = 0;
+  std::int64_t newest_ = 0;     ///< The highest number that was counted.
   std::uint64_t reported_ = 0;  ///< Dead letters that were done at the last progress line.
   bool started_ = false;
   std::optional<MonoTime> give_up_at_;

@@ -23,11 +23,17 @@ struct LetterOrder {
   DeadLetterFilter filter;
   std::string topic;     ///< Of retry: send there.
   bool dry_run = false;  ///< List what would be done.
+  bool ahead = false;    ///< Of retry: pass the earlier letters of a parked key.
 
   std::int64_t limit = 0;      ///< Of list: the size of a page, or 0 for all letters.
   std::int64_t after = 0;      ///< Of list: the `next` of the page before.
   std::int64_t bytes_max = 0;  ///< Of show: longer values are cut; 0 for none.
 };
+
+inline bool only_lists(const LetterOrder& order) {
+  return order.command == LetterCommand::list || order.command == LetterCommand::show ||
+         order.dry_run;
+}
 
 class LetterJob {
  public:
@@ -40,6 +46,8 @@ class LetterJob {
   virtual bool outlives_client() const { return false; }
   /// No other job may be at the place.
   virtual bool reads() const { return false; }
+  /// Ends a retry or discard early, with an answer that says what was done. False for other jobs.
+  virtual bool cancel() { return false; }
   /// The pipeline is about to be removed from the process.
   virtual void forget(const ControlTarget& /*target*/) {}
   /// When step() is due although no descriptor wakes the loop.

@@ -78,7 +78,7 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
   facts.refused_event = pipeline.observer().refused_event();
   if (supervised.isolated()) facts.after_stop = FaultFacts::AfterStop::waits;
   if (supervised.restarting()) facts.after_stop = FaultFacts::AfterStop::restarts;
-  if (const GapBook* book = pipeline.gaps(); book != nullptr && !book->gaps().empty()) {
+  if (const GapBook* book = pipeline.shown_gaps(); book != nullptr && !book->gaps().empty()) {
     const WallTime first = std::ranges::min_element(book->gaps(), {}, &Gap::found_at)->found_at;
     facts.gaps = {std::min(first, now.wall), gaps_summary(book->gaps())};
   }

@@ -518,15 +518,19 @@ void add_dead_letters(CLI::App& app, CommandLine& line) {
   discard->add_flag("--yes", flags.yes, "on a terminal, do not ask before --all or a filter");
   retry->add_option("--topic", flags.topic,
                     "send them to this topic instead (not possible for reason unroutable)");
+  retry->add_flag("--ahead", flags.ahead,
+                  "send only these, such as a correction, and keep their key parked");
   CLI::App* release = add("release", "retry all dead letters of a parked key, and unblock the key");
   release->add_option("KEY,--key", flags.key, "the parked key")->required()->expected(1);
+  add_control(*group, line, "cancel", "stop the retry or discard that is running",
+              "dead-letters.cancel");
   for (CLI::App* command : {retry, discard, release}) {
     command->add_flag("--dry-run", flags.dry_run, "only list the selected dead letters");
   }
   for (CLI::App* command : {retry, release}) {
     command->footer(
         "Exit code 65: an event failed again, and remains a dead letter. After a timeout or\n"
-        "Ctrl-C the relay continues the retry in the background.\n");
+        "Ctrl-C the relay continues the retry in the background, until dead-letters cancel.\n");
   }
 }
 
@@ -601,9 +605,13 @@ void add_running(CLI::App& app, CommandLine& line) {
   CLI::App* status = add_control(app, line, "status", "show the state of each pipeline", "status");
   status->group(kRunning);
   status->add_flag("--watch", line.control.watch, "refresh every second until interrupted");
-  add_control(app, line, "pause", "stop reading events; they wait in PostgreSQL, which retains WAL",
-              "pause")
-      ->group(kRunning);
+  CLI::App* pause =
+      add_control(app, line, "pause",
+                  "stop reading events; they wait in PostgreSQL, which retains WAL", "pause");
+  pause->group(kRunning);
+  pause->add_flag("--keep", line.control.keep,
+                  "pause all relays of the pipeline, through restarts (default: this process)");
+  add_timeout(*pause, line.control);
   add_control(app, line, "resume", "continue after a pause", "resume")->group(kRunning);
   CLI::App* restart =
       add_control(app, line, "restart",

@@ -126,10 +126,19 @@ constexpr std::array<std::string_view, 5> kMarkKinds = {"", "start", "commit", "
 /// The mark follows the writer's name, since released readers refuse a member they do not know.
 std::string signature(const StoredPosition& position) {
   const HistoryMark& mark = position.point.history;
-  if (mark.kind == HistoryMark::Kind::none) return position.writer;
-  return position.writer + ";" + std::string(kMarkKinds.at(static_cast<std::size_t>(mark.kind))) +
-         ";" + mark.lsn.to_string() + ";" + std::to_string(mark.xid) + ";" +
+  std::string holder = position.writer;
+  if (position.tenure > 0) holder += "." + std::to_string(position.tenure);
+  if (mark.kind == HistoryMark::Kind::none) return holder;
+  return holder + ";" + std::string(kMarkKinds.at(static_cast<std::size_t>(mark.kind))) + ";" +
+         mark.lsn.to_string() + ";" + std::to_string(mark.xid) + ";" +
          std::to_string(mark.time.time_since_epoch().count());
+}
+
+void read_holder(std::string_view text, StoredPosition& position) {
+  const std::size_t dot = text.rfind('.');
+  const std::int64_t tenure = dot == text.npos ? 0 : parse_number(text.substr(dot + 1)).value_or(0);
+  position.writer = tenure > 0 ? text.substr(0, dot) : text;
+  position.tenure = static_cast<std::uint64_t>(std::max<std::int64_t>(tenure, 0));
 }
 
 /// Further fields are left to later versions.
@@ -139,7 +148,7 @@ bool read_signature(std::string_view text, StoredPosition& position) {
     text.remove_prefix(std::min(text.size(), first.size() + 1));
     return first;
   };
-  position.writer = field();
+  read_holder(field(), position);
   if (text.empty()) return true;
   const auto* kind = std::find(kMarkKinds.begin() + 1, kMarkKinds.end(), field());
   const std::optional<Lsn> lsn = Lsn::parse(field());
@@ -164,6 +173,17 @@ std::string encode_position_key(const SlotIdentity& identity, std::string_view s
 
 SlotIdentity marker_identity(const SlotIdentity& identity) {
   return {identity.system_id, identity.database, identity.slot + "#" + identity.system_id, 0};
+}
+
+std::string encode_session_marker(std::string_view writer) {
+  JsonWriter json;
+  json.open_object().name("v").number(std::int64_t{kPositionVersion}).name("kind").text("session");
+  return json.name("writer").text(writer).close_object().json();
+}
+
+SlotIdentity copy_identity(const SlotIdentity& identity, std::uint64_t tenure) {
+  return {identity.system_id, identity.database,
+          identity.slot + "#tenure-" + std::to_string(tenure), 0};
 }
 
 std::string encode_position(const StoredPosition& position, WallTime written_at) {

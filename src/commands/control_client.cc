@@ -329,6 +329,8 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   put(arguments, "for_topic", letters.for_topic);
   put(arguments, "all", letters.all ? "true" : "");
   put(arguments, "dry_run", letters.dry_run ? "true" : "");
+  put(arguments, "ahead", letters.ahead ? "true" : "");
+  put(arguments, "keep", flags.keep ? "true" : "");
   if (!letters.reason.empty() && !parse_dead_letter_reason(letters.reason)) {
     return fail(ErrorKind::configuration, "\"" + letters.reason + "\" is not a reason",
                 "--reason takes one of: " + letter_reasons());

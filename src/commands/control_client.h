@@ -37,6 +37,7 @@ struct LetterFlags {
   std::string for_topic;
   bool all = false;
   bool dry_run = false;
+  bool ahead = false;
   bool yes = false;   ///< Of `discard`: do not ask.
   bool full = false;  ///< Of `show`: long values are not shortened.
 };
@@ -57,6 +58,7 @@ struct CommandFlags {
   std::string level;                 ///< Of `log-level`.
   std::vector<std::string> restart;  ///< Of `reload`.
   bool json = false;
+  bool keep = false;   ///< Of `pause`.
   bool watch = false;  ///< Of status: again each second until interrupted.
   std::string since;
   std::string until;

@@ -106,6 +106,8 @@ std::string counts_text(const std::string& command, const JsonDom& progress) {
   if (command == "reload") return "reloading";
   if (command == "gaps.accept") return "accepting";
   if (command == "skip") return "skipping";
+  if (command == "pause") return "pausing";
+  if (command == "resume") return "resuming";
   if (command == "restart") return "restarting";
   const std::string matched = progress["matched"].text();
   if (progress.has("discarded")) return "discarded " + progress["discarded"].text();
@@ -143,6 +145,22 @@ std::string retry_text(const JsonDom& result) {
          "If a setting is the cause, change it, run outrider reload, and retry.\n"
          "Except with polling, a retry sends a stored copy. To send a corrected outbox row, run\n"
          "outrider republish --id ID and discard its dead letter.\n";
+}
+
+const char* pause_text(const JsonDom& pipeline) {
+  if (!pipeline["paused_by_operator"].is_true()) return "is resumed";
+  return pipeline["paused_for_all"].is_true()
+             ? "is paused on all relays: new events wait in PostgreSQL until you run outrider "
+               "resume"
+             : "is paused in this process only, until you run outrider resume; another relay may "
+               "still publish its events (pause --keep holds for all)";
+}
+
+std::string cancel_text(const JsonDom& result) {
+  if (!result["cancelled"].is_true()) return "no retry or discard is running";
+  if (!result.has("delivered")) return "cancelled; that command tells what it has done";
+  return fmt::format("cancelled the retry after {} delivered and {} refused; one may be in flight",
+                     result["delivered"].text(), result["refused"].text());
 }
 
 ErrorKind kind_of(const std::string& word) {
@@ -289,6 +307,10 @@ void ControlText::row(const JsonDom& tree) {
 }
 
 int ControlText::result(const JsonDom& tree) {
+  if (flags_.command == "dead-letters.cancel") {
+    if (!flags_.json) std::puts(cancel_text(tree).c_str());
+    return kExitOk;
+  }
   if (flags_.command.starts_with("dead-letters.")) {
     return letters_result(tree);
   }
@@ -327,9 +349,7 @@ int ControlText::result(const JsonDom& tree) {
   }
   for (const JsonDom& pipeline : tree["pipelines"].elements()) {
     std::printf("pipeline %s %s\n", shown_text(pipeline["name"].text()).c_str(),
-                pipeline["paused_by_operator"].is_true()
-                    ? "is paused: new events wait in PostgreSQL until you run outrider resume"
-                    : "is resumed");
+                pause_text(pipeline));
   }
   return kExitOk;
 }
@@ -384,13 +404,27 @@ int ControlText::republish_result(const JsonDom& tree) const {
 
 int ControlText::letters_result(const JsonDom& tree) const {
   const bool none = tree["matched"].text() == "0";
-  const int code = tree.has("refused") && tree["refused"].text() != "0" ? kExitPoison : kExitOk;
+  int code = tree.has("refused") && tree["refused"].text() != "0" ? kExitPoison : kExitOk;
   if (flags_.command == "dead-letters.show") {
     if (none) {
       std::fputs("outrider: there is no such dead letter; see outrider dead-letters list\n",
                  stderr);
     }
     return none ? kExitUsage : kExitOk;
+  }
+  const LetterFlags& asked = flags_.letters;
+  const std::size_t numbers = std::set(asked.numbers.begin(), asked.numbers.end()).size();
+  const auto found = parse_number<std::size_t>(tree["matched"].text()).value_or(0);
+  if (flags_.command == "dead-letters.retry" && !asked.dry_run && found < numbers) {
+    std::fprintf(stderr,
+                 "outrider: no matching dead letter for %zu of %zu numbers; see outrider "
+                 "dead-letters list\n",
+                 numbers - found, numbers);
+    if (code == kExitOk) code = kExitUsage;
+  }
+  if (tree["cancelled"].is_true()) {
+    std::fputs("outrider: the command was cancelled; the other dead letters stay\n", stderr);
+    code = kExitFatal;
   }
   if (flags_.json) {
     return code;
@@ -405,6 +439,13 @@ int ControlText::letters_result(const JsonDom& tree) const {
                 letters_counted(tree["queued"]).c_str());
   } else if (tree.has("discarded")) {
     std::printf("discarded %s\n", letters_counted(tree["discarded"]).c_str());
+    if (tree["replayable"].is_true()) {
+      std::fputs(
+          "outrider: a replay of the WAL can bring these events back; to make later discards "
+          "final, "
+          "run \"outrider init --only relays --apply\" on the dead letters' database\n",
+          stderr);
+    }
   } else {
     std::fputs(retry_text(tree).c_str(), stdout);
   }

@@ -32,6 +32,7 @@
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
 #include "postgres/schema/init_sql.h"
+#include "postgres/schema/receipt_state.h"
 #include "postgres/schema/schema_upgrade.h"
 
 namespace outrider {
@@ -549,6 +550,12 @@ Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const
   return opened;
 }
 
+Result<bool> has_subscribers(SqlSession& session, const PipelineConfig& pipeline) {
+  if (pipeline.source.mode != SourceMode::wal) return false;
+  OUTRIDER_TRY(const QueryResult carriers, session.query(receipt_carriers_sql(pipeline.source)));
+  return !carriers.rows.empty();
+}
+
 /// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
 Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
                             std::vector<Error>& warnings) {
@@ -600,6 +607,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   OUTRIDER_TRY(check_failover_wish(pipeline.source, facts));
   OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
   OUTRIDER_TRY(options.receipts, plan_receipts(*session, facts, pipeline, options));
+  OUTRIDER_TRY(options.has_subscribers, has_subscribers(*session, pipeline));
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
   if (polled) {
     options.create_slot = false;

@@ -39,6 +39,12 @@ std::string source_rows(const JsonDom& pipeline) {
                                     pipeline["plugin"].text(), pipeline["guarantee"].text()};
   std::erase(words, "");
   std::string out = status_row("role", join(words, ", "));
+  out += status_row("active relay", pipeline["active_relay"].text());
+  if (pipeline["paused_by_operator"].is_true()) {
+    out += status_row("pause", pipeline["paused_for_all"].is_true()
+                                   ? "for all relays, until outrider resume"
+                                   : "of this process only; another relay may publish");
+  }
   if (slot.empty()) return out;
   return out + status_row("positions", fmt::format("received {}, flushed {}, confirmed {}",
                                                    pipeline["received_lsn"].text(),

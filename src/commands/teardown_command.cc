@@ -19,6 +19,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 #include "postgres/preflight/doctor_facts.h"
 #include "postgres/schema/event_trigger.h"
 #include "postgres/schema/init_sql.h"
@@ -49,6 +50,8 @@ struct Found {
   bool drops_checkpoints = false;  ///< Their table exists, and holds no other pipeline's.
   ReceiptState receipts;
   bool drops_receipts = false;     ///< Their tables exist, and hold no other pipeline's.
+  bool is_paused = false;
+  bool drops_relay_tables = false;  ///< They exist, and the database has no other slot.
   std::size_t matches = 0;         ///< Tables that only match a pattern.
   std::vector<std::string> spared;  ///< What stays for others' sake, and why.
 };
@@ -73,6 +76,23 @@ Result<bool> only_own_checkpoints(SqlSession& session, const PipelineConfig& pip
   return rows.rows.empty();
 }
 
+Result<> look_at_relay_tables(SqlSession& session, const std::string& slot, bool tables,
+                              Found& found) {
+  OUTRIDER_TRY(QueryResult rows, session.query("SELECT 1 WHERE " + relay_tables_usable_sql()));
+  if (rows.rows.empty()) return {};
+  OUTRIDER_TRY(
+      rows,
+      session.query(fmt::format(
+          "SELECT {0} IN (SELECT slot FROM outrider.pauses) AS paused, {0} = ALL (SELECT slot "
+          "FROM outrider.pauses UNION SELECT slot_name::text FROM "
+          "pg_catalog.pg_replication_slots WHERE database = pg_catalog.current_database()) "
+          "AS alone",
+          quote_literal(slot))));
+  found.is_paused = rows.text(0, "paused") == "t";
+  found.drops_relay_tables = tables && rows.text(0, "alone") == "t";
+  return {};
+}
+
 Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tables) {
   Found found;
   OUTRIDER_TRY(found.server, read_server(session, kName, pipeline.source.slot));
@@ -86,6 +106,7 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   OUTRIDER_TRY(found.receipts, read_receipt_state(std::bind_front(&SqlSession::query, &session),
                                                   pipeline.source.slot));
   if (found.server.in_recovery) found.receipts = {};
+  OUTRIDER_TRY(look_at_relay_tables(session, pipeline.source.slot, tables, found));
   if (!tables) return found;
   found.drops_receipts = found.receipts.is_installed && !found.receipts.has_other_pipelines;
   OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
@@ -139,6 +160,7 @@ Result<> spare_shared(SqlSession& session, const Config& config, const PipelineC
                              ". It keeps WAL; if it is this pipeline's, add --slot " + source.slot);
     }
     found.server.slot.reset();
+    found.is_paused = found.drops_relay_tables = false;
     found.has_trigger = found.may_remove_trigger = false;
     if (std::exchange(found.receipts.is_registered, false)) found.drops_receipts = false;
   }
@@ -166,6 +188,7 @@ Result<> spare_shared(SqlSession& session, const Config& config, const PipelineC
   });
   spare(found.has_functions, "functions outrider.emit_message and annotate",
         users.message_functions);
+  found.drops_relay_tables &= users.dead_letters.empty();
   spare(found.drops_letters, "table outrider.dead_letters", users.dead_letters);
   spare(found.drops_checkpoints, "table outrider.checkpoints", users.checkpoints);
   return {};
@@ -184,6 +207,7 @@ std::string foreign_statement(const Found& found, const PipelineConfig& pipeline
     tables.push_back({"outrider", "dead_letters"});
   }
   if (found.drops_checkpoints) tables.push_back({"outrider", "checkpoints"});
+  if (found.drops_relay_tables) tables.push_back({"outrider", "pauses"});
   if (found.drops_receipts) tables.push_back({"outrider", "receipts"});
   for (const QualifiedName& table : tables) {
     sql += " UNION ALL SELECT " + quote_literal("table " + quote_table_name(table)) +
@@ -246,6 +270,10 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
     steps.push_back(
         {"the pipeline's receipts, which say what it has sent", unregister_pipeline_sql(slot)});
   }
+  if (found.is_paused) {
+    steps.push_back({"the pipeline's pause",
+                     "DELETE FROM outrider.pauses WHERE slot = " + quote_literal(slot)});
+  }
   if (found.may_remove_trigger) {
     steps.push_back({"the slot's entry in the event trigger, which itself goes with its last slot",
                      remove_event_trigger_sql(slot)});
@@ -279,6 +307,10 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   if (found.drops_receipts) {
     steps.push_back({"the tables of the receipts, which no other pipeline uses",
                      fmt::format("DROP TABLE {}{}", kReceiptTables, kDropSchemaIfEmpty)});
+  }
+  if (found.drops_relay_tables) {
+    steps.push_back({"the tables of pauses and discards, which no other pipeline uses",
+                     fmt::format("DROP TABLE {}{}", kRelayTables, kDropSchemaIfEmpty)});
   }
   return steps;
 }

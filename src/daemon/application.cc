@@ -1,6 +1,8 @@
 #include "daemon/application.h"
 
 #include <algorithm>
+#include <array>
+#include <climits>
 #include <filesystem>
 #include <string>
 #include <utility>
@@ -41,6 +43,18 @@ CommandAccess command_access(const Config& config, const LoadRequest& load) {
   return access;
 }
 
+/// What a standby tells an operator who has to find this process.
+std::string own_address(const HttpConfig& http) {
+  std::array<char, HOST_NAME_MAX + 1> name{};
+  const std::string host = gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "unknown";
+  const std::string process = "process " + std::to_string(getpid()) + " on " + host;
+  const std::size_t colon = http.listen.rfind(':');
+  if (colon == std::string::npos) return process;
+  const std::string bound = http.listen.substr(0, colon);
+  const bool is_any = bound.empty() || bound == "0.0.0.0" || bound == "[::]";
+  return "http://" + (is_any ? host : bound) + http.listen.substr(colon) + " (" + process + ")";
+}
+
 std::string guarantees_of(const Config& config) {
   std::vector<std::string> guarantees;
   for (const PipelineConfig& pipeline : config.pipelines) {
@@ -62,7 +76,8 @@ Application::Application(const Config& config, const RunRequest& request, Log& l
       loop_(std::move(loop)),
       pipelines_(*loop_, log, clock, metrics_,
                  {config.on_pipeline_failure, request.dry_run, request.until,
-                  [this](const std::string& name) { return file_.read_pipeline(name); }}),
+                  [this](const std::string& name) { return file_.read_pipeline(name); },
+                  own_address(config.http)}),
       reloader_(file_, pipelines_, log, config),
       dry_run_(request.dry_run) {}
 

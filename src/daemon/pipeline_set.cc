@@ -46,7 +46,8 @@ Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool
   OUTRIDER_TRY(check_until(config, options_.until));
   const PipelineStart start{
       .defer_sink_error = on_trial || options_.policy == OnPipelineFailure::isolate,
-      .journal = options_.dry_run ? nullptr : &events_.open(config.name, clock_.now().wall)};
+      .journal = options_.dry_run ? nullptr : &events_.open(config.name, clock_.now().wall),
+      .address = options_.address};
   OUTRIDER_TRY(auto first, Pipeline::create(loop_, log_, clock_, config,
                                             options_.dry_run ? stdout : nullptr, start));
   Member& member =

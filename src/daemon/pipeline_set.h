@@ -45,6 +45,7 @@ class PipelineSet {
     bool dry_run = false;
     RunUntil until;
     PipelineTarget::ConfigLoader load;  ///< Rereads a pipeline's settings for `outrider restart`.
+    std::string address;                ///< How operators reach this process.
   };
 
   PipelineSet(EventLoop& loop, Log& log, const Clock& clock, PipelineMetrics& metrics,

@@ -118,7 +118,7 @@ void ReloadRun::finish_stop(Step& step) {
   // A renamed pipeline stays paused if an operator had paused it.
   for (Step& heir : steps_) {
     if (heir.wanted != nullptr && heir.wanted->source.slot == member.config.source.slot) {
-      heir.inherits_pause = relay.paused_by_operator();
+      heir.inherits_pause = relay.paused_here();
     }
   }
   log_.write(LogLevel::info, "reload: pipeline removed", {{"pipeline", member.config.name}});

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "observe/listen_socket.h"
+#include "outrider/base/hex.h"
 #include "outrider/base/text.h"
 
 namespace outrider {
@@ -28,10 +29,13 @@ MHD_Result reply(MHD_Connection* connection, HttpResponse answer) {
       MHD_create_response_from_buffer(answer.body.size(), answer.body.data(),
                                       MHD_RESPMEM_MUST_COPY),
       &MHD_destroy_response);
+  // Behind a load balancer the page tells the relays apart by this.
+  static const std::string process = random_hex(8);
   // One request a connection: then the age of a connection is the age of its request.
   answer.headers.insert(answer.headers.begin(), {{"Content-Type", answer.content_type},
                                                  {"Cache-Control", "no-store"},
                                                  {"X-Content-Type-Options", "nosniff"},
+                                                 {"Outrider-Process", process},
                                                  {"Connection", "close"}});
   if (response == nullptr) return MHD_NO;
   for (const auto& [name, value] : answer.headers) {
@@ -70,6 +74,10 @@ HttpRequest read_request(MHD_Connection* connection, const char* method, const c
   };
   MHD_get_connection_values(connection, MHD_HEADER_KIND, add_header, &request);
   request.authorization = request.header("authorization");
+  // A proxy with basic authentication needs that header for itself.
+  if (const std::string token = request.header("outrider-token"); !token.empty()) {
+    request.authorization = "Bearer " + token;
+  }
   const auto add = [](void* to, MHD_ValueKind, const char* name, const char* value) {
     static_cast<HttpRequest*>(to)->query[name].emplace_back(value == nullptr ? "" : value);
     return MHD_YES;

@@ -17,7 +17,9 @@ void LetterDesk::serve() {
     if (!letters) {
       return;
     }
-    std::exchange(reading_, nullptr)->fetched_ = std::move(letters);
+    // A seat that has asked again has a new user, who must not get its predecessor's answer.
+    Seat* const seat = std::exchange(reading_, nullptr);
+    if (!seat->wish_) seat->fetched_ = std::move(letters);
   }
   // The core first: its rows wait, operators can.
   for (Seat* seat : {&core_, &commands_}) {

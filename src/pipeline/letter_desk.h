@@ -34,6 +34,7 @@ class LetterDesk {
 
     bool ready() const override;
     bool names_rows() const override;
+    bool remembers_discards() const override { return desk_.place_.remembers_discards(); }
     void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
                Now now) override;
     std::optional<std::vector<StoredLetter>> take_fetched() override;

@@ -46,6 +46,7 @@ RelayOptions relay_options(const PipelineConfig& config, EventSink& sink, bool d
   options.reconnect_first = milliseconds(config.source.reconnect_first_ms);
   options.reconnect_max = milliseconds(config.source.reconnect_max_ms);
   options.shutdown_timeout = milliseconds(config.limits.shutdown_timeout_ms);
+  options.yield_time += milliseconds(config.source.slot_poll_interval_ms);
   options.sink_losses_max = static_cast<std::uint32_t>(config.kafka.fatal_errors_max);
   options.random_seed = std::random_device{}();
   options.confirm = !dry_run;
@@ -65,12 +66,17 @@ RelayOptions relay_options(const PipelineConfig& config, EventSink& sink, bool d
 
 std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
                                                         const PipelineConfig& config,
+                                                        const WalSource& source,
                                                         RelayLog& observer) {
   const SecretText dsn =
       config.dead_letters.dsn.empty() ? config.source.dsn : config.dead_letters.dsn;
-  return std::make_unique<DeadLetterTable>(
-      loop, dead_letter_table_options(config, [dsn] { return resolve_conninfo(dsn); }),
-      observer.source_notes());
+  DeadLetterTableOptions options =
+      dead_letter_table_options(config, [dsn] { return resolve_conninfo(dsn); });
+  options.holder = [&source, is_apart = options.own_dsn]() -> HolderFence {
+    if (is_apart || source.slot().in_recovery) return std::nullopt;
+    return source.state() == SourceState::streaming ? source.slot().walsender_pid : 0;
+  };
+  return std::make_unique<DeadLetterTable>(loop, std::move(options), observer.source_notes());
 }
 
 }  // namespace
@@ -145,8 +151,13 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   RelayPorts ports{*source, pipeline->sink_->events(), pipeline->sink_->checkpoints(),
                    *pipeline->mapper_, *pipeline->meter_};
   ports.journal = pipeline->journal_ = start.journal;
+  pipeline->address_ = std::move(start.address);
+  if (dry_run_out == nullptr && pipeline->source_) {
+    pipeline->source_->peers().set_address(pipeline->address_);
+    ports.peers = &pipeline->source_->peers();
+  }
   if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
-    pipeline->letters_ = make_dead_letter_table(loop, config, observer);
+    pipeline->letters_ = make_dead_letter_table(loop, config, *pipeline->source_, observer);
     pipeline->desk_ = std::make_unique<LetterDesk>(*pipeline->letters_);
     ports.letter_writer = pipeline->letters_.get();
     ports.letter_reader = &pipeline->desk_->for_core();
@@ -193,9 +204,10 @@ void Pipeline::attach_polling(RelayPorts& ports) {
 Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& config,
                                                       PipelineStart start) const {
   start.journal = journal_;
+  start.address = address_;
   OUTRIDER_TRY(auto next, create(loop_, log_, clock_, config, dry_run_out_, start));
   next->observer_->inherit_recent(*observer_);
-  if (relay_->paused_by_operator()) {
+  if (relay_->paused_here()) {
     next->relay_->pause();
   }
   return next;
@@ -246,6 +258,7 @@ void Pipeline::turn(Now now) {
   registry_->drive(now.mono);
   relay_->turn(now);
   if (desk_) {
+    observe_letters(now);
     desk_->drive(now);
   }
   if (waiting_rows_) {
@@ -260,6 +273,18 @@ void Pipeline::turn(Now now) {
   watch_progress(now);
   watch_readiness(now);
   stall_due_ = stall_deadline();
+}
+
+// Each attempt opens the table anew, since it may have led to another server.
+void Pipeline::observe_letters(Now now) {
+  const PeerWatch& peers = source_->peers();
+  if (!peers.another_relay_holds() || peers.system_id().empty()) return;
+  if (std::exchange(observed_open_, source_->opens()) == source_->opens()) return;
+  letters_->observe({peers.system_id(), "", config_.source.slot}, now);
+}
+
+const GapBook* Pipeline::shown_gaps() const {
+  return gaps() != nullptr || !source_ ? gaps() : source_->peers().active_gaps();
 }
 
 std::optional<MonoTime> Pipeline::deadline(Now now) const {

@@ -64,6 +64,7 @@ struct PipelineStart {
   bool without_sink = false;
   /// Outlives the pipeline and its successors, which inherit it.
   EventJournal* journal = nullptr;
+  std::string address = {};  ///< How operators reach this process; its successors inherit it.
 };
 
 /// No acknowledgement, or no progress of the source, for limits.stall_timeout_ms.
@@ -153,6 +154,11 @@ class Pipeline {
   const WalSource* wal() const { return source_.get(); }
   /// Null with polling, and while the checkpoint is unread or another relay holds the slot.
   GapBook* gaps() const { return source_ && source_->knows_gaps() ? &source_->gaps() : nullptr; }
+  /// The same, or on a standby the gaps that the active relay has told of.
+  const GapBook* shown_gaps() const;
+  /// How to find the relay that holds the slot; empty unless this one waits for it.
+  std::string active_relay() const { return source_ ? source_->active_relay() : std::string(); }
+  DsnProvider source_dsn() const;
   const PollingSource* polling() const { return polling_.get(); }
   /// Nothing where there is no slot, or nobody to ask about it.
   const std::optional<SlotHealth>& slot_health() const;
@@ -215,7 +221,7 @@ class Pipeline {
   Result<ChangeSource*> make_source(bool dry_run);
   void attach_polling(RelayPorts& ports);
   Result<> attach_receipts(RelayPorts& ports);
-  DsnProvider source_dsn() const;
+  void observe_letters(Now now);
   std::optional<Lsn> cleaned_until() const;
 
   EventLoop& loop_;
@@ -224,6 +230,8 @@ class Pipeline {
   PipelineConfig config_;
   std::FILE* const dry_run_out_;
   EventJournal* journal_ = nullptr;
+  std::string address_;
+  std::uint64_t observed_open_ = 0;  ///< The attempt for which a standby has opened the letters.
   std::unique_ptr<RelayLog> observer_;
   std::unique_ptr<PipelineMeter> meter_;
   std::unique_ptr<WalSource> source_;

@@ -2,7 +2,7 @@ pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decode outrider_route
                 outrider_checkpoint PkgConfig::LIBPQ)
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
-set(cold checkpoints/ preflight/ catalog/ tenants/ gaps/
+set(cold checkpoints/ preflight/ catalog/ tenants/ gaps/ peers/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
          "replication/(replication_error|replication_sql|slot_opener)")
 list(JOIN cold "|" cold)

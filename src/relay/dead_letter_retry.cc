@@ -52,13 +52,13 @@ DeadLetterRetry::DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& c
 }
 
 /// True: no run is left.
-bool DeadLetterRetry::end_automatic_run() {
-  if (job_ && !job_->automatic) {
-    return false;
+bool DeadLetterRetry::end_automatic_run() { return (!job_ || job_->automatic) && end_run(); }
+
+bool DeadLetterRetry::end_run() {
+  if (fetching_ || (job_ && (sent_ || in_doubt_))) {
+    return false;  // One is under way; ask again in a moment.
   }
-  if (fetching_ || (job_ && sent_)) {
-    return false;  // An automatic one is under way; ask again in a moment.
-  }
+  progress_.running = false;
   letters_.clear();
   record_.reset();
   waiting_.clear();
@@ -80,6 +80,14 @@ bool DeadLetterRetry::start(RetryRequest request) {
   progress_.running = true;
   job_ = Job{std::move(request), false, 0};
   return true;
+}
+
+void DeadLetterRetry::inherit(RetryProgress progress) {
+  progress_ = std::move(progress);
+  if (std::exchange(progress_.running, false)) {
+    progress_.error = transient("the retry has ended, because another relay took the slot",
+                                "nothing is lost: run the command again on the active relay");
+  }
 }
 
 void DeadLetterRetry::end_job(Now now) {
@@ -116,6 +124,9 @@ void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
       end_job(now);
     }
   }
+  if (is_cancelled() && !end_run()) {
+    return;
+  }
   if (!may_begin || held_) {
     return;
   }
@@ -146,7 +157,7 @@ void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
 void DeadLetterRetry::take_batch(std::vector<StoredLetter> letters) {
   for (StoredLetter& letter : letters) {
     job_->after = letter.number;
-    if (!letter.parked_key || job_->request.release_key) {
+    if (!letter.parked_key || job_->request.release_key || job_->request.ahead) {
       letters_.push_back(std::move(letter));
       continue;
     }
@@ -249,9 +260,20 @@ std::uint64_t DeadLetterRetry::layout_of(const Relation& relation) {
   return at->second;
 }
 
+// A relay that never reached the checkpoint may have discarded letters, so they are read again.
+void DeadLetterRetry::session_opened(const DeadLetterReader& place) {
+  in_doubt_ = false;
+  const std::size_t in_flight = record_ && sent_ ? 1 : 0;
+  if (!job_ || !place.names_rows() || letters_.size() <= in_flight) return;
+  job_->after = letters_[in_flight].number - 1;
+  if (in_flight == 0) record_.reset();
+  letters_.resize(in_flight);
+}
+
 void DeadLetterRetry::lost() {
   if (record_ && sent_) {
     sent_ = false;
+    in_doubt_ = true;
     ++attempt_;
   }
 }

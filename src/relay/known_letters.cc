@@ -36,6 +36,7 @@ void KnownLetters::drive(DeadLetterReader& place, Lsn flushed, Now now) {
     DeadLetterFilter ahead;
     ahead.rows_from = next_;
     ahead.rows_before = until_;
+    ahead.with_discarded = true;
     place.fetch(ahead, 0, kPage, now);
     fetching_ = true;
   }

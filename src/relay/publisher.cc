@@ -664,7 +664,7 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
   if (ports_.journal != nullptr) {
     const auto awaits = [this](std::uint64_t sequence) { return tracker_.awaits(sequence); };
     ports_.journal->rejoined(awaits, joined.settled > 0, now.wall);
-    if (joined.taken_over) ports_.journal->took_over(now.wall);
+    if (joined.first && recovery_.start().after_standby) ports_.journal->took_over(now.wall);
   }
   producer_.marked = joined.resumed.value_or(producer_.marked);
   counters_.acknowledged += joined.settled;
@@ -673,18 +673,14 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
   }
   const StreamStart& start = recovery_.start();
   const Lsn end = start.server_wal_end;
-  const bool reloads = joined.first || joined.taken_over;
   // After a start, a takeover or a reconnect that rereads rows as new, some rows may already have a
   // dead letter. Load the stored dead letters so that those rows can be skipped.
   if (ports_.letter_reader != nullptr && ports_.letter_reader->names_rows() &&
-      (reloads || ports_.source.traits().begins_anew)) {
+      (joined.first || ports_.source.traits().begins_anew)) {
     known_letters_.read(start.slot_confirmed_lsn, end.is_valid() ? end : Lsn::max());
   }
-  if (!reloads) {
+  if (!joined.first) {
     return;
-  }
-  if (tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
-    policy_.release_all();
   }
   for (const ParkedKey& parked : ports_.letter_writer->parked_keys()) {
     // A key parked at an LSN beyond the WAL's end comes from another WAL history, as after a
@@ -745,8 +741,8 @@ bool Publisher::has_letter(const OutgoingRow& row) const {
 /// overtake rows replayed after a sink restart, unless a blocked row may be waiting for the retry.
 bool Publisher::retry_may_begin() const {
   const bool rewound = tracker_.lost_records() > 0 && !holdup_.row_waits();
-  return recovery_.ready() && !rewound && recovery_.vouches_for_flushed() &&
-         known_letters_.passed(tracker_.flushed_lsn());
+  return recovery_.ready() && ports_.checkpoints.is_signed() && !rewound &&
+         recovery_.vouches_for_flushed() && known_letters_.passed(tracker_.flushed_lsn());
 }
 
 /// True if a dead-letter retry must wait for the open PostgreSQL transaction to end, as
@@ -764,7 +760,8 @@ bool Publisher::retry_unresolved() const {
 }
 
 bool Publisher::rows_wait_for_retry() const {
-  return retry_has_turn_ || (retry_.catching_up() && retry_may_begin() && !retry_awaits_commit());
+  return retry_has_turn_ || retry_unresolved() ||
+         (retry_.catching_up() && retry_may_begin() && !retry_awaits_commit());
 }
 
 bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "outrider/base/check.h"
+#include "outrider/ports/peers.h"
 
 namespace outrider {
 
@@ -25,7 +26,7 @@ void Recovery::reconnect(Now now) {
 }
 
 void Recovery::load_checkpoint(Now now) {
-  stale_ = false;
+  is_preloaded_ = has_asked_for_hold_ = false;
   fresh_ = true;
   gap_.cancel();
   ports_.checkpoints.open(ports_.source.identity(), now);
@@ -71,7 +72,7 @@ Result<> Recovery::create_slot(Now now) {
     return {};
   }
   // Reload the checkpoint for the next stream, since it now records the gap or a pending snapshot.
-  stale_ = stale_ || !before.snapshot.empty() || checkpoints.loaded();
+  is_preloaded_ = before.snapshot.empty() && !checkpoints.loaded();
   report(*verdict);
   slot_->allow_creation();
   // Let the source create the slot now, because no socket event or timer would wake it.
@@ -101,24 +102,21 @@ void Recovery::source_failed(const Error& error, Now now) {
 }
 
 void Recovery::link_lost() {
-  // A checkpoint that was loaded but never validated belongs to this attempt's server.
-  stale_ = stale_ || state_ == State::slot_missing || !joined_;
+  is_preloaded_ = false;
   state_ = State::none;
   receipts_.link_lost();
-  if (ports_.checkpoints.durable().is_valid()) joined_checkpoint_.reset();
   if (!gap_.pending()) {
     ports_.checkpoints.withdraw();
   }
 }
 
-/// True if the slot is ahead of our position, which suggests that another relay held it and wrote a
-/// newer checkpoint.
-bool Recovery::slot_moved(const StreamStart& start) const {
-  return ever_streamed_ && start.slot_confirmed_lsn > position();
-}
-
-bool Recovery::supersedes_in_flight(const StreamStart& start) const {
-  return start.after_standby || slot_moved(start) || ports_.source.traits().begins_anew;
+bool Recovery::is_superseded() const {
+  const CheckpointStore& checkpoints = ports_.checkpoints;
+  if (!ever_streamed_ || state_ == State::open || gap_.pending()) return false;
+  if (ports_.peers != nullptr && ports_.peers->another_relay_holds()) return true;
+  if (state_ != State::loading || !checkpoints.is_open()) return false;
+  if (tenure_ > 0 && checkpoints.superseded_tenure() >= tenure_) return true;
+  return !joined_ && start_.after_standby && !checkpoints.loaded();
 }
 
 void Recovery::stream_started(const StreamStart& start, Now now) {
@@ -128,15 +126,14 @@ void Recovery::stream_started(const StreamStart& start, Now now) {
   start_ = start;
   slot_at_start_ = start.slot_confirmed_lsn;
   joined_ = false;
-  const bool promoted = ever_streamed_ && identity.timeline != joined_identity_.timeline;
-  if (stale_ || promoted || supersedes_in_flight(start) || !ports_.checkpoints.is_open()) {
+  if (!std::exchange(is_preloaded_, false) || !start.created || !ports_.checkpoints.is_open()) {
     load_checkpoint(now);
   }
   state_ = State::loading;
   receipts_.stream_started(identity, now);
   if (ports_.letter_writer != nullptr) {
     ports_.letter_writer->open(identity, now);
-    if (ever_streamed_ && (start.after_standby || slot_moved(start))) {
+    if (!ever_streamed_) {
       ports_.letter_writer->read_again(now);
     }
   }
@@ -160,9 +157,17 @@ bool Recovery::poll_loaded(Now now) {
     fresh_ = false;
     state_ = State::loading;
   }
-  return state_ == State::loading && ports_.checkpoints.is_open() &&
+  return state_ == State::loading && ports_.checkpoints.is_open() && poll_holding() &&
          receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.slot_confirmed_lsn) &&
          (ports_.letter_writer == nullptr || ports_.letter_writer->ready());
+}
+
+/// A relay that lost the slot while it loaded the checkpoint would judge its outdated view of the
+/// slot by its successor's checkpoint, and sign with a higher number than the successor's.
+bool Recovery::poll_holding() {
+  if (joined_ || ports_.peers == nullptr) return true;
+  if (!std::exchange(has_asked_for_hold_, true)) ports_.peers->check_hold();
+  return ports_.peers->hold_is_checked();
 }
 
 Result<Lsn> Recovery::fork_of(std::uint32_t timeline) const {
@@ -270,28 +275,26 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   ChangeSource& source = ports_.source;
   OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());
   const bool first = !ever_streamed_;
-  const bool moved = slot_moved(start_);
-  if (first || moved) {
+  if (first || start_.slot_confirmed_lsn > position()) {
     OUTRIDER_TRY(validate_slot(stored));
   }
-  const bool handed_over = moved && moved_by_relay(stored);
   const StreamStart in_wal = start_;
   OUTRIDER_TRY(source.join(stored, start_, tracker_.flushed_lsn()));
-  const bool forgets = handed_over || source.traits().begins_anew;
+  const bool forgets = source.traits().begins_anew;
   receipts_.stream_joined(first || forgets ? in_wal.slot_confirmed_lsn : Lsn());
   if (source.traits().replays && (first || forgets)) {
     history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
   }
   const bool orphans_records = forgets && tracker_.in_flight(AckTracker::Place::sink) > 0;
   if (forgets) {
-    // Forget in-flight records: another relay has published them, or they will be read again.
+    // Forget in-flight records, which will be read again as new rows.
     tracker_.hand_over(start_.slot_confirmed_lsn);
     if (ports_.letter_writer != nullptr) {
       ports_.letter_writer->forget_stores();
     }
   }
   OUTRIDER_TRY(start_tracker(now));
-  Joined joined{first, start_.after_standby || moved, std::nullopt, 0, orphans_records};
+  Joined joined{first, std::nullopt, 0, orphans_records};
   if (fresh_ && stored && stored->exactly_once) {
     OUTRIDER_TRY(apply(*stored, joined));
   }
@@ -302,7 +305,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   joined_ = ever_streamed_ = true;
   joined_at_ = now.mono;
   joined_identity_ = source.identity();
-  joined_checkpoint_ = ports_.checkpoints.loaded();
+  if (first) tenure_ = ports_.checkpoints.tenure();
   // Pass the table snapshot's progress to the checkpoint store before any row is read: after a
   // restart, a checkpoint without that progress would mean that the snapshot is complete. The
   // checkpoint's LSN must not predate the slot.
@@ -313,23 +316,10 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   return joined;
 }
 
-/// A relay writes a checkpoint with its own id before it advances the slot. So if the checkpoint
-/// is still ours, some other client advanced the slot, which AckTracker reports as an error.
-/// Until our own is durable, the unchanged checkpoint from which we resumed counts as ours, unless
-/// the sink is transactional: only such a relay advances the slot up to another relay's checkpoint.
-bool Recovery::moved_by_relay(const std::optional<StoredPosition>& stored) const {
-  if (!stored) return start_.after_standby;
-  if (stored->writer == ports_.checkpoints.writer()) return false;
-  const bool unchanged = joined_checkpoint_ && joined_checkpoint_->writer == stored->writer &&
-                         joined_checkpoint_->flushed == ports_.checkpoints.loaded()->flushed &&
-                         joined_checkpoint_->written_at == stored->written_at;
-  return !unchanged || start_.after_standby || ports_.sink.transactional() != nullptr;
-}
-
 void Recovery::resume(Now now) {
   state_ = State::open;
   note_catalog(now);
-  // Each stream signs the checkpoint even if nothing moves, which moved_by_relay() relies on. A
+  // Each stream signs the checkpoint even if nothing moves, so that its number is stored. A
   // transactional sink needs no signature, since its slot may never be past the checkpoint. The
   // very first checkpoint waits for the stream, to include the first check of the catalog.
   if (ports_.sink.transactional() == nullptr && ports_.checkpoints.loaded()) {

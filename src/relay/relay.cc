@@ -6,6 +6,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/base/exit_code.h"
+#include "outrider/relay/recent_events.h"
 
 namespace outrider {
 namespace {
@@ -17,6 +18,7 @@ using Action = StopRule::Action;
 constexpr std::chrono::seconds kIdleProof{5};
 /// So long a report may wait for a turn that comes anyway.
 constexpr std::chrono::milliseconds kReportPatience{2};
+constexpr std::chrono::milliseconds kFitnessInterval{100};
 
 bool may_follow(Phase from, Phase to) {
   switch (from) {
@@ -64,7 +66,9 @@ const char* to_string(Phase phase) {
 }
 
 Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
-    : source_(ports.source),
+    : options_(options),
+      ports_(ports),
+      source_(ports.source),
       sink_(ports.sink),
       checkpoints_(ports.checkpoints),
       observer_(ports.observer),
@@ -74,15 +78,11 @@ Relay::Relay(const RelayOptions& options, const RelayPorts& ports)
       transactional_(ports.sink.transactional() != nullptr),
       window_(options.in_flight_records_max, options.in_flight_bytes_max),
       gate_(window_.records_max(), window_.bytes_max()),
-      recovery_(options.slot, ports, tracker_),
-      publisher_(options, ports, tracker_, recovery_, counters_, traffic_),
-      handler_(ports, tracker_, recovery_, publisher_, counters_, traffic_),
-      confirmer_(options),
+      tenure_(std::make_unique<Tenure>(options, ports, counters_, traffic_)),
       shutdown_(options.shutdown_timeout),
       freeze_(options.frozen_after),
       rule_(options),
       backoff_(options.reconnect_first, options.reconnect_max, options.random_seed),
-      sink_losses_max_(options.sink_losses_max),
       source_relapses_(options),
       sink_relapses_(options) {}
 
@@ -99,16 +99,17 @@ void Relay::turn(Now now) {
   serve_receipts(now);
   serve_reports(now);
   serve_place(now);
-  if (auto answered = publisher_.answer_refusals(now); !answered) {
+  if (auto answered = tenure_->publisher.answer_refusals(now); !answered) {
     stop_with(on_side(ErrorSide::dead_letters, std::move(answered).error()), now);
   }
-  recovery_.gap().drive(now);
+  tenure_->recovery.gap().drive(now);
   drive_source(now);
+  serve_peers(now);
   advance_session(now);
   note_what_works(now);
   serve_retry(now);
   pull_changes(now);
-  recovery_.save_receipts(SaveMode::lazy);
+  tenure_->recovery.save_receipts(SaveMode::lazy);
   advance_stop(now);
   send_status_if_due(now);
   update_reading();
@@ -124,7 +125,7 @@ void Relay::request_stop(Now now) {
 }
 
 bool Relay::start_retry(RetryRequest request) {
-  if (reader_ == nullptr || !publisher_.retry().start(std::move(request))) {
+  if (reader_ == nullptr || !tenure_->publisher.retry().start(std::move(request))) {
     return false;
   }
   sink_.forget_faults();
@@ -134,20 +135,20 @@ bool Relay::start_retry(RetryRequest request) {
 std::uint64_t Relay::pending_records() const {
   const bool row_waits = pending_.held && pending_.is_row();
   // While lost rows come again the one that waits is one of them.
-  const std::uint64_t waiting = row_waits && tracker_.lost_records() == 0 ? 1 : 0;
-  return tracker_.in_flight_records() + tracker_.lost_records() + waiting;
+  const std::uint64_t waiting = row_waits && tenure_->tracker.lost_records() == 0 ? 1 : 0;
+  return tenure_->tracker.in_flight_records() + tenure_->tracker.lost_records() + waiting;
 }
 
 Trouble Relay::trouble() const {
-  if (paused_by_operator_) {
+  if (paused_by_operator()) {
     return transient("paused by an operator (run outrider resume to continue)");
   }
   if (const Trouble letters = place_ != nullptr ? place_->trouble() : Trouble();
-      letters && recovery_.link_up()) {
+      letters && tenure_->recovery.link_up()) {
     return on_side(ErrorSide::dead_letters, *letters);
   }
   // The rows of a standby are relayed by the process that holds the slot.
-  return source_.state() == SourceState::waiting ? Trouble() : publisher_.trouble();
+  return source_.state() == SourceState::waiting ? Trouble() : tenure_->publisher.trouble();
 }
 
 void Relay::enter(Phase phase) {
@@ -191,15 +192,15 @@ void Relay::serve_reports(Now now) {
   SinkReport report;
   for (std::uint32_t served = 0; served < kTurnReportsMax && sink_.next_report(report); ++served) {
     if (const auto* delivered = std::get_if<Delivered>(&report)) {
-      publisher_.delivered(*delivered, now);
+      tenure_->publisher.delivered(*delivered, now);
       continue;
     }
     if (const auto* accepted = std::get_if<Accepted>(&report)) {
-      publisher_.accepted(*accepted);
+      tenure_->publisher.accepted(*accepted);
       continue;
     }
     if (auto* turned_down = std::get_if<TurnedDown>(&report)) {
-      publisher_.turned_down(std::move(*turned_down));
+      tenure_->publisher.turned_down(std::move(*turned_down));
       continue;
     }
     settle(now);  // What is acknowledged counts, whatever becomes of the rest.
@@ -219,7 +220,7 @@ void Relay::serve_reports(Now now) {
 void Relay::take_refused(Refused refused, Now now) {
   if (refused.error.kind == ErrorKind::transient || refused.error.kind == ErrorKind::fatal) {
     lose_sink(std::move(refused.error), now);
-  } else if (auto taken = publisher_.refused(std::move(refused), now); !taken) {
+  } else if (auto taken = tenure_->publisher.refused(std::move(refused), now); !taken) {
     stop_with(on_side(ErrorSide::sink, std::move(taken).error()), now);
   }
 }
@@ -228,24 +229,26 @@ void Relay::serve_place(Now now) {
   if (place_ == nullptr || phase_ == Phase::stopped) {
     return;
   }
-  place_->set_storing(recovery_.ready() || stopping());
+  // After an error the slot may be gone, and a letter in memory its event's only copy.
+  const bool rescues = shutdown_.error() && shutdown_.drains();
+  place_->set_storing((tenure_->recovery.ready() && checkpoints_.is_signed()) || rescues);
   // After an error the store backs off by itself.
   if (auto driven = place_->drive(now);
       !driven && rule_.decide(driven.error(), Side::dead_letters) != Action::retry) {
     stop_with(on_side(ErrorSide::dead_letters, std::move(driven).error()), now);
-    if (tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
+    if (tenure_->tracker.in_flight(AckTracker::Place::dead_letters) > 0) {
       shutdown_.skip_drain();
     }
   }
-  publisher_.poll_store(now);
+  tenure_->publisher.poll_store(now);
   settle(now);
 }
 
 void Relay::serve_retry(Now now) {
-  if (publisher_.serve_retry(stopping(), pending_.held, now)) {
+  if (tenure_->publisher.serve_retry(stopping(), pending_.held, now)) {
     // Rows of the open transaction that became letters have no mark yet; this may be one's.
-    handler_.mark_rows(now);
-    publisher_.mark_retry(now);
+    tenure_->handler.mark_rows(now);
+    tenure_->publisher.mark_retry(now);
   }
 }
 
@@ -259,18 +262,20 @@ void Relay::serve_receipts(Now now) {
 void Relay::settle(Now now) {
   MonoTime since{};
   std::uint64_t transactions = 0;
-  while (auto finished = tracker_.pop_finished()) {
+  while (auto finished = tenure_->tracker.pop_finished()) {
     since = transactions++ == 0 ? finished->since : since;
     observer_.on_transaction_acked(finished->commit_time, finished->records, now);
-    publisher_.forget_flushed();
-    recovery_.receipts().count_flushed(finished->records);
+    tenure_->publisher.forget_flushed();
+    yield_.delivered();
+    tenure_->recovery.receipts().count_flushed(finished->records);
   }
   if (since != MonoTime{}) {
     observer_.on_group_acked(since, transactions, now);
   }
-  recovery_.forget_flushed();
-  if (tracker_.flushed_lsn() > confirmer_.confirmed() && recovery_.ready()) {
-    recovery_.save(SaveMode::lazy, now);
+  tenure_->recovery.forget_flushed();
+  if (tenure_->tracker.flushed_lsn() > tenure_->confirmer.confirmed() &&
+      tenure_->recovery.ready()) {
+    tenure_->recovery.save(SaveMode::lazy, now);
   }
 }
 
@@ -287,18 +292,18 @@ void Relay::drive_source(Now now) {
     if (phase_ == Phase::backing_off) {
       enter(Phase::starting);
     }
-    recovery_.reconnect(now);
+    tenure_->recovery.reconnect(now);
   }
   if (source_.state() == SourceState::closed) {
     return;
   }
   Result<> driven = source_.drive(now);
   if (!driven) {
-    recovery_.source_failed(driven.error(), now);
+    tenure_->recovery.source_failed(driven.error(), now);
   } else if (source_.state() == SourceState::asking) {
-    driven = recovery_.create_slot(now);
+    driven = tenure_->recovery.create_slot(now);
   } else {
-    recovery_.note_catalog(now);
+    tenure_->recovery.note_catalog(now);
   }
   if (!driven) {
     lose_source(std::move(driven).error(), now);
@@ -306,49 +311,48 @@ void Relay::drive_source(Now now) {
 }
 
 void Relay::handle_start(const StreamStart& start, Now now) {
-  confirmer_.stream_started(start, source_.traits().replays, now.mono);
-  if (recovery_.supersedes_in_flight(start) &&
-      (tracker_.in_flight(AckTracker::Place::sink) > 0 || publisher_.retry().has_letter())) {
-    // Another relay may have relayed what is under way here, and sent the letters that were read.
-    publisher_.restart_sink(now);
-    if (publisher_.retry().has_letter()) {
-      publisher_.retry().give_up(
-          {ErrorKind::transient, "another relay may have held the slot meanwhile",
-           "run the command again", ""},
-          now);
-    }
+  tenure_->confirmer.stream_started(start, source_.traits().replays, now.mono);
+  // Each stream loads the checkpoint, for which a transactional sink needs a new producer.
+  const bool has_session =
+      transactional_ && tenure_->recovery.ever_streamed() && checkpoints_.is_open();
+  if (has_session || (source_.traits().begins_anew && !tenure_->publisher.isolator().quiet())) {
+    tenure_->publisher.restart_sink(now);
   }
-  recovery_.stream_started(start, now);
+  tenure_->recovery.stream_started(start, now);
   advance_session(now);
 }
 
 void Relay::advance_session(Now now) {
-  if (!recovery_.poll_loaded(now)) {
+  if (tenure_->recovery.is_superseded() && phase_ != Phase::stopped) {
+    return end_tenure(now);
+  }
+  if (!tenure_->recovery.poll_loaded(now)) {
     return;
   }
-  if (!recovery_.joined()) {  // Else only the producer is new, and the old one had nothing.
-    auto joined = recovery_.join(now);
+  if (!tenure_->recovery.joined()) {  // Else only the producer is new, and the old one had nothing.
+    auto joined = tenure_->recovery.join(now);
     if (!joined) {
       lose_source(std::move(joined).error(), now);
       return;
     }
-    publisher_.stream_joined(*joined, now);
-    confirmer_.stream_joined(recovery_.start(), joined->first);
+    tenure_->publisher.stream_joined(*joined, now);
+    tenure_->confirmer.stream_joined(tenure_->recovery.start(), joined->first);
     backoff_.reset();
     if (joined->orphans_records) {
       // Only the checkpoint showed that a snapshot begins anew, too late for handle_start().
-      publisher_.restart_sink(now);
+      tenure_->publisher.restart_sink(now);
       rewind(now.mono);
       return;
     }
     settle(now);
   }
   if (const auto stored = checkpoints_.loaded();
-      stored && publisher_.retry().awaits_sending(stored->point)) {
+      stored && tenure_->publisher.retry().awaits_sending(stored->point)) {
     // The producer was lost, and its commit had got through.
-    publisher_.retry().delivered(*reader_, now);
+    tenure_->publisher.retry().delivered(*reader_, now);
   }
-  recovery_.resume(now);
+  if (reader_ != nullptr) tenure_->publisher.retry().session_opened(*reader_);
+  tenure_->recovery.resume(now);
   if (phase_ == Phase::starting) {
     enter(Phase::streaming);
   }
@@ -360,16 +364,17 @@ bool Relay::may_pull() const {
   }
   switch (phase_) {
     case Phase::starting:
-      return !recovery_.link_up();  // Up to StreamStart; then the session is opened first.
+      return !tenure_->recovery.link_up();  // Up to StreamStart; then the session is opened first.
     case Phase::streaming:
     case Phase::paused:
-      return recovery_.ready() && has_room() && !paused_by_operator_ &&
-             !publisher_.rows_wait_for_retry();
+      return tenure_->recovery.ready() && has_room() && !paused_by_operator() &&
+             !tenure_->publisher.rows_wait_for_retry();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
       return shutdown_.drains() && has_room() &&
-             (!recovery_.link_up() ||
-              (recovery_.ready() && (tracker_.unfinished() || recovery_.unverified())));
+             (!tenure_->recovery.link_up() ||
+              (tenure_->recovery.ready() &&
+               (tenure_->tracker.unfinished() || tenure_->recovery.unverified())));
     case Phase::finishing:
       return true;
     case Phase::backing_off:
@@ -381,7 +386,7 @@ bool Relay::may_pull() const {
 
 void Relay::pull_changes(Now now) {
   update_window(now);
-  if (pending_.held && may_pull() && now.mono >= publisher_.held_until()) {
+  if (pending_.held && may_pull() && now.mono >= tenure_->publisher.held_until()) {
     handle_pending(now);
   }
   update_gate();
@@ -395,12 +400,12 @@ void Relay::pull_changes(Now now) {
   }
   if (!pending_.held) {
     source_.release_change();
-    handler_.release_row();
+    tenure_->handler.release_row();
   }
   if (!pending_.held && !stopping()) {
-    publisher_.review_holdup();
+    tenure_->publisher.review_holdup();
   }
-  const bool blocked = pending_.held || !has_room() || paused_by_operator_;
+  const bool blocked = pending_.held || !has_room() || paused_by_operator();
   if (phase_ == Phase::streaming && blocked) {
     enter(Phase::paused);
   } else if (phase_ == Phase::paused && !blocked) {
@@ -414,7 +419,7 @@ bool Relay::pull_one(Now now) {
   }
   auto pulled = source_.next(pending_.change, now);
   if (!pulled) {
-    if (pulled.error().kind == ErrorKind::poison && tracker_.in_transaction()) {
+    if (pulled.error().kind == ErrorKind::poison && tenure_->tracker.in_transaction()) {
       pending_.undecodable = {std::move(pulled).error(), std::string(source_.refused_bytes())};
       handle_pending(now);
       return true;
@@ -447,7 +452,7 @@ void Relay::handle_pending(Now now) {
       return end->rewinds ? reconnect_as_planned(now) : handle_end(now);
     }
   }
-  auto handled = handler_.handle(pending_, now);
+  auto handled = tenure_->handler.handle(pending_, now);
   if (!handled && handled.error().of_stream) {
     lose_source(std::move(handled).error(), now);
   } else if (!handled && handled.error().kind == ErrorKind::transient) {
@@ -462,8 +467,8 @@ void Relay::handle_pending(Now now) {
 }
 
 void Relay::handle_keepalive(const Keepalive& keepalive, Now now) {
-  if (!tracker_.in_transaction()) {
-    if (auto checked = recovery_.check_passed(keepalive.wal_end, now); !checked) {
+  if (!tenure_->tracker.in_transaction()) {
+    if (auto checked = tenure_->recovery.check_passed(keepalive.wal_end, now); !checked) {
       lose_source(std::move(checked).error(), now);
       return;
     }
@@ -471,9 +476,9 @@ void Relay::handle_keepalive(const Keepalive& keepalive, Now now) {
   if (keepalive.replaces_transaction) {
     ++counters_.empty_transactions;
   }
-  tracker_.server_sent_all_before(keepalive.wal_end);
+  tenure_->tracker.server_sent_all_before(keepalive.wal_end);
   if (keepalive.reply_requested) {
-    confirmer_.request_reply();
+    tenure_->confirmer.request_reply();
   }
 }
 
@@ -482,8 +487,8 @@ void Relay::handle_end(Now now) {
     lose_source(Error{ErrorKind::transient, "the server ended the stream", "", ""}, now);
     return;
   }
-  shutdown_.set_confirmed_all(shutdown_.drains() && tracker_.in_flight_records() == 0 &&
-                              !tracker_.unfinished());
+  shutdown_.set_confirmed_all(shutdown_.drains() && tenure_->tracker.in_flight_records() == 0 &&
+                              !tenure_->tracker.unfinished());
   source_.close();
   enter(Phase::stopped);
 }
@@ -492,15 +497,17 @@ void Relay::handle_end(Now now) {
 /// kSpan times the limit bounds it. While lost rows come again the span is theirs already. What a
 /// Kafka transaction has accepted is committed before long.
 void Relay::update_gate() {
-  const std::uint64_t letters = tracker_.in_flight(AckTracker::Place::dead_letters);
-  std::uint64_t records = std::max(tracker_.in_flight_records(), tracker_.span() / kSpan);
+  const std::uint64_t letters = tenure_->tracker.in_flight(AckTracker::Place::dead_letters);
+  std::uint64_t records =
+      std::max(tenure_->tracker.in_flight_records(), tenure_->tracker.span() / kSpan);
   if (transactional_) {
     // No position passes a letter that is not durable, so nothing is committed meanwhile.
-    records = letters > 0 ? tracker_.in_flight_records() : publisher_.isolator().unaccepted();
-  } else if (tracker_.lost_records() > 0) {
-    records = tracker_.in_flight_records();
+    records = letters > 0 ? tenure_->tracker.in_flight_records()
+                          : tenure_->publisher.isolator().unaccepted();
+  } else if (tenure_->tracker.lost_records() > 0) {
+    records = tenure_->tracker.in_flight_records();
   }
-  gate_.update(records, tracker_.in_flight_bytes());
+  gate_.update(records, tenure_->tracker.in_flight_bytes());
 }
 
 void Relay::update_window(Now now) {
@@ -509,11 +516,11 @@ void Relay::update_window(Now now) {
   const SinkPath path = sink_.path();
   // A Kafka transaction's records go all at once, and a gate that closes costs it a second round.
   if ((!was_open && gate_.open()) ||
-      (transactional_ && window_.was_nearly_full(tracker_.in_flight_bytes()))) {
+      (transactional_ && window_.was_nearly_full(tenure_->tracker.in_flight_bytes()))) {
     window_.reopened(counters_.bytes + counters_.events * kRecordOverheadBytes, path, now.mono);
   }
   window_.fit(path);
-  window_.observe(tracker_.in_flight_bytes(), now.mono);
+  window_.observe(tenure_->tracker.in_flight_bytes(), now.mono);
   gate_.set_limits(window_.records_max(), window_.bytes_max());
   update_gate();
 }
@@ -541,7 +548,7 @@ void Relay::advance_stop(Now now) {
 /// A relay that ended now would take its knowledge of the gap with it. So it outlasts the shutdown
 /// timeout, unless it was asked to stop.
 bool Relay::awaits_gap_record(Now now) {
-  if (!recovery_.gap().pending()) {
+  if (!tenure_->recovery.gap().pending()) {
     return false;
   }
   const bool late = shutdown_.timed_out(now.mono);
@@ -553,9 +560,9 @@ bool Relay::awaits_gap_record(Now now) {
 
 /// Waiting does not mend a sink or store that has failed for good.
 void Relay::give_up_gap_record() {
-  if (stopping() && recovery_.gap().pending()) {
+  if (stopping() && tenure_->recovery.gap().pending()) {
     warn_of_unrecorded_gap("the checkpoint cannot be written");
-    recovery_.gap().cancel();
+    tenure_->recovery.gap().cancel();
   }
 }
 
@@ -570,8 +577,8 @@ void Relay::warn_of_unrecorded_gap(const std::string& why) {
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
 /// all. What was whole before it is committed in time, or comes again.
 bool Relay::abandon_part(Now now) {
-  const bool part = shutdown_.error() && transactional_ && tracker_.unfinished() &&
-                    tracker_.in_flight_records() > 0;
+  const bool part = shutdown_.error() && transactional_ && tenure_->tracker.unfinished() &&
+                    tenure_->tracker.in_flight_records() > 0;
   if (!part || !shutdown_.commits_timed_out(now.mono)) {
     return false;
   }
@@ -583,22 +590,24 @@ bool Relay::abandon_part(Now now) {
 
 /// Once the slot is lost, no replay can make up for a receipt, and its row would seem missing.
 bool Relay::awaits_receipts(Now now) {
-  recovery_.save_receipts(SaveMode::exact);
-  return recovery_.receipts().has_unwritten() && !shutdown_.receipts_timed_out(now.mono);
+  tenure_->recovery.save_receipts(SaveMode::exact);
+  return tenure_->recovery.receipts().has_unwritten() && !shutdown_.receipts_timed_out(now.mono);
 }
 
 void Relay::finish_or_stop(Now now) {
   if (awaits_receipts(now) || abandon_part(now)) {
     return;
   }
-  const bool unread = tracker_.unfinished() && !shutdown_.error() && shutdown_.drains();
-  const bool drained = !unread && (!shutdown_.drains() || tracker_.in_flight_records() == 0);
-  if (!recovery_.link_up()) {
+  const bool unread = tenure_->tracker.unfinished() && !shutdown_.error() && shutdown_.drains();
+  const bool drained =
+      !unread && (!shutdown_.drains() || tenure_->tracker.in_flight_records() == 0);
+  if (!tenure_->recovery.link_up()) {
     // Worth waiting for only if there is progress the server was never told of. Whether it kept
     // what it was told last is unknown without a link: not "confirmed".
-    const bool told = tracker_.flushed_lsn() <= confirmer_.confirmed() || !confirmer_.confirms();
-    const bool nothing_in_flight = tracker_.in_flight_records() == 0;
-    const bool nothing_open = nothing_in_flight && !tracker_.unfinished();
+    const bool told = tenure_->tracker.flushed_lsn() <= tenure_->confirmer.confirmed() ||
+                      !tenure_->confirmer.confirms();
+    const bool nothing_in_flight = tenure_->tracker.in_flight_records() == 0;
+    const bool nothing_open = nothing_in_flight && !tenure_->tracker.unfinished();
     if (source_.state() == SourceState::waiting) {
       // Another relay holds the slot and relays whatever is not confirmed.
       shutdown_.set_confirmed_all(nothing_in_flight);
@@ -606,9 +615,10 @@ void Relay::finish_or_stop(Now now) {
       enter(Phase::stopped);
       return;
     }
-    if (!shutdown_.drains() || !recovery_.ever_streamed() ||
+    if (!shutdown_.drains() || !tenure_->recovery.ever_streamed() ||
         (shutdown_.error() && nothing_in_flight) || (told && nothing_open)) {
-      shutdown_.set_confirmed_all(!recovery_.ever_streamed() || !confirmer_.confirms());
+      shutdown_.set_confirmed_all(!tenure_->recovery.ever_streamed() ||
+                                  !tenure_->confirmer.confirms());
       source_.close();
       enter(Phase::stopped);
     }
@@ -617,14 +627,14 @@ void Relay::finish_or_stop(Now now) {
   // A letter that is sent and stays in the table would be sent again.
   const bool letter_open = shutdown_.drains() && !shutdown_.error() && reader_ != nullptr &&
                            !reader_->trouble() &&
-                           (!publisher_.isolator().quiet() || reader_->unresolved() > 0);
+                           (!tenure_->publisher.isolator().quiet() || reader_->unresolved() > 0);
   if (!drained || letter_open) {
     return;
   }
   if (!position_settled(now)) {
     return;
   }
-  if (confirmer_.confirms() && !send_status(now)) {
+  if (tenure_->confirmer.confirms() && !send_status(now)) {
     return;
   }
   // A row that still waits for the sink belongs to a transaction of which nothing was sent: it
@@ -637,17 +647,17 @@ void Relay::finish_or_stop(Now now) {
 /// Before the last status: exactly this position is written down, so that after a clean stop a slot
 /// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
 bool Relay::position_settled(Now now) {
-  const Lsn flushed = recovery_.position();
-  if (!confirmer_.confirms() || !shutdown_.drains()) {
+  const Lsn flushed = tenure_->recovery.position();
+  if (!tenure_->confirmer.confirms() || !shutdown_.drains()) {
     return true;
   }
-  const bool open = recovery_.ready();
-  if (open && recovery_.unverified()) {
+  const bool open = tenure_->recovery.ready();
+  if (open && tenure_->recovery.unverified()) {
     // Exactly once the next start repeats nothing, however far the check has come.
     const bool late = shutdown_.checkpoint_timed_out(now.mono);
     return shutdown_.error() || (transactional_ && late);
   }
-  if (open && recovery_.receipts().durable() < flushed) {
+  if (open && tenure_->recovery.receipts().durable() < flushed) {
     return false;
   }
   if (open && checkpoints_.settled_at(flushed)) {
@@ -656,30 +666,31 @@ bool Relay::position_settled(Now now) {
   const bool late = shutdown_.checkpoint_timed_out(now.mono);
   if (open) {
     // An empty snapshot ends where the slot stands: no position has moved to tell of that.
-    recovery_.save(SaveMode::exact, now);
+    tenure_->recovery.save(SaveMode::exact, now);
   }
   const bool may_come = open && sink_.healthy() && !late;
-  return confirmable() >= tracker_.flushed_lsn() && !may_come;
+  return confirmable() >= tenure_->tracker.flushed_lsn() && !may_come;
 }
 
 void Relay::send_status_if_due(Now now) {
   const bool open = phase_ == Phase::streaming || phase_ == Phase::paused ||
                     phase_ == Phase::draining || phase_ == Phase::starting;
-  if (open && source_.state() == SourceState::streaming && recovery_.link_up() &&
-      confirmer_.due(confirmable(), now.mono)) {
+  if (open && source_.state() == SourceState::streaming && tenure_->recovery.link_up() &&
+      tenure_->confirmer.due(confirmable(), now.mono)) {
     send_status(now);
   }
 }
 
 /// False: the link is lost.
 bool Relay::send_status(Now now) {
-  const StandbyStatus status = confirmer_.to_send(recovery_.status(confirmer_.confirmed()));
+  const StandbyStatus status =
+      tenure_->confirmer.to_send(tenure_->recovery.status(tenure_->confirmer.confirmed()));
   if (auto sent = source_.send_status(status, now); !sent) {
     lose_source(std::move(sent).error(), now);
     return false;
   }
   ++counters_.statuses;
-  confirmer_.sent(status, now.mono);
+  tenure_->confirmer.sent(status, now.mono);
   return true;
 }
 
@@ -710,7 +721,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     return now.mono;
   }
   std::optional<MonoTime> due = sink_.deadline();
-  if (!recovery_.gap().pending() || !shutdown_.timed_out(now.mono)) {
+  if (!tenure_->recovery.gap().pending() || !shutdown_.timed_out(now.mono)) {
     due = earliest(due, shutdown_.deadline());
   }
   if (receipt_store_ != nullptr) {
@@ -718,10 +729,10 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   }
   if (place_ != nullptr) {
     due = earliest(due, place_->deadline());
-    due = earliest(due, stopping() ? std::nullopt : publisher_.retry_deadline(now));
+    due = earliest(due, stopping() ? std::nullopt : tenure_->publisher.retry_deadline(now));
   }
-  if (pending_.held && publisher_.held_until() > now.mono) {
-    due = earliest(due, publisher_.held_until());
+  if (pending_.held && tenure_->publisher.held_until() > now.mono) {
+    due = earliest(due, tenure_->publisher.held_until());
   }
   if (source_.state() == SourceState::closed) {
     if (wants_source()) {
@@ -730,8 +741,8 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   } else {
     due = earliest(due, source_.deadline());
   }
-  if (source_.state() == SourceState::streaming && recovery_.link_up()) {
-    due = earliest(due, confirmer_.deadline(confirmable()));
+  if (source_.state() == SourceState::streaming && tenure_->recovery.link_up()) {
+    due = earliest(due, tenure_->confirmer.deadline(confirmable()));
   }
   return due;
 }
@@ -742,35 +753,74 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
 /// nothing of the old time goes out, and the slot is looked at again.
 void Relay::notice_freeze(Now now) {
   const auto late = freeze_.frozen_for(now.mono);
-  if (!late || !recovery_.link_up() || stopping()) {
+  if (!late || !tenure_->recovery.link_up() || stopping()) {
     return;
   }
   Error error{ErrorKind::transient,
               "this process was frozen for " + std::to_string(late->count()) + " s",
               "find out what stopped it; another relay may have taken over meanwhile", ""};
-  if (tracker_.in_flight(AckTracker::Place::sink) > 0 || !publisher_.isolator().quiet()) {
+  if (tenure_->tracker.in_flight(AckTracker::Place::sink) > 0 ||
+      !tenure_->publisher.isolator().quiet()) {
     replace_producer(now);
   }
-  recovery_.distrust_checkpoint();
   lose_source(on_side(ErrorSide::relay, caused_by(ErrorCause::frozen, std::move(error))), now);
+}
+
+void Relay::end_tenure(Now now) {
+  if (transactional_ || tenure_->tracker.in_flight_records() > 0 ||
+      !tenure_->publisher.isolator().quiet()) {
+    tenure_->publisher.restart_sink(now);
+  }
+  if (tenure_->publisher.trouble()) observer_.on_rows_held({});
+  // The rows that were acknowledged get their receipts, whoever holds the slot.
+  tenure_->recovery.receipts().stream_joined(Lsn());
+  // A stream that has begun at this relay's own position may lack rows that the slot still has.
+  if (source_.state() != SourceState::waiting) rewind(now.mono);
+  if (SlotRecovery* const slot = source_.recovery()) slot->end_tenure();
+  if (place_ != nullptr) place_->end_tenure(now);
+  if (ports_.journal != nullptr) ports_.journal->took_over(now.wall);
+  const RetryProgress retry = retry_progress();
+  tenure_ = std::make_unique<Tenure>(options_, ports_, counters_, traffic_);
+  tenure_->publisher.retry().inherit(retry);
+  ++counters_.tenures_ended;
+}
+
+void Relay::serve_peers(Now now) {
+  Peers* const peers = ports_.peers;
+  if (peers == nullptr) return;
+  paused_for_all_ = peers->is_paused();
+  if (stopping() || now.mono < next_fitness_check_) return;
+  next_fitness_check_ = now.mono + kFitnessInterval;
+  const Trouble trouble = sink_.trouble();
+  const Fitness fitness = paused_by_operator() ? Fitness::unsure : yield_.judge(trouble, now.mono);
+  peers->set_fitness(fitness);
+  const bool standby_is_fitter =
+      fitness == Fitness::cut_off && tenure_->recovery.link_up() && peers->standby_is_able();
+  if (!yield_.yields(standby_is_fitter, now.mono)) return;
+  ++counters_.sink_restarts;
+  tenure_->publisher.restart_sink(now);
+  rewind(now.mono + options_.yield_time);
+  observer_.on_sink_restart(
+      on_side(ErrorSide::sink, prefixed("the slot is left to a standby relay: ", *trouble)),
+      tenure_->recovery.position());
 }
 
 void Relay::lose_source(Error error, Now now) {
   error = on_side(ErrorSide::database, std::move(error));
   pending_.held = false;
   // Hold the slot until its gap is recorded, or a standby would take it and see no gap.
-  if (!recovery_.link_up() || !recovery_.gap().pending()) {
+  if (!tenure_->recovery.link_up() || !tenure_->recovery.gap().pending()) {
     source_.close();
   }
-  recovery_.link_lost();
-  tracker_.link_lost();
+  tenure_->recovery.link_lost();
+  tenure_->tracker.link_lost();
   if (const Action action = rule_.decide(error, Side::source); action != Action::retry) {
     error.restarts = action == Action::restart;
     // When the slot is gone, what is in flight may be the only copy left: wait for its acks. After
     // a configuration error the server still has it all.
     const bool may_be_only_copy = error.kind == ErrorKind::fatal && phase_ != Phase::finishing;
     stop_with(std::move(error), now);
-    enter(may_be_only_copy || recovery_.gap().pending() ? Phase::draining : Phase::stopped);
+    enter(may_be_only_copy || tenure_->recovery.gap().pending() ? Phase::draining : Phase::stopped);
     return;
   }
   ++counters_.source_losses;
@@ -794,17 +844,17 @@ void Relay::lose_sink(Error error, Now now) {
   if (phase_ == Phase::stopped) {
     return;
   }
-  if (stopping() && recovery_.gap().pending() && error.kind == ErrorKind::transient) {
+  if (stopping() && tenure_->recovery.gap().pending() && error.kind == ErrorKind::transient) {
     shutdown_.skip_drain();
-    publisher_.restart_sink(now);
-    recovery_.gap().reload(now);
+    tenure_->publisher.restart_sink(now);
+    tenure_->recovery.gap().reload(now);
     return;
   }
   give_up_gap_record();
-  if (publisher_.isolator().isolating()) {
-    if (!publisher_.isolator().one_alone()) {
+  if (tenure_->publisher.isolator().isolating()) {
+    if (!tenure_->publisher.isolator().one_alone()) {
       ++counters_.isolations;
-      observer_.on_isolation(error, publisher_.suspects());
+      observer_.on_isolation(error, tenure_->publisher.suspects());
     }
     replace_producer(now);
     return;
@@ -813,7 +863,7 @@ void Relay::lose_sink(Error error, Now now) {
     shutdown_.skip_drain();  // Nothing more will come.
     return;
   }
-  if (error.code == kFencedCode && !(recovery_.link_up() && recovery_.joined())) {
+  if (error.code == kFencedCode && !(tenure_->recovery.link_up() && tenure_->recovery.joined())) {
     // Whoever takes the slot fences its former holder, which is no fault of either.
     error.kind = ErrorKind::transient;
     error.hint = "nothing to do: this relay publishes again only once it holds the slot";
@@ -823,14 +873,15 @@ void Relay::lose_sink(Error error, Now now) {
     stop_with(std::move(error), now);
     return;
   }
-  if (error.kind != ErrorKind::transient || sink_relapses_.recent(now.mono) >= sink_losses_max_) {
+  if (error.kind != ErrorKind::transient ||
+      sink_relapses_.recent(now.mono) >= options_.sink_losses_max) {
     back_off_from_sink(std::move(error), now);
     return;
   }
   ++counters_.sink_restarts;
   sink_relapses_.add(now.mono);
   replace_producer(now);
-  observer_.on_sink_restart(error, recovery_.position());
+  observer_.on_sink_restart(error, tenure_->recovery.position());
 }
 
 /// A new producer would fail alike just now. The slot is released meanwhile, so that a standby that
@@ -843,17 +894,17 @@ void Relay::back_off_from_sink(Error error, Now now) {
   }
   ++counters_.sink_restarts;
   sink_relapses_.add(now.mono);
-  publisher_.restart_sink(now);
+  tenure_->publisher.restart_sink(now);
   rewind(now.mono + sink_relapses_.next_delay());
-  observer_.on_sink_restart(error, recovery_.position());
+  observer_.on_sink_restart(error, tenure_->recovery.position());
   sink_error_ = std::move(error);
 }
 
 /// A new producer in mid-stream; the stream comes again only if it has to.
 void Relay::replace_producer(Now now) {
-  publisher_.restart_sink(now);
-  if (tracker_.lost_records() == 0) {
-    recovery_.sink_restarted(now);
+  tenure_->publisher.restart_sink(now);
+  if (tenure_->tracker.lost_records() == 0) {
+    tenure_->recovery.sink_restarted(now);
   } else {
     rewind(phase_ == Phase::backing_off ? retry_at_ : now.mono);
   }
@@ -862,8 +913,8 @@ void Relay::replace_producer(Now now) {
 /// Closes the stream, which comes again from the flushed position at that time.
 void Relay::rewind(MonoTime at) {
   pending_.held = false;
-  recovery_.link_lost();
-  tracker_.link_lost();
+  tenure_->recovery.link_lost();
+  tenure_->tracker.link_lost();
   source_.close();
   retry_at_ = at;
   if (phase_ == Phase::finishing) {
@@ -877,7 +928,7 @@ void Relay::rewind(MonoTime at) {
 /// new producer writes nothing until this relay has the slot again and has read the checkpoint.
 void Relay::reconnect_as_planned(Now now) {
   if (transactional_ && phase_ != Phase::finishing) {
-    publisher_.restart_sink(now);
+    tenure_->publisher.restart_sink(now);
   }
   rewind(now.mono);
 }
@@ -888,7 +939,7 @@ void Relay::note_what_works(Now now) {
   }
   const SourceState source = source_.state();
   const bool standby = source == SourceState::waiting;
-  const bool publishes = recovery_.ready();
+  const bool publishes = tenure_->recovery.ready();
   const bool checkpointed = publishes && checkpoints_.durable().is_valid();
   if (standby || source == SourceState::streaming) {
     rule_.prove(Side::source);
@@ -896,7 +947,7 @@ void Relay::note_what_works(Now now) {
   if (standby || publishes) {
     rule_.prove(Side::dead_letters);
   }
-  const bool idle = publishes && now.mono - recovery_.joined_at() >= kIdleProof;
+  const bool idle = publishes && now.mono - tenure_->recovery.joined_at() >= kIdleProof;
   if ((standby || checkpointed || idle) && sink_.healthy()) {
     rule_.prove(Side::sink);
     sink_error_.reset();

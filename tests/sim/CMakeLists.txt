@@ -7,6 +7,14 @@ target_link_libraries(sim_objects PUBLIC outrider_relay outrider_postgres outrid
 outrider_unity(sim_objects)
 outrider_file_local(sim_objects link_error)
 
+# The search of the position topic is compiled file by file, so that a mutant can replace it.
+add_library(sim_pair STATIC pair/pair_world.cc
+            ${CMAKE_SOURCE_DIR}/src/sinks/kafka/checkpoints/position_search.cc
+            ${CMAKE_SOURCE_DIR}/src/sinks/kafka/checkpoints/tenure_search.cc)
+target_include_directories(sim_pair PRIVATE ${CMAKE_SOURCE_DIR}/tests)
+target_link_libraries(sim_pair PRIVATE outrider_relay outrider_checkpoint fmt::fmt)
+target_link_libraries(sim_objects PUBLIC sim_pair)
+
 add_executable(sim)
 target_link_libraries(sim PRIVATE sim_objects)
 add_dependencies(suite sim)
@@ -16,7 +24,9 @@ add_test(NAME sim_keyed_seeds COMMAND sim --keyed --seeds 3000)
 set_tests_properties(sim_seeds sim_keyed_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 100)
 add_test(NAME sim_receipts_seeds COMMAND sim --receipts --seeds 5000)
 add_test(NAME sim_keyed_receipts_seeds COMMAND sim --keyed --receipts --seeds 1000)
-set_tests_properties(sim_receipts_seeds sim_keyed_receipts_seeds PROPERTIES LABELS sim TIMEOUT 1800)
+add_test(NAME sim_pair_seeds COMMAND sim --pair --seeds 3000)
+set_tests_properties(sim_receipts_seeds sim_keyed_receipts_seeds sim_pair_seeds
+                     PROPERTIES LABELS sim TIMEOUT 1800)
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
 # ahead of the relay, an idle server that lacks a transaction in flight, a skipped message) and
 # beside a clone. The second line has a slot that is replaced before a process has signed the
@@ -80,7 +90,7 @@ function(outrider_mutant name file from to)
     add_test(NAME ${test} COMMAND sim_${name} --seeds 300)
   else()
     set(test sim_catches_${name})
-    string(REGEX MATCH "^(keyed|receipts)" sink ${name})
+    string(REGEX MATCH "^(keyed|receipts|pair)" sink ${name})
     list(TRANSFORM sink PREPEND --)
     add_test(NAME ${test} COMMAND sim_${name} ${sink} --seeds 3000 --expect-breach)
   endif()
@@ -121,12 +131,12 @@ outrider_mutant(gate_that_never_closes include/outrider/relay/flow_gate.h
   "open_ = false" "open_ = true")
 outrider_mutant(window_that_stays_after_a_timeout src/relay/relay.cc "window_.fit(path);" "")
 outrider_mutant(relay_that_drops_a_held_row src/relay/relay.cc
-  "publisher_.held_until()) {\n    handle_pending(now);"
-  "publisher_.held_until()) {\n    pending_.held = false;")
+  "publisher.held_until()) {\n    handle_pending(now);"
+  "publisher.held_until()) {\n    pending_.held = false;")
 outrider_mutant(relay_that_never_answers src/relay/relay.cc
-  "confirmer_.due(confirmable(), now.mono)"
-  "(confirmer_.due(confirmable(), MonoTime{}) ||
-    (confirmable() > confirmer_.confirmed() && confirmer_.due(confirmable(), now.mono)))")
+  "tenure_->confirmer.due(confirmable(), now.mono)"
+  "(tenure_->confirmer.due(confirmable(), MonoTime{}) ||
+    (confirmable() > tenure_->confirmer.confirmed() && tenure_->confirmer.due(confirmable(), now.mono)))")
 outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/publisher.cc
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
 outrider_mutant(relay_that_confirms_past_the_witness src/relay/recovery.cc
@@ -197,3 +207,13 @@ outrider_mutant(receipts_that_the_slot_overtakes src/relay/recovery.cc
   ", receipts_.durable()})" "})")
 outrider_mutant(receipts_that_leave_the_margin src/relay/slot_judge.cc
   "if (stored && exact)" "if (false)")
+
+outrider_mutant(pair_that_infers_a_hand_over_from_the_slot src/relay/recovery.cc
+  "tenure_ > 0 && checkpoints.superseded_tenure() >= tenure_"
+  "!joined_ && start_.slot_confirmed_lsn > position()")
+outrider_mutant(pair_that_believes_a_late_checkpoint src/sinks/kafka/checkpoints/tenure_search.cc
+  "other.tenure > latest.tenure" "false")
+outrider_mutant(pair_that_streams_before_it_has_read_the_pause src/relay/recovery.cc
+  "return ports_.peers->hold_is_checked();" "return true;")
+outrider_mutant(pair_that_forgets_a_discard src/relay/known_letters.cc
+  "ahead.with_discarded = true;" "")

@@ -2,7 +2,8 @@
 // `sim --seed S` to replay one. Every 50th seed runs twice and must give the same trace.
 // `--traces` prints each seed's hash of its records and confirmations (see compare.sh). `--keyed`
 // runs the real KeyedSink instead of a model of Kafka. `--receipts` adds an outbox table with
-// hidden rows, receipts and the clean-up.
+// hidden rows, receipts and the clean-up. `--pair` runs two relays instead, and with `--seed`
+// prints what happens to them.
 //
 // Exit 0 when every seed held (with --expect-breach: when at least one did not, which is how a
 // deliberately broken core is shown to be caught).
@@ -14,6 +15,7 @@
 #include <ctime>
 #include <string>
 
+#include "sim/pair/pair_world.h"
 #include "sim/sim_world.h"
 
 namespace {
@@ -25,12 +27,22 @@ std::string run_seed(std::uint64_t seed, bool keyed, bool receipts, std::uint64_
   return breach;
 }
 
+void report_progress(std::uint64_t done, std::uint64_t seeds) {
+  static std::time_t last_report = std::time(nullptr);
+  if (std::time(nullptr) - last_report >= 5) {
+    last_report = std::time(nullptr);
+    std::printf("  %llu of %llu seeds\n", static_cast<unsigned long long>(done),
+                static_cast<unsigned long long>(seeds));
+    std::fflush(stdout);
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   std::uint64_t from = 1;
   std::uint64_t seeds = 200;
-  bool expect_breach = false, traces = false, keyed = false, receipts = false;
+  bool expect_breach = false, traces = false, keyed = false, receipts = false, pair = false;
   for (int i = 1; i < argc; ++i) {
     const std::string flag = argv[i];
     const bool has_value = i + 1 < argc;
@@ -40,6 +52,8 @@ int main(int argc, char** argv) {
       keyed = true;
     } else if (flag == "--receipts") {
       receipts = true;
+    } else if (flag == "--pair") {
+      pair = true;
     } else if (flag == "--traces") {
       traces = true;
     } else if (flag == "--seeds" && has_value) {
@@ -59,24 +73,25 @@ int main(int argc, char** argv) {
     std::signal(SIGABRT, [](int) { std::_Exit(0); });
   }
   std::uint64_t breaches = 0;
-  std::time_t last_report = std::time(nullptr);
   for (std::uint64_t seed = from; seed < from + seeds; ++seed) {
     std::uint64_t hash = 0;
-    std::string breach = run_seed(seed, keyed, receipts, &hash);
+    std::string breach = pair ? outrider::sim::pair::run_seed(seed, seeds == 1)
+                              : run_seed(seed, keyed, receipts, &hash);
     if (traces) {
       std::printf("trace %llu %016llx\n", static_cast<unsigned long long>(seed),
                   static_cast<unsigned long long>(hash));
     }
-    if (breach.empty() && seed % 50 == 0) {
+    if (breach.empty() && seed % 50 == 0 && !pair) {
       std::uint64_t again = 0;
       run_seed(seed, keyed, receipts, &again);
       breach = again == hash ? "" : "the same seed gave two traces";
     }
     if (!breach.empty()) {
       ++breaches;
-      std::printf("seed %llu: %s (replay: sim%s%s --seed %llu)\n",
+      std::printf("seed %llu: %s (replay: sim%s%s%s --seed %llu)\n",
                   static_cast<unsigned long long>(seed), breach.c_str(), keyed ? " --keyed" : "",
-                  receipts ? " --receipts" : "", static_cast<unsigned long long>(seed));
+                  receipts ? " --receipts" : "", pair ? " --pair" : "",
+                  static_cast<unsigned long long>(seed));
       if (expect_breach) {
         return 0;
       }
@@ -84,12 +99,7 @@ int main(int argc, char** argv) {
         break;
       }
     }
-    if (std::time(nullptr) - last_report >= 5) {
-      last_report = std::time(nullptr);
-      std::printf("  %llu of %llu seeds\n", static_cast<unsigned long long>(seed - from + 1),
-                  static_cast<unsigned long long>(seeds));
-      std::fflush(stdout);
-    }
+    report_progress(seed - from + 1, seeds);
   }
   std::printf("simulator: %llu seeds, %llu breaches\n", static_cast<unsigned long long>(seeds),
               static_cast<unsigned long long>(breaches));

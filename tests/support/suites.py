@@ -27,7 +27,11 @@ FEATURES = {
         "test_faults_kafka.py::test_small_local_queue_means_waiting_not_dropping",
         "test_faults_kafka.py::test_order_within_one_transaction_survives_a_broker_restart",
     ),
-    "hot standby": ("test_faults_postgres.py::test_standby_evicts_a_frozen_relay_when_told_to",),
+    "hot standby": (
+        "test_faults_postgres.py::test_standby_evicts_a_frozen_relay_when_told_to",
+        "test_tenures.py::test_exactly_once_holds_when_a_restart_hides_the_others_turn",
+        "test_one_service.py::test_a_kept_pause_holds_for_both_through_restarts",
+    ),
     "tenants": ("test_stream_tenants.py",),
     "pipelines come and go": ("test_reload_command.py",),
     "a lost slot": (
@@ -110,6 +114,7 @@ REPETITIONS = {
     "prove_messages.py": ("test_messages.py",),
     "prove_nats_audit.py": ("test_nats.py", "test_nats_cluster.py"),
     "prove_page_load.py": ("test_incident.py", "test_http_rights.py"),
+    "prove_pair_audit.py": ("test_tenures.py", "test_final_discards.py", "test_one_service.py"),
     "prove_partitions.py": ("test_schema_changes.py", "prove_ddl_sequences.py"),
     "prove_poison.py": ("test_refused_rows.py",),
     "prove_polling.py": ("test_polling.py",),

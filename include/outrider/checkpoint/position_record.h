@@ -4,8 +4,8 @@
 // "timeline":…,"lsn":…,"flushed_lsn":…,"writer":…,"written_at":…}, within a split transaction
 // "partial_commit_lsn" and "partial_rows", with a dead letter that was sent again "retried_letter",
 // "retried_commit_lsn" and "retried_index",
-// while a snapshot is published "snapshot" (docs/adr/0022). The HistoryMark stands in "writer",
-// as name;kind;lsn;xid;microseconds.
+// while a snapshot is published "snapshot" (docs/adr/0022). The tenure and the HistoryMark stand in
+// "writer", as name.tenure;kind;lsn;xid;microseconds.
 // With source.name the key's slot is "name/slot", which released readers take for another slot.
 // The system is not in the key, so that a record of another system is found and judged. Reading is
 // strict; another version is a configuration error. Pure. Format and reasons:
@@ -31,7 +31,9 @@ std::string encode_position(const StoredPosition& position, WallTime written_at)
 /// The slot under whose key the relays of one server put their session marker. No slot has its
 /// name.
 SlotIdentity marker_identity(const SlotIdentity& identity);
-inline constexpr std::string_view kSessionMarker = R"({"v":1,"kind":"session"})";
+std::string encode_session_marker(std::string_view writer);
+/// The slot under whose key a tenure keeps a copy of its checkpoint, which no other replaces.
+SlotIdentity copy_identity(const SlotIdentity& identity, std::uint64_t tenure);
 
 enum class PositionKeyIs : std::uint8_t {
   ours,      ///< Of this slot and database, under any source name.

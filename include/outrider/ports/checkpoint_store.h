@@ -64,6 +64,15 @@ class CheckpointStore {
 
   /// Returns the id that this process stores in its checkpoints to identify their writer.
   virtual std::string_view writer() const = 0;
+
+  /// The number that this relay stores in its checkpoints. Each load draws a higher one than any
+  /// relay has stored so far. It is 0 if the store keeps nothing.
+  virtual std::uint64_t tenure() const { return 0; }
+  /// The highest of this relay's numbers after which another relay has held the slot; 0 for none.
+  virtual std::uint64_t superseded_tenure() const { return 0; }
+  /// Whether a former holder would learn from the store that this relay has held the slot. Until
+  /// then the dead letters must stay as that holder knows them.
+  virtual bool is_signed() const { return true; }
 };
 
 /// A checkpoint store outside the broker. An error from drive() closes the store, and the relay

@@ -48,6 +48,10 @@ struct DeadLetterFilter {
   /// If not 0, a fetch may end at the letter so far from `after`, and gives it even if it does not
   /// match (StoredLetter::matches). That bounds the work of a filter that has no index.
   std::uint32_t examined_max = 0;
+  std::optional<std::int64_t> number_max = {};  ///< Leaves out the letters that came later.
+  /// With rows_from and no other condition: discarded letters are given too. Of each letter only
+  /// the row, its commit time and its event id or raw row are filled in.
+  bool with_discarded = false;
 };
 
 /// What became of one letter that was sent again.
@@ -105,6 +109,8 @@ class DeadLetterWriter : public Pollable {
   /// waits. forget_stores() drops what waits, without a report.
   virtual void set_storing(bool /*on*/) {}
   virtual void forget_stores() {}
+  /// Another relay has held the slot: drops the stores and discards that are not done yet.
+  virtual void end_tenure(Now /*now*/) { forget_stores(); }
 
   /// True once after the place itself began to hold back later rows of every key parked so far: the
   /// core forgets them.
@@ -142,6 +148,8 @@ class DeadLetterReader {
   virtual void resolve(const RetryOutcome& outcome, Now now) = 0;
   /// Remove a letter without sending it.
   virtual void discard(std::int64_t number, Now now) = 0;
+  /// False if a discard leaves no trace, so that a replay of the WAL can bring its row back.
+  virtual bool remembers_discards() const { return true; }
   /// Outcomes and removals that are not durable yet.
   virtual std::size_t unresolved() const = 0;
 

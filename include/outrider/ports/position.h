@@ -80,6 +80,8 @@ struct StoredPosition {
   std::string catalog = {};
   /// By the writer's clock, cut to whole seconds; only of a record that was read.
   std::optional<WallTime> written_at = {};
+  /// The number under which its writer held the slot; 0 if a release up to 0.3.0 wrote it.
+  std::uint64_t tenure = 0;
 };
 
 }  // namespace outrider

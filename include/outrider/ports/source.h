@@ -57,6 +57,10 @@ class SlotRecovery {
   virtual bool has_unstored_gaps() const { return false; }
   virtual void gaps_stored() {}
 
+  /// Another relay has held the slot, so the source forgets what it knows of earlier streams. Valid
+  /// in the states `closed` and `waiting`. The next stream begins at the slot's own position.
+  virtual void end_tenure() {}
+
   /// Returns the LSN at which `timeline` ended, or nullopt if it is not an ancestor of the server's
   /// current timeline.
   virtual std::optional<Lsn> fork_of(std::uint32_t timeline) const = 0;

@@ -99,8 +99,7 @@ class AckTracker {
   /// from flushed_lsn(). Implies link_lost() when that is so.
   void producer_lost();
 
-  /// Another relay held the slot and confirmed up to `flushed`: forget everything in flight and go
-  /// on from there.
+  /// The source gives its rows anew: forget everything in flight and go on from `flushed`.
   void hand_over(Lsn flushed);
 
   Lsn flushed_lsn() const { return flushed_lsn_; }

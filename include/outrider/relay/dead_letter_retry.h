@@ -30,6 +30,7 @@ struct RetryRequest {
   DeadLetterFilter filter;
   std::string topic;         ///< Send there instead; empty: where the row belongs.
   bool release_key = false;  ///< All letters of filter.parked_key, then the key is free.
+  bool ahead = false;        ///< Only the selected letters, although their key is parked.
 };
 
 struct RetryRefusal {
@@ -42,6 +43,7 @@ struct RetryProgress {
   static constexpr std::size_t kRefusalsMax = 20;
 
   bool running = false;
+  bool cancelled = false;
   std::uint64_t delivered = 0;
   std::uint64_t refused = 0;
   std::uint64_t queued = 0;    ///< Polling: not sent here, the source gives them again.
@@ -62,6 +64,10 @@ class DeadLetterRetry {
 
   bool start(RetryRequest request);
   const RetryProgress& progress() const { return progress_; }
+  /// Ends the run that a command has started, as soon as the letter in flight is answered.
+  void cancel() { progress_.cancelled |= progress_.running; }
+  /// Takes over the report of an earlier tenure's run, which has ended with that tenure.
+  void inherit(RetryProgress progress);
 
   /// While on, no run begins and an automatic one is ended, so that letters can be removed without
   /// being sent. True as soon as none is on its way; ask again until then.
@@ -72,7 +78,9 @@ class DeadLetterRetry {
   bool reading() const { return fetching_; }
 
   /// A record waits to be sent alone, and rows have had their turn since the last one.
-  bool wants_turn(Now now) const { return record_ && !sent_ && !held_ && now.mono >= rest_until_; }
+  bool wants_turn(Now now) const {
+    return record_ && !sent_ && !held_ && !is_cancelled() && now.mono >= rest_until_;
+  }
   /// The key that is being released has got new letters: rows should wait until twice as many have
   /// left, or a key that is written faster than letters are sent would never be free.
   bool catching_up() const { return job_ && job_->owed > 0; }
@@ -93,6 +101,8 @@ class DeadLetterRetry {
   void sent() { sent_ = true; }
   /// The producer was replaced: what was sent is sent again.
   void lost();
+  /// The checkpoint was read again, and has told whether a lost letter was committed.
+  void session_opened(const DeadLetterReader& place);
   void delivered(DeadLetterReader& place, Now now);
   void refused(DeadLetterReader& place, const Error& error, bool uses_attempt, Now now);
   /// Its topic or route is away: the letter is left for another run, no attempt is burnt.
@@ -113,6 +123,7 @@ class DeadLetterRetry {
     std::uint64_t owed = 0;  ///< Letters to deliver before rows go on.
   };
 
+  bool is_cancelled() const { return progress_.running && progress_.cancelled; }
   void take_batch(std::vector<StoredLetter> letters);
   void prepare(DeadLetterReader& place, Now now);
   void await_mapper(const Error& error, Now now);
@@ -123,6 +134,7 @@ class DeadLetterRetry {
   std::chrono::milliseconds next_delay(const StoredLetter& letter, bool uses_attempt, Now now);
   void end_job(Now now);
   bool end_automatic_run();
+  bool end_run();
   void put_down(bool with_followers, Now now);
   std::uint64_t layout_of(const Relation& relation);
 
@@ -141,6 +153,7 @@ class DeadLetterRetry {
   bool key_grew_ = false;
   std::optional<Record> record_;
   bool sent_ = false;
+  bool in_doubt_ = false;  ///< The letter at hand was with a producer that is lost.
   std::uint64_t attempt_ = 0;
   MonoTime rest_until_{};
   MonoTime next_automatic_{};

@@ -28,17 +28,16 @@ class Recovery {
   /// Lets the source create a missing slot, unless that would lose events. Called repeatedly while
   /// the source waits for this permission.
   Result<> create_slot(Now now);
-  /// True if the new stream makes the in-flight rows obsolete: another relay may have published
-  /// them, or the source cannot replay them identically.
-  bool supersedes_in_flight(const StreamStart& start) const;
   void stream_started(const StreamStart& start, Now now);
+  /// True if another relay has held the slot since the last stream, or if nothing can prove the
+  /// opposite. The caller must then replace the whole Tenure.
+  bool is_superseded() const;
   /// Returns true once the checkpoint, the receipts and the parked keys are loaded. The caller must
   /// then call join() if joined() is false, and resume() in either case.
   bool poll_loaded(Now now);
 
   struct Joined {
-    bool first = false;       ///< True for the first stream of the process.
-    bool taken_over = false;  ///< True if another relay may have held the slot before this stream.
+    bool first = false;  ///< True for the first stream of the tenure.
     /// The exactly-once checkpoint from which the stream resumes, if any. Earlier rows are skipped.
     std::optional<ResumePoint> resumed;
     /// The number of in-flight rows that the checkpoint proves delivered, after a commit whose
@@ -58,8 +57,6 @@ class Recovery {
   const GapRecorder& gap() const { return gap_; }
   /// Reloads the checkpoint if a sink restart has closed the store in mid-stream.
   void sink_restarted(Now now);
-  /// Makes the next stream reload the checkpoint.
-  void distrust_checkpoint() { stale_ = true; }
 
   // The check_*() functions fail if the stream differs from the WAL that was relayed before, as
   // after a server restore.
@@ -98,19 +95,18 @@ class Recovery {
   MonoTime joined_at() const { return joined_at_; }
   bool ever_streamed() const { return ever_streamed_; }
   const StreamStart& start() const { return start_; }
-  /// The checkpoint from which this process resumed.
+  /// The checkpoint from which this tenure resumed.
   const ResumePoint& resumed() const { return resumed_; }
 
  private:
   enum class State : std::uint8_t { none, slot_missing, loading, open };
 
   void load_checkpoint(Now now);
-  bool slot_moved(const StreamStart& start) const;
+  bool poll_holding();
   Result<std::optional<StoredPosition>> checkpoint_in_this_history() const;
   std::optional<std::string> replaced_server() const;
   Result<Lsn> fork_of(std::uint32_t timeline) const;
   Result<> validate_slot(const std::optional<StoredPosition>& stored);
-  bool moved_by_relay(const std::optional<StoredPosition>& stored) const;
   bool record_missing_slot(Now now);
   Result<> start_tracker(Now now);
   Result<> apply(const StoredPosition& stored, Joined& joined);
@@ -129,7 +125,10 @@ class Recovery {
   State state_ = State::none;
   /// True if the slot was already found missing once, so that the next miss is fatal.
   bool slot_missed_before_ = false;
-  bool stale_ = true;  ///< True if the next stream must reload the checkpoint.
+  /// True if the checkpoint that was loaded for a missing slot serves that slot's stream too.
+  bool is_preloaded_ = false;
+  bool has_asked_for_hold_ = false;
+  std::uint64_t tenure_ = 0;  ///< The store's number at the first stream.
   /// True if the checkpoint has been loaded but not applied yet.
   bool fresh_ = false;
   StreamStart start_;
@@ -138,7 +137,6 @@ class Recovery {
   MonoTime joined_at_{};
   bool ever_streamed_ = false;
   SlotIdentity joined_identity_;
-  std::optional<StoredPosition> joined_checkpoint_;
   GapRecorder gap_;
   WalHistory history_;
   ReceiptLedger receipts_;

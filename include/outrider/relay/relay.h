@@ -9,6 +9,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -16,20 +17,17 @@
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
-#include "outrider/relay/ack_tracker.h"
-#include "outrider/relay/confirmer.h"
 #include "outrider/relay/flow_gate.h"
 #include "outrider/relay/flow_window.h"
 #include "outrider/relay/freeze_detector.h"
 #include "outrider/relay/open_transaction.h"
-#include "outrider/relay/publisher.h"
-#include "outrider/relay/recovery.h"
 #include "outrider/relay/relay_parts.h"
 #include "outrider/relay/shutdown.h"
 #include "outrider/relay/slot_judge.h"
 #include "outrider/relay/stop_rule.h"
+#include "outrider/relay/tenure.h"
 #include "outrider/relay/traffic.h"
-#include "outrider/relay/transaction_handler.h"
+#include "outrider/relay/yield_rule.h"
 #include "outrider/route/record_mapper.h"
 
 namespace outrider {
@@ -49,9 +47,12 @@ class Relay {
   void request_stop(Now now);
 
   /// An operator's pause: no row is taken until resume(). Acks, statuses and retries go on.
-  void pause() { paused_by_operator_ = true; }
-  void resume() { paused_by_operator_ = false; }
-  bool paused_by_operator() const { return paused_by_operator_; }
+  void pause() { paused_here_ = true; }
+  void resume() { paused_here_ = false; }
+  bool paused_here() const { return paused_here_; }
+  /// The pause that is stored for all relays of the pipeline.
+  bool paused_for_all() const { return paused_for_all_; }
+  bool paused_by_operator() const { return paused_here_ || paused_for_all_; }
 
   /// Other limits from now on; what is in flight stays.
   void set_limits(std::uint64_t records_max, std::uint64_t bytes_max,
@@ -62,20 +63,23 @@ class Relay {
 
   /// Send dead letters again; false when a retry asked for by a command is under way.
   bool start_retry(RetryRequest request);
-  const RetryProgress& retry_progress() const { return publisher_.retry().progress(); }
+  const RetryProgress& retry_progress() const { return tenure_->publisher.retry().progress(); }
+  void cancel_retry() { tenure_->publisher.retry().cancel(); }
   /// See DeadLetterRetry::hold().
-  bool hold_retries(bool on) { return publisher_.retry().hold(on); }
+  bool hold_retries(bool on) { return tenure_->publisher.retry().hold(on); }
 
   /// See Publisher.
-  std::optional<StuckEvent> stuck_event() const { return publisher_.stuck_event(); }
-  Result<StuckEvent> skip(std::string_view event_id) { return publisher_.skip(event_id); }
-  SkipState skip_state(std::uint64_t sequence) const { return publisher_.skip_state(sequence); }
+  std::optional<StuckEvent> stuck_event() const { return tenure_->publisher.stuck_event(); }
+  Result<StuckEvent> skip(std::string_view event_id) { return tenure_->publisher.skip(event_id); }
+  SkipState skip_state(std::uint64_t sequence) const {
+    return tenure_->publisher.skip_state(sequence);
+  }
 
   /// Why rows wait although both links are up; nothing when they do not.
   Trouble trouble() const;
   /// Why it backs off from the sink, until that works again.
   const std::optional<Error>& sink_error() const { return sink_error_; }
-  std::size_t parked_keys() const { return publisher_.parked_keys(); }
+  std::size_t parked_keys() const { return tenure_->publisher.parked_keys(); }
 
   Phase phase() const { return phase_; }
   /// Why it stopped; nothing after a clean stop.
@@ -87,8 +91,8 @@ class Relay {
   std::optional<MonoTime> deadline(Now now) const;
 
   const RelayCounters& counters() const { return counters_; }
-  const AckTracker& tracker() const { return tracker_; }
-  ReceiptLedger& receipts() { return recovery_.receipts(); }
+  const AckTracker& tracker() const { return tenure_->tracker; }
+  ReceiptLedger& receipts() { return tenure_->recovery.receipts(); }
   const FlowWindow& window() const { return window_; }
   const Traffic& traffic() const { return traffic_; }
   /// Rows received from the server whose record or dead letter is not durable yet, with the one
@@ -96,9 +100,11 @@ class Relay {
   std::uint64_t pending_records() const;
   SourceState source_state() const { return source_.state(); }
   /// The last position sent to the server as flushed.
-  Lsn confirmed_lsn() const { return confirmer_.confirmed(); }
+  Lsn confirmed_lsn() const { return tenure_->confirmer.confirmed(); }
   /// A stream was started at least once in this process.
-  bool ever_streamed() const { return recovery_.ever_streamed(); }
+  bool ever_streamed() const {
+    return tenure_->recovery.ever_streamed() || counters_.tenures_ended > 0;
+  }
   /// Asked to stop, or stopping because of an error.
   bool stopping() const { return shutdown_.begun(); }
 
@@ -124,6 +130,8 @@ class Relay {
   void reconnect_as_planned(Now now);
   void note_what_works(Now now);
   void notice_freeze(Now now);
+  void end_tenure(Now now);
+  void serve_peers(Now now);
   void update_gate();
   void update_window(Now now);
 
@@ -147,14 +155,16 @@ class Relay {
   void settle(Now now);
   void advance_session(Now now);
   bool position_settled(Now now);
-  Lsn confirmable() const { return recovery_.confirmable(confirmer_.confirmed()); }
+  Lsn confirmable() const { return tenure_->recovery.confirmable(tenure_->confirmer.confirmed()); }
   void take_refused(Refused refused, Now now);
   void serve_place(Now now);
   void serve_retry(Now now);
   void serve_receipts(Now now);
   bool awaits_receipts(Now now);
-  bool has_room() const { return gate_.open() && !recovery_.receipts().is_full(); }
+  bool has_room() const { return gate_.open() && !tenure_->recovery.receipts().is_full(); }
 
+  const RelayOptions options_;
+  const RelayPorts ports_;
   ChangeSource& source_;
   EventSink& sink_;
   const CheckpointStore& checkpoints_;
@@ -164,27 +174,25 @@ class Relay {
   ReceiptStore* const receipt_store_;
   const bool transactional_;
 
-  AckTracker tracker_;
   FlowWindow window_;
   FlowGate gate_;
   RelayCounters counters_;
   Traffic traffic_;
-  Recovery recovery_;
-  Publisher publisher_;
-  TransactionHandler handler_;
-  Confirmer confirmer_;
+  std::unique_ptr<Tenure> tenure_;
   Shutdown shutdown_;
   FreezeDetector freeze_;
   StopRule rule_;
+  YieldRule yield_;
+  MonoTime next_fitness_check_{};
 
   Phase phase_ = Phase::starting;
   bool opened_ = false;
-  bool paused_by_operator_ = false;
+  bool paused_here_ = false;
+  bool paused_for_all_ = false;
   bool gap_wait_told_ = false;
   PendingChange pending_;
   Backoff backoff_;
   MonoTime retry_at_{};
-  const std::uint32_t sink_losses_max_;
   Relapses source_relapses_;
   Relapses sink_relapses_;
   std::optional<Error> sink_error_;

@@ -16,6 +16,7 @@
 namespace outrider {
 
 class EventJournal;
+class Peers;
 class ReceiptStore;
 
 /// The interfaces that the relay works through. All of them must outlive the relay.
@@ -33,6 +34,8 @@ struct RelayPorts {
   EventJournal* journal = nullptr;
   /// Records which rows were sent; null if the pipeline keeps no receipts.
   ReceiptStore* receipts = nullptr;
+  /// Tells of the other relays of the slot; null if the source has no slot to share.
+  Peers* peers = nullptr;
 };
 
 struct RelayOptions {
@@ -57,6 +60,8 @@ struct RelayOptions {
   /// If the event loop runs this much later than scheduled, not counting CPU time, the process is
   /// assumed to have been suspended.
   std::chrono::milliseconds frozen_after{5'000};
+  /// A relay that has left the slot to a standby stays away for so long.
+  std::chrono::milliseconds yield_time{2'500};
   SlotPolicy slot;
   /// The rate limit counts only dead letters that have no delivery between them.
   bool limits_only_streaks = false;
@@ -87,6 +92,7 @@ struct RelayCounters {
   std::uint64_t pauses = 0;
   std::uint64_t source_losses = 0;
   std::uint64_t sink_restarts = 0;
+  std::uint64_t tenures_ended = 0;  ///< How often another relay has held the slot after this one.
 };
 
 }  // namespace outrider

@@ -105,6 +105,7 @@ function drawList() {
   byId("letters-older").disabled = !list.next;
   put(root, "page", "page " + list.cursors.length);
   byId("retry-all").hidden = !access.admin || letters.length === 0;
+  byId("cancel-retry").hidden = !access.admin || !p.dead_letters.retry_running;
   byId("retry-all").textContent = isFiltered() ? "Retry all that match" : "Retry all";
   put(root, "rights", access.admin || letters.length === 0 ? ""
     : adminHint("see keys and payloads, and to retry or discard"));
@@ -161,7 +162,8 @@ byId("confirm-yes").addEventListener("click", () => byId("confirm").close("yes")
 byId("confirm-no").addEventListener("click", () => byId("confirm").close());
 
 // Each returns [text, level].
-function retryOutcome({ matched, delivered, refused, skipped, queued, refusals }) {
+function retryOutcome({ matched, delivered, refused, skipped, queued, refusals, cancelled }) {
+  if (cancelled) return [`Cancelled after ${whole(delivered)} delivered.`, "watch"];
   if (matched === 0) return ["It is no dead letter any more.", "watch"];
   if (queued) return [`${counted(queued, "row")} will be sent at the next poll.`, "good"];
   if (refused + skipped === 0 && delivered > 0) {
@@ -202,6 +204,12 @@ byId("retry-all").addEventListener("click", async () => {
         [byId("retry-all")]);
   }
 });
+
+byId("cancel-retry").addEventListener("click", () =>
+  act("dead-letters.cancel", { pipeline: listedPipeline().name },
+      (result) => result.cancelled ? retryOutcome({ delivered: 0, ...result })
+                                   : ["The retry has ended by itself.", "watch"],
+      byId("letters-said"), [byId("cancel-retry")]));
 
 async function skipStuckEvent(pipeline) {
   const event = lastStatus.pipelines.find((p) => p.name === pipeline)?.stuck_event;

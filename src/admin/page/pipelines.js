@@ -96,7 +96,8 @@ function draw(root, name, history, words) {
 async function setPaused(pipeline, paused) {
   const name = paused ? "pause" : "resume";
   say(byId("said"), "");
-  await command(name, { pipeline }).catch((error) =>
+  const keep = paused && lastStatus.pipelines.find((p) => p.name === pipeline)?.can_pause_all;
+  await command(name, keep ? { pipeline, keep } : { pipeline }).catch((error) =>
     say(byId("said"), `Could not ${name} pipeline ${pipeline}: ${error.message}`, "act"));
   poll();
 }
@@ -109,7 +110,8 @@ function showHead(root, p, problems) {
   const plugin = p.plugin ? ", " + p.plugin : "";
   const source = p.mode === "polling" ? "polling" : `slot ${p.slot}${plugin}`;
   put(root, "identity", `${ROLES[p.role]}, ${source}, ` +
-      p.guarantee.replaceAll("_", " "));
+      p.guarantee.replaceAll("_", " ") +
+      (p.active_relay ? "; active: " + clip(p.active_relay, TEXT_CHARS) : ""));
   replace(root, "pause", [access.admin, p.paused_by_operator], ([admin, paused]) =>
     admin ? [button(paused ? "Resume" : "Pause", () => setPaused(p.name, !paused))] : []);
 }

@@ -36,7 +36,8 @@ function flowProblems(p, run) {
   }
   if (p.paused_by_operator) {
     problems.push({ level: "watch", title: "Paused by an operator",
-      text: "No rows are published, and the backlog grows.",
+      text: p.paused_for_all ? "The pause holds for all relays, and the backlog grows."
+        : "This process reads no events. Another relay of the pipeline may still publish them.",
       safety: fault?.state === "paused" && fault.safety,
       action: access.admin && "Resume",
       steps: access.admin ? [] : [["Resume it", run.control("resume")]] });

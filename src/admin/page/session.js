@@ -3,6 +3,7 @@
 const POLL_MS = 1000;       // From one answer to the next question.
 const PATIENCE_MS = 5000;   // For one answer.
 const COMMAND_PATIENCE_MS = 20000;   // The relay answers a command within 15 s.
+const TRIES_MAX = 8;        // For reaching one certain relay behind a load balancer.
 
 let lastStatus = null;
 let access = { admin: false, has_admin_token: false };
@@ -91,18 +92,37 @@ function noAnswer(why) {
   byId("pipelines").className = byId("problems").className = "stale";
   for (const id of ["events", "dead-letters"]) byId(id).classList.add("stale");
 }
-const bearer = (value) => value ? { Authorization: "Bearer " + value } : {};
-async function get(path, withToken = token) {
-  const answer = await fetch(path, { headers: bearer(withToken), cache: "no-store",
-                                     signal: AbortSignal.timeout(PATIENCE_MS) });
-  if (!answer.ok) throw new Error("status " + answer.status, { cause: answer.status });
-  return answer.json();
+const processOf = (answer) => answer.headers.get("Outrider-Process");
+// Asks again until that process answers, if one is named. Authorization is left to a proxy.
+async function request(path, { process, withToken = token, patience = PATIENCE_MS, ...options }) {
+  const headers = { "Outrider-Page": "1", ...(withToken && { "Outrider-Token": withToken }) };
+  for (let tries = 1; ; ++tries) {
+    const answer = await fetch(path, { ...options, headers, cache: "no-store",
+                                       signal: AbortSignal.timeout(patience) });
+    if (!process || !answer.ok || processOf(answer) === process || tries === TRIES_MAX) return answer;
+  }
 }
-// Runs a command of the control protocol, and returns its { rows, result }.
-async function command(name, args) {
-  const answer = await fetch("command", { method: "POST", headers: bearer(token),
-    body: JSON.stringify({ v: 1, command: name, arguments: args }),
-    signal: AbortSignal.timeout(COMMAND_PATIENCE_MS) });
+// Returns { json, process }.
+async function get(path, options = {}) {
+  const answer = await request(path, options);
+  if (!answer.ok) throw new Error("status " + answer.status, { cause: answer.status });
+  return { json: await answer.json(), process: processOf(answer) };
+}
+// Only the active relay has the figures, so the page shows that one if a load balancer leads there.
+async function getStatus() {
+  const active = ({ json }) => json.pipelines.filter((p) => p.role === "active").length;
+  const shown = await get("status", { process: shownProcess });
+  if (active(shown) > 0) return shown;
+  const other = await get("status");
+  return active(other) > 0 ? other : shown;
+}
+// Runs a command of the control protocol, and returns its { rows, result }. A standby that refuses
+// has done nothing, so the command is sent again.
+async function command(name, args, tries = 1) {
+  const concernsProcess = name === "trace" || name === "resume" || (name === "pause" && !args.keep);
+  const answer = await request("command", { method: "POST", patience: COMMAND_PATIENCE_MS,
+    process: concernsProcess && shownProcess,
+    body: JSON.stringify({ v: 1, command: name, arguments: args }) });
   if (answer.headers.get("Content-Type") !== "application/x-ndjson") {
     throw new Error("status " + answer.status);
   }
@@ -111,6 +131,7 @@ async function command(name, args) {
     JSON.parse(line.replace(/"(number|next)":(\d+)/g, '"$1":"$2"')));
   const { result, error, progress = {} } = lines.at(-1) || {};
   if (result) return { result, rows: lines.map((line) => line.row).filter(Boolean) };
+  if (error?.code === "STANDBY" && tries < TRIES_MAX) return command(name, args, tries + 1);
   if (error) throw new Error(error.message + (error.hint ? `. To do: ${error.hint}.` : "."));
   const why = progress.waiting ? ` (${progress.waiting})` : "";
   throw Object.assign(new Error(`The relay has not finished yet${why}.`), { progress });
@@ -118,14 +139,16 @@ async function command(name, args) {
 async function poll() {
   const asked = token;
   try {
-    const [status, rights, recent] = await Promise.all(
-      [get("status"), get("access"), get("events?last=" + eventsShown)]);
-    if (recent.process !== shownProcess) {
+    const { json: status, process } = await getStatus();
+    const { json: rights } = await get("access");
+    const { json: recent } = await get("events?last=" + eventsShown, { process });
+    if (process !== shownProcess) {
       histories.clear();
       historyUntil = 0;
-      shownProcess = recent.process;
+      shownProcess = process;
     }
-    remember(await get("history?after=" + historyUntil));
+    const history = await get("history?after=" + historyUntil, { process });
+    if (history.process === shownProcess) remember(history.json);
     if (asked !== token) return;
     if (asking === "reader") ask(null);
     if (rights.admin !== access.admin) forgetLetters();
@@ -134,7 +157,7 @@ async function poll() {
     showRecent(status, recent.events);
   } catch (error) {
     if (asked !== token) return;
-    if (error.cause === 401) askForToken();
+    if (error.cause === 401 || error.cause === 403) askForToken();
     else noAnswer(error.name === "TimeoutError" ? "it took too long" : error.message);
   }
 }
@@ -148,7 +171,8 @@ byId("token-form").addEventListener("submit", async (event) => {
   byId("token").value = "";
   // A mistyped admin token must not replace the reader's.
   const accepted = /^[!-~]+$/.test(given) &&
-    (asking !== "admin" || await get("access", given).then(({ admin }) => admin, () => false));
+    (asking !== "admin" ||
+     await get("access", { withToken: given }).then(({ json }) => json.admin, () => false));
   if (!accepted) {
     byId("token-said").textContent = "That token is not accepted.";
     return;

@@ -103,15 +103,20 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
     // The first look would notice the other filter too, but a checkpoint may be written before it.
     coverage.restart(std::max({coverage.since, stream_.confirmed, known.flushed}), true);
   }
-  if (stored.checkpoint && stored.checkpoint->lsn > floor_.lsn) {
-    good_.reset();  // Another relay held the slot, and has dealt with the changes of its time.
-  }
   if (!good_) state_ = {stored.identity, stored.checkpoint, coverage};
   is_stored_ = known.is_stored;
   // Before the first look this repeats what an earlier process has noted, so that a crash keeps it.
   encode();
   unused_ = unused;
   flushed_ = stream_.new_slot ? Lsn() : known.flushed;
+}
+
+void CatalogWatch::end_tenure() {
+  state_ = {};
+  remembered_.clear();
+  good_.reset();
+  doubts_.clear();
+  suspects_.clear();
 }
 
 void CatalogWatch::note_rows_after(std::string times, std::string columns) {

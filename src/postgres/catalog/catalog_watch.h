@@ -47,6 +47,8 @@ class CatalogWatch {
     bool is_stored = true;  ///< False if there is no checkpoint at all.
   };
   void remember(std::string_view seen, bool unused, const Known& known);
+  /// Another relay has held the slot, and has dealt with the changes of its time.
+  void end_tenure();
   /// No checkpoint is ever stored, so its absence does not mean that the slot is young.
   void expect_no_checkpoints() { keeps_checkpoints_ = false; }
   const CatalogState& state() const { return state_; }

@@ -7,6 +7,7 @@
 
 #include "outrider/base/hex.h"
 #include "outrider/checkpoint/position_record.h"
+#include "outrider/checkpoint/tenure_numbers.h"
 #include "outrider/checkpoint/witness.h"
 #include "postgres/catalog/catalog_state.h"
 
@@ -49,6 +50,9 @@ class CheckpointTable final : public DrivenCheckpointStore {
   Lsn durable() const override { return use_.book.limit(); }
   bool settled_at(Lsn lsn) const override { return use_.book.settled_at(lsn); }
   std::string_view writer() const override { return revision_.writer; }
+  std::uint64_t tenure() const override { return tenures_.own(); }
+  std::uint64_t superseded_tenure() const override { return tenures_.superseded(); }
+  bool is_signed() const override { return use_.is_signed; }
 
   Result<> drive(Now now) override;
   std::optional<MonoTime> deadline() const override;
@@ -65,6 +69,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
     LoadedCheckpoint loaded;
     WitnessBook book;
     Lsn flushed_written;
+    bool is_signed = false;
     std::optional<MonoTime> pending_since;
     Trouble trouble;
   };
@@ -87,6 +92,8 @@ class CheckpointTable final : public DrivenCheckpointStore {
   /// Whether the checkpoint table was validated on the current connection.
   bool table_checked_ = false;
   CheckpointRevision revision_{random_hex(8), 0};
+  TenureNumbers tenures_{revision_.writer};
+  std::uint32_t timeline_ = 0;  ///< The source's timeline at the last open().
   std::string snapshot_;
   std::string catalog_;
   Use use_;
@@ -94,6 +101,8 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
 void CheckpointTable::open(const SlotIdentity& identity, Now now) {
   withdraw();
+  // After a failover the old connection may lead to a server that is frozen or cut off.
+  if (std::exchange(timeline_, identity.timeline) != identity.timeline) runner_.close();
   runner_.retry_at(now.mono);
   use_.state = State::loading;
   use_.identity = identity;
@@ -169,8 +178,9 @@ Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) 
 
 Result<> CheckpointTable::write(Lsn lsn, Now now) {
   const Lsn flushed = use_.book.wanted();
-  const StoredPosition position{
+  StoredPosition position{
       use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};
+  position.tenure = tenure();
   use_.book.written(lsn, now.mono);
   use_.flushed_written = flushed;
   use_.pending_since = use_.pending_since.value_or(now.mono);
@@ -195,6 +205,13 @@ Result<> CheckpointTable::on_created(const QueryResult& /*rows*/, Now /*now*/) {
 
 Result<> CheckpointTable::on_loaded(const QueryResult& rows, Now /*now*/) {
   OUTRIDER_TRY(use_.loaded, take_loaded_checkpoint(rows, use_.identity, source_name_));
+  std::optional<StoredPosition>& stored = use_.loaded.stored;
+  // The revision tells the checkpoints of a release without tenures apart.
+  if (stored && stored->tenure == 0) {
+    stored->tenure = static_cast<std::uint64_t>(use_.loaded.revision.number);
+  }
+  tenures_.loaded(stored);
+  use_.is_signed = !stored || stored->writer == writer();
   use_.state = State::open;
   recovered();
   return {};
@@ -210,6 +227,7 @@ Result<> CheckpointTable::on_written(const QueryResult& rows, Now /*now*/) {
                 "CHECKPOINT_SUPERSEDED");
   }
   use_.book.durable();
+  use_.is_signed = true;
   use_.pending_since.reset();
   recovered();
   return {};

@@ -127,8 +127,8 @@ void OutboxCleaner::drive(Now now, std::optional<Lsn> confirmed) {
   if (!confirmed || another) {
     if (resume_ != nullptr || !(runner_.closed() || runner_.idle())) {
       rest(now);
-      runner_.close();
     }
+    runner_.close();  // The next stream may be of another server.
     return;
   }
   if (now.mono < next_) {

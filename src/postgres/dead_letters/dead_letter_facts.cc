@@ -6,6 +6,7 @@
 
 #include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 
 namespace outrider {
 namespace {
@@ -31,8 +32,9 @@ std::string dead_letter_facts_sql() {
          "pg_catalog.current_database() AS database, CURRENT_USER AS role, "
          "n.oid IS NOT NULL AS has_schema, v.oid IS NOT NULL AS has_version, "
          "d.oid IS NOT NULL AS has_table, coalesce(d.relpersistence = 'p', true) AS is_logged, "
-         "coalesce(pg_catalog.has_schema_privilege(n.oid, 'USAGE'), false) AS \"schema.USAGE\"" +
-         may("v", "SELECT") + may("d", "SELECT") + may("d", "INSERT") + may("d", "DELETE") +
+         "coalesce(pg_catalog.has_schema_privilege(n.oid, 'USAGE'), false) AS \"schema.USAGE\", " +
+         relay_tables_usable_sql() + " AS has_discards" + may("v", "SELECT") + may("d", "SELECT") +
+         may("d", "INSERT") + may("d", "DELETE") +
          ", coalesce((SELECT pg_catalog.bool_and(pg_catalog.has_column_privilege(d.oid, a.attnum, "
          "'UPDATE')) FROM pg_catalog.pg_attribute a WHERE a.attrelid = d.oid AND a.attname IN "
          "('attempts', 'last_failure', 'retry_after', 'code', 'message', 'last_outcome')), false) "

@@ -48,6 +48,9 @@ std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
     sql += " AND d.number = ANY (" +
            statement.own(kInt8ArrayOid, binary_int8_array(filter.numbers)) + ")";
   }
+  if (filter.number_max) {
+    sql += " AND d.number <= " + statement.own(kInt8Oid, binary_int8(*filter.number_max));
+  }
   if (!filter.event_ids.empty()) {
     sql += " AND d.event_id = ANY (" + bytea_list(statement, filter.event_ids) + ")";
   }
@@ -193,6 +196,37 @@ Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows) {
                   "outrider.dead_letters");
     }
     letters.push_back(std::move(*letter));
+  }
+  return letters;
+}
+
+Statement settled_rows_statement(const SlotIdentity& identity, const LetterFetch& fetch) {
+  Statement statement;
+  const std::string own = own_letters(statement, identity);
+  const std::string row = "commit_lsn, index_in_transaction, commit_time, event_id";
+  const std::string first =
+      " ORDER BY 1, 2 FETCH FIRST " + std::to_string(fetch.count) + " ROWS WITH TIES";
+  const std::string page = " d WHERE " + own + conditions(statement, fetch.filter) + first;
+  statement.sql =
+      "SELECT * FROM (SELECT *, sum(octet_length(event_id) + octet_length(raw_row)) OVER so_far AS "
+      "total, rank() OVER so_far AS place FROM ((SELECT " +
+      row + ", mapped, raw_row FROM outrider.dead_letters" + page + ") UNION ALL (SELECT " + row +
+      ", true, ''::bytea FROM outrider.discards" + page + ")" + first +
+      ") AS settled WINDOW so_far AS (ORDER BY commit_lsn, index_in_transaction)) AS sized WHERE "
+      "total <= " +
+      std::to_string(DeadLetterReader::kFetchBytesMax) + " OR place = 1 ORDER BY place";
+  return statement;
+}
+
+std::vector<StoredLetter> read_settled_rows(const QueryResult& rows) {
+  std::vector<StoredLetter> letters(rows.rows.size());
+  for (std::size_t row = 0; row < letters.size(); ++row) {
+    StoredLetter& letter = letters[row];
+    letter.row = read_place(rows, row).value_or(RowPlace());
+    letter.commit_time = read_timestamptz(rows.text(row, "commit_time")).value_or(WallTime());
+    letter.event_id = rows.text(row, "event_id");
+    letter.mapped = rows.text(row, "mapped") == binary_bool(true);
+    letter.raw_row = rows.text(row, "raw_row");
   }
   return letters;
 }

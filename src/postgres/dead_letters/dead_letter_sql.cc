@@ -80,7 +80,21 @@ std::string interval_text(std::chrono::milliseconds time) {
   return std::to_string(time.count()) + " milliseconds";
 }
 
+/// Begins a WITH clause with the one row of `fence`.
+std::string with_fence(Statement& statement, const SlotIdentity& identity, HolderFence fence) {
+  if (!fence) return "WITH fence AS (SELECT false AS fenced), ";
+  return "WITH fence AS (SELECT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE "
+         "slot_name = " +
+         statement.own(kTextOid, identity.slot) + " AND coalesce(active_pid, 0) <> " +
+         std::to_string(*fence) + ") AS fenced), ";
+}
+
 }  // namespace
+
+bool is_fenced(const QueryResult& rows) {
+  return std::ranges::count(rows.columns, "fenced") > 0 &&
+         rows.text(0, "fenced") == binary_bool(true);
+}
 
 std::string Statement::own(std::uint32_t type_oid, std::string bytes) {
   owned.push_back(std::move(bytes));
@@ -158,7 +172,7 @@ EncodedLetter encode_letter(const DeadLetter& letter) {
 }
 
 Statement insert_statement(const SlotIdentity& identity, const std::vector<LetterToInsert>& letters,
-                           std::chrono::milliseconds retry_first) {
+                           std::chrono::milliseconds retry_first, HolderFence fence) {
   Statement statement;
   const std::string names = "system_id, slot, " + join(kLetterColumns, ", ", &LetterColumn::name);
   const std::string system_id = statement.own(kTextOid, identity.system_id);
@@ -176,10 +190,12 @@ Statement insert_statement(const SlotIdentity& identity, const std::vector<Lette
     rows += each.letter->retried ? "statement_timestamp() + " + retry + "::interval)"
                                  : "NULL::timestamptz)";
   }
-  statement.sql = "WITH stored AS (INSERT INTO outrider.dead_letters (" + names +
-                  ", first_failure, last_failure, retry_after) VALUES " + rows +
-                  " ON CONFLICT ON CONSTRAINT dead_letters_row DO NOTHING RETURNING 1) "
-                  "SELECT pg_catalog.count(*) AS letters FROM stored";
+  statement.sql = with_fence(statement, identity, fence) +
+                  "stored AS (INSERT INTO outrider.dead_letters (" + names +
+                  ", first_failure, last_failure, retry_after) SELECT * FROM (VALUES " + rows +
+                  ") AS given WHERE NOT (TABLE fence) ON CONFLICT ON CONSTRAINT dead_letters_row "
+                  "DO NOTHING RETURNING 1) "
+                  "SELECT pg_catalog.count(*) AS letters, (TABLE fence) AS fenced FROM stored";
   return statement;
 }
 
@@ -225,6 +241,27 @@ Statement delete_statement(const SlotIdentity& identity, const std::vector<std::
     statement.sql += " AND commit_lsn = " + statement.own(kPgLsnOid, binary_int8(lsn)) +
                      " AND index_in_transaction = " + statement.own(kInt8Oid, binary_int8(index));
   }
+  return statement;
+}
+
+// A failover can take the slot back behind its restart position, so a discard stays for a week.
+Statement discard_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
+                            bool remembers, HolderFence fence) {
+  const std::string row =
+      "system_id, slot, commit_lsn, index_in_transaction, commit_time, event_id";
+  Statement statement = delete_statement(identity, numbers);
+  statement.sql = with_fence(statement, identity, fence) + "gone AS (" + statement.sql +
+                  " AND NOT (TABLE fence) RETURNING " + row + ")";
+  if (remembers) {
+    statement.sql += ", kept AS (INSERT INTO outrider.discards (" + row +
+                     ") TABLE gone ON CONFLICT DO NOTHING), expired AS (DELETE FROM "
+                     "outrider.discards d WHERE " +
+                     own_letters(statement, identity) +
+                     " AND discarded_at < pg_catalog.now() - interval '7 days' AND NOT EXISTS "
+                     "(SELECT FROM pg_catalog.pg_replication_slots s WHERE s.slot_name = d.slot "
+                     "AND s.restart_lsn <= d.commit_lsn))";
+  }
+  statement.sql += " TABLE fence";
   return statement;
 }
 

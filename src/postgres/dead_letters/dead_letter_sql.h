@@ -65,10 +65,15 @@ struct LetterToInsert {
   std::chrono::milliseconds waited{0};  ///< Since the refusal.
 };
 
+/// The WAL sender that has to hold the slot for a statement to take effect, or 0 if nobody may. A
+/// statement with a fence answers with a column `fenced`.
+using HolderFence = std::optional<int>;
+bool is_fenced(const QueryResult& rows);
+
 /// Store letters in the given order; a row that is there already is left as it is. Says how many
 /// were stored. The letters must live until the statement is sent.
 Statement insert_statement(const SlotIdentity& identity, const std::vector<LetterToInsert>& letters,
-                           std::chrono::milliseconds retry_first);
+                           std::chrono::milliseconds retry_first, HolderFence fence = {});
 
 /// Says how many of these are not in the table: a trigger may keep rows out without an error.
 Statement missing_statement(const SlotIdentity& identity,
@@ -88,6 +93,15 @@ struct LetterFetch {
 Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch);
 
 Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows);
+
+/// For DeadLetterFilter::with_discarded, where the table of discards exists.
+Statement settled_rows_statement(const SlotIdentity& identity, const LetterFetch& fetch);
+std::vector<StoredLetter> read_settled_rows(const QueryResult& rows);
+
+/// Deletes letters. With `remembers` their rows go into the table of discards, and those leave it
+/// that no replay can reach any more.
+Statement discard_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
+                            bool remembers, HolderFence fence);
 
 /// `row`: only the letter of this one, unless it is empty.
 Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,

@@ -84,10 +84,13 @@ DeadLetterTable::DeadLetterTable(EventLoop& loop, DeadLetterTableOptions options
       tokens_((std::uint64_t{std::random_device{}()} << 32) | std::random_device{}()) {}
 
 void DeadLetterTable::open(const SlotIdentity& identity, Now now) {
-  if (!identity_) {
+  if (std::exchange(observes_, false) || !identity_) {
     identity_ = identity;
-    runner_.retry_at(now.mono);
-    return;
+    return read_again(now);
+  }
+  // After a failover the old connection may lead to a server that is frozen or cut off.
+  if (std::exchange(identity_->timeline, identity.timeline) != identity.timeline) {
+    drop_connection(now);
   }
   if (identity.system_id != identity_->system_id || identity.slot != identity_->slot) {
     failure_ = Error{ErrorKind::fatal,
@@ -98,12 +101,26 @@ void DeadLetterTable::open(const SlotIdentity& identity, Now now) {
   }
 }
 
+void DeadLetterTable::observe(const SlotIdentity& identity, Now now) {
+  observes_ = true;
+  identity_ = identity;
+  drop_connection(now);
+}
+
 // What was under way is done once more, behind the reading.
 void DeadLetterTable::read_again(Now now) {
-  if (ready_) {
-    ready_ = false;
-    drop_connection(now);
-  }
+  ready_ = false;
+  drop_connection(now);
+}
+
+// The outcomes of retries stay, since they are true whoever holds the slot.
+void DeadLetterTable::end_tenure(Now now) {
+  drop_connection(now);
+  forget_stores();
+  unresolved_ -= std::erase_if(work_, [](const Work& work) {
+    const auto* remove = std::get_if<Remove>(&work);
+    return remove != nullptr && remove->discards;
+  });
 }
 
 Result<ProduceStatus> DeadLetterTable::store(const DeadLetter& letter, std::uint64_t sequence,
@@ -156,7 +173,11 @@ void DeadLetterTable::resolve(const RetryOutcome& outcome, Now /*now*/) {
 
 void DeadLetterTable::discard(std::int64_t number, Now /*now*/) {
   ++unresolved_;
-  work_.emplace_back(Remove{number});
+  // `init` may have made the table of discards since this session began.
+  if (!has_discards_ && work_.empty() && request_ == &DeadLetterTable::serve) {
+    request_ = &DeadLetterTable::read_facts;
+  }
+  work_.emplace_back(Remove{number, {}, true});
 }
 
 void DeadLetterTable::forget_stores() {
@@ -194,7 +215,7 @@ Result<> DeadLetterTable::drive(Now now) {
   drop_connection(now);
   times_missing_ = 0;
   back_off(driven.error(), now);
-  return driven.error().kind == ErrorKind::transient ? Result<>() : driven;
+  return observes_ || driven.error().kind == ErrorKind::transient ? Result<>() : driven;
 }
 
 Result<> DeadLetterTable::advance(Now now) {
@@ -269,8 +290,10 @@ Result<> DeadLetterTable::send_work(Now now) {
       letters.resize(checking_);  // Others may have come since.
     }
     under_way_ = letters.size();
+    // A relay stores without a stream only as it stops, and may then have the event's only copy.
+    const HolderFence fence = options_.holder() == 0 ? HolderFence() : options_.holder();
     return run(checking_ > 0 ? missing_statement(*identity_, letters)
-                             : insert_statement(*identity_, letters, options_.retry_first));
+                             : insert_statement(*identity_, letters, options_.retry_first, fence));
   }
   if (std::holds_alternative<Remove>(first)) {
     return run(removals());
@@ -279,7 +302,9 @@ Result<> DeadLetterTable::send_work(Now now) {
   if (const auto* refuse = std::get_if<Refuse>(&first)) {
     return run(refusal_statement(*identity_, refuse->outcome, refuse->token));
   }
-  return run(fetch_statement(*identity_, std::get<LetterFetch>(first)));
+  const auto& fetch = std::get<LetterFetch>(first);
+  return run(reads_discards(fetch) ? settled_rows_statement(*identity_, fetch)
+                                   : fetch_statement(*identity_, fetch));
 }
 
 std::vector<LetterToInsert> DeadLetterTable::first_stores(Now now) const {
@@ -322,11 +347,12 @@ Result<bool> DeadLetterTable::judge_stored(const QueryResult& rows) {
 Statement DeadLetterTable::removals() {
   std::vector<std::int64_t> numbers;
   RowPlace row;
+  const bool discards = std::get<Remove>(work_.front()).discards;
   for (const Work& each : work_) {
     const auto* remove = std::get_if<Remove>(&each);
     const bool alone = remove != nullptr && remove->row.commit_lsn.is_valid();
-    if (remove == nullptr || numbers.size() == kStatementRemovalsMax ||
-        (alone && !numbers.empty())) {
+    if (remove == nullptr || remove->discards != discards ||
+        numbers.size() == kStatementRemovalsMax || (alone && !numbers.empty())) {
       break;
     }
     numbers.push_back(remove->number);
@@ -336,11 +362,13 @@ Statement DeadLetterTable::removals() {
     }
   }
   under_way_ = numbers.size();
-  return delete_statement(*identity_, numbers, row);
+  return discards ? discard_statement(*identity_, numbers, has_discards_, options_.holder())
+                  : delete_statement(*identity_, numbers, row);
 }
 
 Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now /*now*/) {
   facts_ = rows;
+  has_discards_ = rows.text(0, "has_discards") == "t";
   OUTRIDER_TRY(judge_dead_letter_facts(facts_, options_.own_dsn, /*read_only_passes=*/true));
   request_ = &DeadLetterTable::read_version;
   return {};
@@ -348,6 +376,7 @@ Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now /*now*/) {
 
 Result<> DeadLetterTable::on_version(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(judge_dead_letter_version(rows, facts_, options_.own_dsn));
+  ready_ |= observes_;
   request_ = ready_ ? &DeadLetterTable::serve : &DeadLetterTable::load_parked_keys;
   return ready_ && work_.empty() ? recovered(now) : Result<>();
 }
@@ -377,6 +406,12 @@ Result<> DeadLetterTable::on_summary(const QueryResult& rows, Now now) {
 }
 
 Result<> DeadLetterTable::on_work_done(const QueryResult& rows, Now now) {
+  if (is_fenced(rows)) {
+    under_way_ = 0;
+    back_off(transient("this relay has lost the slot", "nothing to do: its next holder goes on"),
+             now);
+    return {};
+  }
   OUTRIDER_TRY(take_work_result(rows));
   runner_.reset_backoff();
   return recovered(now);
@@ -384,9 +419,9 @@ Result<> DeadLetterTable::on_work_done(const QueryResult& rows, Now now) {
 
 Result<> DeadLetterTable::take_work_result(const QueryResult& rows) {
   OUTRIDER_CHECK(under_way_ > 0 && under_way_ <= work_.size(), "an answer has its work");
-  if (std::holds_alternative<LetterFetch>(work_.front())) {
+  if (const auto* fetch = std::get_if<LetterFetch>(&work_.front())) {
     heavy_ = heavy_ || bytes_of(rows) > kHeavyBytes;
-    OUTRIDER_TRY(fetched_, read_letters(rows));
+    OUTRIDER_TRY(fetched_, reads_discards(*fetch) ? read_settled_rows(rows) : read_letters(rows));
   } else if (std::holds_alternative<Store>(work_.front())) {
     OUTRIDER_TRY(const bool stored, judge_stored(rows));
     if (!stored) {

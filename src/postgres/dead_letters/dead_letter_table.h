@@ -14,6 +14,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <random>
 #include <string>
@@ -40,6 +41,9 @@ struct DeadLetterTableOptions {
   std::uint64_t parked_keys_max = 10'000;
   std::size_t waiting_letters_max = 1'000;
   std::uint64_t waiting_bytes_max = 8 * 1024 * 1024;
+  /// Gives this relay's WAL sender, or 0 while it has none; nothing if the slot is on another
+  /// server than the table.
+  std::function<HolderFence()> holder = [] { return HolderFence(); };
 };
 
 /// The options of a pipeline; `dsn` yields dead_letters.dsn, or source.dsn where that is empty.
@@ -51,11 +55,16 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
                   const Connector& connector = libpq_connector);
 
   void open(const SlotIdentity& identity, Now now) override;
+  /// Opens the table for a standby, which only counts and lists the letters. Until the next open(),
+  /// no parked keys are read and drive() returns no error.
+  void observe(const SlotIdentity& identity, Now now);
   bool ready() const override { return ready_; }
   const std::vector<ParkedKey>& parked_keys() const override { return parked_keys_; }
   void read_again(Now now) override;
   void set_storing(bool on) override { storing_ = on; }
   void forget_stores() override;
+  void end_tenure(Now now) override;
+  bool remembers_discards() const override { return has_discards_; }
   bool names_rows() const override { return true; }
 
   Result<> drive(Now now) override;
@@ -92,6 +101,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   struct Remove {
     std::int64_t number = 0;
     RowPlace row = {};  ///< Only if it is this row's; any, if that is empty.
+    bool discards = false;
   };
   struct Refuse {
     RetryOutcome outcome;
@@ -121,6 +131,9 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   Result<> on_refused(const ServerError& refusal, Now now);
   Result<> on_lost(Error error);
   void back_off(const Error& error, Now now);
+  bool reads_discards(const LetterFetch& fetch) const {
+    return fetch.filter.with_discarded && has_discards_;
+  }
   bool has_work() const;
   void finish(Work& work);
   void drop_connection(Now now);
@@ -137,6 +150,8 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   Request request_ = &DeadLetterTable::read_facts;
   bool ready_ = false;
   bool storing_ = true;
+  bool observes_ = false;
+  bool has_discards_ = false;
   bool heavy_ = false;  ///< libpq keeps its largest buffer until the connection is closed.
   std::vector<ParkedKey> parked_keys_;
   std::deque<Work> work_;

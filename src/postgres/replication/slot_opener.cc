@@ -158,6 +158,7 @@ void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
   }
   slot_.waited = true;
   holder_.is_stuck = holder_pid == std::to_string(history_.last_pid);
+  slot_.follows_another |= !holder_.is_stuck;
   history_.leaving_pid = 0;
   next_poll_ = now.mono + milliseconds(source_.slot_poll_interval_ms);
   if (now.mono >= history_.next_standby_note) {
@@ -169,6 +170,9 @@ void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
 }
 
 Result<> SlotOpener::poll_holder(Now now) {
+  if (auto request = control_.idle() ? slot_watch_.peer_request() : std::nullopt) {
+    return control_.submit(request->sql, now, kQueryTimeout, std::move(request->then));
+  }
   if (control_.idle() && now.mono >= next_poll_) {
     return control_.submit(
         holder_sql(source_.slot, source_.evict_holder_after_ms), now, kQueryTimeout,
@@ -213,6 +217,8 @@ void SlotOpener::name_holder(const QueryResult& rows, Now now) {
       fmt::format("another process ({}, application {}, role {})", rows.text(0, "active_pid"),
                   quote_escaping(application, '"'), quote_escaping(rows.text(0, "usename"), '"')));
   holder_.is_foreign = application != walsender_application_name(source_.slot);
+  holder_.is_relay = !holder_.is_foreign && rows.number(0, "active_pid") != history_.last_pid;
+  holder_.host = rows.text(0, "client_addr");
   // A walsender that works ends by itself when its client has not replied for this long.
   const milliseconds timeout(source_.wal_sender_timeout_ms);
   const std::string reply = rows.text(0, "reply_time");
@@ -522,6 +528,7 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   slot_.streams_open_transactions = plan.plugin == Plugin::pgoutput && source_.streaming &&
                                     !settings_.dry_run && !history_.streaming.suspended();
   if (slot_.streams_open_transactions) ask_for_streaming(plan);
+  history_.last_pid = slot_.walsender_pid;
   phase_ = Phase::starting;
   return walsender_.submit(start_replication_sql(streamed_slot(), slot_.start_lsn, plan), now,
                            kStartTimeout, std::bind_front(&SlotOpener::on_started, this));

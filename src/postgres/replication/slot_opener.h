@@ -71,8 +71,10 @@ class SlotOpener {
   struct Holder {
     std::string words = "another process";
     bool is_foreign = false;  ///< It is known not to be an Outrider.
+    bool is_relay = false;    ///< It is known to stream to another Outrider.
     bool is_stuck = false;    ///< It streams to no relay, and the server has not ended it.
     std::string last_reply = {};
+    std::string host = {};  ///< The address of its client, if the role may see that.
     MonoTime replied_at{};  ///< By our clock, when `last_reply` was first seen.
   };
   /// Of the slot, in phase `waiting`.
@@ -80,6 +82,9 @@ class SlotOpener {
 
   /// The transaction that the creation of the slot waits for.
   Trouble creation_wait() const { return phase_ == Phase::creating ? blocker_ : std::nullopt; }
+
+  /// The stream is to start at the slot's own position after all. Valid in phase `waiting`.
+  void forget_position() { resume_from_.reset(); }
 
   void allow_creation() { creation_allowed_ = true; }
   const std::string* exported_snapshot() const {
@@ -127,7 +132,7 @@ class SlotOpener {
   SlotWatch& slot_watch_;
   PartitionMap& partitions_;
   History& history_;
-  const std::optional<Lsn> resume_from_;
+  std::optional<Lsn> resume_from_;
   const Lsn replay_from_;
 
   Phase phase_ = Phase::connecting;

@@ -27,7 +27,8 @@ Lsn position(const std::string& text) { return Lsn::parse(text).value_or(Lsn());
 
 }  // namespace
 
-std::string slot_health_sql(const std::string& slot, int server_version) {
+std::string slot_health_sql(const std::string& slot, int server_version,
+                            std::string_view more_columns) {
   std::string reason = "NULL";
   if (server_version >= kHasInvalidationReason) {
     reason = "s.invalidation_reason";
@@ -41,10 +42,10 @@ std::string slot_health_sql(const std::string& slot, int server_version) {
       "(EXTRACT(EPOCH FROM pg_catalog.now()) * 1000)::bigint AS now_ms, (EXTRACT(EPOCH FROM "
       "pg_catalog.current_setting('wal_writer_delay')::interval) * 3000)::bigint AS delay_ms, "
       "{} AS reason, t.spill_txns AS spill_txns, t.spill_bytes AS spill_bytes, "
-      "t.total_txns AS total_txns FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovery) w "
+      "t.total_txns AS total_txns{} FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovery) w "
       "LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = {} "
       "LEFT JOIN pg_catalog.pg_stat_replication_slots t ON t.slot_name = s.slot_name",
-      kWalEndSql, reason, quote_literal(slot));
+      kWalEndSql, reason, more_columns, quote_literal(slot));
 }
 
 std::optional<SlotHealth> read_slot_health(const QueryResult& rows, Now asked) {
@@ -77,12 +78,13 @@ std::optional<SlotHealth> read_slot_health(const QueryResult& rows, Now asked) {
 std::string SlotWatch::ask(int server_version, Now now) {
   asked_ = now;
   next_ = now.mono + interval_;
-  return slot_health_sql(slot_, server_version);
+  return slot_health_sql(slot_, server_version, peers != nullptr ? peers->ask() : "");
 }
 
 // The server spills while a large transaction is open. After the commit it reads all of that back,
 // and finishes no other transaction meanwhile.
 void SlotWatch::take(const Answer& answer, bool sender_works, bool at_one_commit) {
+  if (peers != nullptr) peers->take(answer);
   if (!answer.error) {
     trouble_.clear();
     const auto before = std::exchange(health_, read_slot_health(answer.rows, asked_));
@@ -119,6 +121,7 @@ void SlotWatch::tell_delay() {
 }
 
 void SlotWatch::lost() {
+  if (peers != nullptr) peers->connection_lost();
   health_.reset();
   next_ = MonoTime{};
 }

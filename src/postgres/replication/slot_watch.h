@@ -15,11 +15,13 @@
 #include "outrider/model/slot_health.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
+#include "postgres/peers/peer_watch.h"
 
 namespace outrider {
 
 /// One row, whether the slot exists or not.
-std::string slot_health_sql(const std::string& slot, int server_version);
+std::string slot_health_sql(const std::string& slot, int server_version,
+                            std::string_view more_columns = {});
 
 /// Nothing if the answer does not have that form.
 std::optional<SlotHealth> read_slot_health(const QueryResult& rows, Now asked);
@@ -29,8 +31,8 @@ class SlotWatch {
   SlotWatch(std::string slot, std::chrono::milliseconds interval, const NoteSink& note)
       : slot_(std::move(slot)), interval_(interval), note_(note) {}
 
-  MonoTime deadline() const { return next_; }
-  bool due(MonoTime now) const { return now >= next_; }
+  MonoTime deadline() const { return peers != nullptr && peers->is_urgent() ? MonoTime{} : next_; }
+  bool due(MonoTime now) const { return now >= deadline(); }
   /// The statement to send now; its answer goes to take().
   std::string ask(int server_version, Now now);
   /// `sender_works`: our walsender was last seen decoding, not waiting. `at_one_commit`: it has
@@ -42,6 +44,12 @@ class SlotWatch {
   const std::optional<SlotHealth>& health() const { return health_; }
   /// Grows while the server spills a large transaction, of which it may send nothing.
   std::uint64_t decoding_advances() const { return decoding_advances_; }
+
+  /// Adds its own questions to each query; null: there are none.
+  PeerWatch* peers = nullptr;
+  std::optional<PeerWatch::Request> peer_request() const {
+    return peers != nullptr ? peers->next_request() : std::nullopt;
+  }
 
  private:
   void tell_delay();

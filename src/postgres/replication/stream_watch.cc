@@ -321,6 +321,9 @@ Result<> StreamWatch::ask(Now now) {
   if (stream_.lookup) {
     return submit(*stream_.lookup, now, std::bind_front(&StreamWatch::on_lookup, this));
   }
+  if (auto request = slot_.peer_request()) {
+    return submit(request->sql, now, std::move(request->then));
+  }
   if (const auto wanted = stream_.next_look ? notice() : std::nullopt; wanted != stream_.posted) {
     // A refusal concerns only the clean-up of another pipeline, which reports the missing notice.
     stream_.posted = wanted;

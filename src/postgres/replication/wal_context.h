@@ -32,6 +32,7 @@ struct OpenedSlot {
   int walsender_pid = 0;
   bool in_recovery = false;
   bool waited = false;   ///< True if the relay waited for another process to release the slot.
+  bool follows_another = false;  ///< True if that process was not its own former WAL sender.
   bool created = false;  ///< True if this connection attempt created the slot.
   bool decoded = true;   ///< True if the server has decoded a transaction from the slot before.
   bool has_receipts = false;  ///< True if the role can use the tables of the receipts here.

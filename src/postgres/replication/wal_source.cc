@@ -74,6 +74,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       partitions_(std::move(partitions)),
       watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note,
              settings_.route.sink) {
+  slot_watch_.peers = &peers_;
   watch_.near_matches = &near_matches_;
   watch_.on_look = [this] {
     problems_.update(catalog_, settings_);
@@ -104,8 +105,19 @@ void WalSource::close() {
   disconnect();
 }
 
+void WalSource::end_tenure() {
+  if (opener_) opener_->forget_position();
+  catalog_.end_tenure();
+  knows_gaps_ = false;
+  told_flushed_lsn_ = Lsn();
+  settings_.note({LogLevel::info,
+                  "another relay has held the slot, so this one will go on from the checkpoint; no "
+                  "event is lost",
+                  {}});
+}
+
 void WalSource::disconnect() {
-  if (stream_) history_.last_pid = slot_.walsender_pid;
+  peers_.closed();
   opener_.reset();
   stream_.reset();
   replication_.close();
@@ -183,6 +195,7 @@ Result<> WalSource::drive(Now now) {
 
 Result<> WalSource::drive_opening(Now now) {
   OUTRIDER_TRY(opener_->drive(now));
+  peers_.waits(state() == SourceState::waiting && opener_->holder().is_relay);
   if (opener_->slot().waited) {
     claim_.release();
     knows_gaps_ = false;
@@ -192,6 +205,7 @@ Result<> WalSource::drive_opening(Now now) {
   }
   claim_.release();
   slot_ = opener_->slot();
+  peers_.streams(slot_.walsender_pid);
   progress_.sent_until = slot_.start_lsn;
   opener_.reset();
   const StartPlan& plan = slot_.plan;
@@ -299,6 +313,13 @@ SourceProgress WalSource::progress(MonoTime now) const {
   return {!at_end && !progress_.bound_reached, advances};
 }
 
+std::string WalSource::active_relay() const {
+  if (state() != SourceState::waiting) return {};
+  if (!peers_.active_address().empty()) return peers_.active_address();
+  const std::string& host = opener_->holder().host;
+  return host.empty() ? slot_holder() : slot_holder() + " for a client at " + host;
+}
+
 Trouble WalSource::stuck_holder() const {
   if (state() != SourceState::waiting || !opener_->holder().is_stuck) return {};
   return transient("the slot is held by " + slot_holder() + ", which serves no relay",
@@ -344,6 +365,7 @@ void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
        std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn()), stored.has_value()});
   slot_gaps_.stream_joined(stored);
   knows_gaps_ = true;
+  peers_.joined(gaps());
   watch_.watch_catalog();
 }
 

@@ -84,6 +84,9 @@ class WalSource final : public SlotSource {
   void note_gap(const Error& warning) override { slot_gaps_.note(warning); }
   bool has_unstored_gaps() const override { return !gaps().is_stored(); }
   void gaps_stored() override { gaps().mark_stored(); }
+  void end_tenure() override;
+  PeerWatch& peers() { return peers_; }
+  const PeerWatch& peers() const { return peers_; }
   /// No row is read from the stream, and none is known to be covered, before the first look.
   bool awaits_first_look() const { return watch_.awaits_first_look(); }
   Lsn wal_end() const override { return latest().server_wal_end; }
@@ -122,6 +125,8 @@ class WalSource final : public SlotSource {
   Trouble creation_wait() const { return opener_ ? opener_->creation_wait() : std::nullopt; }
   /// In words, while this relay is a standby.
   std::string slot_holder() const { return opener_ ? opener_->holder().words : std::string(); }
+  /// How to find the relay that holds the slot; empty unless this one is a standby.
+  std::string active_relay() const;
   /// Set while this relay waits behind a walsender that streams to nobody.
   Trouble stuck_holder() const;
 
@@ -178,6 +183,7 @@ class WalSource final : public SlotSource {
   SlotClaim claim_;
   CatalogWatch catalog_;
   SlotGaps slot_gaps_;
+  PeerWatch peers_{settings_.source.slot};
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;

@@ -105,7 +105,7 @@ Result<bool> WalStream::next(Change& change, Now now) {
     change = StreamStart{
         .confirmed_flush_lsn = slot_.start_lsn,
         .wal_sender_timeout = std::chrono::milliseconds(slot_.plan.wal_sender_timeout_ms),
-        .after_standby = slot_.waited,
+        .after_standby = slot_.follows_another,
         .created = slot_.created,
         .server_wal_end = slot_.server_wal_end,
         .slot_confirmed_lsn = slot_.plan.confirmed_flush_lsn,

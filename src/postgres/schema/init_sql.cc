@@ -10,6 +10,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/publish_matches.h"
 #include "postgres/schema/dead_letter_schema.h"
@@ -331,6 +332,27 @@ void add_checkpoints(const std::string& role, std::vector<InitStatement>& statem
   }
 }
 
+void add_relay_tables(const InitOptions& options, std::vector<InitStatement>& statements) {
+  const std::string_view objects = sql_file_objects("relays");
+  const bool is_extra = !options.helpers.contains("relays");
+  statements.push_back({.part = InitPart::table,
+                        .purpose = fmt::format("tables {}", kRelayTables),
+                        .sql = without_last_semicolon(objects),
+                        .present = "SELECT 1 WHERE " + relay_tables_installed_sql(),
+                        .tables = tables_created_by(objects),
+                        .is_extra = is_extra});
+  if (options.role.empty()) return;
+  statements.push_back(
+      {.part = InitPart::grant,
+       .purpose = "the role may store a pause, discards and its address",
+       .sql = fmt::format("GRANT USAGE ON SCHEMA outrider TO {0};\n"
+                          "GRANT SELECT, INSERT, UPDATE, DELETE ON {1} TO {0}",
+                          quote_identifier(options.role), kRelayTables),
+       .present = fmt::format("SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = {} AND {}",
+                              quote_literal(options.role), relay_tables_usable_sql("r.oid")),
+       .is_extra = is_extra});
+}
+
 /// From-clause of the inheritance children `c` that were created after the table was published.
 std::string unpublished_children(const std::string& publication, const QualifiedName& table) {
   const std::string root =
@@ -446,11 +468,13 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   const bool checkpoints = options.wants(
       "checkpoints", uses_checkpoint_table(pipeline) && pipeline.delivery.checkpoint_dsn.empty());
   const bool receipts = options.wants("receipts", options.receipts.registers);
-  if (functions || dead_letters || checkpoints || receipts) {
+  const bool relays = options.wants(
+      "relays", streams && !options.has_subscribers && (dead_letters || checkpoints || receipts));
+  if (functions || dead_letters || checkpoints || receipts || relays) {
     statements.push_back(create_schema("outrider", ""));
-    statements.back().is_extra = !functions && !dead_letters && !checkpoints &&
-                                 options.helpers.empty() &&
-                                 pipeline.delivery.receipts != Receipts::on;
+    statements.back().is_extra =
+        !functions && !dead_letters && !checkpoints && !options.helpers.contains("receipts") &&
+        !options.helpers.contains("relays") && pipeline.delivery.receipts != Receipts::on;
   }
   if (functions) statements.push_back(message_functions(options.helpers.contains("messages")));
   if (dead_letters) {
@@ -460,6 +484,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
     add_checkpoints(options.role, statements);
   }
   add_receipt_statements(pipeline, options, statements);
+  if (relays) add_relay_tables(options, statements);
   OUTRIDER_TRY(add_helper_statements(pipeline, rule, options, statements));
   if (options.wants("publication", streams)) {
     statements.push_back(options.all_tables && suits_all_tables(pipeline)

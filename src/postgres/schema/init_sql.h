@@ -54,6 +54,7 @@ struct InitOptions {
   bool has_slot = false;                           ///< With polling, a change-over is to come.
   bool minimal_grants = false;                     ///< See init_grants.h.
   ReceiptPlan receipts = {};
+  bool has_subscribers = false;  ///< A publication carries each new table of ours to them.
 
   /// Whether to install what that file of sql/ has.
   bool wants(std::string_view helper, bool by_default) const {

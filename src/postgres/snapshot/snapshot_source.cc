@@ -127,6 +127,16 @@ void SnapshotSource::close() {
   rows_.reader().rest();
 }
 
+void SnapshotSource::end_tenure() {
+  stage_ = Stage::unknown;
+  made_ = anew_ = false;
+  joined_text_.clear();
+  joint_ = flushed_ = Lsn();
+  look_.reset();
+  rows_.end();
+  inner_.end_tenure();
+}
+
 void SnapshotSource::finish() {
   if (underway()) {
     note(LogLevel::info, "the snapshot is not finished: the next start goes on with it", {});

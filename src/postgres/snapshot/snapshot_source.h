@@ -76,6 +76,7 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   void note_gap(const Error& warning) override { inner_.note_gap(warning); }
   bool has_unstored_gaps() const override { return inner_.has_unstored_gaps(); }
   void gaps_stored() override { inner_.gaps_stored(); }
+  void end_tenure() override;
   SourceTraits traits() const override {
     return {.replays = true, .begins_anew = anew_, .gives_older_rows = stage_ == Stage::rows};
   }

@@ -51,7 +51,8 @@ def test_an_unread_checkpoint_before_a_reconnect_hides_no_later_gap(rig):
     freeze_and_free_the_slot(r)
     store_position(r, own | {"writer": "another"})
     r.relay.thaw()
-    wait_until(lambda: stored_position(r)["writer"] == own["writer"], PATIENCE_S, "a signature")
+    name = own["writer"].partition(".")[0]
+    wait_until(lambda: stored_position(r)["writer"].startswith(name), PATIENCE_S, "a signature")
     freeze_and_free_the_slot(r)
     r.insert("2")
     r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))

@@ -607,6 +607,7 @@ def test_the_file_and_init_make_the_same_and_can_be_run_again(postgres, database
     for _ in range(2):
         run_file(postgres, database, "dead_letters.sql")
         run_file(postgres, database, "receipts.sql")
+        run_file(postgres, database, "relays.sql")
     by_file = catalogue(postgres, database)
     run_file(postgres, database, "uninstall.sql")
     postgres.query(f"CREATE ROLE {ROLE} LOGIN REPLICATION")

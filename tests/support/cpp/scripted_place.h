@@ -16,6 +16,7 @@ class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
   explicit ScriptedPlace(Trace& trace) : trace_(trace) {}
 
   bool is_ready = true;
+  int readings = 0;  ///< Of the parked keys.
   bool durable_at_once = true;
   std::size_t removals = 0;  ///< That are not durable yet.
   std::vector<ParkedKey> parked;
@@ -25,7 +26,7 @@ class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
   void open(const SlotIdentity&, Now) override {}
   bool ready() const override { return is_ready; }
   const std::vector<ParkedKey>& parked_keys() const override { return parked; }
-  void read_again(Now) override { trace_.push_back("read again"); }
+  void read_again(Now) override { ++readings; }
   bool names_rows() const override { return true; }
   Result<> drive(Now) override { return {}; }
   Result<ProduceStatus> store(const DeadLetter& letter, std::uint64_t sequence, Now) override {

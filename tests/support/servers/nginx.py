@@ -1,4 +1,4 @@
-"""nginx on loopback, as the reverse proxy in front of a receiver."""
+"""nginx on loopback, as the reverse proxy in front of a receiver or of relays."""
 
 import os
 import shutil
@@ -21,13 +21,16 @@ http {{
   fastcgi_temp_path fastcgi;
   uwsgi_temp_path uwsgi;
   scgi_temp_path scgi;
+  {site}
+}}
+"""
+_SITE = """
   server {{
     listen 127.0.0.1:{port} {listen};
     proxy_read_timeout 1s;
     {rules}
     location / {{ proxy_pass {upstream}; }}
   }}
-}}
 """
 
 
@@ -61,12 +64,17 @@ class Nginx(OwnedProcess):
 
     def restart(self, rules="", certificate=None):
         """`rules` join the server block. With (certificate, key) the port speaks only TLS."""
-        self.kill()
         if certificate:
             rules += "ssl_certificate {}; ssl_certificate_key {};".format(*certificate)
         listen = "ssl" if certificate else ""
-        config = _CONFIG.format(port=self.port, listen=listen, rules=rules, upstream=self._upstream)
-        (self._folder / "nginx.conf").write_text(config)
+        self.serve(
+            _SITE.format(port=self.port, listen=listen, rules=rules, upstream=self._upstream)
+        )
+
+    def serve(self, site):
+        """`site` is the whole of the http block, and has to listen on `port`."""
+        self.kill()
+        (self._folder / "nginx.conf").write_text(_CONFIG.format(site=site))
         command = [fetch(), "-p", self._folder, "-c", "nginx.conf", "-e", "stderr"]
         self._process = start_server(command, self.log_path)
         cleanup.wait_until(self._listens, 60, "nginx")

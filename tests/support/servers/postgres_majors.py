@@ -16,7 +16,7 @@ import zipfile
 import pytest
 
 from support import cleanup
-from support.downloads import postgres_19
+from support.downloads import unstable_postgres
 from support.downloads.fetch import fetched, from_maven
 from support.servers.postgres_cluster import PostgresCluster, find_binaries, unprivileged_user
 
@@ -57,7 +57,7 @@ def bin_dir(major):
 
 def _home(major):
     if major == 19:
-        return postgres_19.home()
+        return unstable_postgres.home(major)
     artifact = f"{_ARTIFACT}:{VERSIONS[major]}"
     return str(fetched(f"postgres/{VERSIONS[major]}", artifact,
                        lambda folder: _unpack(from_maven(folder, artifact), folder)))
@@ -105,6 +105,14 @@ class MajorCluster(PostgresCluster):
     def promote(self):
         """Returns when the server takes writes."""
         self.query("SELECT pg_promote(true, 60)")
+
+
+def cluster_with_wal2json(major, **options):
+    """Of the installed version, or of the one in Debian's sid."""
+    if major == INSTALLED:
+        return PostgresCluster(**options)
+    home = _for_the_user(unstable_postgres.home(major))
+    return PostgresCluster(bin_dir=os.path.join(home, "bin"), **options)
 
 
 class Standby(MajorCluster):

@@ -477,9 +477,11 @@ TEST_F(RelayRefusalsTest, WhatAnotherRelayParkedMeanwhileIsReadAtATakeOver) {
   source_.set_state(SourceState::streaming);
   source_.changes = {
       StreamStart{at(900), milliseconds(0), true, false, at(5'000), at(900), at(100)}};
+  source_.connects = true;
+  source_.start = at(900);
   queue_transaction(1'000, {"a", "old"});
   settle();
-  EXPECT_THAT(trace_, Contains("read again"));
+  EXPECT_EQ(place_.readings, 2);
   EXPECT_THAT(trace_, Contains("letter a key_parked"));
   EXPECT_THAT(trace_, Contains("produce 2 old")) << "released by the other relay";
 }

@@ -304,11 +304,14 @@ TEST_F(RelayTest, AFormerActiveTakesOverAgainWhereTheOtherRelayLeftOff) {
   source_.set_state(SourceState::streaming);
   source_.changes = {
       StreamStart{at(900), milliseconds(0), true, false, at(5'000), at(900), at(100)}};
+  source_.start = at(900);
+  source_.connects = true;
   queue_transaction(1'000, {"b"});
   settle();
   EXPECT_FALSE(relay_->stop_error());
   EXPECT_TRUE(traced("restart")) << "what was in flight came from the other relay";
-  EXPECT_TRUE(traced("produce 2 b"));
+  EXPECT_EQ(relay_->counters().tenures_ended, 1U);
+  EXPECT_TRUE(traced("produce 1 b"));
 }
 
 TEST_F(RelayTest, AnAdvancedSlotThatNobodyElseHeldIsFatal) {

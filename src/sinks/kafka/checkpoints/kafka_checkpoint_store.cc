@@ -76,6 +76,9 @@ void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
 void KafkaCheckpointStore::withdraw() {
   schedule_.withdraw();
   client_.transactions().withdraw();
+  if (!session_.opening()) return;
+  // A session that opened later would look like a new holder's, and fence the real one.
+  client_.exactly_once() ? replace_producer() : session_.cancel();
 }
 
 void KafkaCheckpointStore::replace_producer() {
@@ -115,7 +118,6 @@ bool KafkaCheckpointStore::persist_catalog() {
 void KafkaCheckpointStore::save(Lsn lsn, SaveMode mode, Now now) {
   client_.set_time(now);
   if (!is_open()) return;
-  if (!schedule_.wanted().is_valid()) session_.count_stream();
   if (client_.exactly_once()) {
     client_.transactions().reserve(lsn);
   } else if (config().witness && mode == SaveMode::lazy) {
@@ -204,10 +206,26 @@ Result<> KafkaCheckpointStore::drive_transactions(bool records_in_flight) {
 
 // Produces a checkpoint record. Returns false if the queue is full or the producer has failed.
 Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) {
-  const StoredPosition position{session_.identity(),    point,   flushed,
-                                client_.exactly_once(), writer_, catalog_};
-  const std::string key = encode_position_key(position.identity, client_.settings().source_name);
+  StoredPosition position{session_.identity(),    point,   flushed,
+                          client_.exactly_once(), writer_, catalog_};
+  position.tenure = tenure();
   const std::string value = encode_position(position, client_.now().wall);
+  const auto put = [&](const SlotIdentity& slot) {
+    return produce(encode_position_key(slot, client_.settings().source_name), value);
+  };
+  if (client_.exactly_once()) return put(position.identity);
+  Result<bool> written = put(copy_identity(position.identity, position.tenure));
+  if (written == true) written = put(position.identity);
+  if (written != true) return written;
+  for (const std::string& key : session_.take_earlier_copies()) {
+    OUTRIDER_TRY(const bool deleted, produce(key, std::nullopt));
+    if (!deleted) break;
+  }
+  return true;
+}
+
+Result<bool> KafkaCheckpointStore::produce(std::string_view key,
+                                           std::optional<std::string_view> value) {
   Record record;
   record.topic = config().position_topic;
   record.key = key;
@@ -236,7 +254,7 @@ void KafkaCheckpointStore::take_answer(rd_kafka_event_t* event) {
 
 void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
   --use_.writes_in_flight;
-  client_.set_checkpoint_in_flight(false);
+  client_.set_checkpoint_in_flight(use_.writes_in_flight > 0);
   client_.transactions().acknowledged(client_.now().mono);
   if (client_.reports()->outcome_unknown()) {
     client_.lose_unknown_outcome(message);
@@ -244,7 +262,7 @@ void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
   }
   if (message.err == RD_KAFKA_RESP_ERR_NO_ERROR) {
     client_.link().note_acknowledgement();
-    if (client_.exactly_once()) return;
+    if (client_.exactly_once() || use_.writes_in_flight > 0) return;
     schedule_.durable();
     pending_since_.reset();
     return;

@@ -40,6 +40,8 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   Lsn durable() const override;
   bool settled_at(Lsn lsn) const override;
   std::string_view writer() const override { return writer_; }
+  std::uint64_t tenure() const override { return session_.tenures().own(); }
+  std::uint64_t superseded_tenure() const override { return session_.tenures().superseded(); }
   void mark(const ResumePoint& point, bool whole, Now now) override;
   void note_history(const HistoryMark& mark) override { client_.transactions().note_history(mark); }
 
@@ -66,6 +68,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   Result<> write_ahead();
   Result<> drive_transactions(bool records_in_flight);
   Result<bool> write(const ResumePoint& point, Lsn flushed);
+  Result<bool> produce(std::string_view key, std::optional<std::string_view> value);
   void begin_unmarking();
   const DeliveryConfig& config() const { return client_.settings().delivery; }
 

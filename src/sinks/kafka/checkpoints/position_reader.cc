@@ -123,11 +123,12 @@ Result<> PositionReader::advance(std::int64_t next, const rd_kafka_message_t* me
 
 Result<> PositionReader::next_window() {
   const Offsets log = log_offsets();
+  const bool needs_older = !search_.has_own() || search_.may_find_successor_before(window_.from);
+  if (!last_window_ && needs_older && window_.from > log.from) {
+    window_size_ *= kWindowGrowth;
+    return seek({std::max(log.from, window_.from - window_size_), window_.from});
+  }
   if (!last_window_ && !search_.has_own()) {
-    if (window_.from > log.from) {
-      window_size_ *= kWindowGrowth;
-      return seek({std::max(log.from, window_.from - window_size_), window_.from});
-    }
     // Compaction may have dropped the record meanwhile, for one that was written behind the end.
     if (window_size_ > kFirstWindow && log.to > end_.value_or(0)) {
       last_window_ = true;

@@ -13,12 +13,16 @@ constexpr std::size_t kCachedKeyBytesMax = 512;
 
 }  // namespace
 
-PositionSearch::PositionSearch(SlotIdentity identity, std::string source_name)
-    : identity_(std::move(identity)), source_name_(std::move(source_name)) {}
+PositionSearch::PositionSearch(SlotIdentity identity, std::string source_name,
+                               std::string_view writer)
+    : identity_(std::move(identity)),
+      source_name_(std::move(source_name)),
+      tenures_(identity_, source_name_, writer) {}
 
 Result<> PositionSearch::take(std::string_view key, std::optional<std::string_view> value,
                               std::int64_t offset) {
-  if (others_.contains(key)) return {};
+  ++records_;
+  if (others_.contains(key) || tenures_.take(key, value, offset)) return {};
   std::string name;
   OUTRIDER_TRY(const PositionKeyIs kind, judge_position_key(key, identity_, &name));
   if (kind == PositionKeyIs::foreign) ++foreign_;
@@ -43,9 +47,15 @@ void PositionSearch::clear() {
   foreign_ = 0;
 }
 
+// A checkpoint without a number follows every tenure that began before it was written.
+Result<StoredPosition> PositionSearch::decode(const Newest& record) const {
+  OUTRIDER_TRY(StoredPosition position, decode_position(record.value.value_or(""), identity_));
+  if (position.tenure == 0) position.tenure = static_cast<std::uint64_t>(record.offset + 1);
+  return position;
+}
+
 std::optional<StoredPosition> PositionSearch::of_this_server(const Newest& record) const {
-  if (!record.value) return std::nullopt;
-  Result<StoredPosition> position = decode_position(*record.value, identity_);
+  Result<StoredPosition> position = decode(record);
   if (!position || position->identity.system_id != identity_.system_id) return std::nullopt;
   return std::move(*position);
 }
@@ -53,13 +63,15 @@ std::optional<StoredPosition> PositionSearch::of_this_server(const Newest& recor
 Result<std::optional<StoredPosition>> PositionSearch::checkpoint() const {
   const auto found = newest_.find(has_own() ? source_name_ : "");
   if (found == newest_.end() || !found->second.value) return std::nullopt;
-  OUTRIDER_TRY(StoredPosition position, decode_position(*found->second.value, identity_));
+  OUTRIDER_TRY(StoredPosition position, decode(found->second));
   if (!has_own() && position.identity.system_id != identity_.system_id) return std::nullopt;
-  return std::optional(std::move(position));
+  return tenures_.choose(std::move(position), of_this_server(previous_));
 }
 
-std::optional<StoredPosition> PositionSearch::previous(std::int64_t from) const {
-  return previous_.offset >= from ? of_this_server(previous_) : std::nullopt;
+bool PositionSearch::may_find_successor_before(std::int64_t offset) const {
+  if (!has_own() || records_ >= kSuccessorRecordsMax) return false;
+  const Result<StoredPosition> newest = decode(newest_.at(source_name_));
+  return newest && !newest->exactly_once && std::cmp_less(newest->tenure, offset);
 }
 
 std::int64_t PositionSearch::end_offset() const {

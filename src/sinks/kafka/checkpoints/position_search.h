@@ -18,16 +18,19 @@
 
 #include "outrider/base/result.h"
 #include "outrider/ports/position.h"
+#include "sinks/kafka/checkpoints/tenure_search.h"
 
 namespace outrider {
 
 class PositionSearch {
  public:
   static constexpr std::size_t kSourceNamesMax = 64;
+  /// So many records are searched for the checkpoint that a late one may have replaced.
+  static constexpr std::uint64_t kSuccessorRecordsMax = 4'000;
 
   /// The search falls back to the checkpoint stored without a source name only if
   /// `identity.system_id` is set and matches the server that wrote that checkpoint.
-  PositionSearch(SlotIdentity identity, std::string source_name);
+  PositionSearch(SlotIdentity identity, std::string source_name, std::string_view writer = {});
 
   /// Examines one record of the position topic. A missing `value` is a tombstone. Fails if the key
   /// may belong to this slot but has a format version that this build does not support.
@@ -42,8 +45,9 @@ class PositionSearch {
   /// Returns the slot's checkpoint, if any. The result is valid only after take() has seen the
   /// topic from the latest record for this slot and source.name to its end.
   Result<std::optional<StoredPosition>> checkpoint() const;
-  /// Returns this server's checkpoint before the latest one, if its offset is at least `from`.
-  std::optional<StoredPosition> previous(std::int64_t from) const;
+  /// Whether the records before `offset` may hold a later tenure's checkpoint than the newest one.
+  bool may_find_successor_before(std::int64_t offset) const;
+  const TenureSearch& tenures() const { return tenures_; }
   /// Returns the position topic's offset just after the last record that determines the checkpoint.
   std::int64_t end_offset() const;
   /// Returns a source.name other than the configured one (possibly the empty name) under which this
@@ -58,10 +62,13 @@ class PositionSearch {
     std::optional<std::string> value;
   };
 
+  Result<StoredPosition> decode(const Newest& record) const;
   std::optional<StoredPosition> of_this_server(const Newest& record) const;
 
   SlotIdentity identity_;
   std::string source_name_;
+  TenureSearch tenures_;
+  std::uint64_t records_ = 0;
   std::map<std::string, Newest> newest_;  ///< The slot's latest record for each source name.
   Newest previous_;                       ///< The one before it, for the configured name.
   /// The record keys of other slots, cached to avoid parsing them again.

@@ -61,14 +61,18 @@ void Session::leave_loop() {
   if (reader_) reader_->leave_loop();
 }
 
-void Session::detach() {
+void Session::cancel() {
   marker_.reset();
   reader_.reset();
+  state_ = State::closed;
+}
+
+void Session::detach() {
+  cancel();
   catalog_.reset();
   topic_ = nullptr;
   client_ = nullptr;
   queue_ = nullptr;
-  state_ = State::closed;
 }
 
 void Session::enter(State state, Now now) {
@@ -211,18 +215,21 @@ Result<> Session::load(Now now) {
 Result<bool> Session::mark_and_read(Now now) {
   if (marker_ == nullptr && reader_ == nullptr) {
     const std::string key = encode_position_key(marker_identity(identity_), settings_.source_name);
-    OUTRIDER_TRY(marker_, PositionWriter::create(&loop_, settings_, key, kSessionMarker));
+    OUTRIDER_TRY(marker_,
+                 PositionWriter::create(&loop_, settings_, key, encode_session_marker(writer_)));
     since_ = now.mono;
   }
   if (marker_ != nullptr) {
     OUTRIDER_TRY(const bool written, marker_->drive());
     if (!written) return false;
     marked_ = true;
+    marked_at_ = marker_->offset();
     const PositionRead mode =
         exactly_once() ? PositionRead::committed : PositionRead::committed_if_needed;
-    OUTRIDER_TRY(reader_, PositionReader::create(&loop_, settings_,
-                                                 PositionSearch(identity_, settings_.source_name),
-                                                 mode, marker_->offset() + 1));
+    OUTRIDER_TRY(reader_,
+                 PositionReader::create(&loop_, settings_,
+                                        PositionSearch(identity_, settings_.source_name, writer_),
+                                        mode, marked_at_ + 1));
     marker_.reset();
     last_trouble_.reset();
     wait_logged_ = false;
@@ -237,15 +244,11 @@ Result<> Session::take_checkpoint(Now now) {
   const PositionSearch search = reader_->search();
   reader_.reset();
   OUTRIDER_TRY(stored_, search.checkpoint());
-  // Kafka has no conditional write, so our write in flight when we lost the slot can follow that of
-  // the next holder. A write that replaced a checkpoint which we never saw does not count.
-  const std::optional<StoredPosition> unseen = search.previous(seen_end_);
-  if (std::exchange(streams_, 0) <= 1 && stored_ && stored_->writer == writer_ && unseen &&
-      unseen->writer != writer_ && !exactly_once() && !unseen->exactly_once) {
-    stored_ = unseen;
-  } else {
-    seen_end_ = search.end_offset();
+  if (search.tenures().foreign_marker() > std::exchange(loaded_at_, marked_at_)) {
+    tenures_.supersede();
   }
+  tenures_.loaded(stored_, static_cast<std::uint64_t>(marked_at_));
+  earlier_copies_ = search.tenures().earlier_copies();
   const std::string topic = "the position topic \"" + settings_.delivery.position_topic + "\"";
   if (search.foreign_records() > 0) {
     log_(LogLevel::warn, std::to_string(search.foreign_records()) + " records of " + topic +

@@ -13,7 +13,10 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
+#include "outrider/checkpoint/tenure_numbers.h"
 #include "outrider/ports/position.h"
 #include "sinks/kafka/checkpoints/position_reader.h"
 #include "sinks/kafka/checkpoints/position_writer.h"
@@ -33,7 +36,8 @@ class Session {
   /// Give up everything of the client's; the session is closed.
   void detach();
   void leave_loop();
-  void count_stream() { ++streams_; }
+  /// Stops opening, and keeps the client.
+  void cancel();
 
   Result<> drive(bool connected, Now now);
 
@@ -41,6 +45,10 @@ class Session {
   bool take_answer(rd_kafka_event_t* event, Now now);
 
   bool open() const { return state_ == State::open; }
+  bool opening() const { return state_ != State::open && state_ != State::closed; }
+  const TenureNumbers& tenures() const { return tenures_; }
+  /// The keys of the copies that earlier tenures have left; each once.
+  std::vector<std::string> take_earlier_copies() { return std::exchange(earlier_copies_, {}); }
   /// A marker says that this relay runs.
   bool marked() const { return marked_; }
   const SlotIdentity& identity() const { return identity_; }
@@ -89,8 +97,10 @@ class Session {
   rd_kafka_topic_t* topic_ = nullptr;
   SlotIdentity identity_;
   std::optional<StoredPosition> stored_;
-  std::int64_t seen_end_ = 0;  ///< The offset after the checkpoints that this relay has seen.
-  std::int64_t streams_ = 0;   ///< Since the last load. Only the first saw what it replaced.
+  TenureNumbers tenures_{writer_};
+  std::int64_t marked_at_ = -1;  ///< The offset of this relay's newest marker.
+  std::int64_t loaded_at_ = -1;  ///< The offset of its marker at the last complete load.
+  std::vector<std::string> earlier_copies_;
   State state_ = State::closed;
   bool entered_ = false;  ///< Nothing was asked in this state yet, so no answer will wake us.
   MonoTime since_{};      ///< The last progress.

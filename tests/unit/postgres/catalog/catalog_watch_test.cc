@@ -445,6 +445,7 @@ TEST_F(CatalogWatchTest, TakesOverWhatAnotherRelayHasSeenSince) {
   row["lsn"] = "0/3000";
   row["member"] = "16502";
   other.take(rows_of({row}));
+  watch_.end_tenure();
   begin(Plugin::pgoutput);
   watch_.remember(other.seen(), false, {});
   EXPECT_EQ(look(row).kind, Kind::nothing);

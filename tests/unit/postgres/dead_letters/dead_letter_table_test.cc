@@ -32,8 +32,9 @@ class TableModel {
       facts_read_by_ = statement.session;
       return rows_answer(
           {"standby", "read_only", "database", "role", "has_schema", "has_version", "has_table",
-           "is_logged", "schema.USAGE", "v.SELECT", "d.SELECT", "d.INSERT", "d.DELETE", "d.UPDATE"},
-          {{"f", "f", "shop", "relay", "t", "t", "t", "t", "t", "t", "t", "t", "t", "t"}});
+           "is_logged", "schema.USAGE", "v.SELECT", "d.SELECT", "d.INSERT", "d.DELETE", "d.UPDATE",
+           "has_discards"},
+          {{"f", "f", "shop", "relay", "t", "t", "t", "t", "t", "t", "t", "t", "t", "t", "f"}});
     }
     if (statement.sql == dead_letter_version_sql()) {
       validated_by_ = facts_read_by_;
@@ -42,7 +43,7 @@ class TableModel {
     EXPECT_EQ(statement.session, validated_by_) << "the table is used before it is validated";
     if (statement.has("INSERT INTO")) return insert(statement);
     if (statement.has("AS wanted")) return count_missing(statement);
-    if (statement.sql.starts_with("DELETE")) return remove(statement);
+    if (statement.has("DELETE FROM")) return remove(statement);
     if (statement.sql.starts_with("UPDATE")) return refuse(statement);
     if (statement.has("DISTINCT ON (parked_key)")) {
       return rows_answer({"parked_key", "commit_lsn", "index_in_transaction"},

@@ -26,7 +26,7 @@ TEST(InitSql, MakesRoleTablesPublicationAndSlotInThatOrder) {
   PipelineConfig pipeline;
   pipeline.outbox.tables = {"shop.outbox"};
   const auto statements = statements_of(pipeline, {.database = "app"});
-  ASSERT_EQ(statements.size(), 10U);
+  ASSERT_EQ(statements.size(), 12U);
   EXPECT_THAT(statements[0].sql, HasSubstr("CREATE ROLE outrider_relay LOGIN"));
   EXPECT_THAT(statements[1].sql, HasSubstr("GRANT CONNECT ON DATABASE app TO outrider_relay"));
   EXPECT_THAT(statements[2].sql, HasSubstr("CREATE SCHEMA IF NOT EXISTS shop"));
@@ -37,8 +37,10 @@ TEST(InitSql, MakesRoleTablesPublicationAndSlotInThatOrder) {
   EXPECT_THAT(statements[5].sql, HasSubstr("CREATE SCHEMA IF NOT EXISTS outrider"));
   EXPECT_THAT(statements[6].sql, HasSubstr("CREATE TABLE IF NOT EXISTS outrider.dead_letters"));
   EXPECT_THAT(statements[7].sql, HasSubstr("ON outrider.dead_letters TO outrider_relay"));
-  EXPECT_THAT(statements[8].sql, HasSubstr("CREATE PUBLICATION outrider FOR TABLE shop.outbox"));
-  EXPECT_THAT(statements[9].sql, HasSubstr("pg_create_logical_replication_slot('outrider'"));
+  EXPECT_THAT(statements[8].sql, HasSubstr("CREATE TABLE IF NOT EXISTS outrider.pauses"));
+  EXPECT_THAT(statements[9].sql, HasSubstr("outrider.active_relays TO outrider_relay"));
+  EXPECT_THAT(statements[10].sql, HasSubstr("CREATE PUBLICATION outrider FOR TABLE shop.outbox"));
+  EXPECT_THAT(statements[11].sql, HasSubstr("pg_create_logical_replication_slot('outrider'"));
 }
 
 TEST(InitSql, MakesTheDeadLetterTableOnlyWhereItIsUsed) {

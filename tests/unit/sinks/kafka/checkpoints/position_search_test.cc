@@ -41,20 +41,48 @@ TEST_F(PositionSearchTest, TheHighestOffsetCountsInAnyOrder) {
   EXPECT_EQ(search_.end_offset(), 10);
 }
 
-TEST_F(PositionSearchTest, ThePreviousCheckpointHasTheSecondHighestOffset) {
-  put("eu", 9);
-  put("eu", 9);
-  put("", 8);
-  EXPECT_FALSE(search_.previous(0));
-  put("eu", 3);
-  put("eu", 7);
-  put("eu", 5);
-  EXPECT_EQ(search_.previous(7).value_or(StoredPosition{}).writer, "7");
-  EXPECT_FALSE(search_.previous(8));
-  put("eu", 10, "2");
-  EXPECT_EQ(search_.previous(0).value_or(StoredPosition{}).writer, "9");
-  put("eu", 11);
-  EXPECT_FALSE(search_.previous(0)) << "it is another server's";
+class LateCheckpointTest : public PositionSearchTest {
+ protected:
+  /// The record's writer is named after its tenure.
+  void write(const SlotIdentity& key, std::uint64_t tenure, std::uint64_t lsn,
+             std::int64_t offset) {
+    StoredPosition position;
+    position.identity = slot_;
+    position.point.lsn = position.flushed = Lsn::from_wire(lsn);
+    position.writer = std::to_string(tenure);
+    position.tenure = tenure;
+    ASSERT_TRUE(
+        search_.take(encode_position_key(key, "eu"), encode_position(position, {}), offset));
+  }
+};
+
+TEST_F(LateCheckpointTest, GivesWayToTheCopyOfALaterTenure) {
+  write(slot_, 10, 100, 900);
+  EXPECT_TRUE(search_.may_find_successor_before(600));
+  EXPECT_FALSE(search_.may_find_successor_before(10));
+  write(copy_identity(slot_, 5), 5, 300, 6);
+  EXPECT_EQ(answer(), "10");
+  write(copy_identity(slot_, 20), 20, 200, 21);
+  EXPECT_EQ(answer(), "20");
+  EXPECT_EQ(search_.tenures().earlier_copies().size(), 2U);
+}
+
+TEST_F(LateCheckpointTest, KeepsItsPositionWhereTheSuccessorIsBehind) {
+  write(slot_, 10, 300, 30);
+  write(copy_identity(slot_, 20), 20, 200, 21);
+  const StoredPosition found = search_.checkpoint().value().value_or(StoredPosition{});
+  EXPECT_EQ(found.tenure, 20U);
+  EXPECT_EQ(found.flushed, Lsn::from_wire(300));
+}
+
+TEST_F(LateCheckpointTest, GivesWayToAReleaseWithoutNumbersThatCameAfterItsTenureBegan) {
+  write(slot_, 10, 100, 30);
+  write(slot_, 0, 200, 8);
+  EXPECT_EQ(answer(), "10");
+  write(slot_, 0, 200, 20);
+  EXPECT_EQ(answer(), "0");
+  put("eu", 25, "2");
+  EXPECT_EQ(answer(), "10") << "the one before it is another server's";
 }
 
 TEST_F(PositionSearchTest, TheUnnamedCheckpointCountsUntilThereIsANamedOne) {
@@ -91,7 +119,8 @@ TEST_F(PositionSearchTest, ManyNamesDoNotCrowdOutTheOwn) {
 }
 
 TEST_F(PositionSearchTest, AMarkerIsNeitherACheckpointNorForeign) {
-  ASSERT_TRUE(search_.take(encode_position_key(marker_identity(slot_), "eu"), kSessionMarker, 1));
+  ASSERT_TRUE(search_.take(encode_position_key(marker_identity(slot_), "eu"),
+                           encode_session_marker("a"), 1));
   EXPECT_FALSE(search_.has_own());
   EXPECT_EQ(search_.foreign_records(), 0u);
 }

@@ -1,4 +1,4 @@
-"""PostgreSQL 19 from Debian's suite experimental, unpacked into build/ with the libraries of sid.
+"""PostgreSQL from Debian's suites sid and experimental, unpacked into build/ with its libraries.
 
 apt gets lists of its own, so nothing is installed. The programs need a newer C library than the
 machine's, and so each is started by a script, through the loader that came with them.
@@ -10,7 +10,7 @@ from pathlib import Path
 
 from support.downloads.fetch import fetched, run
 
-_PROGRAMS = "usr/lib/postgresql/19/bin"
+_PACKAGES = {18: ("postgresql-18", "postgresql-18-wal2json"), 19: ("postgresql-19",)}
 _KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 _STARTER = """#!/bin/sh
 root=$(dirname "$0")/../../../../..
@@ -18,8 +18,8 @@ exec "$root/{loader}" --library-path "$root/{loader.parent}" --argv0 "$0" "$0.re
 """
 
 
-def home():
-    return str(fetched("postgres/19", "experimental", _unpack))
+def home(major):
+    return str(fetched(f"postgres/{major}", "experimental", lambda folder: _unpack(folder, major)))
 
 
 def _own_lists(folder):
@@ -42,10 +42,11 @@ def _own_lists(folder):
     return options
 
 
-def _unpack(folder):
+def _unpack(folder, major):
+    programs = f"usr/lib/postgresql/{major}/bin"
     with tempfile.TemporaryDirectory() as lists:
         options = _own_lists(Path(lists))
-        packages, new = set(), {"postgresql-19"}
+        packages, new = set(), set(_PACKAGES[major])
         while new:
             packages |= new
             needs = run("apt-cache", *options, "depends", "--important", *new)
@@ -55,8 +56,8 @@ def _unpack(folder):
         run("dpkg-deb", "-x", package, folder)
         package.unlink()
     loader = next(folder.glob("usr/lib/*/ld-linux-*.so.*")).relative_to(folder)
-    for program in list((folder / _PROGRAMS).iterdir()):
+    for program in list((folder / programs).iterdir()):
         program.rename(f"{program}.real")
         program.write_text(_STARTER.format(loader=loader))
         program.chmod(0o755)
-    (folder / "bin").symlink_to(_PROGRAMS)
+    (folder / "bin").symlink_to(programs)

@@ -1,0 +1,34 @@
+// Tenure is all that a relay remembers for as long as no other relay has held its slot: rows in
+// flight, positions, refusals, parked keys and retries.
+//
+// A reconnect keeps it. When another relay has held the slot, Relay destroys it, and the next one
+// learns everything from the slot, the checkpoint and the dead-letter table, as a new process
+// would (docs/adr/0039-tenures.md). Thread: loop. Pure.
+#pragma once
+
+#include "outrider/relay/ack_tracker.h"
+#include "outrider/relay/confirmer.h"
+#include "outrider/relay/publisher.h"
+#include "outrider/relay/recovery.h"
+#include "outrider/relay/transaction_handler.h"
+
+namespace outrider {
+
+struct Tenure {
+  Tenure(const RelayOptions& options, const RelayPorts& ports, RelayCounters& counters,
+         Traffic& traffic)
+      : recovery(options.slot, ports, tracker),
+        publisher(options, ports, tracker, recovery, counters, traffic),
+        handler(ports, tracker, recovery, publisher, counters, traffic),
+        confirmer(options) {}
+  Tenure(const Tenure&) = delete;
+  Tenure& operator=(const Tenure&) = delete;
+
+  AckTracker tracker;
+  Recovery recovery;
+  Publisher publisher;
+  TransactionHandler handler;
+  Confirmer confirmer;
+};
+
+}  // namespace outrider

@@ -1,0 +1,55 @@
+-- What the relays of a pipeline share: a pause, the active relay's address and gaps, and which dead
+-- letters were discarded. A pipeline runs without these tables, but "outrider pause --keep" is then
+-- refused, and a replay of the WAL can bring back a discarded event.
+--
+-- Who:   a superuser, or a role with CREATE on the database; once, in the source database and in the
+--        one that dead_letters.dsn names. "outrider init" does it. Not needed for polling.
+-- How:   psql -d app -f sql/relays.sql [-v role=outrider_relay]
+-- Again: adds what is missing, keeps the rows. Run it again after the role was made.
+-- Cost:  a row for each pause and each discard. No write depends on the number of events.
+\set ON_ERROR_STOP on
+\if :{?role} \else \set role outrider_relay \endif
+
+BEGIN;
+
+SELECT 'CREATE SCHEMA outrider'
+WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
+
+-- begin of objects
+CREATE TABLE IF NOT EXISTS outrider.pauses (
+  slot      text        PRIMARY KEY,
+  paused_at timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp()
+);
+
+-- A row names a discarded event by its place in the WAL, and has no payload.
+CREATE TABLE IF NOT EXISTS outrider.discards (
+  system_id            text        NOT NULL,
+  slot                 text        NOT NULL,
+  commit_lsn           pg_lsn      NOT NULL,
+  index_in_transaction bigint      NOT NULL,
+  commit_time          timestamptz NOT NULL,
+  event_id             bytea       NOT NULL,
+  discarded_at         timestamptz NOT NULL DEFAULT pg_catalog.now(),
+  PRIMARY KEY (system_id, slot, commit_lsn, index_in_transaction, commit_time)
+);
+
+-- A row counts only while its WAL sender holds the slot, so it need not survive a crash.
+CREATE UNLOGGED TABLE IF NOT EXISTS outrider.active_relays (
+  slot          text    PRIMARY KEY,
+  walsender_pid integer NOT NULL,
+  address       text    NOT NULL,
+  paused_at     timestamptz,          -- the pause that the relay has obeyed
+  gaps          text,                 -- NULL: it has not read the checkpoint yet
+  has_receipts  boolean NOT NULL
+);
+-- The database owner's pg_dump reads this table too.
+GRANT SELECT ON outrider.active_relays TO PUBLIC;
+-- end of objects
+
+SELECT format(statement, :'role')
+FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
+             ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.pauses, outrider.discards, '
+              'outrider.active_relays TO %I')) AS grants(statement)
+WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
+
+COMMIT;

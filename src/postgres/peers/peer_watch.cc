@@ -1,0 +1,127 @@
+#include "postgres/peers/peer_watch.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
+
+namespace outrider {
+
+void PeerWatch::streams(int walsender_pid) {
+  link_ = {};
+  link_.walsender_pid = walsender_pid;
+}
+
+void PeerWatch::check_hold() {
+  link_.check = Check::wanted;
+  session_.asks_for_check = has_failed_ = false;
+}
+
+std::string PeerWatch::offer_key_sql() const {
+  return fmt::format("pg_catalog.hashtextextended({}, 0)",
+                     quote_literal("outrider can deliver for " + slot_));
+}
+
+std::string PeerWatch::ask() {
+  session_.asks_for_check = link_.check == Check::wanted;
+  const bool is_standby = link_.walsender_pid == 0;
+  std::string sql =
+      fmt::format(", s.active_pid, {} AS standby_is_able",
+                  !is_standby && fitness_ == Fitness::cut_off
+                      ? fmt::format("NOT pg_catalog.pg_try_advisory_xact_lock({})", offer_key_sql())
+                      : "false");
+  if (!reads_tables_) return fmt::format("{}, {} AS has_tables", sql, relay_tables_usable_sql());
+  sql += fmt::format(", (SELECT paused_at FROM outrider.pauses WHERE slot = {})",
+                     quote_literal(slot_));
+  if (!is_standby) return sql;
+  for (const char* column : {"address", "gaps", "has_receipts"}) {
+    sql += fmt::format(
+        ", (SELECT a.{} FROM outrider.active_relays a WHERE a.slot = {} AND a.walsender_pid = "
+        "s.active_pid)",
+        column, quote_literal(slot_));
+  }
+  return sql;
+}
+
+void PeerWatch::take(const Answer& answer) {
+  const bool answers_check = std::exchange(session_.asks_for_check, false);
+  session_.standby_is_able = false;
+  if (answer.error || answer.rows.rows.empty()) {
+    // A role that may not look at the slot still streams, unless the database has a pause to read.
+    if (answers_check && !has_tables_) link_.check = Check::done;
+    reads_tables_ = false;
+    has_failed_ = true;
+    return;
+  }
+  const QueryResult& rows = answer.rows;
+  session_.standby_is_able = rows.text(0, "standby_is_able") == "t";
+  if (reads_tables_) {
+    take_tables(rows);
+  } else {
+    reads_tables_ = has_tables_ = rows.text(0, "has_tables") == "t";
+    if (has_tables_) return;
+    paused_at_.reset();
+    session_.shown.reset();
+  }
+  if (!answers_check) return;
+  has_failed_ = rows.number(0, "active_pid") != link_.walsender_pid;
+  if (!has_failed_) link_.check = Check::done;
+}
+
+void PeerWatch::take_tables(const QueryResult& rows) {
+  paused_at_ = rows.value(0, "paused_at");
+  if (link_.walsender_pid != 0) return;
+  link_.active_address = rows.text(0, "address");
+  link_.active_gaps.reset();
+  if (const std::optional<std::string>& text = rows.value(0, "gaps")) {
+    GapBook& gaps = link_.active_gaps.emplace();
+    gaps.set_reconciled(rows.text(0, "has_receipts") == "t");
+    gaps.adopt(*text);
+  }
+}
+
+std::optional<PeerWatch::Request> PeerWatch::next_request() {
+  if (address_.empty()) return std::nullopt;
+  const bool offers = link_.walsender_pid == 0 && fitness_ == Fitness::able;
+  if (std::exchange(session_.offers, offers) != offers) {
+    return Request{fmt::format("SELECT pg_catalog.pg_advisory_{}_shared({})",
+                               offers ? "lock" : "unlock", offer_key_sql())};
+  }
+  if (link_.walsender_pid == 0) return next_as_standby();
+  const GapBook* const gaps = link_.gaps;
+  const Presence presence{paused_at_,
+                          gaps != nullptr ? std::optional(gaps->revision()) : std::nullopt,
+                          gaps != nullptr && gaps->is_reconciled()};
+  if (!has_tables_ || session_.shown == presence) return std::nullopt;
+  session_.shown = presence;
+  return Request{fmt::format(
+      "SET TRANSACTION READ WRITE, ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = "
+      "off; INSERT INTO outrider.active_relays (slot, walsender_pid, address, paused_at, gaps, "
+      "has_receipts) SELECT slot_name, active_pid, {}, {}, {}, {} FROM "
+      "pg_catalog.pg_replication_slots WHERE slot_name = {} AND active_pid = {} ON CONFLICT (slot) "
+      "DO UPDATE SET walsender_pid = excluded.walsender_pid, address = excluded.address, paused_at "
+      "= excluded.paused_at, gaps = excluded.gaps, has_receipts = excluded.has_receipts",
+      quote_literal(address_), paused_at_ ? quote_literal(*paused_at_) : "NULL",
+      gaps != nullptr ? quote_literal(gaps->encode()) : "NULL", presence.has_receipts,
+      quote_literal(slot_), link_.walsender_pid)};
+}
+
+// A standby has no replication connection to ask, and needs the identifier to find its dead
+// letters.
+std::optional<PeerWatch::Request> PeerWatch::next_as_standby() {
+  if (!link_.is_behind_relay || std::exchange(session_.has_asked_for_system, true)) {
+    return std::nullopt;
+  }
+  const auto take_system = [this](const Answer& answer, Now) {
+    if (!answer.error) {
+      const std::int64_t id = answer.rows.number(0, "system_identifier").value_or(0);
+      link_.system_id = std::to_string(static_cast<std::uint64_t>(id));
+    }
+    return Result<>();
+  };
+  return Request{"SELECT system_identifier FROM pg_catalog.pg_control_system()", take_system};
+}
+
+}  // namespace outrider

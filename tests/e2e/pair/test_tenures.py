@@ -1,0 +1,129 @@
+"""What a relay knows ends when the other one has held the slot."""
+
+import os
+import signal
+import threading
+
+import pytest
+
+from support.cleanup import wait_until
+from support.downloads import released
+from support.proxies.kafka_proxy import Action
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES
+from support.rigs.pair import PARKING, PATIENCE_S
+from support.rigs.positions import save_slot, store_position, stored_position
+from support.rigs.relay import EXIT_OK
+from support.rigs.rig import first_appearances
+
+
+def test_exactly_once_holds_when_a_restart_hides_the_others_turn(pair):
+    r = pair(EXACTLY_ONCE).start()
+    rewind = save_slot(r)
+    r.first.cut_off()
+    r.insert("1")
+    wait_until(lambda: r.first.metric("outbox_in_flight_records"), PATIENCE_S, "a record in flight")
+    r.depose_first()
+    r.singles(20, start=2)
+    r.wait_confirmed(PATIENCE_S)
+    assert r.second.stop() == EXIT_OK
+    rewind()
+    r.first.thaw()
+    wait_until(lambda: r.slot_state()["active"], PATIENCE_S, "the first relay's return")
+    r.first.reconnect()
+    assert r.read_through("22") == [str(number) for number in range(23)]
+
+
+@GUARANTEES
+def test_a_key_that_the_other_has_parked_stays_parked(pair, delivery):
+    r = pair(PARKING, delivery).start()
+    rewind = save_slot(r)
+    r.depose_first()
+    r.make_letters(1)
+    assert r.second.stop() == EXIT_OK
+    rewind()
+    r.first.thaw()
+    r.insert("2")
+    assert first_appearances(r.read_through("3")) == ["0", "3"]
+    r.wait_confirmed(PATIENCE_S)
+    assert list(r.letters().values()) == ["1", "2"]
+
+
+@GUARANTEES
+def test_a_plain_reconnect_repeats_nothing(pair, delivery):
+    r = pair(delivery).start()
+    assert r.second.stop() == EXIT_OK
+    rewind = save_slot(r)
+    r.singles(5)
+    r.wait_confirmed(PATIENCE_S)
+    r.first.freeze()
+    rewind()
+    r.first.thaw()
+    assert r.read_through("6") == [str(number) for number in range(7)]
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+def test_a_late_checkpoint_stops_nobody(pair, copies):
+    """After two copies, as after compaction, the slot's key tells nothing of the successor."""
+    r = pair().start()
+    assert r.second.stop() == r.first.stop() == EXIT_OK
+    late = stored_position(r)
+    r.second.start()
+    r.insert("1")
+    r.wait_confirmed(PATIENCE_S)
+    r.second.kill()
+    for _ in range(copies):
+        store_position(r, late)
+    r.first.start()
+    assert first_appearances(r.read_through("2")) == ["0", "1", "2"]
+
+
+def test_the_last_checkpoint_of_a_deposed_relay_stops_nobody(pair):
+    r = pair().start()
+    written, arrives = threading.Event(), threading.Event()
+
+    def delay_checkpoints(request):
+        if request.api != "Produce":
+            return None
+        written.set()
+        return Action(delay=arrives)
+
+    name = stored_position(r)["writer"]
+    r.first.proxy.script = delay_checkpoints
+    os.kill(r.first.pid, signal.SIGTERM)
+    assert written.wait(PATIENCE_S)
+    r.depose_first()
+    r.insert("1")
+    r.wait_confirmed(PATIENCE_S)
+    r.second.freeze()
+    arrives.set()
+    r.first.thaw()
+    wait_until(lambda: stored_position(r)["writer"] == name, PATIENCE_S, "the late checkpoint")
+    r.first.wait(PATIENCE_S)
+    r.second.kill()
+    r.second.start()
+    assert first_appearances(r.read_through("2")) == ["0", "1", "2"]
+
+
+@GUARANTEES
+def test_the_release_and_this_build_hand_over_in_both_directions(pair, delivery):
+    r = pair(delivery)
+    programs = {r.first: None, r.second: released.binary()}
+    for relay, program in programs.items():
+        relay.start(program=program)
+    (active, standby), written = r.relays, 0
+    for way in ("freeze", "freeze", "stop", "stop", "kill", "kill"):
+        r.singles(10, start=written)
+        if way == "freeze":  # The release would repeat what it has in flight while it is frozen.
+            r.wait_confirmed(PATIENCE_S)
+        getattr(active, way)()
+        if way == "freeze":
+            r.end_wal_sender()
+        r.singles(10, start=written + 10)
+        written += 20
+        r.wait_confirmed(PATIENCE_S)
+        active.thaw() if way == "freeze" else active.start(program=programs[active])
+        active.wait_role("standby")
+        active, standby = standby, active
+    read = r.read_through(str(written))
+    assert (read if delivery else first_appearances(read)) == list(map(str, range(written + 1)))
+    assert standby.stop() == active.stop() == EXIT_OK
