@@ -152,7 +152,7 @@ const char* pause_text(const JsonDom& pipeline) {
   return pipeline["paused_for_all"].is_true()
              ? "is paused on all relays: new events wait in PostgreSQL until you run outrider "
                "resume"
-             : "is paused in this process only, until you run outrider resume; another relay may "
+             : "is paused: in this process only, until you run outrider resume; another relay may "
                "still publish its events (pause --keep holds for all)";
 }
 
