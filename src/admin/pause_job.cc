@@ -59,11 +59,11 @@ class PauseJob final : public LetterJob {
       : LetterJob(server, session, now), order_(order) {}
 
   void add(ControlTarget& target, Now now) {
-    names_.push_back(target.name());
+    const WalSource* const wal = wal_source_of(target);
+    names_.push_back({target.name(), wal != nullptr ? wal->active_relay() : ""});
     if (order_ == PauseOrder::pause_here) return target.pause(now);
     const bool pauses = order_ == PauseOrder::pause_all;
     if (!pauses) target.resume(now);
-    const WalSource* const wal = wal_source_of(target);
     if (wal == nullptr || (!pauses && !wal->peers().has_tables())) return;
     const Pipeline& pipeline = target.supervised()->current();
     changes_.push_back({target.name(), pauses || wal->peers().is_paused(),
@@ -97,6 +97,10 @@ class PauseJob final : public LetterJob {
   }
 
  private:
+  struct Named {
+    std::string pipeline;
+    std::string active_relay;
+  };
   struct Change {
     std::string pipeline;
     /// False for a resume without a known stored pause, which works while the database is down.
@@ -115,10 +119,11 @@ class PauseJob final : public LetterJob {
     }
     finish_with([this](JsonWriter& json) {
       json.name("pipelines").open_array();
-      for (const std::string& name : names_) {
+      for (const auto& [name, active_relay] : names_) {
         json.open_object().name("name").text(name);
         json.name("paused_by_operator").boolean(order_ != PauseOrder::resume);
         if (order_ == PauseOrder::pause_all) json.name("paused_for_all").boolean(true);
+        if (!active_relay.empty()) json.name("active_relay").text(active_relay);
         json.close_object();
       }
       json.close_array();
@@ -126,7 +131,7 @@ class PauseJob final : public LetterJob {
   }
 
   const PauseOrder order_;
-  std::vector<std::string> names_;
+  std::vector<Named> names_;
   std::list<Change> changes_;
   std::vector<std::string> failed_;
   Error error_;

@@ -34,7 +34,7 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
     return !each.delivered && (uncounted || summary->by_reason.empty() ||
                                std::ranges::any_of(summary->by_reason, same));
   });
-  if (last != recent.end()) {
+  if (last != recent.end() && pipeline.active_relay().empty()) {
     letters.last_event = last->event_id;
     letters.last_error = last->message;
   }

@@ -147,8 +147,12 @@ std::string retry_text(const JsonDom& result) {
          "outrider republish --id ID and discard its dead letter.\n";
 }
 
-const char* pause_text(const JsonDom& pipeline) {
-  if (!pipeline["paused_by_operator"].is_true()) return "is resumed";
+std::string pause_text(const JsonDom& pipeline) {
+  if (!pipeline["paused_by_operator"].is_true()) {
+    if (!pipeline.has("active_relay")) return "is resumed";
+    return "is resumed, unless the active relay was paused without --keep; then resume it there: " +
+           shown_text(pipeline["active_relay"].text());
+  }
   return pipeline["paused_for_all"].is_true()
              ? "is paused on all relays: new events wait in PostgreSQL until you run outrider "
                "resume"
@@ -349,7 +353,7 @@ int ControlText::result(const JsonDom& tree) {
   }
   for (const JsonDom& pipeline : tree["pipelines"].elements()) {
     std::printf("pipeline %s %s\n", shown_text(pipeline["name"].text()).c_str(),
-                pause_text(pipeline));
+                pause_text(pipeline).c_str());
   }
   return kExitOk;
 }
@@ -423,7 +427,10 @@ int ControlText::letters_result(const JsonDom& tree) const {
     if (code == kExitOk) code = kExitUsage;
   }
   if (tree["cancelled"].is_true()) {
-    std::fputs("outrider: the command was cancelled; the other dead letters stay\n", stderr);
+    std::fputs(
+        "outrider: the command was cancelled; the other dead letters stay, and automatic retries, "
+        "if on, still apply to them\n",
+        stderr);
     code = kExitFatal;
   }
   if (flags_.json) {
@@ -442,8 +449,7 @@ int ControlText::letters_result(const JsonDom& tree) const {
     if (tree["replayable"].is_true()) {
       std::fputs(
           "outrider: a replay of the WAL can bring these events back; to make later discards "
-          "final, "
-          "run \"outrider init --only relays --apply\" on the dead letters' database\n",
+          "final, run \"outrider init --only relays --apply\" on the dead letters' database\n",
           stderr);
     }
   } else {

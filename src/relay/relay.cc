@@ -266,7 +266,6 @@ void Relay::settle(Now now) {
     since = transactions++ == 0 ? finished->since : since;
     observer_.on_transaction_acked(finished->commit_time, finished->records, now);
     tenure_->publisher.forget_flushed();
-    yield_.delivered();
     tenure_->recovery.receipts().count_flushed(finished->records);
   }
   if (since != MonoTime{}) {
@@ -791,6 +790,7 @@ void Relay::serve_peers(Now now) {
   paused_for_all_ = peers->is_paused();
   if (stopping() || now.mono < next_fitness_check_) return;
   next_fitness_check_ = now.mono + kFitnessInterval;
+  yield_.count(counters_.acknowledged);
   const Trouble trouble = sink_.trouble();
   const Fitness fitness = paused_by_operator() ? Fitness::unsure : yield_.judge(trouble, now.mono);
   peers->set_fitness(fitness);

@@ -11,7 +11,7 @@ namespace outrider {
 enum class Fitness : std::uint8_t {
   unsure,
   able,     ///< It could deliver if it had the slot.
-  cut_off,  ///< It cannot reach the broker.
+  cut_off,  ///< Its sink is in trouble.
 };
 
 class Peers {

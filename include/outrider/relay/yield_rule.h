@@ -1,4 +1,4 @@
-// YieldRule decides when a relay that cannot reach its broker leaves the slot to a standby.
+// YieldRule decides when a relay that cannot deliver leaves the slot to a standby.
 //
 // Some sinks notice an outage only when they send, so a standby that calls itself able may not be.
 // A relay that has yielded therefore offers itself again only when it has seen its sink recover,
@@ -7,7 +7,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
@@ -25,8 +27,8 @@ class YieldRule {
   /// Takes the sink's present trouble, and returns what to tell the other relays.
   Fitness judge(const Trouble& sink, MonoTime now) {
     if (sink) {
-      if (!is_outage(*sink)) return Fitness::unsure;
-      rests_until_ = {};
+      // Only of an outage does a standby see the end.
+      if (is_outage(*sink)) rests_until_ = {};
       return Fitness::cut_off;
     }
     return now >= rests_until_ ? Fitness::able : Fitness::unsure;
@@ -47,12 +49,16 @@ class YieldRule {
     return true;
   }
 
-  void delivered() {
+  /// Takes the number of events acknowledged so far. A relay that still delivers some stays.
+  void count(std::uint64_t acknowledged) {
+    if (std::exchange(acknowledged_, acknowledged) == acknowledged) return;
+    due_.reset();
     patience_ = kPatience;
     rests_until_ = {};
   }
 
  private:
+  std::uint64_t acknowledged_ = 0;
   std::chrono::seconds patience_ = kPatience;
   std::optional<MonoTime> due_;
   MonoTime rests_until_{};

@@ -86,6 +86,7 @@ struct DoctorInput {
   std::vector<StandbyFacts> standbys;
   std::optional<LetterFacts> letters;
   DoctorReceipts receipts;
+  std::optional<bool> is_paused;  ///< Nothing if the database has no place for a pause.
   Result<std::optional<StoredPosition>> checkpoint;
   /// Of the source's database, then of those that hold dead letters or checkpoints.
   std::vector<Neighbours> neighbours;
@@ -103,6 +104,7 @@ void read_relay(DoctorInput& input, const std::string& config_file);
 /// After the server was read.
 void read_checkpoint_table(DoctorInput& input);
 Result<> read_receipt_facts(SqlSession& session, DoctorInput& in);
+Result<> read_stored_pause(SqlSession& session, DoctorInput& in);
 
 /// An error as an outcome: its hint is the fix, as exact SQL where it holds some.
 Outcome failed(const Error& error);

@@ -45,7 +45,7 @@ std::optional<MonoTime> PauseChange::deadline() const {
 const char* PauseChange::wait_reason() const {
   return step_ == Step::await_holder
              ? "the pause is stored, but the relay that holds the slot has not obeyed it yet and "
-               "may still publish (it is frozen, or of release 0.3.0 or older)"
+               "may still publish (if this lasts, it is frozen or too old to know pause --keep)"
              : "PostgreSQL has not answered yet";
 }
 
@@ -73,7 +73,8 @@ Result<> PauseChange::take(const Answer& answer, Now now) {
     if (step_ == Step::write || !pauses_) return {};
     return fail(ErrorKind::configuration,
                 "the table outrider.pauses does not exist, or the relay's role cannot write it",
-                "run \"outrider init --with relays --apply\" as an administrator, or pause each "
+                "run \"outrider init --with relays --apply\" with this file and an administrator's "
+                "--dsn, or pause each "
                 "relay without --keep");
   }
   if (step_ == Step::write) {

@@ -9,9 +9,15 @@
 
 namespace outrider {
 
-void PeerWatch::streams(int walsender_pid) {
+void PeerWatch::streams(int walsender_pid, Lsn confirmed) {
   link_ = {};
   link_.walsender_pid = walsender_pid;
+  link_.confirmed = confirmed;
+}
+
+void PeerWatch::connection_lost() {
+  session_ = {};
+  link_.confirmed = Lsn();
 }
 
 void PeerWatch::check_hold() {
@@ -66,8 +72,10 @@ void PeerWatch::take(const Answer& answer) {
     session_.shown.reset();
   }
   if (!answers_check) return;
-  has_failed_ = rows.number(0, "active_pid") != link_.walsender_pid;
-  if (!has_failed_) link_.check = Check::done;
+  // A WAL sender that fails at a row frees the slot, and its stream must be read to learn why.
+  const std::optional<std::int64_t> holder = rows.number(0, "active_pid");
+  const bool is_untouched = !holder && Lsn::parse(rows.text(0, "confirmed")) == link_.confirmed;
+  link_.check = holder == link_.walsender_pid || is_untouched ? Check::done : Check::lost;
 }
 
 void PeerWatch::take_tables(const QueryResult& rows) {

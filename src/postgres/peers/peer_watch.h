@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "outrider/base/lsn.h"
 #include "outrider/ports/peers.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
@@ -26,11 +27,13 @@ class PeerWatch final : public Peers {
   // The source tells what becomes of each attempt to get the slot.
 
   void waits(bool behind_relay) { link_.is_behind_relay = behind_relay; }
-  void streams(int walsender_pid);
+  void streams(int walsender_pid, Lsn confirmed);
   /// The stream has read its gaps, which outlive this.
   void joined(const GapBook& gaps) { link_.gaps = &gaps; }
   void closed() { link_ = {}; }
-  void connection_lost() { session_ = {}; }
+  void connection_lost();
+  /// True if check_hold() has found that the stream must be closed.
+  bool has_lost_slot() const { return link_.check == Check::lost; }
 
   /// Whether the slot should be looked at now.
   bool is_urgent() const { return link_.check == Check::wanted && !has_failed_; }
@@ -62,11 +65,13 @@ class PeerWatch final : public Peers {
   const GapBook* active_gaps() const { return link_.active_gaps ? &*link_.active_gaps : nullptr; }
 
  private:
-  enum class Check : std::uint8_t { none, wanted, done };
+  enum class Check : std::uint8_t { none, wanted, done, lost };
 
   /// What is valid for one attempt, and for its stream.
   struct Link {
     int walsender_pid = 0;  ///< Zero until it streams.
+    /// The slot's position at the start; invalid once a restart may have taken the slot back.
+    Lsn confirmed;
     const GapBook* gaps = nullptr;
     Check check = Check::none;
     bool is_behind_relay = false;
@@ -100,7 +105,7 @@ class PeerWatch final : public Peers {
   Fitness fitness_ = Fitness::unsure;
   bool has_tables_ = false;
   bool reads_tables_ = false;  ///< The next query reads the tables; else it only looks for them.
-  bool has_failed_ = false;    ///< The last answer did not settle the check, so do not spin.
+  bool has_failed_ = false;    ///< The last query has failed, so the next one is not urgent.
   std::optional<std::string> paused_at_;
   Link link_;
   Session session_;

@@ -31,10 +31,10 @@ struct OpenedSlot {
   Lsn start_lsn;  ///< The position passed to START_REPLICATION.
   int walsender_pid = 0;
   bool in_recovery = false;
-  bool waited = false;   ///< True if the relay waited for another process to release the slot.
+  bool waited = false;  ///< True if the relay waited for another process to release the slot.
   bool follows_another = false;  ///< True if that process was not its own former WAL sender.
-  bool created = false;  ///< True if this connection attempt created the slot.
-  bool decoded = true;   ///< True if the server has decoded a transaction from the slot before.
+  bool created = false;          ///< True if this connection attempt created the slot.
+  bool decoded = true;  ///< True if the server has decoded a transaction from the slot before.
   bool has_receipts = false;  ///< True if the role can use the tables of the receipts here.
   bool streams_open_transactions = false;
 

@@ -190,6 +190,9 @@ Result<> WalSource::drive(Now now) {
   if (Result<> driven = opener_ ? drive_opening(now) : drive_streaming(now); !driven) {
     return close_with(std::move(driven).error(), now);
   }
+  if (peers_.has_lost_slot()) {
+    return close_with(transient("the stream lost the slot while the checkpoint was read"), now);
+  }
   return {};
 }
 
@@ -205,7 +208,7 @@ Result<> WalSource::drive_opening(Now now) {
   }
   claim_.release();
   slot_ = opener_->slot();
-  peers_.streams(slot_.walsender_pid);
+  peers_.streams(slot_.walsender_pid, slot_.plan.confirmed_flush_lsn);
   progress_.sent_until = slot_.start_lsn;
   opener_.reset();
   const StartPlan& plan = slot_.plan;
@@ -220,10 +223,10 @@ Result<> WalSource::drive_opening(Now now) {
                   plan.used_columns});
   slot_gaps_.stream_started(now.wall + plan.clock_ahead);
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
-  stream_.emplace(settings_, slot_, replication_, *decoder_, watch_,
-                  RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_,
-                                   settings_.note),
-                  partitions_.rule(), claim_, progress_, now);
+  stream_.emplace(
+      settings_, slot_, replication_, *decoder_, watch_,
+      RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_, settings_.note),
+      partitions_.rule(), claim_, progress_, now);
   stream_->set_reading(reading_);
   settings_.note({LogLevel::info,
                   "streaming",

@@ -79,7 +79,7 @@ def test_a_gap_passes_to_the_standby_and_so_does_its_end(watched):
         other.start()
         r.hide()
         gaps = wait_gaps(r.relay)
-        assert "does not hold its slot" in command(other, "gaps", "accept", "--all")[2]
+        assert "is a standby" in command(other, "gaps", "accept", "--all")[2]
         r.wait_confirmed(60)
         r.relay.freeze()
         r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))

@@ -37,6 +37,7 @@ COMMANDS = {
     ),
     **{f"dead-letters {verb}": lambda _setup: True for verb in ("list", "show", "discard")},
     **{f"gaps {verb}": lambda setup: not setup.polls for verb in ("list", "accept")},
+    "dead-letters cancel": lambda _setup: True,
     "dead-letters retry": lambda setup: not parks(setup),
     "dead-letters release": lambda setup: parks(setup),
 }
@@ -167,6 +168,7 @@ def mend_dead_letters(s, mended, discarded):
     s.due[mended] = 1
     s.expect_arrival()
     wait_until(lambda: not letters(s), PATIENCE_S, "the dead letters to go", 0.1)
+    s.run("dead-letters cancel")
     verify(s, dead_letters=0)
 
 

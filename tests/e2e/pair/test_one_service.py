@@ -6,9 +6,10 @@ from support.cleanup import wait_until
 from support.proxies.outages import wait_status
 from support.rigs.control import command, obeyed
 from support.rigs.pair import PATIENCE_S
-from support.rigs.positions import run_command
-from support.rigs.relay import EXIT_OK
-from support.rigs.rig import first_appearances
+from support.rigs.positions import doctor_checks, run_command
+from support.rigs.relay import EXIT_OK, Relay
+from support.rigs.rig import first_appearances, merged
+from support.servers.webhook_receiver import Answer, WebhookDestination, WebhookReceiver
 
 
 def wait_paused(relay):
@@ -33,7 +34,8 @@ def test_a_kept_pause_holds_for_both_through_restarts(pair):
     r.second.start(wait_ready=False).wait_role("standby")
     wait_paused(r.first)
     assert set(r.read()) == {"0"}
-    obeyed(r.second, "resume")
+    assert doctor_checks(r.first)[130]["verdict"] == "warn"
+    assert "unless the active relay" in run_command(r.second, "resume").stdout
     assert first_appearances(r.read_through("2")) == ["0", "1", "2"]
 
 
@@ -106,3 +108,22 @@ def test_the_slot_stays_while_the_broker_is_down_for_both(pair):
     assert r.slot_state()["active_pid"] == holder
     r.second.reconnect()
     assert first_appearances(r.read_through("2")) == ["0", "1", "2"]
+
+
+def test_a_relay_whose_webhook_fails_leaves_the_slot_once(sink_rig):
+    def unavailable(_request):
+        return Answer(503)
+
+    with WebhookReceiver() as own, WebhookReceiver() as other:
+        r = sink_rig(WebhookDestination(own)).start()
+        with Relay(merged(r.pipeline, WebhookDestination(other).section(r.topic))) as standby:
+            standby.start()
+            own.script = other.script = unavailable
+            r.insert("1")
+            standby.wait_for_log("503", PATIENCE_S)
+            wait_until(lambda: not standby.ready(), PATIENCE_S, "the new holder's trouble")
+            holder = r.slot_state()["active_pid"]
+            time.sleep(8)  # Longer than a relay's patience with an able standby.
+            assert r.slot_state()["active_pid"] == holder
+            other.script = None
+            other.wait_for(1)

@@ -13,13 +13,13 @@ TABLE = """CREATE TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_uuid(),
 OWNER = "ALTER DATABASE {db} OWNER TO {me}"
 #: What the administrator has set up, the helpers, and the most statements that are left to them.
 CASES = {
-    "owner": (OWNER, "emit", 6),
-    "owner with CREATEROLE": (OWNER + "; ALTER ROLE {me} CREATEROLE", "emit", 6),
-    "owner with REPLICATION": (OWNER + "; ALTER ROLE {me} REPLICATION", "emit", 5),
-    "table of another": (f"{OWNER}; {TABLE}; GRANT SELECT ON outbox TO {{me}}", "emit", 8),
-    "no rights": ("SELECT", "emit,messages,uuidv7,inbox", 19),
-    "partitions": ("SELECT", "emit,outbox_table_partitioned", 19),
-    "rds": (OWNER + "; CREATE ROLE rds_replication", "emit", 6),
+    "owner": (OWNER, "emit", 7),
+    "owner with CREATEROLE": (OWNER + "; ALTER ROLE {me} CREATEROLE", "emit", 7),
+    "owner with REPLICATION": (OWNER + "; ALTER ROLE {me} REPLICATION", "emit", 6),
+    "table of another": (f"{OWNER}; {TABLE}; GRANT SELECT ON outbox TO {{me}}", "emit", 9),
+    "no rights": ("SELECT", "emit,messages,uuidv7,inbox", 21),
+    "partitions": ("SELECT", "emit,outbox_table_partitioned", 21),
+    "rds": (OWNER + "; CREATE ROLE rds_replication", "emit", 7),
 }
 REPEATS = ("owner with CREATEROLE", "owner with REPLICATION", "partitions", "rds")
 

@@ -263,7 +263,8 @@ def test_another_database_keeps_its_objects_its_dead_letter_table_and_the_role(s
     guest = site.pipeline("guest", letters_here, table="orders", database=other)
     visitor = site.prepared(guest, admin=site.cluster.dsn(other))
     site.teardown(site.file(orders, guest), "--pipeline", "orders", "--tables")
-    assert site.objects() == {"outrider.dead_letters", "outrider.schema_version"}
+    kept = ("dead_letters", "schema_version", "discards", "pauses", "active_relays")
+    assert site.objects() == {f"outrider.{name}" for name in kept}
     visitor.start()
     site.teardown(leaving, "--tables")
     assert "outrider.dead_letters" in site.objects()

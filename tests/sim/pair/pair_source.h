@@ -47,7 +47,7 @@ class PairSource final : public ChangeSource, public SlotRecovery, public Peers 
     if (link_.wants_check || servers_.happens(0.2)) pause_ = database_.pause;
     if (link_.pid == 0) {
       ask_for_slot(now);
-    } else if (holds_slot()) {
+    } else if (holds_slot() || (link_.wants_check && slot_is_untouched())) {
       link_.wants_check = false;
     } else if (servers_.happens(0.5)) {
       close();
@@ -108,7 +108,13 @@ class PairSource final : public ChangeSource, public SlotRecovery, public Peers 
     std::size_t next_event = 0;
     std::deque<Change> socket;
     bool wants_check = false;
+    std::pair<int, Lsn> begun_at;  ///< The server's run, and the slot's position.
   };
+
+  bool slot_is_untouched() const {
+    const Slot& slot = database_.slot;
+    return slot.holder == 0 && link_.begun_at == std::pair(slot.server_run, slot.confirmed);
+  }
 
   void release_slot() {
     if (holds_slot()) database_.slot.holder = 0;
@@ -122,6 +128,7 @@ class PairSource final : public ChangeSource, public SlotRecovery, public Peers 
     }
     slot.holder = link_.pid = ++database_.last_pid;
     slot.last_heard = now.mono;
+    link_.begun_at = {slot.server_run, slot.confirmed};
     const Lsn start = std::max(slot.confirmed, std::min(link_.resume_from, replay_from_));
     while (commit_of(link_.next_event) < start) ++link_.next_event;
     link_.socket.emplace_back(StreamStart{start, kSenderTimeout, another_relay_holds(), false,

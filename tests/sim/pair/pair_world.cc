@@ -128,7 +128,9 @@ class PairWorld {
   void trouble_the_servers() {
     Slot& slot = database_.slot;
     if (per_second(0.05)) slot.saved = slot.confirmed;
-    if (occurs(0.1, "PostgreSQL", "restarts")) slot = {slot.saved, slot.saved};
+    if (occurs(0.1, "PostgreSQL", "restarts")) {
+      slot = {slot.saved, slot.saved, slot.server_run + 1};
+    }
     if (occurs(0.1, "PostgreSQL", "ends the WAL sender")) slot.holder = 0;
     if (occurs(0.3, "Kafka", "compacts")) servers_.kafka.compact();
   }

@@ -33,7 +33,8 @@ struct Event {
 struct Slot {
   Lsn confirmed = end_before(0);
   Lsn saved = confirmed;  ///< A restart takes the slot back to here.
-  int holder = 0;         ///< The process id of a WAL sender.
+  int server_run = 0;
+  int holder = 0;  ///< The process id of a WAL sender.
   MonoTime last_heard{};
 };
 

@@ -20,7 +20,7 @@ class YieldRuleTest : public ::testing::Test {
 TEST_F(YieldRuleTest, ThePatienceDoublesUntilAnEventArrives) {
   EXPECT_EQ(time_until_it_yields(), YieldRule::kPatience);
   EXPECT_EQ(time_until_it_yields(), 2 * YieldRule::kPatience);
-  rule_.delivered();
+  rule_.count(1);
   EXPECT_EQ(time_until_it_yields(), YieldRule::kPatience);
 }
 
@@ -29,6 +29,13 @@ TEST_F(YieldRuleTest, TheStandbyMustBeFitterWithoutABreak) {
   now_ += YieldRule::kPatience;
   EXPECT_FALSE(rule_.yields(false, now_));
   EXPECT_EQ(time_until_it_yields(), YieldRule::kPatience);
+}
+
+TEST_F(YieldRuleTest, ARelayThatStillDeliversStays) {
+  for (std::uint64_t events = 1; events < 5; ++events, now_ += YieldRule::kPatience) {
+    rule_.count(events);
+    EXPECT_FALSE(rule_.yields(true, now_));
+  }
 }
 
 TEST_F(YieldRuleTest, ARelayThatHasYieldedMakesNoOfferWithoutEvidence) {
