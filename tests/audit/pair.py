@@ -19,13 +19,12 @@ import psycopg2
 
 from support.cleanup import wait_until
 from support.clients.kafka_admin import KafkaAdmin
-from support.rigs.pair import PATIENCE_S, TOO_LARGE
+from support.rigs.pair import EXIT_FENCED, PATIENCE_S, TOO_LARGE
 from support.rigs.positions import committed
 from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, binary, environment
 
 KEYS = 20
 COMMAND_S = 3
-EXIT_FENCED = 76
 #: A supervisor starts a relay again after these, and nobody has to look.
 _ORDINARY_ENDS = (EXIT_OK, EXIT_DUPLICATES_POSSIBLE, EXIT_FENCED, -signal.SIGKILL, -signal.SIGTERM)
 

@@ -84,7 +84,7 @@ def test_the_log_of_one_tenant_is_found_without_reading_the_others(cluster, kafk
 
 
 def statements_a_second(r, statement):
-    """Of the relay, while another session runs `statement` a thousand times a second.
+    """That the relay sends, while another session runs `statement` a thousand times a second.
 
     It takes five seconds, because that is the period of the reconciliation.
     """
@@ -93,7 +93,8 @@ def statements_a_second(r, statement):
     for number in range(5_000):
         r.sql(statement)
         time.sleep(max(0, began + number / 1_000 - time.monotonic()))
-    return r.relay_counts()[0] / (time.monotonic() - began)
+    sent = "SELECT sum(calls) FROM pg_stat_statements WHERE toplevel AND userid = to_regrole(%s)"
+    return int(r.sql(sent, (r.role,))[0][0]) / (time.monotonic() - began)
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import contextlib
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 from support.cleanup import wait_until
 from support.proxies.kafka_proxy import Action
@@ -55,6 +55,7 @@ def test_a_retry_ends_with_its_tenure(pair, delivery):
         assert obeyed(r.second, "dead-letters", "discard", "--all")["discarded"] == 9
         r.first.thaw()
         r.first.wait_role("standby")
+        wait([retry], 20)
         assert r.second.stop() == EXIT_OK
     assert set(r.read_through("last")) <= {"1", "last"}
     assert retry.result()[0] != EXIT_OK and "another relay" in str(retry.result())
@@ -90,13 +91,14 @@ def test_a_replay_does_not_send_a_discarded_event(pair):
 
 
 def test_a_retry_does_not_chase_new_entries(pair):
-    r = with_mended_letters(pair(), 1, 2, 3)
+    r = with_mended_letters(pair(), 1, 2, 3, 4)
+    # Rows wait while a retry is in flight, so the last entry appears by other means.
+    r.sql("UPDATE outrider.dead_letters SET slot = 'later' WHERE number = %s", (max(r.letters()),))
     with retry_in_flight(r) as retry:
-        r.insert("4 " + "x" * 2_000_000)
+        r.sql("UPDATE outrider.dead_letters SET slot = %s", (r.slot,))
     code, lines, _errors = retry.result()
     assert (code, lines[-1]["delivered"], lines[-1]["refused"]) == (EXIT_OK, 3, 0)
-    r.wait_confirmed(PATIENCE_S)
-    assert list(r.letters().values()) == ["4"]
+    assert r.read_through("last") == ["1", "2", "3", "last"]
 
 
 def test_a_retry_can_be_cancelled(pair):

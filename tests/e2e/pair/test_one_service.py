@@ -125,5 +125,5 @@ def test_a_relay_whose_webhook_fails_leaves_the_slot_once(sink_rig):
             holder = r.slot_state()["active_pid"]
             time.sleep(8)  # Longer than a relay's patience with an able standby.
             assert r.slot_state()["active_pid"] == holder
-            other.script = None
+            other.script = lambda _request: Answer(200)
             other.wait_for(1)

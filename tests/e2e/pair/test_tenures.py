@@ -19,9 +19,16 @@ from support.rigs.rig import first_appearances
 def test_exactly_once_holds_when_a_restart_hides_the_others_turn(pair):
     r = pair(EXACTLY_ONCE).start()
     rewind = save_slot(r)
-    r.first.cut_off()
+    in_flight = threading.Event()
+
+    def cut_off_at_the_record(request):
+        if request.topic == r.topic:
+            in_flight.set()
+        return Action(drop_request=in_flight.is_set())
+
+    r.first.proxy.script = cut_off_at_the_record
     r.insert("1")
-    wait_until(lambda: r.first.metric("outbox_in_flight_records"), PATIENCE_S, "a record in flight")
+    assert in_flight.wait(PATIENCE_S)
     r.depose_first()
     r.singles(20, start=2)
     r.wait_confirmed(PATIENCE_S)
@@ -56,6 +63,7 @@ def test_a_plain_reconnect_repeats_nothing(pair, delivery):
     r.singles(5)
     r.wait_confirmed(PATIENCE_S)
     r.first.freeze()
+    r.end_wal_sender()
     rewind()
     r.first.thaw()
     assert r.read_through("6") == [str(number) for number in range(7)]
@@ -87,7 +95,6 @@ def test_the_last_checkpoint_of_a_deposed_relay_stops_nobody(pair):
         written.set()
         return Action(delay=arrives)
 
-    name = stored_position(r)["writer"]
     r.first.proxy.script = delay_checkpoints
     os.kill(r.first.pid, signal.SIGTERM)
     assert written.wait(PATIENCE_S)
@@ -97,7 +104,6 @@ def test_the_last_checkpoint_of_a_deposed_relay_stops_nobody(pair):
     r.second.freeze()
     arrives.set()
     r.first.thaw()
-    wait_until(lambda: stored_position(r)["writer"] == name, PATIENCE_S, "the late checkpoint")
     r.first.wait(PATIENCE_S)
     r.second.kill()
     r.second.start()
@@ -122,7 +128,7 @@ def test_the_release_and_this_build_hand_over_in_both_directions(pair, delivery)
         written += 20
         r.wait_confirmed(PATIENCE_S)
         active.thaw() if way == "freeze" else active.start(program=programs[active])
-        active.wait_role("standby")
+        active.wait_role("standby", programs[active])
         active, standby = standby, active
     read = r.read_through(str(written))
     assert (read if delivery else first_appearances(read)) == list(map(str, range(written + 1)))

@@ -11,6 +11,7 @@ from support.rigs.relay import Relay
 from support.rigs.rig import merged
 
 PATIENCE_S = 90
+EXIT_FENCED = 76
 ADMIN = "the-token-of-the-pairs-admin"
 #: The topic refuses a payload that ends with this, until mend().
 TOO_LARGE = " " + "x" * 9_000
@@ -36,9 +37,15 @@ class PairedRelay(Relay):
     def reconnect(self):
         self.proxy.script = None
 
-    def wait_role(self, role):
+    def supervise(self, program=None):
+        """Under exactly once a relay that returns may be fenced, and has to be started again."""
+        if self.exit_code() == EXIT_FENCED:
+            self.start(wait_ready=False, program=program)
+
+    def wait_role(self, role, program=None):
         def has_it():
-            assert self.running(), self.log_text()[-3000:]
+            self.supervise(program)
+            assert self.exit_code() in (None, EXIT_FENCED), self.log_text()[-3000:]
             with contextlib.suppress(RuntimeError):  # It does not listen yet.
                 return self.role() == role
 
@@ -116,6 +123,12 @@ class PairRig(InitRig):
 
     def read_through(self, payload):
         """Writes one more event, of a key of its own, and reads when that has arrived."""
+
+        def has_arrived():
+            for relay in self.relays:
+                relay.supervise()
+            return payload in self.read()
+
         self.insert(payload, key=payload)
-        wait_until(lambda: payload in self.read(), PATIENCE_S, f"the event {payload}", 0.1)
+        wait_until(has_arrived, PATIENCE_S, f"the event {payload}", 0.1)
         return self.read()
