@@ -1,8 +1,10 @@
 """What a relay knows ends when the other one has held the slot."""
 
+import contextlib
 import os
 import signal
 import threading
+import time
 
 import pytest
 
@@ -16,8 +18,9 @@ from support.rigs.relay import EXIT_OK
 from support.rigs.rig import first_appearances
 
 
-def test_exactly_once_holds_when_a_restart_hides_the_others_turn(pair):
-    r = pair(EXACTLY_ONCE).start()
+@contextlib.contextmanager
+def hidden_turn_of_the_second(r):
+    """The first relay is frozen with event 1 in flight, and finds the slot where it has left it."""
     rewind = save_slot(r)
     in_flight = threading.Event()
 
@@ -27,32 +30,38 @@ def test_exactly_once_holds_when_a_restart_hides_the_others_turn(pair):
         return Action(drop_request=in_flight.is_set())
 
     r.first.proxy.script = cut_off_at_the_record
-    r.insert("1")
+    r.insert("1", key="other")
     assert in_flight.wait(PATIENCE_S)
     r.depose_first()
-    r.singles(20, start=2)
+    # After so long a freeze the relay replaces its producer, which Kafka would otherwise fence.
+    thaw_at = time.monotonic() + 8
+    yield
     r.wait_confirmed(PATIENCE_S)
     assert r.second.stop() == EXIT_OK
     rewind()
+    time.sleep(max(0, thaw_at - time.monotonic()))
     r.first.thaw()
     wait_until(lambda: r.slot_state()["active"], PATIENCE_S, "the first relay's return")
     r.first.reconnect()
+
+
+def test_exactly_once_holds_when_a_restart_hides_the_others_turn(pair):
+    r = pair(EXACTLY_ONCE).start()
+    with hidden_turn_of_the_second(r):
+        r.singles(20, start=2)
     assert r.read_through("22") == [str(number) for number in range(23)]
 
 
 @GUARANTEES
 def test_a_key_that_the_other_has_parked_stays_parked(pair, delivery):
     r = pair(PARKING, delivery).start()
-    rewind = save_slot(r)
-    r.depose_first()
-    r.make_letters(1)
-    assert r.second.stop() == EXIT_OK
-    rewind()
-    r.first.thaw()
-    r.insert("2")
-    assert first_appearances(r.read_through("3")) == ["0", "3"]
+    with hidden_turn_of_the_second(r):
+        r.make_letters(2)
+        r.mend()
+    r.insert("3")
+    assert first_appearances(r.read_through("4")) == ["0", "1", "4"]
     r.wait_confirmed(PATIENCE_S)
-    assert list(r.letters().values()) == ["1", "2"]
+    assert list(r.letters().values()) == ["2", "3"]
 
 
 @GUARANTEES
