@@ -1,6 +1,7 @@
 #include "outrider/net/http_url.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 
 #include "outrider/base/parse_number.h"
@@ -33,7 +34,15 @@ std::optional<HttpUrl> split_http_url(std::string_view url) {
 
 void append_percent_encoded(std::string& out, std::string_view text, std::string_view kept) {
   constexpr std::string_view kDigits = "0123456789ABCDEF";
-  const auto is_kept = [kept](char c) { return is_alnum(c) || kept.find(c) != kept.npos; };
+  // A table spares the branches that the digits and letters of a UUID would mispredict.
+  static const auto kIsAlnum = [] {
+    std::array<bool, 256> table{};
+    for (std::size_t i = 0; i < table.size(); ++i) table.at(i) = is_alnum(static_cast<char>(i));
+    return table;
+  }();
+  const auto is_kept = [kept](char c) {
+    return kIsAlnum.at(static_cast<unsigned char>(c)) || kept.find(c) != kept.npos;
+  };
   for (auto begin = text.begin();; ++begin) {
     const auto end = std::find_if_not(begin, text.end(), is_kept);
     out.append(begin, end);

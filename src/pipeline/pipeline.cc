@@ -72,6 +72,8 @@ std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
       config.dead_letters.dsn.empty() ? config.source.dsn : config.dead_letters.dsn;
   DeadLetterTableOptions options =
       dead_letter_table_options(config, [dsn] { return resolve_conninfo(dsn); });
+  // With Kafka a transaction may wait for a letter; the other sinks go on meanwhile.
+  if (config.sink() != SinkKind::kafka) options.store_interval = milliseconds(50);
   options.holder = [&source, is_apart = options.own_dsn]() -> HolderFence {
     if (is_apart || source.slot().in_recovery) return std::nullopt;
     return source.state() == SourceState::streaming ? source.slot().walsender_pid : 0;

@@ -200,6 +200,15 @@ bool DeadLetterTable::has_work() const {
   return !work_.empty() && (storing_ || !std::holds_alternative<Store>(work_.front()));
 }
 
+/// A statement costs the server far more than a further letter in it, so a trickle is collected.
+MonoTime DeadLetterTable::work_due() const {
+  constexpr std::size_t kCollectedMax = 16;
+  if (!has_work()) return MonoTime::max();
+  const auto is_store = [](const Work& work) { return std::holds_alternative<Store>(work); };
+  const bool collects = work_.size() < kCollectedMax && std::ranges::all_of(work_, is_store);
+  return collects ? next_store_ : MonoTime{};
+}
+
 Result<> DeadLetterTable::drive(Now now) {
   if (!identity_) {
     return {};
@@ -269,7 +278,7 @@ Result<> DeadLetterTable::load_parked_keys(Now now) {
 }
 
 Result<> DeadLetterTable::serve(Now now) {
-  if (has_work() && now.mono < next_summary_ + kSummaryOverdue) {
+  if (now.mono >= work_due() && now.mono < next_summary_ + kSummaryOverdue) {
     return send_work(now);
   }
   if (now.mono < next_summary_) {
@@ -290,6 +299,7 @@ Result<> DeadLetterTable::send_work(Now now) {
       letters.resize(checking_);  // Others may have come since.
     }
     under_way_ = letters.size();
+    next_store_ = now.mono + options_.store_interval;
     // A relay stores without a stream only as it stops, and may then have the event's only copy.
     const HolderFence fence = options_.holder() == 0 ? HolderFence() : options_.holder();
     return run(checking_ > 0 ? missing_statement(*identity_, letters)
@@ -521,8 +531,8 @@ std::optional<MonoTime> DeadLetterTable::deadline() const {
     return std::nullopt;
   }
   if (runner_.idle()) {
-    const bool nothing_to_do = request_ == &DeadLetterTable::serve && !has_work();
-    return nothing_to_do ? std::max(runner_.retry_at(), next_summary_) : runner_.retry_at();
+    if (request_ != &DeadLetterTable::serve) return runner_.retry_at();
+    return std::max(runner_.retry_at(), std::min(work_due(), next_summary_));
   }
   std::optional<MonoTime> deadline = runner_.deadline();
   if (runner_.in_flight() && !trouble_) {

@@ -44,6 +44,7 @@ struct DeadLetterTableOptions {
   /// Gives this relay's WAL sender, or 0 while it has none; nothing if the slot is on another
   /// server than the table.
   std::function<HolderFence()> holder = [] { return HolderFence(); };
+  std::chrono::milliseconds store_interval{0};  ///< Between two statements with few letters.
 };
 
 /// The options of a pipeline; `dsn` yields dead_letters.dsn, or source.dsn where that is empty.
@@ -135,6 +136,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
     return fetch.filter.with_discarded && has_discards_;
   }
   bool has_work() const;
+  MonoTime work_due() const;
   void finish(Work& work);
   void drop_connection(Now now);
   Result<> recovered(Now now);
@@ -166,6 +168,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   MonoTime asked_at_{};
   std::optional<LetterSummary> summary_;
   MonoTime summary_at_{};
+  MonoTime next_store_{};
   MonoTime next_summary_{};
   MonoTime summary_affordable_at_{};
   Trouble trouble_;
