@@ -74,8 +74,7 @@ Result<> PauseChange::take(const Answer& answer, Now now) {
     return fail(ErrorKind::configuration,
                 "the table outrider.pauses does not exist, or the relay's role cannot write it",
                 "run \"outrider init --with relays --apply\" with this file and an administrator's "
-                "--dsn, or pause each "
-                "relay without --keep");
+                "--dsn, or pause each relay without --keep");
   }
   if (step_ == Step::write) {
     step_ = pauses_ ? Step::await_holder : Step::done;
