@@ -130,8 +130,10 @@ def test_a_standby_says_that_it_is_one(controlled, tmp_path):
         standby.start()
         wait_until(lambda: status(standby)["role"] == "standby", 10, "the standby")
         assert status(r.relay)["role"] == "active"
-        done = command(standby, "dead-letters", "list")
-        assert done.returncode in (EXIT_FATAL, EXIT_CONFIGURATION), done.stdout
+        done = command(standby, "dead-letters", "retry", "--all")
+        assert done.returncode == EXIT_FATAL and "STANDBY" in done.stderr, done.stdout
+        wait_until(lambda: command(standby, "dead-letters", "list").returncode == EXIT_OK, 30,
+                   "the standby to read the dead letters")
 
 
 def test_clients_that_ask_nothing_or_read_nothing_do_not_hold_rows_up(controlled):
