@@ -83,6 +83,7 @@ def test_a_gap_passes_to_the_standby_and_so_does_its_end(watched):
         r.wait_confirmed(60)
         r.relay.freeze()
         r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
+        wait_until(lambda: other.role() == "active", 30, "the standby to take over")
         assert wait_gaps(other) == gaps
         r.relay.thaw()
         wait_until(lambda: r.relay.role() == "standby", 30, "the first relay to stand by")
