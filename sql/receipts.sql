@@ -25,7 +25,8 @@ CREATE TABLE IF NOT EXISTS outrider.receipt_pipelines (
   writers   text[]  NOT NULL DEFAULT '{}', -- the last relay processes, the present one first
   system_id text,
   timeline  bigint,
-  position  pg_lsn                         -- NULL: the receipts begin anew at the next start
+  position  pg_lsn,                        -- NULL: the receipts begin anew at the next start
+  slot_kind text                           -- its plugin, and "failover" for a failover slot
 );
 
 -- One row for each outbox table of such a pipeline. A "second" is a row's time, in whole seconds
@@ -36,21 +37,27 @@ CREATE TABLE IF NOT EXISTS outrider.receipt_tables (
   table_oid      oid,
   definition     text,   -- JSON: the key, the time column and the filter; NULL: no receipts
   first_second   bigint, -- older rows predate the receipts; NULL: the receipts have not begun
-  floor_second   bigint, -- older rows are checked only by the audit
+  floor_second   bigint, -- older rows are checked only by the audit, and never sent unasked
   cleaned_second bigint, -- the newest row that a clean-up has deleted
   renamed_from   text,   -- the receipts are still stored under that name
   audit_after    timestamptz,
   absent_since   timestamptz,
+  earlier_until  pg_lsn, -- the earlier rows were committed before it; NULL: there are none
   PRIMARY KEY (slot, outbox)
 );
 
--- One row for the events of one table and second that were settled together.
+-- One row for the events of one table and second that were settled together. The kinds:
+--   s  sent, or stored as a dead letter
+--   f  the same, but read from a former run of the server, so a failover may have lost the row
+--   a  its loss was accepted
+--   e  an earlier row, which was there when the receipts began
+--   m  a marker without hashes, one for each pipeline; if it is gone, receipts were lost
 CREATE TABLE IF NOT EXISTS outrider.receipts (
   second     bigint      NOT NULL,
   written_at timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp(),
   slot       text        COLLATE "C" NOT NULL,
   outbox     text        COLLATE "C" NOT NULL,
-  kind       "char"      NOT NULL, -- s: sent or dead letter; a: loss accepted; e: an earlier row
+  kind       "char"      NOT NULL,
   hashes     bigint[]    NOT NULL, -- of each row's primary key and time
   PRIMARY KEY (slot, outbox, second, written_at)
 );

@@ -94,6 +94,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
       oldest ? std::max(now.wall - *oldest, WallTime::duration(0)) : WallTime::duration(0);
   json.number(std::int64_t{std::chrono::duration_cast<std::chrono::seconds>(age).count()});
   append_snapshot(json);
+  append_recovery(json);
   append_counters(json);
   append_limits(json, current());
   append_catch_up(json, current(), now);
@@ -128,6 +129,16 @@ void PipelineTarget::append_snapshot(JsonWriter& json) const {
   json.name("snapshot").open_object().name("state").text(to_string(status.state));
   json.name("table").text(status.table).name("published").number(status.rows).name("total");
   status.total ? json.number(*status.total) : json.null();
+  json.close_object();
+}
+
+void PipelineTarget::append_recovery(JsonWriter& json) const {
+  const RecoverySource* recovery = current().recovery();
+  const RecoveryStatus status = recovery != nullptr ? recovery->status() : RecoveryStatus{};
+  json.name("recovery").open_object().name("running").boolean(status.is_running);
+  json.name("sent").number(status.rows).name("total");
+  status.total ? json.number(*status.total) : json.null();
+  json.name("finished").number(status.finished).name("all_rows").number(status.all_rows);
   json.close_object();
 }
 

@@ -60,6 +60,7 @@ class PipelineTarget final : public ControlTarget {
   void append_failure(JsonWriter& json) const;
   void append_positions(JsonWriter& json) const;
   void append_snapshot(JsonWriter& json) const;
+  void append_recovery(JsonWriter& json) const;
   void append_counters(JsonWriter& json) const;
   void append_letters(JsonWriter& json, Now now) const;
   void append_links(JsonWriter& json) const;

@@ -148,11 +148,6 @@ std::uint64_t process_mark() {
 
 bool stands_by(const Pipeline& pipeline) { return std::string_view(pipeline.role()) == "standby"; }
 
-bool in_snapshot(const Pipeline& pipeline) {
-  const SnapshotSource* snapshot = pipeline.snapshot();
-  return snapshot != nullptr && snapshot->status().state == SnapshotStatus::State::reading;
-}
-
 std::string_view oldest_unsettled_id(const Pipeline& pipeline) {
   if (stands_by(pipeline)) return {};
   return pipeline.journal()->oldest_unsettled().value_or(RecentEvent()).id;
@@ -198,7 +193,7 @@ void explain_rows(const SupervisedPipeline& supervised, bool all_recent,
   const std::string cause = unready_cause(supervised);
   const std::string_view front = oldest_unsettled_id(pipeline);
   for (EventAnswer& row : rows) {
-    if (row.reason == "passed" && in_snapshot(pipeline)) row.set_row("unconfirmed");
+    if (row.reason == "passed" && pipeline.sends_older_rows()) row.set_row("unconfirmed");
     if (row.reason == "unconfirmed" && sees_all && row.time > since) row.set_row("backlog");
     if (row.reason == "backlog") row.behind = front;
     if (row.reason == "backlog" || row.reason == "unconfirmed") row.cause = cause;
@@ -212,7 +207,7 @@ std::string pipeline_trace_json(const SupervisedPipeline& supervised, const Foun
   json.name("standby").boolean(stands_by(pipeline)).name("cause").text(unready_cause(supervised));
   json.name("behind").text(oldest_unsettled_id(pipeline));
   json.name("broker_works").boolean(!pipeline.broker_trouble());
-  json.name("in_snapshot").boolean(in_snapshot(pipeline));
+  json.name("in_snapshot").boolean(pipeline.sends_older_rows());
   json.name("complete_since").text(time_text(pipeline.journal()->complete_since()));
   json.name("letter_topic").text(pipeline.config().dead_letters.topic);
   json.name("more").boolean(found.more).name("gaps").open_array();

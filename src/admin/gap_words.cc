@@ -7,6 +7,7 @@
 
 #include "admin/letter_jobs.h"
 #include "outrider/base/text.h"
+#include "outrider/relay/slot_judge.h"
 
 namespace outrider {
 namespace {
@@ -50,7 +51,8 @@ std::string gap_remedy(const Gap& gap, bool is_reconciled) {
   }
   const std::string send =
       is_reconciled ? "outrider republish --missing"
-                    : "outrider verify --republish-missing (Kafka) or outrider republish";
+                    : "outrider verify --republish-missing (Kafka) or outrider republish" +
+                          (has_known_start(gap) ? " --since " + safe_since(gap.from) : "");
   return fmt::format("send the rows that are still in the outbox with {}{}; then run {}", send,
                      gap.rows_may_be_gone
                          ? "; other events may be in no outbox table, and have to be written again"

@@ -20,6 +20,7 @@
 #include "cli/likely_mistake.h"
 #include "cli/man_page.h"
 #include "commands/admin_session.h"
+#include "commands/adopt/adopt_command.h"
 #include "commands/change_over.h"
 #include "commands/check_config.h"
 #include "commands/cleanup_command.h"
@@ -122,6 +123,7 @@ struct CommandLine {
   bool connect = false;
   InitFlags init;
   std::string sql_file;
+  AdoptFlags adopt;
   ForgetFlags forget;
   std::string cleanup_pipeline;
   ChangeOverFlags change_over;
@@ -347,9 +349,28 @@ void add_teardown(CLI::App& app, CommandLine& line) {
   });
 }
 
+void add_adopt(CLI::App& app, CommandLine& line) {
+  CLI::App* adopt = app.add_subcommand(
+      "adopt", "move a pipeline to the server that has replaced its own, as after pg_upgrade");
+  add_source_flags(*adopt, line.flags);
+  adopt->add_option("--pipeline", line.adopt.pipeline, "the pipeline, if the file has several");
+  adopt->add_option("--dsn", line.adopt.dsn,
+                    "an administrator's connection, to advance sequences (default: source.dsn)");
+  adopt->add_option("--since", line.adopt.since,
+                    "if the receipts did not come along: send the rows from this time on");
+  adopt->add_flag("--apply", line.adopt.apply, "do it; otherwise only show what was found");
+  adopt->add_flag("--force", line.adopt.force,
+                  "accept the warnings, and that a relay of the former server may still run");
+  adopt->footer(
+      "Point source.dsn at the new server first. Writers may go on. Never adopt a clone while\n"
+      "its original is in use: both would publish to the same topics.\n");
+  adopt->callback(
+      [&line] { line.code = reported(adopt_command(request_of(line.flags), line.adopt)); });
+}
+
 void add_forget(CLI::App& app, CommandLine& line) {
   CLI::App* forget = app.add_subcommand(
-      "forget-position", "delete the stored checkpoint after a planned move, such as pg_upgrade");
+      "forget-position", "delete the stored checkpoint, to start afresh (see also adopt)");
   add_source_flags(*forget, line.flags);
   forget->add_option("--pipeline", line.forget.pipeline, "the pipeline, if the file has several");
   forget->add_option("--database", line.forget.database,
@@ -716,6 +737,7 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_doctor(app, line);
   add_verify(app, line);
   add_teardown(app, line);
+  add_adopt(app, line);
   add_forget(app, line);
   add_change_over(app, line);
   add_cleanup(app, line);

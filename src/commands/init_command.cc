@@ -733,6 +733,16 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
     pipeline.outbox.columns.headers = kHeadersColumn;
     OUTRIDER_TRY(text, starter_config_text(loaded, flags, admin));
   }
+  if (plan_receipts(pipeline, options).registers && suits_recovery(loaded, pipeline) &&
+      !file_has_text(flags.write_config, text)) {
+    loaded.origins.try_emplace("pipelines[0].delivery.on_missed_rows");
+    loaded.config.pipelines.resize(1);
+    loaded.config.pipelines.front().delivery.on_missed_rows = OnMissedRows::send;
+    OUTRIDER_TRY(const std::string sending, starter_config_text(loaded, flags, admin));
+    // Nothing is known of how an application treats a table that it already has.
+    const bool makes_tables = facts.tables.empty() && !facts.rule.has_patterns();
+    if (makes_tables || file_has_text(flags.write_config, sending)) text = sending;
+  }
   if (session->pooled() && pipeline.source.mode == SourceMode::wal && pipeline.source.dsn.empty()) {
     warn_from_init("--dsn seems to lead to a connection pooler, and most cannot carry the WAL",
                    "in the new file, give source.dsn the host and port of PostgreSQL itself");

@@ -36,6 +36,8 @@ std::string_view starter_comment(std::string_view path) {
   if (path == "control.socket") return "For outrider status, dead-letters, pause and resume.";
   if (path == "pipelines[].outbox.columns.headers") return "Each JSON member becomes a header.";
   if (path == "pipelines[].kafka.topics.create") return "Create the topics that are missing.";
+  if (path == "pipelines[].delivery.on_missed_rows")
+    return "Recover a lost slot. Remove it if you delete rows, or update id or created_at.";
   if (path == "pipelines[].dead_letters.on_poison")
     return "What becomes of an event that keeps failing.";
   if (path == "pipelines[].dead_letters.max_attempts")
@@ -190,6 +192,12 @@ bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
     return index && table->columns[*index].type_oid == kJsonbOid;
   };
   return !facts.wanted.empty() && std::ranges::all_of(facts.wanted, has_column);
+}
+
+bool suits_recovery(const LoadedConfig& loaded, const PipelineConfig& pipeline) {
+  return pipeline.source.snapshot != SnapshotMode::only &&
+         !was_given(loaded, "pipelines[0].delivery.on_slot_lost") &&
+         !was_given(loaded, "pipelines[0].delivery.on_missed_rows");
 }
 
 bool file_has_text(const std::string& path, const std::string& text) {

@@ -39,4 +39,7 @@ bool file_has_text(const std::string& path, const std::string& text);
 /// and fails otherwise.
 Result<bool> create_config_file(const std::string& path, const std::string& text);
 
+/// Whether no given option stands against delivery.on_missed_rows: send.
+bool suits_recovery(const LoadedConfig& loaded, const PipelineConfig& pipeline);
+
 }  // namespace outrider

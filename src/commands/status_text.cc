@@ -52,6 +52,18 @@ std::string source_rows(const JsonDom& pipeline) {
                                                    pipeline["confirmed_lsn"].text()));
 }
 
+std::string recovery_row(const JsonDom& recovery) {
+  if (recovery["running"].is_true()) {
+    const std::string total = recovery["total"].text();
+    return status_row("recovery", total.empty()
+                                      ? "looking for rows without a receipt"
+                                      : recovery["sent"].text() + " of " + total + " rows sent");
+  }
+  if (recovery["finished"].as_uint64().value_or(0) == 0) return "";
+  return status_row("recoveries", recovery["finished"].text() + " since the start, with " +
+                                      with_noun(recovery["all_rows"], "row"));
+}
+
 std::string backlog_rows(const JsonDom& pipeline) {
   const JsonDom records = pipeline["in_flight_records"];
   std::string out =
@@ -65,6 +77,7 @@ std::string backlog_rows(const JsonDom& pipeline) {
     const auto ms = static_cast<double>(age["ms"].as_uint64().value_or(0));
     out += status_row("not yet read", "any events of the last " + duration_words(ms / 1e3));
   }
+  out += recovery_row(pipeline["recovery"]);
   out += status_row("catch-up", pipeline["catch_up"]["text"].text());
   for (const JsonDom& verdict : pipeline["slot_verdicts"].elements()) {
     out += status_row(

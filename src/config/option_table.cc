@@ -334,9 +334,18 @@ const std::vector<Option> kOptions = {
      "Record in the source database which rows were sent, so that a missed row is found and never "
      "cleaned up. auto: where `outrider init` has prepared it. on: refuse to start without.",
      {.words = {"auto", "on", "off"}}},
+    {PIPELINE_OPTION(delivery.on_missed_rows),
+     "Rows have no receipt, because the slot was lost or has passed them. report: stop or warn. "
+     "send: send them from the table, with a new slot if needed. Choose send only if rows stay in "
+     "the table until they are sent, and their primary key and time are never updated.",
+     {.words = {"report", "send"}}},
+    {PIPELINE_OPTION(delivery.order_by),
+     "Column that sorts the rows which a recovery or `republish` sends from the table. Empty: an "
+     "identity or serial column with CACHE 1, or else the time.",
+     {.may_be_empty = true}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
-     "The slot is missing or does not fit its checkpoint. stop: exit. recreate: log the gap and go "
-     "on, with a new slot if needed.",
+     "The slot is missing or does not fit its checkpoint, and its rows are not recovered. stop: "
+     "exit. recreate: log the gap and go on, with a new slot if needed.",
      {.words = {"stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),
      "Kafka only: an event is older than its topic's retention. warn: send it as it is. stamp_now: "

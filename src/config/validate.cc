@@ -136,6 +136,7 @@ class Validator {
     }
     sink_sections(config);
     delivery(config);
+    missed_rows(config);
     dead_letters(config);
     polling(config);
     cleanup(config);
@@ -307,6 +308,26 @@ class Validator {
               "without a checkpoint (delivery.witness) the relay cannot tell which events a new "
               "slot misses; set witness: true, or on_slot_lost: stop");
     }
+  }
+
+  // Polling misses no row, and `change-over` uses one file for both modes.
+  void missed_rows(const PipelineConfig& config) {
+    const DeliveryConfig& delivery = config.delivery;
+    if (delivery.on_missed_rows != OnMissedRows::send) return;
+    if (config.source.mode == SourceMode::polling) return;
+    const auto contradicts = [this](bool does, const char* option, const std::string& why) {
+      if (!does || !is_written(at_ + option)) return;
+      problem(at_ + option, "contradicts delivery.on_missed_rows: send, which " + why +
+                                "; remove it, or set on_missed_rows: report");
+    };
+    contradicts(delivery.on_slot_lost == OnSlotLost::stop, ".delivery.on_slot_lost",
+                "goes on after a lost slot");
+    contradicts(delivery.receipts == Receipts::off, ".delivery.receipts", "needs receipts");
+    contradicts(!delivery.witness, ".delivery.witness", "needs a checkpoint");
+    contradicts(config.source.allow_row_filter, ".source.allow_row_filter",
+                "would send the rows that the publication withholds");
+    contradicts(config.source.snapshot == SnapshotMode::only, ".source.snapshot",
+                "needs the stream");
   }
 
   void dead_letters(const PipelineConfig& config) {

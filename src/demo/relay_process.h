@@ -24,6 +24,7 @@ struct RelaySettings {
   std::string table;         ///< The outbox table.
   std::string topic_prefix;  ///< Before the event type.
   int http_port = 0;
+  bool has_receipts = false;
 };
 
 /// The configuration file of a relay with these settings.

@@ -6,6 +6,7 @@
 #include "demo/interrupt.h"
 #include "demo/real_topics.h"
 #include "demo/shop.h"
+#include "postgres/schema/embedded_sql.h"
 
 namespace outrider::demo {
 namespace {
@@ -73,6 +74,9 @@ Result<> Stage::start_postgres(Report& report) {
     relay_settings_.dsn = postgres_->conninfo();
     relay_settings_.name = "outrider";
     OUTRIDER_TRY(database_, Database::connect(relay_settings_.dsn));
+    OUTRIDER_TRY(
+        database_->run("CREATE SCHEMA outrider;" + std::string(sql_file_objects("receipts"))));
+    relay_settings_.has_receipts = true;
     report.line("   ready after " + one_decimal(milliseconds_since(began) / 1e3) + " s");
   } else {
     relay_settings_.dsn = flags_.dsn;

@@ -46,6 +46,7 @@ class Stage {
   Result<> wait_for_relay();
 
   bool has_mock() const { return mock_.has_value(); }
+  bool has_receipts() const { return relay_settings_.has_receipts; }
   MockKafka& mock() { return *mock_; }
   Database& database() { return *database_; }
   Consumer& consumer() { return *consumer_; }

@@ -26,9 +26,11 @@ Result<> Story::tell() {
   OUTRIDER_TRY(orders_placed());
   OUTRIDER_TRY(steady_load());
   OUTRIDER_TRY(rolled_back());
-  OUTRIDER_TRY(inserted_and_deleted());
+  OUTRIDER_TRY(slot_dropped());
   OUTRIDER_TRY(killed());
   OUTRIDER_TRY(broker_down());
+  // An application that deletes its rows gets no recovery, so this step comes last.
+  OUTRIDER_TRY(inserted_and_deleted());
   return summary();
 }
 
@@ -94,7 +96,7 @@ Result<> Story::rolled_back() {
 }
 
 Result<> Story::inserted_and_deleted() {
-  report_.heading("3. Event written and deleted in one transaction: the outbox stays empty");
+  report_.heading("6. Event written and deleted in one transaction: the outbox stays empty");
   const std::size_t records_before = ledger_.record_count();
   OUTRIDER_TRY(stage_.database().run("DELETE FROM outbox"));
   for (int i = 0; i < 3; ++i) OUTRIDER_TRY(shop_.place_and_delete());

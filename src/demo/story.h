@@ -36,6 +36,7 @@ class Story {
   Result<> show_record(const std::string& id);
 
   // story_faults.cc
+  Result<> slot_dropped();
   Result<> killed();
   Result<> broker_down();
   Result<> load_while_down(std::int64_t& highest_kb, double& down_ms);

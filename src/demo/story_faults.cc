@@ -13,7 +13,47 @@ constexpr double kDownMs = 3'000;
 constexpr std::int64_t kGrowthMaxKb = 8 * 1024;
 constexpr auto kCatchUpLimit = 20s;
 
+/// The relay reconnects at once, so the slot is dropped in the first moment in which it is free.
+constexpr char kDropSlotSql[] = R"(DO $$ BEGIN
+  WHILE EXISTS (SELECT FROM pg_replication_slots) LOOP
+    BEGIN
+      PERFORM pg_terminate_backend(active_pid) FROM pg_replication_slots;
+      PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots;
+    EXCEPTION WHEN object_in_use THEN PERFORM pg_sleep(0.002);
+    END;
+  END LOOP;
+END $$)";
+
 }  // namespace
+
+Result<> Story::slot_dropped() {
+  report_.heading("3. The replication slot is dropped in the middle of 1,000 orders");
+  if (!stage_.has_receipts()) {
+    report_.line("   skipped: the database is yours, and gets no tables for receipts from a demo");
+    return {};
+  }
+  constexpr std::size_t kOrders = 1'000;
+  const std::size_t repeated_before = ledger_.repeated_count();
+  std::size_t without_slot = 0;
+  OUTRIDER_TRY(load(kOrders, kOrdersPerSecond, [&](std::size_t placed) -> Result<bool> {
+    if (placed == kOrders / 2) {
+      OUTRIDER_TRY(stage_.database().run(kDropSlotSql));
+    } else if (placed == kOrders / 2 + without_slot + 1) {
+      OUTRIDER_TRY(const std::string slots,
+                   stage_.database().value("SELECT count(*) FROM pg_replication_slots"));
+      without_slot += slots == "0" ? 1U : 0U;
+    }
+    return true;
+  }));
+  OUTRIDER_TRY(bool all, catch_up(kCatchUpLimit));
+  report_.line("   " + grouped(without_slot) +
+               " orders had no slot; the relay made a new one, and sent them from the table");
+  report_.check(all && ledger_.disorder_count() == 0,
+                grouped(kOrders) + " committed, " + grouped(ledger_.missing_count()) + " lost, " +
+                    grouped(ledger_.repeated_count() - repeated_before) + " came twice, " +
+                    grouped(ledger_.disorder_count()) + " out of order");
+  return {};
+}
 
 Result<> Story::killed() {
   report_.heading("4. kill -9 in the middle of 2,000 orders");

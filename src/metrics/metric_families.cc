@@ -331,6 +331,15 @@ const Metrics kSnapshotMetrics = {
      [](S s) { s.put(s.pipeline.snapshot()->status().total.value_or(0)); }},
 };
 
+const Metrics kRecoveryMetrics = {
+    {gauge, "outbox_recovery_running", "1 while missed rows are sent from the table",
+     [](S s) { s.put(s.pipeline.recovery()->is_running()); }},
+    {counter, "outbox_recoveries_total", "Finished recoveries of a lost slot or of missed rows",
+     [](S s) { s.put(s.pipeline.recovery()->status().finished); }},
+    {counter, "outbox_recovered_rows_total", "Rows that recoveries have sent from the table",
+     [](S s) { s.put(s.pipeline.recovery()->status().all_rows); }},
+};
+
 const Metrics kSlotMetrics = {
     {gauge, "outbox_slot_exists", "1 if the slot exists", [](S s) { s.put(s.slot().exists); }},
     {gauge, "outbox_slot_active", "1 if a process reads the slot",
@@ -516,6 +525,7 @@ const std::vector<MetricGroup>& pipeline_metric_groups() {
       {[](S) { return true; }, kRelayMetrics},
       {[](S s) { return s.pipeline.wal() != nullptr; }, kWalMetrics},
       {[](S s) { return s.pipeline.snapshot() != nullptr; }, kSnapshotMetrics},
+      {[](S s) { return s.pipeline.recovery() != nullptr; }, kRecoveryMetrics},
       {[](S s) { return s.pipeline.slot_health().has_value(); }, kSlotMetrics},
       {[](S s) { return s.pipeline.counts() != nullptr; }, kSinkMetrics},
       {[](S s) { return s.pipeline.keyed() != nullptr; }, kKeyedMetrics},

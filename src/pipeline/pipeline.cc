@@ -84,8 +84,13 @@ std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
 }  // namespace
 
 SlotPolicy slot_policy(const PipelineConfig& config) {
-  return {config.delivery.witness, config.delivery.on_slot_lost, makes_slot(config.source),
-          config.sink(), uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty()};
+  return {config.delivery.witness,
+          config.delivery.on_slot_lost,
+          makes_slot(config.source),
+          config.sink(),
+          uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty(),
+          config.delivery.on_missed_rows == OnMissedRows::send && wants_receipts(config),
+          milliseconds(config.source.reconnect_max_ms) + std::chrono::seconds(1)};
 }
 
 bool needs_dead_letter_table(const PipelineConfig& config) {
@@ -140,7 +145,10 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   if (polls(config)) {
     pipeline->mapper_ = with_recent_timestamps(std::move(pipeline->mapper_), clock);
   }
-  OUTRIDER_TRY(ChangeSource* const source, pipeline->make_source(dry_run_out != nullptr));
+  OUTRIDER_TRY(ChangeSource * source, pipeline->make_source(dry_run_out != nullptr));
+  if (dry_run_out == nullptr) {
+    OUTRIDER_TRY(source, pipeline->add_receipts(*source));
+  }
   Result<std::unique_ptr<PipelineSink>> sink = make_failed_sink({});
   if (!start.without_sink) {
     sink = dry_run_out != nullptr ? open_dry_run_sink(dry_run_out)
@@ -166,9 +174,8 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   } else if (pipeline->polling_) {
     pipeline->attach_polling(ports);
   }
-  if (dry_run_out == nullptr) {
-    OUTRIDER_TRY(pipeline->attach_receipts(ports));
-  }
+  ports.receipts = pipeline->receipts_.get();
+  ports.table_recovery = pipeline->recovery_.get();
   RelayOptions options = relay_options(pipeline->config_, ports.sink, dry_run_out != nullptr);
   options.proven = start.proven;
   pipeline->relay_ = std::make_unique<Relay>(options, ports);
@@ -181,16 +188,23 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   return pipeline;
 }
 
-Result<> Pipeline::attach_receipts(RelayPorts& ports) {
+/// Returns the source that the core reads.
+Result<ChangeSource*> Pipeline::add_receipts(ChangeSource& source) {
   OUTRIDER_TRY(check_receipts_option(config_));
-  if (!wants_receipts(config_)) return {};
+  if (!wants_receipts(config_)) return &source;
   const NoteSink note = observer_->source_notes();
   receipts_ = std::make_shared<ReceiptTable>(loop_, with_native_columns(config_), source_dsn(),
                                              note, &source_->slot());
+  if (slot_policy(config_).recovers) {
+    recovery_ = std::make_unique<RecoverySource>(loop_, with_native_columns(config_), source_dsn(),
+                                                 note, source, *source_, *receipts_);
+    // Only an audit finds the rows of a gap that lie below the floor.
+    recovery_->on_ended = [this](bool had_gap) { reconciler_->request_round(had_gap); };
+  }
   reconciler_ =
-      std::make_shared<Reconciler>(loop_, config_.source, source_dsn(), note, *receipts_, *source_);
-  ports.receipts = receipts_.get();
-  return {};
+      std::make_shared<Reconciler>(loop_, config_.source, source_dsn(), note, *receipts_, *source_,
+                                   recovery_ ? &recovery_->late_rows() : nullptr);
+  return recovery_ ? recovery_.get() : &source;
 }
 
 void Pipeline::attach_polling(RelayPorts& ports) {
@@ -219,6 +233,9 @@ void Pipeline::release(Now now) {
   OUTRIDER_CHECK(relay_->phase() == Phase::stopped, "only a stopped relay leaves its ports alone");
   cleaner_.reset();
   reconciler_.reset();
+  if (recovery_) {
+    recovery_->drop_run();
+  }
   if (receipts_) {
     receipts_->disconnect();
   }
@@ -267,6 +284,8 @@ void Pipeline::turn(Now now) {
     waiting_rows_->drive(now);
   }
   if (reconciler_) {
+    const bool streams = relay_->phase() == Phase::streaming || relay_->phase() == Phase::paused;
+    reconciler_->set_suspended(recovery_ && (!streams || recovery_->is_running()));
     reconciler_->drive(now);
   }
   if (cleaner_) {
@@ -300,12 +319,16 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
                   earliest(registry_->deadline(), cleaner_ ? cleaner_->deadline() : std::nullopt));
 }
 
+bool Pipeline::sends_older_rows() const {
+  return (recovery_ && recovery_->is_running()) ||
+         (snapshot_ && snapshot_->status().state == SnapshotStatus::State::reading);
+}
+
 /// While older rows are read from the tables, and at a standby, none may go.
 std::optional<Lsn> Pipeline::cleaned_until() const {
   const Phase phase = relay_->phase();
   const bool relays = phase == Phase::streaming || phase == Phase::paused;
-  const bool reads_older = snapshot_ && snapshot_->status().state == SnapshotStatus::State::reading;
-  if (!relays || reads_older || std::string_view(role()) != "active") {
+  if (!relays || sends_older_rows() || std::string_view(role()) != "active") {
     return std::nullopt;
   }
   return relay_->confirmed_lsn();

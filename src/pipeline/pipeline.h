@@ -32,6 +32,7 @@
 #include "postgres/polling/polling_letters.h"
 #include "postgres/polling/polling_source.h"
 #include "postgres/polling/waiting_rows.h"
+#include "postgres/recovery/recovery_source.h"
 #include "postgres/replication/wal_source.h"
 #include "postgres/snapshot/snapshot_source.h"
 #include "sinks/kafka/producer.h"
@@ -164,8 +165,15 @@ class Pipeline {
   const std::optional<SlotHealth>& slot_health() const;
   /// Null with source.snapshot: never.
   const SnapshotSource* snapshot() const { return snapshot_.get(); }
-  /// What the server knows of a position of the core's: rows of a snapshot lie below the slot's.
-  Lsn at_server(Lsn own) const { return snapshot_ ? std::max(own, snapshot_->joint()) : own; }
+  /// Null unless missed rows are sent from their tables.
+  const RecoverySource* recovery() const { return recovery_.get(); }
+  /// Whether a snapshot or a recovery has yet to publish rows from before the slot's position.
+  bool sends_older_rows() const;
+  /// What the server knows of a position of the core's: such rows lie below the slot's.
+  Lsn at_server(Lsn own) const {
+    return std::max(
+        {own, snapshot_ ? snapshot_->joint() : own, recovery_ ? recovery_->joint() : own});
+  }
   RelayLog& observer() { return *observer_; }
   const RelayLog& observer() const { return *observer_; }
   PipelineMeter& meter() { return *meter_; }
@@ -220,7 +228,7 @@ class Pipeline {
 
   Result<ChangeSource*> make_source(bool dry_run);
   void attach_polling(RelayPorts& ports);
-  Result<> attach_receipts(RelayPorts& ports);
+  Result<ChangeSource*> add_receipts(ChangeSource& source);
   void observe_letters(Now now);
   std::optional<Lsn> cleaned_until() const;
 
@@ -245,6 +253,7 @@ class Pipeline {
   std::unique_ptr<PollingLetters> polled_letters_;
   std::unique_ptr<WaitingRows> waiting_rows_;
   std::shared_ptr<ReceiptTable> receipts_;
+  std::unique_ptr<RecoverySource> recovery_;
   std::shared_ptr<Reconciler> reconciler_;
   std::unique_ptr<Relay> relay_;
   std::unique_ptr<OutboxCleaner> cleaner_;

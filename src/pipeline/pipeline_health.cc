@@ -85,6 +85,9 @@ void Pipeline::watch_source(Now now) {
                                : SourceProgress{!polling_->stands_by(), polling_->finished_polls()};
   // The stream may go on beside a snapshot, but its events wait for the snapshot's end.
   if (snapshot_ && snapshot_->reads_tables() && !standby) own = {true, snapshot_->answers()};
+  if (recovery_ && recovery_->is_running() && !standby) {
+    own = {true, own.advances + recovery_->answers()};
+  }
   if (relay_->stopping() || relay_->pending_records() > 0 || relay_->trouble() ||
       (held && (sink_trouble() || checkpoint_trouble()))) {
     own.work_ahead = false;
@@ -202,6 +205,11 @@ Error Pipeline::source_stall() const {
   if (const Trouble lock = observer_->lock_wait()) {
     return *lock;
   }
+  if (recovery_ && recovery_->is_running() && relay_->source_state() != SourceState::waiting) {
+    return recovery_->wait().value_or(transient("PostgreSQL does not answer the recovery's query",
+                                                "look for outrider_snapshot in pg_stat_activity",
+                                                "NO_PROGRESS"));
+  }
   if (snapshot_ && snapshot_->reads_tables() && relay_->source_state() != SourceState::waiting) {
     return transient("PostgreSQL does not answer the snapshot's query",
                      "look for outrider_snapshot in pg_stat_activity", "NO_PROGRESS");
@@ -290,6 +298,7 @@ std::string Pipeline::causes() const {
   if (const Trouble client = client_trouble(); client && is_outage(*client)) add({}, client);
   add(ErrorSide::relay, relay_->trouble());
   add(ErrorSide::database, polling_ ? polling_->slot_trouble() : source_->stuck_holder());
+  add(ErrorSide::database, recovery_ ? recovery_->wait() : std::nullopt);
   add(ErrorSide::checkpoints, checkpoint_trouble());
   add(ErrorSide::sink, relay_->sink_error());
   add(ErrorSide::sink, client_trouble());
@@ -345,6 +354,11 @@ Pipeline::Readiness Pipeline::readiness() const {
 }
 
 std::string Pipeline::snapshot_words() const {
+  if (recovery_ && recovery_->is_running()) {
+    const RecoveryStatus recovery = recovery_->status();
+    return fmt::format(": recovering rows from the table, {} of {} so far", recovery.rows,
+                       recovery.total.value_or(0));
+  }
   const SnapshotStatus status = snapshot_ ? snapshot_->status() : SnapshotStatus{};
   if (status.state != SnapshotStatus::State::reading) {
     return {};

@@ -208,14 +208,18 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
     write(each);
     if (each.cause == ErrorCause::lock) self.reads_at_lock = self.reads();
   };
-  parts->source = std::make_unique<TableSource>(
-      make_snapshot_reader(
-          loop, config.source, config.route, dsn, std::move(tables),
-          [config, order, &search = parts->search](const PagedTable& table) {
-            return conditions_of(table, config, order, search);
-          },
-          note, note_unread),
-      observer.source_notes(), config.sink());
+  std::unique_ptr<SnapshotReader> reader = make_snapshot_reader(
+      loop, config.source, config.route, dsn, std::move(tables),
+      [config, order, &search = parts->search](const PagedTable& table) {
+        return conditions_of(table, config, order, search);
+      },
+      note, note_unread);
+  if (!order.dry_run) {
+    reader->sort({{config.delivery.order_by,
+                   order.time_column.empty() ? config.cleanup.time_column : order.time_column}});
+  }
+  parts->source =
+      std::make_unique<TableSource>(std::move(reader), observer.source_notes(), config.sink());
   if (!order.dry_run) {
     parts->registry = make_schema_registry(given, false);
     OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall, *parts->registry));

@@ -11,6 +11,7 @@ outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gat
 outrider_unit(outrider_postgres cold_tables "/postgres/(dead_letters|polling|snapshot)/"
               ${OUTRIDER_COLD})
 outrider_unit(outrider_postgres receipts "/postgres/(receipts|cleanup)/" ${OUTRIDER_COLD})
+outrider_unit(outrider_postgres recovery "/(postgres/recovery/|sorted_rows)" ${OUTRIDER_HOT})
 outrider_unit(outrider_postgres receipt_rows "/(receipt_batch|receipt_table|table_directory)\\.cc$"
               ${OUTRIDER_HOT})
 outrider_unit(outrider_postgres schema "/postgres/schema/" ${OUTRIDER_COLD})

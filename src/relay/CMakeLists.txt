@@ -1,2 +1,2 @@
-outrider_module(relay outrider_base outrider_route outrider_decode)
+outrider_module(relay outrider_base outrider_route outrider_decode outrider_checkpoint)
 target_link_libraries(outrider_relay PRIVATE fmt::fmt)

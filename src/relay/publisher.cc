@@ -686,7 +686,10 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
     // A key parked at an LSN beyond the WAL's end comes from another WAL history, as after a
     // restore. Treat its dead letter as older than all current rows, so that the key stays parked.
     const bool ahead = end.is_valid() && parked.first.commit_lsn >= end;
-    policy_.restore_parked(parked.key, ahead ? RowPlace{} : parked.first);
+    // Recovered rows are later than the letters before the gap, although their LSNs may be lower.
+    const bool before_gap =
+        recovery_.recovers_rows() && parked.first.commit_lsn < recovery_.position();
+    policy_.restore_parked(parked.key, ahead || before_gap ? RowPlace{} : parked.first);
   }
 }
 

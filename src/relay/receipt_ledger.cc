@@ -7,14 +7,15 @@ namespace outrider {
 
 void ReceiptLedger::stream_started(const SlotIdentity& identity, Now now) {
   exact_.reset();
+  loaded_position_ = Lsn();
   if (store_ != nullptr) store_->open(identity, now);
 }
 
 bool ReceiptLedger::poll_claimed(const CheckpointStore& checkpoints, const SlotIdentity& identity,
-                                 Lsn slot) {
+                                 Lsn slot, bool is_rolled_back) {
   using State = ReceiptStore::State;
   if (store_ == nullptr) return true;
-  if (store_->state() == State::loaded) claim(checkpoints, identity, slot);
+  if (store_->state() == State::loaded) claim(checkpoints, identity, slot, is_rolled_back);
   if (store_->state() != State::open && store_->state() != State::unused) return false;
   in_use_ = store_->state() == State::open;
   has_run_without_ = !in_use_;
@@ -22,16 +23,19 @@ bool ReceiptLedger::poll_claimed(const CheckpointStore& checkpoints, const SlotI
 }
 
 void ReceiptLedger::claim(const CheckpointStore& checkpoints, const SlotIdentity& identity,
-                          Lsn slot) {
+                          Lsn slot, bool is_rolled_back) {
   const StoredReceipts& stored = store_->loaded();
   const StoredPosition checkpoint = checkpoints.loaded().value_or(StoredPosition());
-  const bool wrote_receipts = std::ranges::count(stored.writers, checkpoint.writer) > 0;
+  // A restored server cannot know the relays that ran after its backup.
+  const bool wrote_receipts = std::ranges::count(stored.writers, checkpoint.writer) > 0 ||
+                              (is_rolled_back && checkpoint.tenure > 0);
   // A relay without receipts, such as an older release, may have confirmed up to its checkpoint.
   const bool passed_without = !wrote_receipts &&
                               checkpoint.identity.system_id == identity.system_id &&
                               std::min(slot, checkpoint.point.lsn) > stored.position;
   const bool anew = stored.is_interrupted || has_run_without_ || passed_without;
   if (!anew && stored.position.is_valid() && !stored.predates_promotion) exact_ = stored.position;
+  if (!anew) loaded_position_ = stored.position;
   selection_differed_ |= stored.selection_differs;
   store_->claim(checkpoints.writer(), wrote_receipts ? checkpoint.writer : "", anew);
 }
@@ -96,10 +100,14 @@ void ReceiptLedger::pop(bool gets_receipt) {
 void ReceiptLedger::save(Lsn flushed, SaveMode mode) {
   if (!in_use_) return;
   while (!entries_.empty() && is_settled(entries_.front()) && !store_->is_full()) pop(true);
+  store_->save(completed(flushed), events_, mode);
+}
+
+Lsn ReceiptLedger::completed(Lsn flushed) const {
   // While a replay is being verified, it may still bring rows from before the flushed position.
   Lsn position = std::min(flushed, history_.verified());
   if (!entries_.empty()) position = std::min(position, entries_.front().commit_lsn);
-  store_->save(position, events_, mode);
+  return position;
 }
 
 bool ReceiptLedger::has_unwritten() const {

@@ -6,6 +6,8 @@
 
 #include "outrider/base/check.h"
 #include "outrider/ports/peers.h"
+#include "outrider/checkpoint/recovery_progress.h"
+#include "outrider/ports/table_recovery.h"
 
 namespace outrider {
 
@@ -13,9 +15,11 @@ Recovery::Recovery(const SlotPolicy& policy, const RelayPorts& ports, AckTracker
     : policy_(policy),
       ports_(ports),
       slot_(ports.source.recovery()),
+      tables_(ports.table_recovery),
       tracker_(tracker),
       gap_(ports.checkpoints),
-      receipts_(ports.receipts, tracker, history_) {}
+      receipts_(ports.receipts, tracker, history_),
+      rule_(policy, ports.sink.transactional() != nullptr) {}
 
 void Recovery::reconnect(Now now) {
   if (slot_ != nullptr) {
@@ -34,6 +38,7 @@ void Recovery::load_checkpoint(Now now) {
 
 Result<> Recovery::create_slot(Now now) {
   OUTRIDER_CHECK(slot_ != nullptr, "only a source with a slot can miss it");
+  if (tables_ != nullptr && tables_->obstacle().empty()) return replace_slot(now);
   CheckpointStore& checkpoints = ports_.checkpoints;
   if (state_ == State::none) {
     state_ = State::slot_missing;
@@ -55,6 +60,9 @@ Result<> Recovery::create_slot(Now now) {
           "the replication slot was not found; checking once more before treating it as lost");
     }
     if (verdict.error().code == "SLOT_MISSING") record_missing_slot(now);
+    if (tables_ != nullptr && verdict.error().cause == ErrorCause::slot_lost) {
+      return fail(unrecovered(std::move(verdict).error(), tables_->obstacle()));
+    }
     if (stored && !*stored) verdict.error().hint.insert(0, slot_->other_slots_hint());
     return fail(std::move(verdict).error());
   }
@@ -74,8 +82,33 @@ Result<> Recovery::create_slot(Now now) {
   // Reload the checkpoint for the next stream, since it now records the gap or a pending snapshot.
   is_preloaded_ = before.snapshot.empty() && !checkpoints.loaded();
   report(*verdict);
+  has_new_slot_ = true;
   slot_->allow_creation();
   // Let the source create the slot now, because no socket event or timer would wake it.
+  return ports_.source.drive(now);
+}
+
+/// The gap is judged when the new slot streams, by whichever relay holds it then.
+Result<> Recovery::replace_slot(Now now) {
+  const bool exactly_once = ports_.sink.transactional() != nullptr;
+  if (state_ == State::none) {
+    // Without loading the checkpoint, a new process needs that time to notice an outage of Kafka.
+    const bool defers = !ever_streamed_ && (has_stood_by_ || exactly_once);
+    OUTRIDER_TRY(rule_.may_replace_slot(
+        ports_.sink.trouble(), tracker_.in_flight(AckTracker::Place::sink) > 0, defers, now.mono));
+  }
+  // An exactly-once checkpoint has no margin to close, and loading it would fence another relay.
+  if (!exactly_once) {
+    if (std::exchange(state_, State::slot_missing) == State::none) load_checkpoint(now);
+    if (!ports_.checkpoints.is_open()) return {};
+    OUTRIDER_TRY(const auto stored, checkpoint_in_this_history());
+    auto verdict = judge_missing_slot(ports_.source.identity(), slot_->wal_end(), stored, policy_);
+    if (stored && !verdict && verdict.error().cause != ErrorCause::slot_lost) {
+      return fail(std::move(verdict).error());
+    }
+    if (!record_missing_slot(now)) return {};
+  }
+  tables_->replace_slot();
   return ports_.source.drive(now);
 }
 
@@ -99,6 +132,39 @@ void Recovery::source_failed(const Error& error, Now now) {
   }
   ports_.checkpoints.open(identity, now);
   gap_.begin(identity, ever_streamed_ ? position() : Lsn{}, now);
+}
+
+void Recovery::add_gap_time(Error& error) const {
+  if (error.cause != ErrorCause::slot_lost || !error.since.empty() || slot_ == nullptr) return;
+  std::optional<StoredPosition> known = ports_.checkpoints.loaded();
+  if (ever_streamed_) {
+    known = {
+        joined_identity_, flushed_point(), position(), false, "", std::string(slot_->catalog())};
+  }
+  if (known) error.since = safe_since(slot_->delivered_until(*known));
+  if (error.since.empty()) return;
+  error.hint +=
+      "; without receipts, this covers the gap: outrider republish --since " + error.since;
+}
+
+bool Recovery::recovers_rows() const { return tables_ != nullptr && tables_->is_running(); }
+
+bool Recovery::is_outdated() const {
+  if (tables_ == nullptr || joined_ || !ever_streamed_) return false;
+  const bool has_gap = start_.slot_confirmed_lsn > position();
+  if (!recovers_rows()) return has_gap && receipts_.loaded_position().is_valid();
+  return has_gap || tables_->is_broken() || !receipts_.loaded_position().is_valid();
+}
+
+// The checkpoint of a recovery carries its own receipts.
+Result<std::uint64_t> Recovery::settle_committed() {
+  OUTRIDER_TRY(const auto stored, checkpoint_in_this_history());
+  Joined joined;
+  if (std::exchange(fresh_, false) && stored && stored->exactly_once &&
+      stored->point.snapshot.empty() && !recovers_rows()) {
+    OUTRIDER_TRY(apply(*stored, joined));
+  }
+  return joined.settled;
 }
 
 void Recovery::link_lost() {
@@ -158,8 +224,15 @@ bool Recovery::poll_loaded(Now now) {
     state_ = State::loading;
   }
   return state_ == State::loading && ports_.checkpoints.is_open() && poll_holding() &&
-         receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.slot_confirmed_lsn) &&
+         receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.slot_confirmed_lsn,
+                                is_rolled_back()) &&
          (ports_.letter_writer == nullptr || ports_.letter_writer->ready());
+}
+
+bool Recovery::is_rolled_back() const {
+  const std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
+  return tables_ != nullptr && stored &&
+         stored->flushed > slot_->fork_of(stored->identity.timeline).value_or(Lsn::max());
 }
 
 /// A relay that lost the slot while it loaded the checkpoint would judge its outdated view of the
@@ -245,11 +318,33 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
   return stored;
 }
 
-Result<> Recovery::validate_slot(const std::optional<StoredPosition>& stored) {
+/// Begins a recovery if one is due, which makes the slot's gap no fault.
+Result<SlotVerdict> Recovery::judge_or_recover(const std::optional<StoredPosition>& stored,
+                                               Now now) {
+  const SlotIdentity& identity = ports_.source.identity();
   const Lsn fork = stored ? fork_of(stored->identity.timeline).value_or(Lsn()) : Lsn();
-  OUTRIDER_TRY(SlotVerdict verdict,
-               judge_slot(ports_.source.identity(), start_,
-                          without_margin(stored, receipts_.exact_position()), policy_, fork));
+  const auto exact = without_margin(stored, receipts_.exact_position());
+  RecoveryRule::Decision decision;
+  if (tables_ != nullptr && !ever_streamed_ && !has_new_slot_) {
+    OUTRIDER_TRY(decision, rule_.decide({identity, start_, exact, fork, receipts_.loaded_position(),
+                                         tables_->obstacle(), tables_->has_late_rows()},
+                                        now.mono));
+  }
+  if (decision.holds_rows) ports_.receipts->hold_present_rows();
+  if (tables_ == nullptr || !decision.until.is_valid()) {
+    if (decision.loss) return SlotVerdict{false, {*decision.loss}};
+    return judge_slot(identity, start_, exact, policy_, fork);
+  }
+  RecoveryProgress progress = RecoveryProgress::of(stored).value_or(RecoveryProgress());
+  if (!progress.gap_from.is_valid()) progress.gap_from = decision.gap_from;
+  if (exact) progress.delivered_until = slot_->delivered_until(*exact);
+  tables_->begin(std::move(progress), std::move(decision.loss));
+  start_.slot_confirmed_lsn = decision.until;
+  return SlotVerdict();
+}
+
+Result<> Recovery::validate_slot(const std::optional<StoredPosition>& stored, Now now) {
+  OUTRIDER_TRY(SlotVerdict verdict, judge_or_recover(stored, now));
   if (auto warning = replaced_server()) {
     verdict = {false, {gap_warning(std::move(*warning))}};
   }
@@ -276,14 +371,18 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());
   const bool first = !ever_streamed_;
   if (first || start_.slot_confirmed_lsn > position()) {
-    OUTRIDER_TRY(validate_slot(stored));
+    OUTRIDER_TRY(validate_slot(stored, now));
+  }
+  if (recovers_rows()) {
+    slot_at_start_ = first ? start_.slot_confirmed_lsn : position();
+    start_.confirmed_flush_lsn = start_.slot_confirmed_lsn = slot_at_start_;
   }
   const StreamStart in_wal = start_;
   OUTRIDER_TRY(source.join(stored, start_, tracker_.flushed_lsn()));
   const bool forgets = source.traits().begins_anew;
   receipts_.stream_joined(first || forgets ? in_wal.slot_confirmed_lsn : Lsn());
   if (source.traits().replays && (first || forgets)) {
-    history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead());
+    history_.reset(in_wal.slot_confirmed_lsn, now.wall + clock_ahead(), recovers_rows());
   }
   const bool orphans_records = forgets && tracker_.in_flight(AckTracker::Place::sink) > 0;
   if (forgets) {
@@ -355,6 +454,7 @@ Result<> Recovery::apply(const StoredPosition& stored, Joined& joined) {
   if (!ports_.source.traits().gives_older_rows) {
     OUTRIDER_TRY(point, history_.adopt(stored, clock_ahead()));
   }
+  point.snapshot.clear();  // A recovery that has ended must not return with the next checkpoint.
   joined.settled = tracker_.apply_stored(point);
   joined.resumed = resumed_ = point;
   return {};
@@ -402,8 +502,20 @@ void Recovery::save(SaveMode mode, Now now) {
 void Recovery::save_receipts(SaveMode mode) {
   if (!receipts_.in_use()) return;
   // The stored position is the evidence of a moved slot, so it stays until that gap is durable.
-  const bool advances = state_ == State::open && (slot_ == nullptr || !slot_->has_unstored_gaps());
-  receipts_.save(advances ? position() : Lsn(), mode);
+  const bool has_gap = (slot_ != nullptr && slot_->has_unstored_gaps()) ||
+                       (tables_ != nullptr && tables_->owes_rows());
+  const bool advances = state_ == State::open && !has_gap;
+  const bool is_awaited =
+      tables_ != nullptr && tracker_.idle() && (recovers_rows() || tables_->asks_for_tenure());
+  receipts_.save(advances ? position() : Lsn(), is_awaited ? SaveMode::exact : mode);
+  if (tables_ == nullptr || !ever_streamed_) return;
+  // If the slot is lost, only this position shows that the receipts account for Kafka's checkpoint.
+  if (!advances && !has_gap && ports_.sink.transactional() != nullptr) {
+    receipts_.save_after_stream(position());
+  }
+  if (recovers_rows()) {
+    tables_->note_progress(tracker_.flushed_lsn(), tracker_.idle() && !receipts_.has_unwritten());
+  }
 }
 
 /// Sets the snapshot state and WAL fingerprint of the next checkpoint, and returns its position.

@@ -6,6 +6,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/base/exit_code.h"
+#include "outrider/ports/table_recovery.h"
 #include "outrider/relay/recent_events.h"
 
 namespace outrider {
@@ -19,6 +20,8 @@ constexpr std::chrono::seconds kIdleProof{5};
 /// So long a report may wait for a turn that comes anyway.
 constexpr std::chrono::milliseconds kReportPatience{2};
 constexpr std::chrono::milliseconds kFitnessInterval{100};
+/// A record that is not acknowledged so long after the slot's loss is sent again by the recovery.
+constexpr std::chrono::seconds kWindUpPatience{10};
 
 bool may_follow(Phase from, Phase to) {
   switch (from) {
@@ -110,6 +113,7 @@ void Relay::turn(Now now) {
   serve_retry(now);
   pull_changes(now);
   tenure_->recovery.save_receipts(SaveMode::lazy);
+  serve_recovery(now);
   advance_stop(now);
   send_status_if_due(now);
   update_reading();
@@ -164,6 +168,7 @@ void Relay::enter(Phase phase) {
 }
 
 void Relay::stop_with(Error error, Now now) {
+  tenure_->recovery.add_gap_time(error);
   if (!shutdown_.error()) {
     observer_.on_stop_reason(error);
   }
@@ -302,6 +307,7 @@ void Relay::drive_source(Now now) {
   } else if (source_.state() == SourceState::asking) {
     driven = tenure_->recovery.create_slot(now);
   } else {
+    if (source_.state() == SourceState::waiting) tenure_->recovery.stood_by();
     tenure_->recovery.note_catalog(now);
   }
   if (!driven) {
@@ -323,10 +329,13 @@ void Relay::handle_start(const StreamStart& start, Now now) {
 
 void Relay::advance_session(Now now) {
   if (tenure_->recovery.is_superseded() && phase_ != Phase::stopped) {
-    return end_tenure(now);
+    return end_tenure(TenureEnd::superseded, now);
   }
   if (!tenure_->recovery.poll_loaded(now)) {
     return;
+  }
+  if (tenure_->recovery.is_outdated()) {
+    return wind_up(now);
   }
   if (!tenure_->recovery.joined()) {  // Else only the producer is new, and the old one had nothing.
     auto joined = tenure_->recovery.join(now);
@@ -367,7 +376,7 @@ bool Relay::may_pull() const {
     case Phase::streaming:
     case Phase::paused:
       return tenure_->recovery.ready() && has_room() && !paused_by_operator() &&
-             !tenure_->publisher.rows_wait_for_retry();
+             !tenure_->publisher.rows_wait_for_retry() && !rests_for_recovery();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
       return shutdown_.drains() && has_room() &&
@@ -534,6 +543,8 @@ void Relay::advance_stop(Now now) {
   if (awaits_gap_record(now)) {
     return;
   }
+  // The checkpoint of an invalidated slot is loaded only to record the gap.
+  if (Error* const error = shutdown_.amend_error()) tenure_->recovery.add_gap_time(*error);
   if (shutdown_.timed_out(now.mono)) {
     source_.close();
     enter(Phase::stopped);
@@ -656,7 +667,8 @@ bool Relay::position_settled(Now now) {
     const bool late = shutdown_.checkpoint_timed_out(now.mono);
     return shutdown_.error() || (transactional_ && late);
   }
-  if (open && tenure_->recovery.receipts().durable() < flushed) {
+  if (open && tenure_->recovery.receipts().durable() < flushed &&
+      !tenure_->recovery.recovers_rows()) {
     return false;
   }
   if (open && checkpoints_.settled_at(flushed)) {
@@ -765,7 +777,38 @@ void Relay::notice_freeze(Now now) {
   lose_source(on_side(ErrorSide::relay, caused_by(ErrorCause::frozen, std::move(error))), now);
 }
 
-void Relay::end_tenure(Now now) {
+/// What is in flight gets its receipts first, or the recovery would repeat it.
+void Relay::wind_up(Now now) {
+  if (phase_ == Phase::stopped || phase_ == Phase::finishing) return;
+  auto settled = tenure_->recovery.settle_committed();
+  if (!settled) return lose_source(std::move(settled).error(), now);
+  counters_.acknowledged += *settled;
+  settle(now);
+  tenure_->recovery.save_receipts(SaveMode::exact);
+  if (!tenure_->ends_at) tenure_->ends_at = now.mono + kWindUpPatience;
+  const bool awaits_sink =
+      tenure_->tracker.in_flight(AckTracker::Place::sink) > 0 && now.mono < *tenure_->ends_at;
+  if (!awaits_sink && !receipts().has_unwritten()) end_tenure(TenureEnd::recovery, now);
+}
+
+bool Relay::rests_for_recovery() const {
+  return ports_.table_recovery != nullptr && ports_.table_recovery->asks_for_tenure() &&
+         !tenure_->tracker.in_transaction() && !tenure_->tracker.unfinished() &&
+         tenure_->recovery.vouches_for_flushed() && !retry_progress().running;
+}
+
+/// Ends the tenure for rows that were found later, at a moment when that repeats nothing.
+void Relay::serve_recovery(Now now) {
+  if (!rests_for_recovery() || phase_ != Phase::streaming || stopping()) return;
+  const bool is_quiet = tenure_->tracker.idle() && tenure_->publisher.isolator().quiet() &&
+                        (reader_ == nullptr || reader_->unresolved() == 0);
+  if (is_quiet && tenure_->confirmer.confirmed() >= tenure_->recovery.position() &&
+      !source_.recovery()->has_unstored_gaps()) {
+    end_tenure(TenureEnd::recovery, now);
+  }
+}
+
+void Relay::end_tenure(TenureEnd why, Now now) {
   if (transactional_ || tenure_->tracker.in_flight_records() > 0 ||
       !tenure_->publisher.isolator().quiet()) {
     tenure_->publisher.restart_sink(now);
@@ -775,7 +818,7 @@ void Relay::end_tenure(Now now) {
   tenure_->recovery.receipts().stream_joined(Lsn());
   // A stream that has begun at this relay's own position may lack rows that the slot still has.
   if (source_.state() != SourceState::waiting) rewind(now.mono);
-  if (SlotRecovery* const slot = source_.recovery()) slot->end_tenure();
+  if (SlotRecovery* const slot = source_.recovery()) slot->end_tenure(why);
   if (place_ != nullptr) place_->end_tenure(now);
   if (ports_.journal != nullptr) ports_.journal->took_over(now.wall);
   const RetryProgress retry = retry_progress();

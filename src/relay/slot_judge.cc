@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "outrider/base/timestamp_text.h"
+#include "outrider/checkpoint/recovery_progress.h"
+
 namespace outrider {
 namespace {
 
@@ -13,6 +16,11 @@ std::string between(Lsn from, Lsn to) {
 
 std::string missing_in(SinkKind sink) {
   return std::string(" may be missing in ") + words_of(sink).name;
+}
+
+/// Where the gap of an unfinished recovery begins; invalid if there is none.
+Lsn unrecovered_from(const StoredPosition& stored) {
+  return RecoveryProgress::decode(stored.point.snapshot).value_or(RecoveryProgress()).gap_from;
 }
 
 // The slot first: what is written again before there is one to see it would be lost a second time.
@@ -46,7 +54,8 @@ Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPos
                 "records of " + between(wal_end, stored.flushed) + " are in " +
                     words_of(sink).name +
                     " and not in the database; decide how consumers should treat them, run "
-                    "\"outrider forget-position\" and start again",
+                    "\"outrider adopt\", or without receipts \"outrider forget-position\", and "
+                    "start again",
                 "SERVER_RESTORED");
   }
   return {};
@@ -63,6 +72,18 @@ std::string promotion_warning(const SlotIdentity& identity, Lsn from, const Stor
 
 }  // namespace
 
+std::string safe_since(WallTime delivered_until) {
+  if (delivered_until == WallTime()) return {};
+  const auto since =
+      std::chrono::floor<std::chrono::seconds>(delivered_until - std::chrono::minutes(10));
+  return rfc3339_text(since.time_since_epoch().count() * 1'000).value_or("");
+}
+
+Result<Error> tolerate_loss(const Error& loss, OnSlotLost policy) {
+  if (policy == OnSlotLost::stop) return fail(loss);
+  return gap_warning(loss.message + "; continuing because delivery.on_slot_lost says recreate");
+}
+
 Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,
                             SinkKind sink) {
   if (stored.identity.system_id != identity.system_id) {
@@ -73,7 +94,8 @@ Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& 
                 "if another relay reads a slot of this name on that server, set source.name in "
                 "this pipeline and leave the position alone; else point source.dsn at the right "
                 "server; only when that server is gone for good (pg_upgrade, a new cluster) run "
-                "\"outrider forget-position\" and start again",
+                "\"outrider adopt\", or without receipts \"outrider forget-position\", and start "
+                "again",
                 "OTHER_CLUSTER");
   }
   return {};
@@ -102,7 +124,8 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
     return verdict;
   }
   OUTRIDER_TRY(judge_server(identity, wal_end, *stored, policy.sink));
-  const std::string gap = between(stored->flushed, wal_end);
+  const Lsn earlier = unrecovered_from(*stored);
+  const std::string gap = between(earlier.is_valid() ? earlier : stored->flushed, wal_end);
   const Error lost = with_lost_slot(
       {ErrorKind::fatal,
        named(identity) + " is missing, but was used before: it was dropped" +
@@ -142,6 +165,14 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
     verdict.warnings.push_back(
         transient(promotion_warning(identity, start.slot_confirmed_lsn, *stored, policy.sink)));
   }
+  if (const Lsn from = unrecovered_from(*stored); from.is_valid()) {
+    const Error lost = with_lost_slot(
+        {ErrorKind::fatal, named(identity) + " was lost, and its rows are not all recovered",
+         kRepublishHint, "SLOT_RECREATED"},
+        "; " + between(from, start.slot_confirmed_lsn) + missing_in(policy.sink));
+    OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(lost, policy.on_slot_lost));
+    return verdict;
+  }
   if (start.created) {  // It was judged when it was missing, but only now has the gap an end.
     verdict.warnings.push_back(
         gap_warning("the gap ends where the new " + named(identity) + " begins: " +
@@ -175,9 +206,7 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
            ", the relay confirmed nothing past " + stored->point.lsn.to_string(),
        kRepublishHint, made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED"},
       "; " + between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink));
-  if (policy.on_slot_lost == OnSlotLost::stop) return fail(lost);
-  verdict.warnings.push_back(
-      gap_warning(lost.message + "; continuing because delivery.on_slot_lost says recreate"));
+  OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(lost, policy.on_slot_lost));
   return verdict;
 }
 

@@ -43,8 +43,9 @@ HistoryMark stored_mark(const StoredPosition& stored, std::chrono::microseconds 
 
 }  // namespace
 
-void WalHistory::reset(Lsn slot, WallTime server_now) {
-  marks_ = {HistoryMark{MarkKind::start, slot, 0, server_now + kClockTolerance}};
+void WalHistory::reset(Lsn slot, WallTime server_now, bool recovers) {
+  const MarkKind kind = recovers ? MarkKind::before : MarkKind::start;
+  marks_ = {HistoryMark{kind, slot, 0, server_now + kClockTolerance}};
   known_until_ = slot;
   stored_ = Lsn{};
   checking_ = false;
@@ -193,7 +194,8 @@ tl::unexpected<Error> WalHistory::diverged(const std::string& how) {
   Error error{
       ErrorKind::fatal, message + "; the slot still holds the rows from there on" + lost,
       "the server was restored from a copy, or a clone shares delivery.position_topic (give "
-      "it its own); if source.dsn is right, run \"outrider forget-position\" and start again",
+      "it its own); if source.dsn is right, run \"outrider adopt\", or without receipts "
+      "\"outrider forget-position\", and start again",
       "SERVER_RESTORED"};
   error.events_may_be_missing = !lost.empty();
   return fail(std::move(error));

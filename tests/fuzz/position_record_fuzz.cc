@@ -5,6 +5,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/checkpoint/position_record.h"
+#include "outrider/checkpoint/recovery_progress.h"
 #include "sinks/kafka/checkpoints/position_search.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -17,6 +18,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto position = outrider::decode_position(text, whose)) {
     const auto again = outrider::decode_position(outrider::encode_position(*position, {}), whose);
     OUTRIDER_CHECK(again && again->point.history == position->point.history, "a mark is read back");
+  }
+  if (const auto progress = outrider::RecoveryProgress::decode(text)) {
+    OUTRIDER_CHECK(outrider::RecoveryProgress::decode(progress->encode()) == progress,
+                   "a recovery's progress is read back");
   }
   return 0;
 }

@@ -35,6 +35,7 @@ FEATURES = {
     "tenants": ("test_stream_tenants.py",),
     "pipelines come and go": ("test_reload_command.py",),
     "a lost slot": (
+        "test_lost_slot.py::test_a_slot_that_is_dropped_under_the_relay_is_replaced",
         "test_gaps.py::test_a_slot_remade_after_a_failover_stops_every_start",
         "test_field_faults.py::test_slot_dropped_while_stopped_is_not_quietly_made_anew",
         "test_field_faults.py::test_the_hint_of_a_lost_slot_brings_the_rows_back",
@@ -111,6 +112,7 @@ REPETITIONS = {
     "prove_idle_slot.py": ("test_faults_postgres.py::test_wal_is_not_kept_by_an_idle_outbox_*",),
     "prove_inbox.py": ("test_inbox.py",),
     "prove_isolation.py": ("test_isolation.py",),
+    "prove_lost_slots.py": ("test_lost_slot.py", "test_operations.py"),
     "prove_messages.py": ("test_messages.py",),
     "prove_nats_audit.py": ("test_nats.py", "test_nats_cluster.py"),
     "prove_page_load.py": ("test_incident.py", "test_http_rights.py"),

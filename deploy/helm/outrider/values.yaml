@@ -70,6 +70,11 @@ prometheusRule:
   # Names of alerts to leave out (docs/operations/alerts.md).
   disabled: []
 
+# A Job that runs one command with the relay's configuration and secrets, such as [adopt, --apply].
+# Render it with `helm template`, so that no later upgrade repeats it: docs/guides/kubernetes.md
+job:
+  args: []
+
 resources:
   requests: {cpu: 100m, memory: 64Mi}
   # Enough for rows of 150 MB in one pipeline: docs/operations/sizing.md#memory

@@ -227,6 +227,7 @@ struct DeadLetterConfig {
 enum class Delivery : std::uint8_t { at_least_once, exactly_once };
 enum class OnLargeTransaction : std::uint8_t { split, stop };
 enum class OnSlotLost : std::uint8_t { stop, recreate };
+enum class OnMissedRows : std::uint8_t { report, send };
 /// automatic: where `init` has prepared them.
 enum class Receipts : std::uint8_t { automatic, on, off };
 
@@ -237,6 +238,8 @@ struct DeliveryConfig {
   std::string position_topic = "outrider.positions";
   SecretText checkpoint_dsn;  ///< Where the checkpoint table is; empty: source.dsn.
   OnSlotLost on_slot_lost = OnSlotLost::stop;
+  OnMissedRows on_missed_rows = OnMissedRows::report;
+  std::string order_by;  ///< Sorts the rows that are sent from a table; empty: it is recognised.
   OnExpired on_expired = OnExpired::warn;  ///< An event older than its topic's retention.
   OnLargeTransaction on_large_transaction = OnLargeTransaction::split;
   std::int64_t transaction_records_max = 100'000;

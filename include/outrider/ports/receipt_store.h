@@ -59,6 +59,11 @@ class ReceiptStore : public Pollable {
   /// which paces the writes; SaveMode::exact writes at once.
   virtual void save(Lsn position, std::uint64_t events, SaveMode mode) = 0;
 
+  /// The same for the last stream, which has ended. It takes effect only if the server still has
+  /// all that was stored for that stream.
+  virtual void save_after_stream(Lsn /*position*/) {}
+  /// Sent rows have lost their receipts, so no present row may be sent from its table unasked.
+  virtual void hold_present_rows() {}
   /// The stored position, beyond which the slot must not be confirmed.
   virtual Lsn durable() const = 0;
   /// The caller should add no more rows for now.

@@ -25,6 +25,11 @@ enum class SourceState : std::uint8_t {
   finishing,  ///< The source has sent CopyDone and awaits the server's CopyDone.
 };
 
+enum class TenureEnd : std::uint8_t {
+  superseded,  ///< Another relay has held the slot.
+  recovery,    ///< Rows have to be sent from the tables.
+};
+
 struct StandbyStatus {
   Lsn received_lsn;
   Lsn flushed_lsn;
@@ -51,15 +56,19 @@ class SlotRecovery {
   /// Returns the outbox tables' last validated catalog metadata, as opaque text. It is saved in the
   /// checkpoint, so that the next process, given it in join(), can detect DDL made in between.
   virtual std::string_view catalog() const { return {}; }
+  /// The time before which all that was committed has been delivered, going by this checkpoint; the
+  /// epoch if it does not tell.
+  virtual WallTime delivered_until(const StoredPosition& /*stored*/) const { return {}; }
+
   /// The relay goes on although events may be missing. The source keeps that gap in catalog().
   virtual void note_gap(const Error& /*warning*/) {}
   /// Whether the gaps in catalog() have changed since gaps_stored(), which says that it is durable.
   virtual bool has_unstored_gaps() const { return false; }
   virtual void gaps_stored() {}
 
-  /// Another relay has held the slot, so the source forgets what it knows of earlier streams. Valid
-  /// in the states `closed` and `waiting`. The next stream begins at the slot's own position.
-  virtual void end_tenure() {}
+  /// The source forgets what it knows of earlier streams. Valid in the states `closed` and
+  /// `waiting`. The next stream begins at the slot's own position.
+  virtual void end_tenure(TenureEnd /*why*/) {}
 
   /// Returns the LSN at which `timeline` ended, or nullopt if it is not an ancestor of the server's
   /// current timeline.

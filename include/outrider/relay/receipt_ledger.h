@@ -32,9 +32,13 @@ class ReceiptLedger {
 
   void stream_started(const SlotIdentity& identity, Now now);
   /// Returns true once the store is claimed or known to be unused. `checkpoints` must be open.
-  bool poll_claimed(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot);
+  /// `is_rolled_back`: the server has lost the time in which the checkpoint was written.
+  bool poll_claimed(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot,
+                    bool is_rolled_back = false);
   /// No relay has confirmed the slot beyond this position; nothing if the receipts cannot tell.
   std::optional<Lsn> exact_position() const { return exact_; }
+  /// Every row that was streamed before it has its receipt; invalid if the receipts begin anew.
+  Lsn loaded_position() const { return loaded_position_; }
   /// Drops the rows that are not settled, which the new stream brings again. Call it before the
   /// tracker forgets any. `begins_at` is valid if this relay knows nothing of the rows before it.
   void stream_joined(Lsn begins_at);
@@ -50,6 +54,8 @@ class ReceiptLedger {
   void count_flushed(std::uint64_t events) { events_ += events; }
   /// Passes the settled rows to the store, with as much of `flushed` as they complete.
   void save(Lsn flushed, SaveMode mode);
+  /// Has the position stored for a stream that has ended. Call save() first.
+  void save_after_stream(Lsn flushed) { store_->save_after_stream(completed(flushed)); }
 
   bool in_use() const { return in_use_; }
   /// The highest position that may be confirmed to the slot.
@@ -65,7 +71,9 @@ class ReceiptLedger {
     Reason reason = Reason::sent;
   };
 
-  void claim(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot);
+  void claim(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot,
+             bool is_rolled_back);
+  Lsn completed(Lsn flushed) const;
   bool is_settled(const Entry& entry) const;
   void pop(bool gets_receipt);
 
@@ -77,6 +85,7 @@ class ReceiptLedger {
   bool has_run_without_ = false;  ///< The last stream of this process wrote no receipts.
   bool selection_differed_ = false;
   std::optional<Lsn> exact_;
+  Lsn loaded_position_;
   Lsn begins_at_;
   std::uint64_t events_ = 0;
 

@@ -12,6 +12,7 @@
 #include "outrider/relay/ack_tracker.h"
 #include "outrider/relay/gap_recorder.h"
 #include "outrider/relay/receipt_ledger.h"
+#include "outrider/relay/recovery_rule.h"
 #include "outrider/relay/relay_parts.h"
 #include "outrider/relay/wal_history.h"
 
@@ -36,6 +37,11 @@ class Recovery {
   /// then call join() if joined() is false, and resume() in either case.
   bool poll_loaded(Now now);
 
+  /// True if a recovery has to come before this stream, which needs a new tenure.
+  bool is_outdated() const;
+  /// Settles the rows that the checkpoint proves delivered. Returns their number.
+  Result<std::uint64_t> settle_committed();
+
   struct Joined {
     bool first = false;  ///< True for the first stream of the tenure.
     /// The exactly-once checkpoint from which the stream resumes, if any. Earlier rows are skipped.
@@ -52,6 +58,15 @@ class Recovery {
   void link_lost();
   /// Begins to record a gap if this error of the source means that the slot is gone.
   void source_failed(const Error& error, Now now);
+  /// Adds to the error of a lost slot since when rows may be missing, if that is known by now.
+  void add_gap_time(Error& error) const;
+
+  /// The relay has seen another process hold the slot.
+  void stood_by() { has_stood_by_ = true; }
+
+  /// Whether rows are being sent from the tables in place of a lost part of the stream.
+  bool recovers_rows() const;
+
   /// The relay must drive this, and should not stop while it is pending.
   GapRecorder& gap() { return gap_; }
   const GapRecorder& gap() const { return gap_; }
@@ -106,7 +121,10 @@ class Recovery {
   Result<std::optional<StoredPosition>> checkpoint_in_this_history() const;
   std::optional<std::string> replaced_server() const;
   Result<Lsn> fork_of(std::uint32_t timeline) const;
-  Result<> validate_slot(const std::optional<StoredPosition>& stored);
+  Result<> validate_slot(const std::optional<StoredPosition>& stored, Now now);
+  Result<SlotVerdict> judge_or_recover(const std::optional<StoredPosition>& stored, Now now);
+  Result<> replace_slot(Now now);
+  bool is_rolled_back() const;
   bool record_missing_slot(Now now);
   Result<> start_tracker(Now now);
   Result<> apply(const StoredPosition& stored, Joined& joined);
@@ -120,6 +138,7 @@ class Recovery {
   const SlotPolicy policy_;
   const RelayPorts ports_;
   SlotRecovery* const slot_;
+  TableRecovery* const tables_;
   AckTracker& tracker_;
 
   State state_ = State::none;
@@ -128,6 +147,8 @@ class Recovery {
   /// True if the checkpoint that was loaded for a missing slot serves that slot's stream too.
   bool is_preloaded_ = false;
   bool has_asked_for_hold_ = false;
+  bool has_stood_by_ = false;
+  bool has_new_slot_ = false;  ///< This tenure has made a slot that replaces none by a recovery.
   std::uint64_t tenure_ = 0;  ///< The store's number at the first stream.
   /// True if the checkpoint has been loaded but not applied yet.
   bool fresh_ = false;
@@ -140,6 +161,7 @@ class Recovery {
   GapRecorder gap_;
   WalHistory history_;
   ReceiptLedger receipts_;
+  RecoveryRule rule_;
   ResumePoint resumed_;
 };
 

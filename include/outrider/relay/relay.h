@@ -130,7 +130,10 @@ class Relay {
   void reconnect_as_planned(Now now);
   void note_what_works(Now now);
   void notice_freeze(Now now);
-  void end_tenure(Now now);
+  void end_tenure(TenureEnd why, Now now);
+  void wind_up(Now now);
+  bool rests_for_recovery() const;
+  void serve_recovery(Now now);
   void serve_peers(Now now);
   void update_gate();
   void update_window(Now now);

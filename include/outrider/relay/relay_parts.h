@@ -18,6 +18,7 @@ namespace outrider {
 class EventJournal;
 class Peers;
 class ReceiptStore;
+class TableRecovery;
 
 /// The interfaces that the relay works through. All of them must outlive the relay.
 struct RelayPorts {
@@ -36,6 +37,8 @@ struct RelayPorts {
   ReceiptStore* receipts = nullptr;
   /// Tells of the other relays of the slot; null if the source has no slot to share.
   Peers* peers = nullptr;
+  /// Sends missed rows from their tables; null if they are only reported.
+  TableRecovery* table_recovery = nullptr;
 };
 
 struct RelayOptions {
@@ -92,7 +95,7 @@ struct RelayCounters {
   std::uint64_t pauses = 0;
   std::uint64_t source_losses = 0;
   std::uint64_t sink_restarts = 0;
-  std::uint64_t tenures_ended = 0;  ///< How often another relay has held the slot after this one.
+  std::uint64_t tenures_ended = 0;  ///< By another relay that held the slot, or for a recovery.
 };
 
 }  // namespace outrider

@@ -43,6 +43,7 @@ class Shutdown {
 
   bool begun() const { return deadline_.has_value(); }
   bool requested() const { return requested_; }
+  Error* amend_error() { return error_ ? &*error_ : nullptr; }
   const std::optional<Error>& error() const { return error_; }
   bool drains() const { return drains_; }
   bool confirmed_all() const { return confirmed_all_; }

@@ -23,6 +23,9 @@ struct SlotPolicy {
   SinkKind sink = kDefaultSink;  ///< Only for the words of a message.
   /// The checkpoints are in the source's own cluster, so a failover may lose the newest ones.
   bool checkpoints_fail_over = false;
+  bool recovers = false;  ///< delivery.on_missed_rows is `send`.
+  /// The relay that last held the slot has reconnected within this time, if it still runs.
+  std::chrono::milliseconds reconnect_time{4'000};
 };
 
 /// What to tell people about a slot that may be used.
@@ -32,6 +35,13 @@ struct SlotVerdict {
 };
 
 inline Error gap_warning(std::string message) { return with_gap(transient(std::move(message))); }
+
+/// A time for `republish --since` that covers the rows committed after `delivered_until`; empty if
+/// that is the epoch. A row has the time at which its transaction began, so it is ten minutes less.
+std::string safe_since(WallTime delivered_until);
+
+/// What delivery.on_slot_lost makes of this error: a stop, or a warning.
+Result<Error> tolerate_loss(const Error& loss, OnSlotLost policy);
 
 /// The checkpoint is of this server, or of one that it replicates.
 Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,

@@ -29,6 +29,8 @@ struct Tenure {
   Publisher publisher;
   TransactionHandler handler;
   Confirmer confirmer;
+  /// Once the slot is lost, acknowledgements are awaited until then.
+  std::optional<MonoTime> ends_at;
 };
 
 }  // namespace outrider

@@ -23,7 +23,8 @@ class WalHistory {
  public:
   /// Discards the recorded transactions and starts tracking at the slot's LSN; this process
   /// published nothing before it. No WAL is recorded or checked until the first call.
-  void reset(Lsn slot, WallTime server_now);
+  /// `recovers`: the events before it are published from the tables instead.
+  void reset(Lsn slot, WallTime server_now, bool recovers = false);
 
   /// Adopts an exactly-once checkpoint, and returns the position before which rows may be skipped
   /// as published. The WAL between the checkpoint's last transaction with events and its LSN has no

@@ -26,7 +26,8 @@ std::vector<CheckRow> common_checks() {
   std::vector<CheckRow> rows;
   for (const std::span<const CheckRow> some :
        {configuration_checks(), relay_checks(), server_checks(), slot_checks(), outbox_checks(),
-        neighbour_checks(), checkpoint_checks(), gap_checks(), receipt_checks(), pause_checks()}) {
+        neighbour_checks(), checkpoint_checks(), gap_checks(), receipt_checks(), recovery_checks(),
+        pause_checks()}) {
     rows.insert(rows.end(), some.begin(), some.end());
   }
   return rows;

@@ -42,6 +42,7 @@ std::span<const CheckRow> outbox_checks();
 std::span<const CheckRow> neighbour_checks();
 std::span<const CheckRow> checkpoint_checks();
 std::span<const CheckRow> receipt_checks();
+std::span<const CheckRow> recovery_checks();
 std::span<const CheckRow> pause_checks();
 std::span<const CheckRow> gap_checks();
 

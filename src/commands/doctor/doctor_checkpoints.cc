@@ -40,6 +40,12 @@ Outcome checkpoint_fits(const DoctorInput& in) {
   if (!in.server.slot && !*in.checkpoint && !makes_slot(in.pipeline.source))
     return skipped(kNoSlot);
   const Result<SlotVerdict> verdict = judge_start(in, *in.checkpoint);
+  if (!verdict && verdict.error().cause == ErrorCause::slot_lost &&
+      slot_policy(in.pipeline).recovers && in.receipts.state.is_registered) {
+    return warned(verdict.error().message,
+                  "start the relay, or let it run: it sends those rows from the table, or says why "
+                  "it cannot");
+  }
   if (!verdict) return failed(verdict.error());
   if (!verdict->warnings.empty()) return as_warning(failed(verdict->warnings.back()));
   if (!in.pipeline.delivery.witness) return skipped("delivery.witness is false");

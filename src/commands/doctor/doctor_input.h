@@ -21,6 +21,7 @@
 #include "postgres/schema/neighbours.h"
 #include "postgres/schema/outbox_access.h"
 #include "postgres/schema/receipt_state.h"
+#include "postgres/snapshot/table_pages.h"
 
 namespace outrider {
 
@@ -51,6 +52,11 @@ struct DoctorReceipts {
   ReceiptState state;
   std::vector<CandidateTable> tables;
   std::string carrier;  ///< A publication that would carry the receipts to a subscriber.
+};
+
+struct DoctorRecovery {
+  std::vector<PagedTable> tables;
+  std::int64_t stranded_letters = 0;
 };
 
 struct DoctorInput {
@@ -86,6 +92,7 @@ struct DoctorInput {
   std::vector<StandbyFacts> standbys;
   std::optional<LetterFacts> letters;
   DoctorReceipts receipts;
+  DoctorRecovery recovery;
   std::optional<bool> is_paused;  ///< Nothing if the database has no place for a pause.
   Result<std::optional<StoredPosition>> checkpoint;
   /// Of the source's database, then of those that hold dead letters or checkpoints.
@@ -104,6 +111,7 @@ void read_relay(DoctorInput& input, const std::string& config_file);
 /// After the server was read.
 void read_checkpoint_table(DoctorInput& input);
 Result<> read_receipt_facts(SqlSession& session, DoctorInput& in);
+Result<> read_recovery_facts(SqlSession& session, DoctorInput& in);
 Result<> read_stored_pause(SqlSession& session, DoctorInput& in);
 
 /// An error as an outcome: its hint is the fix, as exact SQL where it holds some.

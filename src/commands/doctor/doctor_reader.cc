@@ -154,6 +154,7 @@ Result<> Reader::source_facts(SqlSession& session) {
     OUTRIDER_TRY(more(session, doctor_moving_keys_statement(server.rule), take_doctor_moving_keys));
     OUTRIDER_TRY(trigger(session));
     OUTRIDER_TRY(read_receipt_facts(session, in_));
+    OUTRIDER_TRY(read_recovery_facts(session, in_));
     OUTRIDER_TRY(read_stored_pause(session, in_));
   }
   OUTRIDER_TRY(const QueryResult columns, session.query(numeric_columns_statement(in_)));

@@ -170,7 +170,7 @@ Result<> ReceiptCheck::read_receipts(std::uint32_t index, const TableReceipts& r
     if (page.rows.empty()) break;
     for (std::size_t row = 0; row < page.rows.size(); ++row) {
       const char kind = page.letter(row, "kind");
-      const Mark mark = kind == 's' ? Mark::sent : kind == 'a' ? Mark::accepted : Mark::earlier;
+      const Mark mark = kind == 'e' ? Mark::earlier : kind == 'a' ? Mark::accepted : Mark::sent;
       OUTRIDER_TRY(add_hashes(index, mark, page.text(row, "hashes")));
       after = page.text(row, "second") + ", " + quote_literal(page.text(row, "written_at"));
       const std::int64_t size = page.number(row, "size").value_or(0);

@@ -35,7 +35,8 @@ Result<> Repair::consider(const Row& row, Verdict verdict, bool may_compact) {
   }
   ++counts_.selected;
   if (missing) ++counts_.selected_missing;
-  return selected_.add(Packer().ordered(row.facts.table).text(row.identity).bytes());
+  return selected_.add(
+      Packer().ordered(row.facts.table).value(htobe64(row.facts.rank)).text(row.identity).bytes());
 }
 
 Result<> Repair::run(const std::vector<PagedTable>& tables, std::size_t listed) {
@@ -61,6 +62,7 @@ Result<> Repair::run(const std::vector<PagedTable>& tables, std::size_t listed) 
       OUTRIDER_TRY(send_keys());
     }
     table = next_table;
+    entry.value<std::uint64_t>();  // The rank has done its work.
     keys.emplace_back(entry.text());
     return {};
   };

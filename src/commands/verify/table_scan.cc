@@ -19,6 +19,7 @@
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/table_facts_query.h"
 #include "postgres/snapshot/row_identity.h"
+#include "postgres/snapshot/row_order.h"
 
 namespace outrider::verify {
 namespace {
@@ -85,6 +86,7 @@ class TableScan {
     PagedTable selected;
     Bookkeeping book;  ///< The columns that track a row's processing; set only for a polled table.
     std::optional<std::size_t> time_column;
+    std::optional<std::size_t> order_column;
     std::vector<std::string> conditions;
   };
 
@@ -147,6 +149,10 @@ class TableScan {
     }
     plan.selected.columns.push_back({plan.book.processed ? plan.book.processed->name : "xmin"});
     OUTRIDER_TRY(plan_time_range(plan));
+    if (options_.republish_missing) {
+      const RowOrder order{config_.delivery.order_by, config_.cleanup.time_column};
+      OUTRIDER_TRY(plan.order_column, order.column_of(table));
+    }
     if (const auto filter = row_filters_.find(table.name); filter != row_filters_.end()) {
       plan.conditions.push_back(filter->second);
     }
@@ -255,6 +261,9 @@ class TableScan {
     row_.facts = {.table = plan.table, .write_order = write_order(plan, values_.back())};
     row_.known = values_[plan.relation.columns.size()].text;
     row_.facts.covered = row_.known == "t";
+    if (const std::optional<std::size_t> at = plan.order_column) {
+      row_.facts.rank = rank_of(plan.relation.columns[*at], values_[*at].text);
+    }
     if (const std::optional<std::size_t> at = plan.time_column) {
       row_.facts.time_ms = earliest_time_ms(plan.relation.columns[*at], values_[*at].text);
     }

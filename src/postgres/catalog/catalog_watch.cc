@@ -410,8 +410,12 @@ void CatalogWatch::store(CatalogCheckpoint checkpoint) {
   checkpoint.time_ms = is_idle ? state_.checkpoint->time_ms : floor_.time_ms;
   checkpoint.confirmed_ms = std::max(is_idle ? 0 : confirmed_ms_,
                                      state_.checkpoint ? state_.checkpoint->confirmed_ms : 0);
+  // Without a stored time, the gap of a lost slot would have no beginning.
+  const bool has_first_time =
+      checkpoint.confirmed_ms != 0 && state_.checkpoint && state_.checkpoint->confirmed_ms == 0;
   CatalogState next{state_.identity, std::move(checkpoint), state_.coverage};
-  if (!good_ || !next.renews(state_) || ++checks_since_checkpoint_ >= kChecksPerCheckpoint) {
+  if (!good_ || has_first_time || !next.renews(state_) ||
+      ++checks_since_checkpoint_ >= kChecksPerCheckpoint) {
     state_ = std::move(next);
     checks_since_checkpoint_ = 0;
   }

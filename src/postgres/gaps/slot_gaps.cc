@@ -2,20 +2,21 @@
 
 #include <chrono>
 
+#include "outrider/checkpoint/recovery_progress.h"
 #include "postgres/catalog/catalog_state.h"
 
 namespace outrider {
-namespace {
 
-/// The time at which the checkpoint was written would be too late for a relay that lagged.
+// The time at which the checkpoint was written would be too late for a relay that lagged.
 WallTime known_delivered_until(const StoredPosition& stored) {
+  if (const auto recovery = RecoveryProgress::decode(stored.point.snapshot)) {
+    return recovery->delivered_until;
+  }
   const std::optional<CatalogCheckpoint> check = CatalogState::decode(stored.catalog).checkpoint;
   if (!check) return {};
   return WallTime(std::chrono::milliseconds(check->lsn <= stored.flushed ? check->time_ms
                                                                          : check->confirmed_ms));
 }
-
-}  // namespace
 
 void SlotGaps::note(const Error& warning) {
   if (!pending_cause_) pending_cause_ = warning.message.substr(0, warning.message.find("; "));

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/receipt_registry.h"
 
 namespace outrider {
 namespace {
@@ -18,8 +19,9 @@ std::string load_position_sql(const std::string& slot, bool registers) {
                              quote_literal(slot) + ") ON CONFLICT DO NOTHING; ";
   return (registers ? insert : "") +
          "SELECT format, selection, pg_catalog.array_to_string(writers, ' ') AS writers, "
-         "system_id, timeline, position FROM outrider.receipt_pipelines WHERE slot = " +
-         quote_literal(slot);
+         "system_id, timeline, position, slot_kind, " +
+         has_marker_sql(slot) +
+         " AS has_marker FROM outrider.receipt_pipelines WHERE slot = " + quote_literal(slot);
 }
 
 Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& rows,
@@ -56,9 +58,11 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer,
       "outrider.receipt_pipelines WHERE slot = {slot} AND system_id <> {system}); "
       "UPDATE outrider.receipt_pipelines SET writers = (ARRAY[{writer}{second}] || "
       "pg_catalog.array_remove(pg_catalog.array_remove(writers, {writer}), "
-      "{predecessor}))[1:{max}]{reset} WHERE slot = {slot} AND {server} AND {pid} = (SELECT "
+      "{predecessor}))[1:{max}], slot_kind = {kind}{reset} WHERE slot = {slot} AND {server} AND "
+      "{pid} = (SELECT "
       "active_pid FROM pg_catalog.pg_replication_slots WHERE slot_name = {slot}) RETURNING 1",
       fmt::arg("slot", quote_literal(slot.identity.slot)),
+      fmt::arg("kind", slot_kind_sql(slot.identity.slot)),
       fmt::arg("system", quote_literal(slot.identity.system_id)),
       fmt::arg("writer", quote_literal(writer)),
       fmt::arg("second", has_predecessor ? ", " + quote_literal(predecessor) : ""),
@@ -71,10 +75,19 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer,
 std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, Lsn position) {
   return fmt::format(
       "UPDATE outrider.receipt_pipelines SET position = greatest('{0}', CASE WHEN system_id = {1} "
-      "THEN position END), system_id = {1}, timeline = {2} WHERE slot = {3} AND writers[1] = {4} "
+      "AND timeline = {2} THEN position END), system_id = {1}, timeline = {2} WHERE slot = {3} AND "
+      "writers[1] = {4} "
       "AND {5} RETURNING 1",
       position.to_string(), quote_literal(slot.identity.system_id), slot.identity.timeline,
       quote_literal(slot.identity.slot), quote_literal(writer), same_server_sql(slot));
+}
+
+std::string extend_position_sql(const SlotIdentity& stream, Lsn stored, Lsn position) {
+  return fmt::format(
+      "UPDATE outrider.receipt_pipelines SET position = '{0}' WHERE slot = {1} AND system_id = {2} "
+      "AND timeline = {3} AND position BETWEEN '{4}' AND '{0}'",
+      position.to_string(), quote_literal(stream.slot), quote_literal(stream.system_id),
+      stream.timeline, stored.to_string());
 }
 
 std::string write_selection_sql(const std::string& slot, std::uint32_t selection) {

@@ -27,6 +27,10 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer,
                                std::string_view predecessor, bool anew);
 std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, Lsn position);
 
+/// For a stream that has ended, and so without a claim. It takes no effect if a failover has lost
+/// the `stored` position, and with it some receipts.
+std::string extend_position_sql(const SlotIdentity& stream, Lsn stored, Lsn position);
+
 /// Ends with a semicolon.
 std::string write_selection_sql(const std::string& slot, std::uint32_t selection);
 

@@ -62,15 +62,16 @@ void ReceiptBatch::forgo_all() {
   for (const auto& [table, number] : refused.tables_) uncovered_.insert(table);
 }
 
-std::string ReceiptBatch::with_sql(const std::string& slot) const {
+std::string ReceiptBatch::with_sql(const std::string& slot, const std::string& same_server) const {
   std::string sql;
   if (!tables_.empty()) {
     sql = fmt::format(
         "sent AS (INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes) SELECT {}, "
-        "$1[number], 's', second, hashes FROM (SELECT number, {} AS second, "
+        "$1[number], CASE WHEN {} THEN 's' ELSE 'f' END::\"char\", "
+        "second, hashes FROM (SELECT number, {} AS second, "
         "pg_catalog.array_agg({}) AS hashes FROM (SELECT pg_catalog.unnest($2) AS number, "
         "pg_catalog.unnest($3) AS key, pg_catalog.unnest($4) AS at) o GROUP BY 1, 2) g), ",
-        quote_literal(slot), receipt_second_sql("at"), receipt_hash_sql("key", "at"));
+        quote_literal(slot), same_server, receipt_second_sql("at"), receipt_hash_sql("key", "at"));
   }
   if (!uncovered_.empty()) {
     sql += fmt::format(

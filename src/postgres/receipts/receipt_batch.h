@@ -40,8 +40,9 @@ class ReceiptBatch {
   bool empty() const { return tables_.empty() && uncovered_.empty(); }
   std::size_t bytes() const { return keys_.size() + times_.size() + table_numbers_.size(); }
 
-  /// The items of a WITH clause that write the batch, each followed by a comma.
-  std::string with_sql(const std::string& slot) const;
+  /// The items of a WITH clause that write the batch, each followed by a comma. `same_server` is
+  /// the condition that the rows were read from this run of the server.
+  std::string with_sql(const std::string& slot, const std::string& same_server) const;
   /// They are valid until the batch changes.
   std::vector<SqlParameter> parameters();
 

@@ -54,7 +54,7 @@ std::optional<ReceiptDefinition> ReceiptDefinition::decode(std::string_view text
                            {json["type_column"].text(), read_text_list(json["type_members"])}};
 }
 
-std::string ReceiptDefinition::time_sql() const { return "o." + quote_always(time); }
+std::string ReceiptDefinition::time_sql() const { return row + '.' + quote_always(time); }
 
 std::string ReceiptDefinition::second_sql() const { return receipt_second_sql(time_sql()); }
 
@@ -62,12 +62,12 @@ std::string ReceiptDefinition::second_sql() const { return receipt_second_sql(ti
 std::string ReceiptDefinition::hash_sql() const {
   const std::string parts =
       join(key, fmt::format(", pg_catalog.chr({}), ", static_cast<int>(kKeySeparator)),
-           [](const std::string& column) { return "o." + quote_always(column); });
+           [this](const std::string& column) { return row + '.' + quote_always(column); });
   return receipt_hash_sql(key.empty() ? "''" : "pg_catalog.concat(" + parts + ")", time_sql());
 }
 
 std::string ReceiptDefinition::selected_sql() const {
-  return filter.empty() ? "true" : filter_sql(filter, type_place, "o.");
+  return filter.empty() ? "true" : filter_sql(filter, type_place, row + '.');
 }
 
 std::string ReceiptDefinition::between_sql(Second from, Second until) const {

@@ -26,10 +26,10 @@ inline constexpr Second kEndOfTime = 10'000'000'000'000;
 inline constexpr char kKeySeparator = '\x1f';
 
 /// Sets of the values of outrider.receipts.kind, as SQL lists.
-inline constexpr char kSentKinds[] = "('s')";
-inline constexpr char kSettledKinds[] = "('s', 'a')";
+inline constexpr char kSentKinds[] = "('s', 'f')";
+inline constexpr char kSettledKinds[] = "('s', 'f', 'a')";
 inline constexpr char kEarlierKinds[] = "('e')";
-inline constexpr char kAllKinds[] = "('s', 'a', 'e')";
+inline constexpr char kAllKinds[] = "('s', 'f', 'a', 'e')";
 
 struct ReceiptDefinition {
   /// The columns of the primary key without the time column, which partitioning adds to a key.
@@ -39,6 +39,7 @@ struct ReceiptDefinition {
   std::string time_type;
   FilterConfig filter;
   TypePlace type_place;  ///< Used only with a filter.
+  std::string row = "o";  ///< How the SQL names the row. It is not stored.
 
   std::string encode() const;
   static std::optional<ReceiptDefinition> decode(std::string_view text);

@@ -220,7 +220,7 @@ std::string registered_tables_sql(const std::string& slot) {
          "t.renamed_from, (t.audit_after > pg_catalog.now()) IS NOT TRUE AS is_audit_due, "
          "t.absent_since IS NOT NULL AS is_absent, p.position >= coalesce(s.confirmed_flush_lsn, "
          "p.position) OR (SELECT q.xmax::text <> '0' FROM outrider.receipt_pipelines q WHERE "
-         "q.slot = s.slot_name) AS is_current "
+         "q.slot = s.slot_name) AS is_current, t.earlier_until > p.position AS awaits_earlier "
          "FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
          "p USING (slot) LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot" +
          (slot.empty() ? "" : " WHERE t.slot = " + quote_literal(slot)) + " ORDER BY 1, 2";
@@ -234,7 +234,7 @@ std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows) {
         {rows.text(row, "slot"), rows.text(row, "outbox"), rows.text(row, "table_oid"),
          ReceiptDefinition::decode(rows.text(row, "definition")), rows.number(row, "first_second"),
          rows.number(row, "floor_second").value_or(kUndated), rows.text(row, "renamed_from"),
-         is("is_audit_due"), is("is_absent"), is("is_current")});
+         is("is_audit_due"), is("is_absent"), is("is_current"), is("awaits_earlier")});
   }
   return tables;
 }
@@ -243,9 +243,11 @@ std::string register_pipeline_sql(const PipelineConfig& config,
                                   const std::vector<CandidateTable>& tables) {
   const std::string& slot = config.source.slot;
   std::string sql = fmt::format(
-      "INSERT INTO outrider.receipt_pipelines (slot, selection, position) VALUES ({0}, {1}, "
+      "INSERT INTO outrider.receipt_pipelines (slot, selection, slot_kind, position) VALUES ({0}, "
+      "{1}, {2}, "
       "(SELECT confirmed_flush_lsn FROM pg_catalog.pg_replication_slots WHERE slot_name = {0}));\n",
-      quote_literal(slot), selection_digest(config.outbox));
+      quote_literal(slot), selection_digest(config.outbox), slot_kind_sql(slot));
+  sql += write_marker_sql(slot);
   sql += align_registry_sql(slot, tables, {}, true);
   for (const CandidateTable& table : tables) {
     if (const std::optional<ReceiptDefinition> definition = table.usable_definition()) {
@@ -253,6 +255,24 @@ std::string register_pipeline_sql(const PipelineConfig& config,
     }
   }
   return sql.substr(0, sql.rfind(';'));
+}
+
+std::string has_marker_sql(const std::string& slot) {
+  return fmt::format("EXISTS (SELECT FROM outrider.receipts WHERE {})", registry_key_sql(slot, ""));
+}
+
+std::string write_marker_sql(const std::string& slot) {
+  return fmt::format(
+      "INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes) SELECT {}, '', 'm', {}, "
+      "'{{}}' WHERE NOT {};\n",
+      quote_literal(slot), receipt_second_sql("pg_catalog.now()"), has_marker_sql(slot));
+}
+
+// Servers before 17 lack the column `failover`, so it is read through JSON.
+std::string slot_kind_sql(const std::string& slot) {
+  return "(SELECT plugin || CASE WHEN pg_catalog.to_jsonb(s) -> 'failover' = 'true' THEN "
+         "' failover' ELSE '' END FROM pg_catalog.pg_replication_slots s WHERE slot_name = " +
+         quote_literal(slot) + ")";
 }
 
 std::string restart_receipts_sql(const std::string& slot) {
@@ -283,13 +303,19 @@ std::string begin_receipts_sql(const TableReceipts& table, Second keep_from, Sec
       fmt::arg("table", table.outbox), fmt::arg("selected", rows.selected_sql()),
       fmt::arg("keep_from", keep_from), fmt::arg("keep_until", keep_until),
       fmt::arg("time", rows.time_sql()), fmt::arg("own", table.own_sql("r")));
+  const std::string floor =
+      keep_from == kEndOfTime
+          ? "NULL"
+          : fmt::format("least({}, {}) + 1", keep_until, receipt_second_sql("pg_catalog.now()"));
   return fmt::format(
       "WITH start AS MATERIALIZED (SELECT at, {second} AS second FROM (SELECT (SELECT "
       "pg_catalog.date_trunc('second', {time}) FROM {table} o WHERE {time} <= pg_catalog.now() "
       "AND {before_gap} "
       "ORDER BY {time} DESC OFFSET {rows} LIMIT 1) AS at OFFSET 0) s),\nearlier AS ({insert})\n"
       "UPDATE outrider.receipt_tables t SET first_second = (SELECT second FROM start), "
-      "floor_second = NULL WHERE {own} AND t.definition = {definition}",
+      "floor_second = {floor}, earlier_until = CASE WHEN EXISTS (SELECT FROM {table}) THEN "
+      "({wal_end}) END WHERE {own} AND t.definition = {definition}",
+      fmt::arg("floor", floor), fmt::arg("wal_end", kLastRecordEndSql),
       fmt::arg("second", receipt_second_sql("at")), fmt::arg("time", rows.time_sql()),
       fmt::arg("table", table.outbox), fmt::arg("rows", kEarlierRowsMax),
       fmt::arg("before_gap", rows.between_sql(kUndated + 1, keep_from)),

@@ -67,6 +67,8 @@ struct RegisteredTable {
   bool is_absent = false;
   /// False if the slot is beyond the stored position, as when a relay without receipts reads it.
   bool is_current = false;
+  /// The stream has yet to pass some of the earlier rows, which may therefore be unsent.
+  bool awaits_earlier_rows = false;
 
   /// Nothing unless the table's receipts have begun.
   std::optional<TableReceipts> receipts() const;
@@ -81,6 +83,14 @@ std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows);
 /// not registered. It reads the newest rows of each table.
 std::string register_pipeline_sql(const PipelineConfig& config,
                                   const std::vector<CandidateTable>& tables);
+/// The condition that the pipeline's marker is there, which shows that no receipts were lost.
+std::string has_marker_sql(const std::string& slot);
+/// Ends with a semicolon.
+std::string write_marker_sql(const std::string& slot);
+
+/// An expression for the value of receipt_pipelines.slot_kind; NULL if there is no such slot.
+std::string slot_kind_sql(const std::string& slot);
+
 /// Makes the receipts begin anew at the next start, after something else has sent rows.
 std::string restart_receipts_sql(const std::string& slot);
 /// Deletes all that is stored of the pipeline.
@@ -88,6 +98,7 @@ std::string unregister_pipeline_sql(const std::string& slot);
 
 /// Records the present rows without a receipt as earlier rows, and sets the table's first second.
 /// The rows from `keep_from` to `keep_until` are left out, because they are known to be missing.
+/// The floor rises above those, since they may have been sent without receipts meanwhile.
 std::string begin_receipts_sql(const TableReceipts& table, Second keep_from = kEndOfTime,
                                Second keep_until = kEndOfTime);
 

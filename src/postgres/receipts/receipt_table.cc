@@ -83,7 +83,8 @@ void ReceiptTable::claim(std::string_view writer, std::string_view predecessor, 
   use_.step = Step::claim;
   use_.writer = writer;
   use_.claim_sql = claim_position_sql(*slot_, writer, predecessor, anew);
-  use_.anew = anew || use_.loaded.selection_differs;
+  use_.identity = slot_->identity;
+  use_.anew |= anew || use_.loaded.selection_differs;
   use_.durable = anew ? Lsn() : use_.loaded.position;
   is_urgent_ = true;  // After a promotion, only a new position closes the checkpoint's margin.
 }
@@ -91,6 +92,7 @@ void ReceiptTable::claim(std::string_view writer, std::string_view predecessor, 
 void ReceiptTable::withdraw() {
   runner_.cancel();
   directory_.cancel_refresh();
+  if (use_.wanted.is_valid()) ended_ = {use_.identity, use_.durable, Lsn()};
   use_ = Use{};
   trouble_.reset();
 }
@@ -125,6 +127,10 @@ void ReceiptTable::save(Lsn position, std::uint64_t events, SaveMode mode) {
   events_ = events;
   is_urgent_ |= mode == SaveMode::exact;
   if (use_.step == Step::open && slot_ != nullptr) use_.wanted = std::max(use_.wanted, position);
+}
+
+void ReceiptTable::save_after_stream(Lsn position) {
+  if (ended_.durable.is_valid()) ended_.wanted = std::max(ended_.wanted, position);
 }
 
 void ReceiptTable::refresh() {
@@ -199,6 +205,14 @@ Result<> ReceiptTable::on_loaded(const QueryResult& rows) {
                                     selection_digest(config_.outbox)));
   if (!stored) return go_without();
   use_.loaded = std::move(*stored);
+  if (slot_ != nullptr) {
+    const auto timeline = static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0));
+    Lsn& position = use_.loaded.position;
+    position = std::min(position, slot_->fork_of(timeline).value_or(position));
+  }
+  // Rows whose receipts were lost may be reported, but must not be sent again.
+  use_.anew =
+      config_.delivery.on_missed_rows == OnMissedRows::send && rows.text(0, "has_marker") != "t";
   use_.step = slot_ != nullptr ? Step::loaded : Step::list;
   if (slot_ == nullptr) directory_.begin_refresh(TableDirectory::Refresh::read_only);
   return {};
@@ -210,7 +224,8 @@ Result<> ReceiptTable::on_claimed(const QueryResult& rows) {
   if (use_.anew) {
     directory_.begin_refresh(
         TableDirectory::Refresh::anew,
-        write_selection_sql(config_.source.slot, selection_digest(config_.outbox)));
+        write_selection_sql(config_.source.slot, selection_digest(config_.outbox)) +
+            write_marker_sql(config_.source.slot));
   } else {
     refresh();
   }
@@ -238,6 +253,7 @@ Result<> ReceiptTable::go_without() {
   runner_.close();
   filling_ = {};
   writing_ = {};
+  ended_ = {};
   trouble_.reset();
   if (std::exchange(was_used_, false) && on_lost) on_lost();
   return {};
@@ -252,15 +268,29 @@ Result<> ReceiptTable::write(Now now) {
     events_written_ = events_;
     is_urgent_ = false;
   }
+  const std::string& slot = config_.source.slot;
+  std::string with = writing_.with_sql(slot, slot_ != nullptr ? same_server_sql(*slot_) : "true");
+  if (position.is_valid()) ended_ = {};
+  const Lsn extended = filling_.empty() ? ended_.wanted : Lsn();
+  if (extended > ended_.durable) {
+    with +=
+        "extended AS (" + extend_position_sql(ended_.identity, ended_.durable, extended) + "), ";
+  }
+  if (position.is_valid() && use_.holds_rows) {
+    with += fmt::format(
+        "held AS (UPDATE outrider.receipt_tables SET floor_second = {} + 1 WHERE slot = {}), ",
+        receipt_second_sql("pg_catalog.now()"), quote_literal(slot));
+  }
   const std::string sql = fmt::format(
       "WITH {}stored AS ({}) SELECT pg_catalog.txid_current()::text AS xid, "
       "pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())::text AS oldest_xid "
       "FROM stored",
-      writing_.with_sql(config_.source.slot),
-      position.is_valid() ? write_position_sql(*slot_, use_.writer, position) : "SELECT");
-  return runner_.submit(
-      sql, writing_.parameters(), now, kReceiptTimeout,
-      [this, position](const Answer& answer, Now) { return on_written(answer, position); });
+      with, position.is_valid() ? write_position_sql(*slot_, use_.writer, position) : "SELECT");
+  return runner_.submit(sql, writing_.parameters(), now, kReceiptTimeout,
+                        [this, position, extended](const Answer& answer, Now) {
+                          if (!answer.error) ended_.durable = std::max(ended_.durable, extended);
+                          return on_written(answer, position);
+                        });
 }
 
 Result<> ReceiptTable::on_written(const Answer& answer, Lsn position) {
@@ -276,6 +306,7 @@ Result<> ReceiptTable::on_written(const Answer& answer, Lsn position) {
   const QueryResult& rows = answer.rows;
   if (rows.rows.empty()) return receipts_superseded();
   use_.durable = std::max(use_.durable, position);
+  if (position.is_valid()) use_.holds_rows = false;
   const std::int64_t xid = rows.number(0, "xid").value_or(0);
   if (xid != lone_xid_ + 1) ++server_activity_;
   lone_xid_ = rows.number(0, "oldest_xid") == xid ? xid : 0;

@@ -39,9 +39,13 @@ class ReceiptTable final : public ReceiptStore {
   void add(std::string_view row) override { filling_.add(row); }
   void forgo(std::string_view row) override { filling_.forgo(row); }
   void save(Lsn position, std::uint64_t events, SaveMode mode) override;
+  void save_after_stream(Lsn position) override;
+  void hold_present_rows() override { use_.holds_rows = true; }
   Lsn durable() const override { return use_.durable; }
   bool is_full() const override { return filling_.bytes() >= kBatchBytesMax; }
-  bool has_unwritten() const override { return !filling_.empty() || !writing_.empty(); }
+  bool has_unwritten() const override {
+    return !filling_.empty() || !writing_.empty() || ended_.wanted > ended_.durable;
+  }
   Result<> drive(Now now) override;
   std::optional<MonoTime> deadline() const override;
 
@@ -69,10 +73,19 @@ class ReceiptTable final : public ReceiptStore {
     std::string writer;
     std::string claim_sql;
     bool anew = false;
+    bool holds_rows = false;
+    SlotIdentity identity;
     Lsn wanted;
     Lsn durable;
     Lsn awaited;
   };
+  /// The position of the last stream that has stored one.
+  struct EndedStream {
+    SlotIdentity identity;
+    Lsn durable;
+    Lsn wanted;
+  };
+
   using OnRows = std::function<Result<>(const QueryResult&)>;
 
   ReceiptPace::Unwritten unwritten() const;
@@ -95,6 +108,7 @@ class ReceiptTable final : public ReceiptStore {
   TableDirectory directory_;
   ReceiptPace pace_;
   Use use_;
+  EndedStream ended_;
 
   ReceiptBatch filling_;
   ReceiptBatch writing_;  ///< Stays until the server has confirmed it.

@@ -8,6 +8,7 @@
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
+#include "postgres/recovery/late_rows.h"
 #include "postgres/replication/wal_source.h"
 
 namespace outrider {
@@ -69,29 +70,35 @@ std::string missing_condition_sql(const TableReceipts& table, const MissingRows&
 }  // namespace
 
 Reconciler::Reconciler(EventLoop& loop, const SourceConfig& config, const DsnProvider& dsn,
-                       NoteSink note, ReceiptTable& store, WalSource& source)
+                       NoteSink note, ReceiptTable& store, WalSource& source, LateRows* late_rows)
     : interval_(std::min<std::chrono::milliseconds>(
           std::chrono::milliseconds(kWatchIntervalsPerRound * config.watch_interval_ms),
           kRoundRestMax)),
       note_(std::move(note)),
       store_(store),
       source_(source),
+      late_rows_(late_rows),
       runner_(libpq_connector(loop, reconciler_connection(config, dsn))),
       verdicts_(source.gaps(), note_) {
   store_.on_lost = [this] { on_receipts_lost(); };
 }
 
+void Reconciler::set_suspended(bool on) {
+  if (!std::exchange(is_suspended_, on) && on) abandon_round();
+}
+
+void Reconciler::abandon_round() {
+  runner_.close();
+  round_.reset();
+  verdicts_.forget();
+  next_round_ = {};
+}
+
 void Reconciler::drive(Now now) {
   const bool was_running = source_.gaps().is_reconciled();
   source_.gaps().set_reconciled(is_running());
-  if (!is_running()) {
-    if (!was_running) return;
-    runner_.close();
-    round_.reset();
-    verdicts_.forget();
-    next_round_ = {};
-    return;
-  }
+  if (was_running && !is_running()) abandon_round();
+  if (!is_running() || is_suspended_) return;
   // The checkpoint's gaps are known once the source has looked at the catalog.
   if (!round_ && !source_.awaits_first_look() && source_.catalog_watch().facts()) {
     const bool is_wanted =
@@ -108,7 +115,7 @@ void Reconciler::drive(Now now) {
 }
 
 std::optional<MonoTime> Reconciler::deadline() const {
-  if (!is_running()) return std::nullopt;
+  if (!is_running() || is_suspended_) return std::nullopt;
   if (!round_) return next_round_;
   if (!runner_.idle() && !runner_.closed()) return runner_.deadline();
   return waits() ? std::nullopt : std::optional(MonoTime{});
@@ -212,10 +219,10 @@ Result<> Reconciler::sweep_next(Now now) {
   }
   TableSweep& sweep = *round_->sweep;
   if (!sweep.is_done()) {
-    return send(sweep.statement(), now, [this, &sweep](const QueryResult& rows, Now) {
+    return send(sweep.statement(), now, [this, &sweep](const QueryResult& rows, Now at) {
       sweep.take(rows);
       store_.await(round_->fence = sweep.fence());
-      if (sweep.is_done()) take_sweep();
+      if (sweep.is_done()) take_sweep(at.mono);
     });
   }
   const std::string evidence =
@@ -238,13 +245,14 @@ void Reconciler::begin_sweep(const Table& table, MonoTime now) {
   if (!table.is_audit_due && now >= state.audit_at) state.audit_at = now + kStoredAuditRestMin;
   order.is_audit = round_->audits || now >= state.audit_at;
   verdicts_.prepare(order);
+  order.awaits_recovery = late_rows_ != nullptr && late_rows_->takes(table.outbox, now);
   round_->table = table.outbox;
   round_->evidence_for = 0;
   round_->busy = {};
   round_->sweep.emplace(std::move(order));
 }
 
-void Reconciler::take_sweep() {
+void Reconciler::take_sweep(MonoTime now) {
   const TableSweep& sweep = *round_->sweep;
   if (!sweep.is_valid()) {
     return note_failure(round_->table, transient("the table has changed meanwhile"));
@@ -253,6 +261,9 @@ void Reconciler::take_sweep() {
   state.trouble.reset();
   state.failures = 0;
   state.missing_sql = missing_condition_sql(sweep.order().table, sweep.missing());
+  if (sweep.order().awaits_recovery && sweep.has_recent_missing()) {
+    late_rows_->found(round_->table, std::hash<std::string>()(state.missing_sql), now);
+  }
   if (!verdicts_.take_sweep(sweep)) return;
   // A clean-up that goes without the receipts, such as an older release's, must keep the rows too.
   const auto& tables = store_.directory().tables();
@@ -290,6 +301,7 @@ void Reconciler::end_round(MonoTime now) {
   next_round_ = now + std::max({Duration(interval_), round_->rest_min,
                                 std::min(round_->rest_wanted, rest_max)});
   rounds_ended_ = round_->number;
+  if (late_rows_ != nullptr) late_rows_->round_ended(now);
   round_.reset();
   seen_gaps_ = source_.gaps().revision();
   if (std::ranges::any_of(source_.gaps().gaps(), &Gap::is_accepted))

@@ -22,11 +22,16 @@
 namespace outrider {
 
 class WalSource;
+class LateRows;
 
 class Reconciler {
  public:
+  /// `late_rows` is null if missed rows are only reported.
   Reconciler(EventLoop& loop, const SourceConfig& config, const DsnProvider& dsn, NoteSink note,
-             ReceiptTable& store, WalSource& source);
+             ReceiptTable& store, WalSource& source, LateRows* late_rows);
+
+  /// No round runs meanwhile: the rows that a recovery has yet to send would seem missing.
+  void set_suspended(bool on);
 
   void drive(Now now);
   std::optional<MonoTime> deadline() const;
@@ -75,7 +80,8 @@ class Reconciler {
   Result<> prepare_next(Now now);
   Result<> sweep_next(Now now);
   void begin_sweep(const Table& table, MonoTime now);
-  void take_sweep();
+  void take_sweep(MonoTime now);
+  void abandon_round();
   Result<> end_sweep(Now now);
   void end_round(MonoTime now);
   Result<> send(const std::string& sql, Now now, OnRows on_rows);
@@ -86,6 +92,8 @@ class Reconciler {
   const NoteSink note_;
   ReceiptTable& store_;
   WalSource& source_;
+  LateRows* const late_rows_;
+  bool is_suspended_ = false;
   SqlRunner runner_;
   /// The settings go with a connection's first statement, whose failure closes the connection.
   std::string unsent_settings_;

@@ -67,6 +67,11 @@ void TableSweep::take(const QueryResult& rows) {
   }
 }
 
+bool TableSweep::has_recent_missing() const {
+  const Second floor = order_.floor > kUndated ? order_.floor : new_floor_;
+  return missing_.span.last > kUndated && missing_.span.last >= floor;
+}
+
 std::string TableSweep::survey_sql() const {
   return fmt::format(
       "SELECT now, (SELECT pg_catalog.min(r.second) FROM outrider.receipts r WHERE {0}) AS oldest, "
@@ -210,7 +215,8 @@ std::string TableSweep::close_sql() const {
         kUndated, table.definition.second_sql(), table.outbox, table.definition.time_sql(),
         kEndOfTime));
   }
-  if (new_floor_ > order_.floor) {
+  const bool waits = order_.awaits_recovery && order_.floor > kUndated && has_recent_missing();
+  if (new_floor_ > order_.floor && !waits) {
     sql += fmt::format("UPDATE outrider.receipt_tables t SET floor_second = {} WHERE {}",
                        new_floor_, table.own_sql("t"));
   }

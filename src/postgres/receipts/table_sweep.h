@@ -49,6 +49,7 @@ class TableSweep {
     /// The hashes of the gap's rows. Without them an acceptance covers the gap's whole span.
     std::optional<std::string> reported = {};
     bool keeps_receipts = false;  ///< A proof still needs the receipts whose rows are gone.
+    bool awaits_recovery = false;  ///< The floor does not pass missing rows, which are to be sent.
   };
 
   explicit TableSweep(Order order) : order_(std::move(order)) {}
@@ -63,6 +64,8 @@ class TableSweep {
   /// False if the table changed meanwhile, so that missing() means nothing.
   bool is_valid() const { return is_valid_; }
   const MissingRows& missing() const { return missing_; }
+  /// Whether some of them are above the floor.
+  bool has_recent_missing() const;
 
  private:
   enum class Step : std::uint8_t { survey, plan, count, search, confirm, prune, close, done };

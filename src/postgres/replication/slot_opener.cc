@@ -11,6 +11,7 @@
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/receipt_registry.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/slot_claim.h"
@@ -109,6 +110,7 @@ Result<> SlotOpener::begin_preflight(Now now) {
   SourceConfig source = source_;
   // Let the preflight accept a missing slot; whether to create it is decided in a later step.
   source.create_slot = true;
+  if (lost_) lost_->imitate(source);
   preflight_.emplace(source, settings_.outbox, settings_.route);
   phase_ = Phase::preflight;
   return continue_preflight(now);
@@ -132,8 +134,17 @@ Result<> SlotOpener::continue_preflight(Now now) {
   }
   slot_.in_recovery = preflight_->facts().in_recovery;
   Result<StartPlan> plan = preflight_->judge();
+  const bool is_invalidated = !plan && plan.error().cause == ErrorCause::slot_lost;
+  if (settings_.replaces_lost_slot && !slot_.in_recovery &&
+      (is_invalidated || !preflight_->facts().slot) && !std::exchange(has_read_lost_slot_, true)) {
+    return read_lost_slot(now);
+  }
+  if (is_invalidated && lost_) {
+    settings_.note({LogLevel::warn, plan.error().headline() + ", so the relay drops it", {}});
+    return drop_invalidated_slot(now);
+  }
   // The relay records the gap of an invalidated slot, for which it needs the server's identity.
-  if (!plan && plan.error().cause == ErrorCause::slot_lost) {
+  if (is_invalidated) {
     invalidated_ = std::move(plan).error();
     slot_.plan = {};
     return run_statement(0, now);
@@ -147,9 +158,38 @@ Result<> SlotOpener::continue_preflight(Now now) {
   return prepare(now);
 }
 
+// The preflight runs again, to plan a slot like the lost one.
+Result<> SlotOpener::read_lost_slot(Now now) {
+  const auto on_answer = [this](const Answer& answer, Now at) -> Result<> {
+    // These classes mean that the tables of the receipts are missing, or closed to the role.
+    if (answer.error && !is_in_class(answer.error->sqlstate, {"42", "3F"})) {
+      return fail(classify_server_error("cannot read the receipts", *answer.error));
+    }
+    if (!answer.error) lost_ = LostSlot::take(answer.rows);
+    return begin_preflight(at);
+  };
+  return control_.submit(load_position_sql(source_.slot, false), now, kQueryTimeout, on_answer);
+}
+
+// The position makes sure that it is not the slot with which another relay has just replaced it.
+Result<> SlotOpener::drop_invalidated_slot(Now now) {
+  const std::string sql = fmt::format(
+      "SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots "
+      "WHERE slot_name = {} AND coalesce(confirmed_flush_lsn, '0/0') = '{}'",
+      quote_literal(source_.slot),
+      preflight_->facts().slot.value_or(SlotFacts()).confirmed_flush_lsn.to_string());
+  return control_.submit(sql, now, kQueryTimeout, [this](const Answer& answer, Now at) -> Result<> {
+    if (!answer.error) return begin_preflight(at);
+    return fail(transient("cannot drop the invalidated slot: " + answer.error->message,
+                          "no event is lost; the relay keeps trying", answer.error->sqlstate));
+  });
+}
+
 void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
   history_.was_primary = !preflight_->facts().in_recovery;
   phase_ = Phase::waiting;
+  has_read_lost_slot_ = creation_allowed_ = replaces_ = false;
+  lost_.reset();
   walsender_.close();
   // Our own walsender is no other relay, so the core may keep what it knows to be published.
   if (history_.leaving_pid != 0 && holder_pid == std::to_string(history_.leaving_pid)) {
@@ -335,8 +375,8 @@ Result<> SlotOpener::check_same_server() const {
                       slot_.identity.system_id + ", before " + history_.streamed_system_id +
                       "); rows committed on the earlier one after " + resume_from_->to_string() +
                       " may be missing in " + words_of(settings_.route.sink).name,
-                  "point source.dsn at the right server; for a planned move see "
-                  "docs/operations/maintenance.md",
+                  "point source.dsn at the right server; after a planned move run \"outrider "
+                  "adopt\" (docs/operations/maintenance.md)",
                   "OTHER_CLUSTER"}));
   }
   if (slot_.identity.timeline < streamed) {
@@ -360,14 +400,18 @@ Result<> SlotOpener::check_same_server() const {
               "the next start continues from the new primary's slot", "SERVER_PROMOTED");
 }
 
-// A slot that disappears in mid-run is fatal: a new one would start after the lost events and hide
-// the gap.
+// Unless its rows can be recovered, a slot that disappears in mid-run is fatal: a new one would
+// start after the lost events and hide the gap.
 Result<> SlotOpener::require_slot(Now now) {
   OUTRIDER_TRY(check_same_server());
   if (!slot_.plan.create_slot) {
     return settings_.dry_run ? copy_slot(now) : recheck(now);
   }
-  if (resume_from_) {
+  // A slot that no relay has read is dropped on purpose to get a snapshot.
+  slot_.is_replaceable =
+      lost_ && (lost_->system_id.empty() ? source_.snapshot == SnapshotMode::never
+                                         : lost_->system_id == slot_.identity.system_id);
+  if (resume_from_ && !slot_.is_replaceable) {
     return fail(with_lost_slot(
         {ErrorKind::fatal,
          "slot \"" + source_.slot + "\" has disappeared while the relay was running",
@@ -402,16 +446,21 @@ Result<> SlotOpener::copy_slot(Now now) {
   });
 }
 
-// SELECT 1 runs first to start the server's client_connection_check_interval timer, which
+// A SELECT runs first to start the server's client_connection_check_interval timer, which
 // CREATE_REPLICATION_SLOT does not start. With the timer running, the server notices if the relay
 // disconnects, and drops the unfinished slot.
 Result<> SlotOpener::create_slot(Now now) {
   phase_ = Phase::preparing;
-  return walsender_.submit("SELECT 1", now, kQueryTimeout, [this](const Answer&, Now armed) {
+  // The pipeline may have been torn down while the relay waited for its sink.
+  const std::string first = replaces_ ? load_position_sql(source_.slot, false) : "SELECT 1";
+  return walsender_.submit(first, now, kQueryTimeout, [this](const Answer& known, Now armed) {
+    if (replaces_ && (known.error || !LostSlot::take(known.rows))) {
+      return Result<>(fail(transient("the receipts were removed before the slot was replaced")));
+    }
     phase_ = Phase::creating;
     next_poll_ = armed.mono + kBlockersDelay;
-    const std::string sql = create_slot_sql(streamed_slot(), slot_.plan, settings_.dry_run,
-                                            source_.snapshot != SnapshotMode::never);
+    const std::string sql =
+        create_slot_sql(streamed_slot(), slot_.plan, settings_.dry_run, takes_snapshot());
     // Slot creation needs no client timeout, since lock_timeout bounds each wait on the server.
     return walsender_.submit(sql, armed, milliseconds(0), [this](const Answer& answer, Now at) {
       return answer.error ? on_slot_refused(*answer.error, at) : on_slot_created(answer.rows, at);
@@ -459,7 +508,7 @@ Result<> SlotOpener::on_slot_created(const QueryResult& rows, Now now) {
                    {"plugin", to_string(plan.plugin)},
                    {"why", plan.plugin_reason},
                    {"consistent_point", consistent_point}}});
-  if (source_.snapshot == SnapshotMode::never) {
+  if (!takes_snapshot()) {
     return recheck(now);
   }
   exported_snapshot_ = rows.text(0, "snapshot_name");

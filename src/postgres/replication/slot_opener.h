@@ -13,6 +13,7 @@
 
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/recovery/lost_slot.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/streaming_switch.h"
 #include "postgres/replication/wal_context.h"
@@ -87,6 +88,8 @@ class SlotOpener {
   void forget_position() { resume_from_.reset(); }
 
   void allow_creation() { creation_allowed_ = true; }
+  /// The same for a slot that is replaceable. It gets no snapshot.
+  void allow_replacement() { creation_allowed_ = replaces_ = true; }
   const std::string* exported_snapshot() const {
     return phase_ == Phase::exporting ? &exported_snapshot_ : nullptr;
   }
@@ -101,6 +104,9 @@ class SlotOpener {
 
   Result<> begin_preflight(Now now);
   Result<> continue_preflight(Now now);
+  Result<> read_lost_slot(Now now);
+  Result<> drop_invalidated_slot(Now now);
+  bool takes_snapshot() const { return source_.snapshot != SnapshotMode::never && !replaces_; }
   void wait_for_slot(Now now, const std::string& holder_pid);
   Result<> poll_holder(Now now);
   Result<> on_holder(const QueryResult& rows, Now now);
@@ -145,6 +151,9 @@ class SlotOpener {
   /// When to query next which process holds the slot, or which transactions block its creation.
   MonoTime next_poll_{};
   bool creation_allowed_ = false;
+  bool replaces_ = false;
+  bool has_read_lost_slot_ = false;
+  std::optional<LostSlot> lost_;
   std::string exported_snapshot_;
 };
 

@@ -18,6 +18,7 @@ struct WalSettings {
   RouteConfig route;
   NoteSink note;
   bool dry_run = false;
+  bool replaces_lost_slot = false;  ///< If the pipeline has receipts on that server.
 };
 
 struct OpenedSlot {
@@ -37,6 +38,8 @@ struct OpenedSlot {
   bool decoded = true;  ///< True if the server has decoded a transaction from the slot before.
   bool has_receipts = false;  ///< True if the role can use the tables of the receipts here.
   bool streams_open_transactions = false;
+  bool is_replaceable =
+      false;  ///< True if the slot is missing, and receipts tell what it has sent.
 
   std::optional<Lsn> fork_of(std::uint32_t timeline) const {
     const auto fork = forks.find(timeline);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "outrider/base/check.h"
+#include "outrider/checkpoint/recovery_progress.h"
 
 namespace outrider {
 namespace {
@@ -105,11 +106,12 @@ void WalSource::close() {
   disconnect();
 }
 
-void WalSource::end_tenure() {
+void WalSource::end_tenure(TenureEnd why) {
   if (opener_) opener_->forget_position();
   catalog_.end_tenure();
   knows_gaps_ = false;
   told_flushed_lsn_ = Lsn();
+  if (why != TenureEnd::superseded) return;
   settings_.note({LogLevel::info,
                   "another relay has held the slot, so this one will go on from the checkpoint; no "
                   "event is lost",
@@ -135,6 +137,11 @@ tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
     history_.leaving_pid = slot_.walsender_pid;
     error = {ErrorKind::transient, "the server could not stream an open transaction",
              "nothing to do: it is read again after its commit", error.code};
+  }
+  // The next preflight finds the slot invalidated, and decides whether to replace it.
+  if (settings_.replaces_lost_slot && error.cause == ErrorCause::slot_lost &&
+      (stream_ || in_phase(SlotOpener::Phase::starting))) {
+    error = transient(error.headline(), "the next attempt looks at the slot again", error.code);
   }
   error = with_last_good(judge_repeated(std::move(error)));
   if (slot_.identity.slot.empty()) slot_.identity = latest().identity;
@@ -374,7 +381,7 @@ void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
 
 Result<> WalSource::join(std::optional<StoredPosition>& stored, StreamStart&, Lsn) {
   watch_catalog(stored);
-  if (stored && !stored->point.snapshot.empty()) {
+  if (!snapshot_of(stored).empty()) {
     return fail(unfinished_snapshot());
   }
   return {};

@@ -84,7 +84,10 @@ class WalSource final : public SlotSource {
   void note_gap(const Error& warning) override { slot_gaps_.note(warning); }
   bool has_unstored_gaps() const override { return !gaps().is_stored(); }
   void gaps_stored() override { gaps().mark_stored(); }
-  void end_tenure() override;
+  WallTime delivered_until(const StoredPosition& stored) const override {
+    return known_delivered_until(stored);
+  }
+  void end_tenure(TenureEnd why) override;
   PeerWatch& peers() { return peers_; }
   const PeerWatch& peers() const { return peers_; }
   /// No row is read from the stream, and none is known to be covered, before the first look.
@@ -92,6 +95,12 @@ class WalSource final : public SlotSource {
   Lsn wal_end() const override { return latest().server_wal_end; }
   bool on_standby_server() const override { return latest().in_recovery; }
   void allow_creation() override;
+  /// From now on a missing or invalidated slot leads to the state `asking`, if it is replaceable.
+  void replace_lost_slots() { settings_.replaces_lost_slot = true; }
+  bool slot_is_replaceable() const { return latest().is_replaceable; }
+  void allow_replacement() {
+    if (opener_) opener_->allow_replacement();
+  }
   std::string other_slots_hint() const override { return latest().plan.other_slots_hint; }
   SourceState state() const override;
   bool has_buffered() const override;
@@ -176,7 +185,7 @@ class WalSource final : public SlotSource {
   bool comes_again(const Error& error);
   int count_repeats(const std::string& code);
 
-  const WalSettings settings_;
+  WalSettings settings_;
   // The connections outlive an attempt, since they remember which hosts did not answer.
   SqlRunner control_;
   ReplicationStream replication_;

@@ -14,9 +14,11 @@ Result<bool> LookAhead::next(SlotSource& stream, Change& change, Now now) {
   }
   if (!given || !*given || std::holds_alternative<StreamEnd>(change)) return given;
   if (const auto* insert = std::get_if<Insert>(&change)) {
-    OUTRIDER_TRY(rows_.add(*insert));
+    // A restart of the server can make the stream begin before the part that is published.
+    if (commit_lsn_ >= from_) OUTRIDER_TRY(rows_.add(*insert));
   } else if (const auto* begin = std::get_if<Begin>(&change)) {
     in_transaction_ = true;
+    commit_lsn_ = begin->commit_lsn;
     passed_ = std::max(passed_, begin->commit_lsn);
   } else if (const auto* commit = std::get_if<Commit>(&change)) {
     in_transaction_ = false;

@@ -19,7 +19,7 @@ class LookAhead {
   /// Scans the stream from LSN `from`. The table snapshot must have been taken before `now`, and
   /// see no commit after LSN `until`.
   LookAhead(StreamedRows rows, Lsn from, Lsn until, MonoTime now)
-      : rows_(std::move(rows)), passed_(from), until_(until), since_(now) {}
+      : rows_(std::move(rows)), from_(from), passed_(from), until_(until), since_(now) {}
 
   /// Called when the stream restarts. Rows found so far are kept.
   void restart() { in_transaction_ = false; }
@@ -35,6 +35,8 @@ class LookAhead {
 
  private:
   StreamedRows rows_;
+  Lsn from_;
+  Lsn commit_lsn_;  ///< Of the present transaction.
   Lsn passed_;
   Lsn until_;
   MonoTime since_;

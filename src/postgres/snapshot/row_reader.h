@@ -64,6 +64,8 @@ class RowReader {
   virtual std::uint64_t answers() const { return 0; }
   /// Whatever was asked is not wanted any more.
   virtual void forget_page() = 0;
+  /// No page before this cursor is asked for again.
+  virtual void forget_before(const QualifiedName& /*table*/, const SnapshotKey& /*cursor*/) {}
 
   virtual std::optional<MonoTime> deadline() const = 0;
 };

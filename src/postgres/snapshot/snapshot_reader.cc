@@ -17,6 +17,8 @@ namespace {
 
 /// Each page and each question about the catalogue; a table that is locked is waited for less long.
 constexpr std::chrono::minutes kPatience{5};
+/// Sorting reads all the rows that are left.
+constexpr std::chrono::hours kListPatience{1};
 
 /// A row-level policy would hide rows without a word; so it is an error instead.
 /// Undone as soon as something is read, and with it the locks: whoever wants to alter a table waits
@@ -59,12 +61,6 @@ tl::unexpected<Error> rows_are_gone(const QualifiedName& table) {
               "table " + quote_table_name(table) +
                   " was truncated, rewritten, detached or swapped while its rows were being read",
               "nothing to do: what is there is read with a new snapshot");
-}
-
-/// Also ends the locks of the last count, and the failure of a statement.
-std::string counting_sql() {
-  return fmt::format("{}; SET LOCAL statement_timeout = {}", kUnlock,
-                     std::chrono::milliseconds(SnapshotReader::kCountPatience).count());
 }
 
 Result<SnapshotKey> last_key_of(const PagedTable& table, const QueryResult& rows) {
@@ -119,6 +115,7 @@ void SnapshotReader::close() {
   phase_ = Phase::closed;
   wanted_ = asking_ = unwanted_ = checking_ = false;
   page_.reset();
+  sorted_.forget_list();
 }
 
 void SnapshotReader::rest() { holds() ? sql_.connection().rest() : close(); }
@@ -202,6 +199,10 @@ Result<> SnapshotReader::prepare(std::size_t index) {
   const auto first = std::ranges::find(table.columns, order_by_, &Column::name);
   if (first != table.columns.end()) {
     table.key.insert(table.key.begin(), static_cast<std::size_t>(first - table.columns.begin()));
+  }
+  if (sorting_) {
+    OUTRIDER_TRY(table.sort, sorting_->order.sort_sql(table));
+    if (sorting_->label_of) table.label = sorting_->label_of(table);
   }
   if (conditions_of_) {
     conditions_.resize(tables_.size());
@@ -458,6 +459,19 @@ void SnapshotReader::leave_out(std::size_t table, std::optional<Error> fault) {
 
 // ---- counts and pages --------------------------------------------------------------------------
 
+/// Also ends the locks of the last count, and the failure of a statement.
+std::string SnapshotReader::counting_sql() const {
+  return fmt::format("{}; SET LOCAL statement_timeout = {}{}", kUnlock,
+                     std::chrono::milliseconds(kCountPatience).count(),
+                     sorting_ ? "; " + sorting_->settings : "");
+}
+
+/// Only a later snapshot has rows beyond the last key.
+std::string SnapshotReader::list_sql(std::size_t table, const SnapshotKey& after) {
+  const SnapshotKey until = resumed_ ? progress_.tables[table].until : SnapshotKey();
+  return sorted_.list_sql(tables_[table], wanted(table, {after, until}));
+}
+
 /// Of each table the number of rows, for which there is not much time.
 Result<> SnapshotReader::begin_counting(Now now) {
   return send(counting_sql(), now,
@@ -512,8 +526,12 @@ Result<> SnapshotReader::next_count(std::size_t table, std::uint64_t counted, No
       return next_count(table + 1, sum, later);
     });
   };
-  const auto add = [go_on, counted](const QueryResult& rows, Now at) {
-    return go_on(counted + static_cast<std::uint64_t>(rows.number(0, "count").value_or(0)), at);
+  // The first table with rows is listed by the query that counts it.
+  const bool lists = !tables_[table].sort.empty() && !sorted_.has_rows();
+  const auto add = [this, go_on, counted, lists, table, range](QueryResult rows, Now at) {
+    const auto count = static_cast<std::uint64_t>(rows.number(0, "count").value_or(0));
+    if (lists) sorted_.take_list({tables_[table].name, range.after}, std::move(rows));
+    return go_on(counted + count, at);
   };
   const auto on_answer = [this,
                           counting = expect_rows_of(table, add, std::bind_front(go_on, counted))](
@@ -521,8 +539,9 @@ Result<> SnapshotReader::next_count(std::size_t table, std::uint64_t counted, No
     const bool too_slow = answer.error && answer.error->sqlstate == kCanceled;
     return too_slow ? end_counting(std::nullopt, at) : counting(std::move(answer), at);
   };
-  return sql_.submit_single(count_sql(tables_[table], wanted(table, range)), now, kPatience,
-                            on_answer);
+  return sql_.submit_single(
+      lists ? list_sql(table, range.after) : count_sql(tables_[table], wanted(table, range)), now,
+      sorting_ ? kListPatience : kPatience, on_answer);
 }
 
 Result<> SnapshotReader::end_counting(std::optional<std::uint64_t> left, Now now) {
@@ -541,15 +560,38 @@ Result<> SnapshotReader::ask(std::size_t table, const PageRange& range, Now now)
   OUTRIDER_CHECK(ready() && !asking_, "one page at a time");
   asking_ = true;
   page_.reset();
-  const std::string sql = page_sql(tables_[table], wanted(table, range));
-  Result<> sent = sql_.submit_single(
-      sql, now, kPatience,
-      expect_rows_of(table, std::bind_front(&SnapshotReader::on_page, this, table),
-                     give_no_page()));
+  Result<> sent =
+      tables_[table].sort.empty()
+          ? sql_.submit_single(
+                page_sql(tables_[table], wanted(table, range)), now, kPatience,
+                expect_rows_of(table, std::bind_front(&SnapshotReader::on_page, this, table),
+                               give_no_page()))
+          : ask_sorted(table, {tables_[table].name, range.after}, now);
   if (!sent) {
     close();
   }
   return sent;
+}
+
+Result<> SnapshotReader::ask_sorted(std::size_t table, const SortedRows::Start& start, Now now) {
+  if (const std::optional<PageRange> range = sorted_.page_range(start)) {
+    const auto take = [this, table, start](QueryResult page, Now at) {
+      sorted_.take_page(tables_[table], start, page);
+      return on_page(table, std::move(page), at);
+    };
+    return sql_.submit("SET LOCAL enable_seqscan = off; " + page_sql(tables_[table], *range), now,
+                       kPatience, expect_rows_of(table, take, give_no_page()));
+  }
+  sorted_.forget_list();
+  const auto take = [this, table, start](QueryResult rows, Now at) {
+    sorted_.take_list(start, std::move(rows));
+    return ask_sorted(table, start, at);
+  };
+  return send(fmt::format("{}; {}", kUnlock, sorting_ ? sorting_->settings : ""), now,
+              [this, table, start, take](const QueryResult&, Now at) {
+                return sql_.submit_single(list_sql(table, start.after), at, kListPatience,
+                                          expect_rows_of(table, take, give_no_page()));
+              });
 }
 
 /// The page, then whether it was whole, asked while its lock is still there.
@@ -591,10 +633,11 @@ std::optional<MonoTime> SnapshotReader::deadline() const {
   return closed() ? std::nullopt : sql_.deadline();
 }
 
-std::unique_ptr<RowReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
-                                                const RouteConfig& route, const DsnProvider& dsn,
-                                                TableRule rule, ConditionsOf conditions,
-                                                NoteSink note, OnLeftOut on_left_out) {
+std::unique_ptr<SnapshotReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
+                                                     const RouteConfig& route,
+                                                     const DsnProvider& dsn, TableRule rule,
+                                                     ConditionsOf conditions, NoteSink note,
+                                                     OnLeftOut on_left_out) {
   auto reader = std::make_unique<SnapshotReader>(
       libpq_connector(loop, reader_options(source, dsn, std::move(note))), rule.names(),
       std::move(conditions), route.router == RouterKind::debezium,

@@ -19,8 +19,10 @@
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/snapshot/row_order.h"
 #include "postgres/snapshot/row_reader.h"
 #include "postgres/snapshot/snapshot_matches.h"
+#include "postgres/snapshot/sorted_rows.h"
 
 namespace outrider {
 
@@ -33,6 +35,14 @@ struct LeftOutTable {
   std::optional<Error> fault;  ///< Nothing: the table is gone.
 };
 using OnLeftOut = std::function<void(const LeftOutTable&)>;
+
+/// How rows are read in the order in which they were written, and not in that of the key.
+struct Sorting {
+  RowOrder order;
+  /// SET LOCAL statements for the queries that evaluate the conditions.
+  std::string settings = {};
+  std::function<std::string(const PagedTable&)> label_of = {};
+};
 
 class SnapshotReader final : public RowReader {
  public:
@@ -48,6 +58,9 @@ class SnapshotReader final : public RowReader {
 
   /// Also read the matches of this rule, whose names are the listed tables. Before open().
   void follow(TableRule rule, OnLeftOut on_left_out);
+
+  /// Before open().
+  void sort(Sorting sorting) { sorting_ = std::move(sorting); }
 
   void open() override;
   void take(std::string exported, SnapshotProgress from) override;
@@ -77,6 +90,9 @@ class SnapshotReader final : public RowReader {
   std::uint64_t answers() const override { return answers_; }
   bool has_page() const override { return page_.has_value(); }
   void forget_page() override;
+  void forget_before(const QualifiedName& table, const SnapshotKey& cursor) override {
+    sorted_.forget_before({table, cursor});
+  }
 
   std::optional<MonoTime> deadline() const override;
 
@@ -111,6 +127,9 @@ class SnapshotReader final : public RowReader {
   Result<> begin_counting(Now now);
   Result<> next_count(std::size_t table, std::uint64_t counted, Now now);
   Result<> end_counting(std::optional<std::uint64_t> left, Now now);
+  std::string counting_sql() const;
+  std::string list_sql(std::size_t table, const SnapshotKey& after);
+  Result<> ask_sorted(std::size_t table, const SortedRows::Start& start, Now now);
   Result<> on_page(std::size_t table, QueryResult page, Now now);
   Error judged(const ServerError& error, bool conditional) const;
   SqlRunner::OnAnswer expect_rows(bool conditional, OnRows then);
@@ -123,6 +142,8 @@ class SnapshotReader final : public RowReader {
   const bool with_facts_;
   const std::string order_by_;  ///< Column that goes before those of the key; empty: none.
   TableRule rule_;
+  std::optional<Sorting> sorting_;
+  SortedRows sorted_;
   OnLeftOut on_left_out_;
   std::vector<PagedTable> tables_;
   std::set<std::size_t> left_out_;
@@ -148,9 +169,10 @@ class SnapshotReader final : public RowReader {
 };
 
 /// As the options of a source say.
-std::unique_ptr<RowReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
-                                                const RouteConfig& route, const DsnProvider& dsn,
-                                                TableRule rule, ConditionsOf conditions,
-                                                NoteSink note, OnLeftOut on_left_out);
+std::unique_ptr<SnapshotReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
+                                                     const RouteConfig& route,
+                                                     const DsnProvider& dsn, TableRule rule,
+                                                     ConditionsOf conditions, NoteSink note,
+                                                     OnLeftOut on_left_out);
 
 }  // namespace outrider

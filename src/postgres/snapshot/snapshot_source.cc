@@ -7,6 +7,7 @@
 
 #include "outrider/base/spill_directory.h"
 #include "outrider/base/text.h"
+#include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/snapshot/snapshot_reader.h"
 
@@ -127,14 +128,14 @@ void SnapshotSource::close() {
   rows_.reader().rest();
 }
 
-void SnapshotSource::end_tenure() {
+void SnapshotSource::end_tenure(TenureEnd why) {
   stage_ = Stage::unknown;
   made_ = anew_ = false;
   joined_text_.clear();
   joint_ = flushed_ = Lsn();
   look_.reset();
   rows_.end();
-  inner_.end_tenure();
+  inner_.end_tenure(why);
 }
 
 void SnapshotSource::finish() {
@@ -184,7 +185,7 @@ std::optional<MonoTime> SnapshotSource::deadline() const {
 Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart& start,
                               Lsn flushed) {
   inner_.watch_catalog(stored);
-  const std::string text = stored ? stored->point.snapshot : std::string();
+  const std::string text = snapshot_of(stored);
   const bool news = text != joined_text_;
   joined_text_ = text;
   flushed_ = std::max(flushed_, flushed);

@@ -76,7 +76,10 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   void note_gap(const Error& warning) override { inner_.note_gap(warning); }
   bool has_unstored_gaps() const override { return inner_.has_unstored_gaps(); }
   void gaps_stored() override { inner_.gaps_stored(); }
-  void end_tenure() override;
+  WallTime delivered_until(const StoredPosition& stored) const override {
+    return inner_.delivered_until(stored);
+  }
+  void end_tenure(TenureEnd why) override;
   SourceTraits traits() const override {
     return {.replays = true, .begins_anew = anew_, .gives_older_rows = stage_ == Stage::rows};
   }

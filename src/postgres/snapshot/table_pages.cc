@@ -85,6 +85,7 @@ Result<PagedTable> take_paged_table(const QueryResult& rows, std::size_t first, 
     if (const std::optional<std::int64_t> at = rows.number(row, "key_position")) {
       key.emplace_back(*at, table.columns.size());
     }
+    if (!table.counter && rows.text(row, "counts") == "t") table.counter = table.columns.size();
     table.columns.push_back(
         {rows.text(row, "attname"),
          static_cast<std::uint32_t>(rows.number(row, "atttypid").value_or(0)),
@@ -127,7 +128,11 @@ std::string paged_tables_sql(const std::vector<QualifiedName>& tables) {
          "pg_catalog.has_table_privilege(c.oid, 'SELECT') AS readable, current_user AS role, "
          "pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') AS may_use, "
          "pg_catalog.row_security_active(c.oid) AS has_policies, a.attname, a.atttypid, "
-         "a.atttypmod, "
+         "a.atttypmod, CASE WHEN a.attidentity <> '' OR a.atthasdef THEN EXISTS (SELECT FROM "
+         "pg_catalog.pg_depend d WHERE d.refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass "
+         "AND d.classid = d.refclassid AND d.refobjid = c.oid AND d.refobjsubid = a.attnum AND "
+         "(SELECT seqcache = 1 AND seqincrement = 1 FROM pg_catalog.pg_sequence WHERE seqrelid = "
+         "d.objid)) END AS counts, "
          "pg_catalog.array_position(k.columns, a.attname) AS key_position "
          "FROM (VALUES " +
          join(names, ", ") + ") AS o(number, schema_name, table_name) JOIN " +
@@ -206,12 +211,20 @@ std::string page_sql(const PagedTable& table, const PageRange& range) {
                             join(range.until, ", ", quote_literal));
     }
   }
+  std::vector<std::string> sorted_by = order_columns(table);
+  if (!table.sort.empty()) {
+    inner.push_back((table.label.empty() ? "NULL" : table.label) + " AS label");
+    inner.push_back(table.sort + " AS sort");
+    outer.emplace_back("label, sort");
+    order.insert(order.begin(), "sort");
+    sorted_by.insert(sorted_by.begin(), table.sort);
+  }
   return fmt::format(
       "SELECT {0} FROM (SELECT r.*, pg_catalog.sum(r.size) OVER w AS before{1} FROM (SELECT {2}, "
       "{3} AS size{4}{5} ORDER BY {6} LIMIT {7}) r WINDOW w AS (ORDER BY {8} ROWS BETWEEN "
       "UNBOUNDED PRECEDING AND 1 PRECEDING)) p WHERE {9} ORDER BY {8}",
       join(outer, ", "), beside, join(inner, ", "), join(sizes, " + "), from(table),
-      where(table, range), join(order_columns(table), ", "), limit, join(order, ", "), wanted);
+      where(table, range), join(sorted_by, ", "), limit, join(order, ", "), wanted);
 }
 
 std::string last_key_sql(const PagedTable& table) {
@@ -231,7 +244,11 @@ std::string last_key_sql(const PagedTable& table) {
 }
 
 std::string count_sql(const PagedTable& table, const PageRange& range) {
-  return "SELECT pg_catalog.count(*) AS count" + from(table) + where(table, range);
+  return "SELECT pg_catalog.count(*) AS count" + rows_sql(table, range);
+}
+
+std::string rows_sql(const PagedTable& table, const PageRange& range) {
+  return from(table) + where(table, range);
 }
 
 // Whoever closes a bracket that is not his own closes the wrong kind in one of the two.

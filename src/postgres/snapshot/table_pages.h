@@ -35,6 +35,12 @@ struct PagedTable {
   bool shared_keys = false;
   /// By index into `columns`: the expressions of those that the table does not have.
   std::map<std::size_t, std::string> computed = {};
+  /// The first column whose sequence gives out numbers in the order of insertion, if there is one.
+  std::optional<std::size_t> counter = {};
+  /// An expression that is never NULL, and sorts before the key. It is a page's last column.
+  std::string sort = {};
+  /// An expression for whoever takes the pages. It is the column before that one.
+  std::string label = {};
 };
 
 /// One row for each column of each table, and one for `tableoid` where that is part of the
@@ -64,6 +70,9 @@ std::vector<std::string> check_condition_sql(const PagedTable& table, const std:
 std::string page_sql(const PagedTable& table, const PageRange& range);
 /// The highest identity there is: k0, k1, … Also a row with NULL in its key, if one has.
 std::string last_key_sql(const PagedTable& table);
+/// FROM and WHERE for the rows of the range.
+std::string rows_sql(const PagedTable& table, const PageRange& range);
+
 /// `count`
 std::string count_sql(const PagedTable& table, const PageRange& range);
 

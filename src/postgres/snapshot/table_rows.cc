@@ -168,7 +168,8 @@ Result<> TableRows::ask(Now now) {
 void TableRows::pass_empty_tables() {
   // A match is not read again to find its end, since it may be dropped once it is drained.
   const auto is_over = [this](const SnapshotTable& table) {
-    return table.until.empty() || (table.oid != 0 && after_ == table.until);
+    return table.until.empty() ||
+           (table.oid != 0 && after_ == table.until && reader_->tables()[table_].sort.empty());
   };
   while (table_ < relations_.size() && is_over(planned_.tables[table_])) {
     ++table_;
@@ -193,6 +194,13 @@ void TableRows::give(Change& change) {
   hand_.reset();
 }
 
+TableRows::Labels TableRows::labels() const {
+  OUTRIDER_CHECK(hand_.has_value(), "a page is being given");
+  Labels labels{relations_[page(hand_->number).table].name, {}};
+  for (const auto& row : hand_->rows.rows) labels.rows.push_back(row[row.size() - 2].value_or(""));
+  return labels;
+}
+
 std::string TableRows::beyond_key() const {
   OUTRIDER_CHECK(hand_ && hand_->next > 0, "a row was given");
   const PagedTable& table = reader_->tables()[page(hand_->number).table];
@@ -206,6 +214,7 @@ void TableRows::flushed(Lsn lsn) {
   while (!pages_.empty() && position(pages_.front().number + 1) <= lsn &&
          pages_.front().number < next_page_ && (!hand_ || hand_->number != pages_.front().number)) {
     at_ = behind(pages_.front());
+    reader_->forget_before(relations_[pages_.front().table].name, at_.after);
     pages_.pop_front();
   }
 }

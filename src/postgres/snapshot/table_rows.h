@@ -65,6 +65,13 @@ class TableRows {
   /// What tells the row that was given last from others with its key.
   std::string beyond_key() const;
 
+  struct Labels {
+    QualifiedName table;
+    std::vector<std::string> rows;
+  };
+  /// The values of PagedTable::label in the page that is being given.
+  Labels labels() const;
+
   /// How far what is flushed goes.
   const SnapshotProgress& progress() const { return at_; }
   /// How far a point within what was given goes.

@@ -1,7 +1,7 @@
 // TableSource: rows of the outbox tables as a stream of their own, without a slot.
 //
-// What `outrider republish` reads: it begins, gives the rows that a condition selects in the order
-// of the primary key, and ends. Nothing is confirmed to anybody. A lost session goes on behind what
+// What `outrider republish` reads: it begins, gives the rows that a condition selects in the
+// reader's order, and ends. Nothing is confirmed to anybody. A lost session goes on behind what
 // was flushed, with a new snapshot. Thread: loop. Errors: a condition that the server refuses is
 // `configuration`. Limits: those of TableRows.
 #pragma once

@@ -71,6 +71,20 @@ def test_the_chart_has_the_pod_of_kustomize():
     assert helm["containers"][0]["readinessProbe"]["httpGet"]["path"] == "/readyz/any"
 
 
+def test_a_job_runs_a_command_in_the_relays_pod_and_is_no_relay():
+    assert not [each for each in chart() if each["kind"] == "Job"]
+    words = ["adopt", "--since", SYNTAX, "--apply"]
+    manifests = chart({"job": {"args": words}})
+    job, relay = one(manifests, "Job")["spec"]["template"], template(manifests)["spec"]
+    (container,) = job["spec"]["containers"]
+    without_probes = {k: v for k, v in relay["containers"][0].items() if not k.endswith("Probe")}
+    assert container == without_probes | {"args": words}
+    for key in ("volumes", "securityContext", "serviceAccountName"):
+        assert job["spec"][key] == relay[key]
+    for selector in selectors(manifests):
+        assert not selector.items() <= job["metadata"]["labels"].items()
+
+
 def test_two_releases_select_only_their_own_pods():
     labels = {"app.kubernetes.io/instance": "mail", "team": "orders"}
     shop = chart({"commonLabels": labels, "podLabels": labels})

@@ -76,8 +76,8 @@ class Demo:
 
 def assert_shows_everything(text):
     assert "WRONG" not in text
-    for step in ("1. Orders placed", "2. Transactions rolled back", "3. Event written and deleted",
-                 "4. kill -9", "5. Kafka down", "Summary"):
+    for step in ("1. Orders placed", "2. Transactions rolled back", "3. The replication slot is",
+                 "4. kill -9", "5. Kafka down", "6. Event written and deleted", "Summary"):
         assert step in text
     relayed = re.search(r"([\d,]+) committed = ([\d,]+) relayed, 0 lost", text)
     assert relayed and relayed.group(1) == relayed.group(2)

@@ -39,7 +39,7 @@ class PairSource final : public ChangeSource, public SlotRecovery, public Peers 
     link_.resume_from = resume_from.value_or(Lsn());
   }
   void replay_from(Lsn lsn) override { replay_from_ = lsn; }
-  void end_tenure() override { link_.resume_from = Lsn(); }
+  void end_tenure(TenureEnd /*why*/) override { link_.resume_from = Lsn(); }
 
   Result<> drive(Now now) override {
     if (!servers_.happens(0.2)) return {};

@@ -1,0 +1,263 @@
+#include "commands/adopt/adopt_command.h"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <cstdio>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "admin/gap_words.h"
+#include "commands/admin_session.h"
+#include "commands/adopt/adopted_receipts.h"
+#include "commands/adopt/own_sequences.h"
+#include "commands/adopt/stranded_letters.h"
+#include "commands/checkpoint_place.h"
+#include "commands/forget_command.h"
+#include "commands/init_targets.h"
+#include "config/time_argument.h"
+#include "outrider/checkpoint/recovery_progress.h"
+#include "outrider/config/secrets.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "outrider/relay/recovery_rule.h"
+#include "pipeline/pipeline.h"
+#include "postgres/catalog/catalog_state.h"
+#include "postgres/gaps/slot_gaps.h"
+#include "postgres/gaps/stored_gaps.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kAdoptName[] = "outrider_adopt";
+
+void print_finding(const char* label, const std::string& text) {
+  fmt::print("  {:<13} {}\n", label, text);
+}
+
+tl::unexpected<Error> not_adopted(const std::string& why, std::string hint) {
+  return fail(ErrorKind::configuration, why + "; nothing was changed", std::move(hint));
+}
+
+class Adoption {
+ public:
+  Adoption(const PipelineConfig& pipeline, const AdoptFlags& flags, SqlSession& session)
+      : pipeline_(pipeline), flags_(flags), session_(session) {}
+
+  Result<> run(std::optional<Second> since) {
+    since_ = since;
+    OUTRIDER_TRY(look());
+    show();
+    std::fflush(stdout);
+    if (moves_pipeline()) OUTRIDER_TRY(check());
+    if (!moves_pipeline() && letters_.letters() == 0 && sequences_.behind.empty()) {
+      fmt::print("\nThere is nothing to adopt: the pipeline runs on this server.\n");
+      return {};
+    }
+    if (!flags_.apply) {
+      fmt::print(
+          "\nNothing was changed. If this server replaces the former one, and is no clone beside "
+          "it,\nrun the command again with --apply.\n");
+      return {};
+    }
+    OUTRIDER_TRY(apply());
+    fmt::print("\nThe pipeline is adopted. {}\n", next_step());
+    return {};
+  }
+
+ private:
+  Result<> look() {
+    OUTRIDER_TRY(server_, read_server(session_, kAdoptName, pipeline_.source.slot));
+    if (server_.in_recovery) return not_adopted("this server is a standby", "promote it first");
+    OUTRIDER_TRY(check_intended_target(session_, pipeline_, server_));
+    here_ = {system_identifier_of(session_), server_.database, pipeline_.source.slot};
+    if (here_.system_id.empty()) {
+      return not_adopted("this role may not call pg_control_system()",
+                         "give an administrator's connection as --dsn");
+    }
+    OUTRIDER_TRY(place_, checkpoint_place_of(pipeline_));
+    OUTRIDER_TRY(checkpoint_, place_->read(here_));
+    OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline_.outbox));
+    if (!rule.empty()) {
+      OUTRIDER_TRY(const QueryResult rows, session_.query(candidate_tables_sql(pipeline_, rule)));
+      tables_ = take_candidate_tables(rows, pipeline_);
+    }
+    OUTRIDER_TRY(receipts_,
+                 read_adopted_receipts(session_, pipeline_, tables_, checkpoint_, since_));
+    OUTRIDER_TRY(letters_, StrandedLetters::find(session_, pipeline_, here_, former_system()));
+    OUTRIDER_TRY(sequences_, find_own_sequences(session_, tables_));
+    return {};
+  }
+
+  std::string former_system() const {
+    return checkpoint_ ? checkpoint_->identity.system_id : receipts_.system_id;
+  }
+
+  /// False if the pipeline has already run here, as after `forget-position`. A restored server has
+  /// the same identifier too, but no relay can hold its slot.
+  bool moves_pipeline() const {
+    if (former_system() != here_.system_id) return true;
+    return !(server_.slot && server_.slot->active) && letters_.letters() == 0;
+  }
+
+  bool knows_unsent_rows() const {
+    return receipts_.doubt.empty() || (since_ && receipts_.is_installed);
+  }
+  bool sends() const { return slot_policy(pipeline_).recovers; }
+  std::string safe_time() const {
+    return checkpoint_ ? safe_since(known_delivered_until(*checkpoint_)) : "";
+  }
+
+  void show() const {
+    fmt::print("pipeline {}, slot \"{}\" of database \"{}\"\n", pipeline_.name, here_.slot,
+               here_.database);
+    print_finding("this server", "system identifier " + here_.system_id);
+    print_finding("checkpoint", checkpoint_
+                                    ? fmt::format("of system identifier {}, at {}", former_system(),
+                                                  checkpoint_->flushed.to_string())
+                                    : "none");
+    print_finding("slot",
+                  server_.slot ? "at " + server_.slot->confirmed_flush_lsn.to_string() : "missing");
+    print_finding("receipts", receipts_.doubt.empty() ? "came along" : receipts_.doubt);
+    if (moves_pipeline() && knows_unsent_rows()) {
+      print_finding("rows to send", std::to_string(receipts_.unsent_rows));
+    }
+    print_finding("dead letters", fmt::format("{} to move, with {} parked key(s)",
+                                              letters_.letters(), letters_.parked_keys()));
+    for (const OwnSequence& each : sequences_.behind) {
+      print_finding("sequence", each.name + " is behind its table, and is advanced");
+    }
+    if (sequences_.has_unchecked) {
+      print_finding("sequences",
+                    "not checked; after logical replication, give an administrator's --dsn");
+    }
+    for (const std::string& risk : moves_pipeline() ? risks() : std::vector<std::string>()) {
+      print_finding("WARNING", risk);
+    }
+  }
+
+  /// What only the checkpoint knows, or what no table can make up for.
+  std::vector<std::string> risks() const {
+    std::vector<std::string> found;
+    if (!receipts_.purged_table.empty()) {
+      found.push_back("somebody deletes rows of " + receipts_.purged_table +
+                      ", so unsent ones may be gone");
+    }
+    if (!pipeline_.outbox.messages.prefixes.empty()) {
+      found.emplace_back("logical messages that the former slot still had are lost");
+    }
+    for (const CandidateTable& table : tables_) {
+      if (table.obstacle && knows_unsent_rows()) {
+        found.push_back(table.obstacle->message + ", so its unsent rows are not found");
+      }
+    }
+    if (!checkpoint_) return found;
+    if (!snapshot_of(checkpoint_).empty())
+      found.emplace_back("the unfinished snapshot is given up");
+    for (const Gap& gap :
+         StoredGaps::decode(CatalogState::decode(checkpoint_->catalog).gaps).gaps) {
+      const bool is_found_again = receipts_.doubt.empty() && !gap.rows_may_be_gone;
+      if (!is_found_again) found.push_back("this gap is forgotten: " + gap_message(gap));
+    }
+    if (checkpoint_->exactly_once && sends() &&
+        !receipts_account_for(checkpoint_->point, receipts_.position)) {
+      found.emplace_back("the last events in Kafka have no receipt here, and may be sent twice");
+    }
+    return found;
+  }
+
+  Result<> check() const {
+    if (since_ && receipts_.doubt.empty() && receipts_.system_id != here_.system_id) {
+      return not_adopted("the receipts tell exactly which rows are unsent", "leave out --since");
+    }
+    if ((sends() || since_) && !receipts_.is_installed) {
+      return not_adopted(
+          "there are no receipts: " + receipts_.doubt,
+          "run \"outrider init --apply\" as an administrator, then this command with "
+          "--since");
+    }
+    if (sends() && !knows_unsent_rows()) {
+      return not_adopted(
+          "the receipts do not tell which rows are unsent: " + receipts_.doubt,
+          safe_time().empty()
+              ? "give --since TIME, a time well before the relay lost the former server"
+              : "this sends them all, and repeats some others: --since " + safe_time());
+    }
+    if (!flags_.apply || flags_.force || risks().empty()) return {};
+    return not_adopted(risks().front(), "to accept the warnings above, add --force");
+  }
+
+  // A relay that starts meanwhile waits for the pipeline's row, and so sees all or nothing.
+  Result<> apply() {
+    for (const OwnSequence& each : sequences_.behind)
+      OUTRIDER_TRY(advance_sequence(session_, each));
+    OUTRIDER_TRY(session_.query("BEGIN"));
+    if (moves_pipeline() && receipts_.is_installed) OUTRIDER_TRY(session_.query(receipts_sql()));
+    if (moves_pipeline() && checkpoint_) OUTRIDER_TRY(place_->forget(here_, flags_.force));
+    OUTRIDER_TRY(letters_.move(checkpoint_ ? checkpoint_->point : ResumePoint()));
+    OUTRIDER_TRY(session_.query("COMMIT"));
+    return {};
+  }
+
+  std::string receipts_sql() const {
+    if (receipts_.doubt.empty()) return adopt_receipts_sql(here_);
+    if (!since_) return restart_receipts_sql(here_.slot);
+    return receipts_since_sql(pipeline_, tables_, *since_) + adopt_receipts_sql(here_);
+  }
+
+  std::string next_step() const {
+    if (!moves_pipeline()) return "Restart the relays, so that they read its parked keys.";
+    if (sends()) {
+      return "At its next start the relay makes a slot if there is none,\nand sends the unsent "
+             "rows first. If it runs with this pipeline failed, run: outrider restart";
+    }
+    const std::string rows = knows_unsent_rows()   ? "--missing"
+                             : safe_time().empty() ? "--since TIME"
+                                                   : "--since " + safe_time();
+    return fmt::format(
+        "With delivery.on_missed_rows: report, the relay sends no older row by itself.\n{}Start "
+        "the relay and, unless the former slot was drained, run: outrider republish {}",
+        server_.slot ? "" : "Make the slot with \"outrider init --apply\". ", rows);
+  }
+
+  const PipelineConfig& pipeline_;
+  const AdoptFlags& flags_;
+  SqlSession& session_;
+  std::optional<Second> since_;
+  ServerFacts server_;
+  SlotIdentity here_;
+  std::unique_ptr<CheckpointPlace> place_;
+  std::optional<StoredPosition> checkpoint_;
+  std::vector<CandidateTable> tables_;
+  AdoptedReceipts receipts_;
+  StrandedLetters letters_;
+  OwnSequences sequences_;
+};
+
+}  // namespace
+
+Result<> adopt_command(const LoadRequest& request, const AdoptFlags& flags) {
+  OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
+  OUTRIDER_TRY(const PipelineConfig* named, pipeline_named(loaded.config, flags.pipeline));
+  const PipelineConfig pipeline = with_native_columns(*named);
+  if (polls(pipeline)) {
+    fmt::print("There is nothing to adopt: polling keeps all that it knows in the outbox.\n");
+    return {};
+  }
+  std::optional<Second> since;
+  if (!flags.since.empty()) {
+    const WallTime now = SystemClock().now().wall;
+    OUTRIDER_TRY(const WallTime time, parse_time(flags.since, now));
+    if (time > now)
+      return not_adopted("--since lies in the future", "a time without a zone is UTC");
+    since = std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
+  }
+  const bool is_own = flags.dsn.empty();
+  OUTRIDER_TRY(const std::string conninfo,
+               resolve_conninfo(is_own ? pipeline.source.dsn : SecretText{flags.dsn}));
+  OUTRIDER_TRY(const std::unique_ptr<SqlSession> session,
+               open_admin_session(conninfo, kAdoptName, is_own ? "source.dsn" : "--dsn"));
+  return Adoption(pipeline, flags, *session).run(since);
+}
+
+}  // namespace outrider

@@ -1,0 +1,25 @@
+// `outrider adopt`: moves a pipeline to the server that has replaced its own.
+//
+// The relay cannot tell such a successor from a clone, so a person says so. The command ties the
+// receipts and the dead letters to the new server and forgets the checkpoint. It sends nothing: the
+// next start finds a lost slot, and recovers it. Blocks. It can be repeated after any failure.
+#pragma once
+
+#include <string>
+
+#include "outrider/base/result.h"
+#include "outrider/config/load.h"
+
+namespace outrider {
+
+struct AdoptFlags {
+  std::string pipeline;
+  std::string dsn;    ///< An administrator's; empty: source.dsn.
+  std::string since;  ///< In place of receipts that did not come along.
+  bool apply = false;
+  bool force = false;
+};
+
+Result<> adopt_command(const LoadRequest& request, const AdoptFlags& flags);
+
+}  // namespace outrider

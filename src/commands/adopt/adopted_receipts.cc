@@ -1,0 +1,139 @@
+#include "commands/adopt/adopted_receipts.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/client/sqlstate.h"
+#include "postgres/receipts/position_sql.h"
+#include "postgres/recovery/recovery_sql.h"
+#include "postgres/replication/slot_notice.h"
+#include "postgres/schema/receipt_state.h"
+
+namespace outrider {
+namespace {
+
+Result<std::int64_t> count_rows(SqlSession& session, const QualifiedName& table,
+                                const std::string& condition) {
+  OUTRIDER_TRY(session.send(fmt::format("{}SELECT pg_catalog.count(*) FROM {} o WHERE {}",
+                                        kJoinSettings, quote_table_name(table), condition),
+                            std::chrono::hours(1)));
+  OUTRIDER_TRY(const Answer answer, session.receive());
+  if (answer.error) return fail(classify_server_error("cannot count the rows", *answer.error));
+  return answer.rows.number(0, "count").value_or(0);
+}
+
+/// Reads the pipeline's row into `found`, and returns the doubt that it raises.
+Result<std::string> read_position(SqlSession& session, const PipelineConfig& pipeline,
+                                  const std::optional<StoredPosition>& checkpoint,
+                                  AdoptedReceipts& found) {
+  OUTRIDER_TRY(const QueryResult rows,
+               session.query(load_position_sql(pipeline.source.slot, false)));
+  if (!rows.rows.empty()) found.system_id = rows.text(0, "system_id");
+  OUTRIDER_TRY(
+      const std::optional<StoredReceipts> stored,
+      take_stored_receipts(rows, {found.system_id, "", ""}, selection_digest(pipeline.outbox)));
+  if (!stored || found.system_id.empty() || rows.text(0, "has_marker") != "t") {
+    return "they did not come along";
+  }
+  found.position = stored->position;
+  if (stored->is_interrupted) return "they were to begin anew";
+  if (stored->selection_differs) return "outbox.tables or the filter has changed since";
+  const bool older_release =
+      checkpoint && checkpoint->tenure == 0 && checkpoint->flushed > stored->position;
+  return older_release ? "a release that writes none has run since" : "";
+}
+
+std::string doubt_about_tables(const ReceiptState& state,
+                               const std::vector<CandidateTable>& tables) {
+  for (const CandidateTable& table : tables) {
+    const auto known =
+        std::ranges::find(state.tables, quote_table_name(table.name), &RegisteredTable::outbox);
+    if (known == state.tables.end()) continue;
+    if (std::string doubt = receipts_doubt(*known); !doubt.empty()) return doubt;
+    if (table.definition && known->definition &&
+        table.definition->encode() != known->definition->encode()) {
+      return "the key or the time column of " + known->outbox + " has changed";
+    }
+  }
+  return {};
+}
+
+Result<> examine_table(SqlSession& session, const QualifiedName& name,
+                       const TableReceipts& receipts, AdoptedReceipts& found) {
+  // A table that is newer than the relay's last look has no row in the registry yet.
+  OUTRIDER_TRY(QueryResult rows,
+               session.query(fmt::format(
+                   "SELECT {} AS floor FROM ((SELECT {} AS slot, {} AS outbox) own LEFT JOIN "
+                   "outrider.receipt_tables USING (slot, outbox)) t",
+                   floor_sql(), quote_literal(receipts.slot), quote_literal(receipts.outbox))));
+  const Second floor = rows.number(0, "floor").value_or(kEndOfTime);
+  OUTRIDER_TRY(rows, session.query(orphans_sql(receipts, floor)));
+  if (rows.text(0, "has_orphans") == "t") found.purged_table = receipts.outbox;
+  OUTRIDER_TRY(const std::int64_t unsent,
+               count_rows(session, name, recoverable_sql(receipts, floor)));
+  found.unsent_rows += unsent;
+  return {};
+}
+
+}  // namespace
+
+Result<AdoptedReceipts> read_adopted_receipts(SqlSession& session, const PipelineConfig& pipeline,
+                                              const std::vector<CandidateTable>& tables,
+                                              const std::optional<StoredPosition>& checkpoint,
+                                              std::optional<Second> since) {
+  AdoptedReceipts found;
+  const std::string& slot = pipeline.source.slot;
+  OUTRIDER_TRY(const ReceiptState state,
+               read_receipt_state(std::bind_front(&SqlSession::query, &session), slot));
+  found.is_installed = state.is_writable && wants_receipts(pipeline);
+  found.doubt = wants_receipts(pipeline) ? "their tables are missing, or closed to this role"
+                                         : "the pipeline keeps none";
+  if (!found.is_installed) return found;
+  OUTRIDER_TRY(found.doubt, read_position(session, pipeline, checkpoint, found));
+  if (found.doubt.empty()) found.doubt = doubt_about_tables(state, tables);
+  for (const CandidateTable& table : tables) {
+    if (!table.definition) continue;
+    const ReceiptDefinition& rows = *table.definition;
+    if (found.doubt.empty()) {
+      const TableReceipts all{slot, quote_table_name(table.name), rows};
+      OUTRIDER_TRY(
+          examine_table(session, table.name, state.receipts_of(table.name).value_or(all), found));
+    } else if (since) {
+      OUTRIDER_TRY(const std::int64_t count, count_rows(session, table.name,
+                                                        rows.between_sql(*since, kEndOfTime) +
+                                                            " AND " + rows.selected_sql()));
+      found.unsent_rows += count;
+    }
+  }
+  return found;
+}
+
+std::string receipts_since_sql(const PipelineConfig& pipeline,
+                               const std::vector<CandidateTable>& tables, Second since) {
+  const std::string& slot = pipeline.source.slot;
+  return fmt::format(
+      "{2};\n{3};\nDELETE FROM outrider.receipts WHERE slot = {0} AND kind = 'e' AND second >= "
+      "{1};\n"
+      "UPDATE outrider.receipt_tables SET first_second = least(first_second, {1}), floor_second = "
+      "{1} WHERE slot = {0} AND first_second IS NOT NULL;\n",
+      quote_literal(slot), since, unregister_pipeline_sql(slot),
+      register_pipeline_sql(pipeline, tables));
+}
+
+// After a dump and restore the stored OIDs name other tables, and would look like renames.
+std::string adopt_receipts_sql(const SlotIdentity& here) {
+  return fmt::format(
+      "UPDATE outrider.receipt_tables t SET earlier_until = NULL, floor_second = {2}, table_oid = "
+      "CASE WHEN absent_since IS NULL THEN pg_catalog.to_regclass(outbox) END WHERE slot = {0};\n"
+      "UPDATE outrider.receipt_pipelines SET position = CASE WHEN system_id = {1} AND position <= "
+      "pg_catalog.pg_current_wal_lsn() THEN position ELSE '0/1' END, system_id = {1}, timeline = "
+      "NULL, writers = '{{}}' WHERE slot = {0}",
+      quote_literal(here.slot), quote_literal(here.system_id), floor_sql());
+}
+
+}  // namespace outrider

@@ -1,0 +1,56 @@
+#include "postgres/recovery/late_rows.h"
+
+#include <utility>
+
+namespace outrider {
+
+bool LateRows::takes(const std::string& table, MonoTime now) const {
+  const auto rest = rests_until_.find(table);
+  return rest == rests_until_.end() || now >= rest->second;
+}
+
+void LateRows::found(const std::string& table, std::size_t digest, MonoTime now) {
+  if (const auto tried = tried_.find(table); tried != tried_.end() && tried->second == digest) {
+    rests_until_[table] = now + kRest;
+  } else {
+    found_[table] = digest;
+  }
+}
+
+void LateRows::round_ended(MonoTime now) {
+  Digests found = std::exchange(found_, {});
+  if (found.empty() || now < next_ask_) return;
+  asked_ = std::move(found);
+  asks_until_ = now + kPause;
+  next_ask_ = now + kRest;
+}
+
+void LateRows::drive(MonoTime now) {
+  if (asks_until_ && now >= *asks_until_) asks_until_.reset();
+}
+
+void LateRows::tenure_ended(bool is_granted) {
+  is_granted_ = is_granted && (asks() || is_granted_);
+  asks_until_.reset();
+  found_.clear();
+  if (!is_granted) next_ask_ = {};
+}
+
+std::set<std::string> LateRows::due() const {
+  std::set<std::string> tables;
+  for (const auto& [table, digest] : asked_) {
+    if (is_granted_) tables.insert(table);
+  }
+  return tables;
+}
+
+void LateRows::recovery_ended(bool is_declined, MonoTime now) {
+  for (const std::string& table : due()) {
+    tried_[table] = asked_[table];
+    if (is_declined) rests_until_[table] = now + kLongRest;
+  }
+  is_granted_ = false;
+  next_ask_ = now + kPause;
+}
+
+}  // namespace outrider

@@ -1,0 +1,133 @@
+#include "postgres/recovery/recovery_checks.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "outrider/base/text.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/client/sqlstate.h"
+#include "postgres/recovery/recovery_sql.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::minutes kCheckTimeout{30};
+constexpr std::chrono::milliseconds kWriterPollMin{10};
+/// After so long a writer is named, and asked about at this interval.
+constexpr std::chrono::seconds kWriterPatience{1};
+
+/// The floors are stored, or the recovery's own receipts would raise them before it resumes. The
+/// audit after a gap reports the rows below them.
+std::string fix_floors_sql(const std::string& slot, const RecoveryProgress& progress) {
+  const bool has_gap = progress.gap_from.is_valid();
+  return write_carried_receipts_sql(slot, progress) +
+         fmt::format(
+             "UPDATE outrider.receipt_tables t SET floor_second = {}{} WHERE slot = {} RETURNING "
+             "outbox, floor_second, {} AND absent_since >= pg_catalog.to_timestamp({} / 1e6) AS "
+             "is_dropped",
+             floor_sql(), has_gap ? ", audit_after = absent_since + interval '1 day'" : "",
+             quote_literal(slot), has_gap, progress.delivered_until.time_since_epoch().count());
+}
+
+}  // namespace
+
+RecoveryChecks::RecoveryChecks(std::unique_ptr<SqlConnection> connection, NoteSink note,
+                               const std::string& slot, std::vector<TableReceipts> tables,
+                               const RecoveryProgress& progress)
+    : runner_(std::move(connection)),
+      note_(std::move(note)),
+      tables_(std::move(tables)),
+      floors_sql_(fix_floors_sql(slot, progress)) {}
+
+Result<> RecoveryChecks::drive(Now now) {
+  if (!is_done()) OUTRIDER_TRY(runner_.drive(now));
+  if (is_done()) runner_.close();
+  if (!runner_.idle() || now.mono < due_ || step_ == Step::snapshot) return {};
+  if (step_ == Step::floors) return send(floors_sql_, now, &RecoveryChecks::take_floors);
+  if (step_ == Step::writers) {
+    return send(open_writers_sql(tables_), now, &RecoveryChecks::take_writers);
+  }
+  const TableReceipts& table = tables_[checked_];
+  return send(orphans_sql(table, floor_of(table.outbox)), now, &RecoveryChecks::take_orphans);
+}
+
+std::optional<MonoTime> RecoveryChecks::deadline() const {
+  if (is_done() || step_ == Step::snapshot) return std::nullopt;
+  return runner_.idle() ? due_ : runner_.deadline();
+}
+
+void RecoveryChecks::snapshot_is_taken() {
+  if (step_ == Step::snapshot) step_ = tables_.empty() ? Step::done : Step::orphans;
+}
+
+Second RecoveryChecks::floor_of(const std::string& table) const {
+  const auto found = floors_.find(table);
+  return found != floors_.end() ? found->second : kEndOfTime;
+}
+
+Result<> RecoveryChecks::send(const std::string& sql, Now now,
+                              void (RecoveryChecks::*take)(const QueryResult&, Now)) {
+  const auto on_answer = [this, take](const Answer& answer, Now at) -> Result<> {
+    if (answer.error) {
+      const Error error = classify_server_error("cannot prepare the recovery", *answer.error);
+      return fail(transient(error.message, "no event is lost; the relay keeps trying", error.code));
+    }
+    (this->*take)(answer.rows, at);
+    return {};
+  };
+  return runner_.submit("SET LOCAL jit = off; SET LOCAL row_security = off; " + sql, now,
+                        kCheckTimeout, on_answer);
+}
+
+void RecoveryChecks::take_floors(const QueryResult& rows, Now now) {
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    floors_[rows.text(row, "outbox")] = rows.number(row, "floor_second").value_or(kEndOfTime);
+    if (rows.text(row, "is_dropped") == "t") dropped_.push_back(rows.text(row, "outbox"));
+  }
+  awaited_since_ = now.mono;
+  step_ = Step::writers;
+}
+
+void RecoveryChecks::take_writers(const QueryResult& rows, Now now) {
+  std::set<std::string> open;
+  std::string who;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    if (awaited_ && !awaited_->contains(rows.text(row, "id"))) continue;
+    open.insert(rows.text(row, "id"));
+    who =
+        rows.value(row, "pid")
+            ? fmt::format("the open transaction of process {} (application {})",
+                          rows.text(row, "pid"), quote_escaping(rows.text(row, "application"), '"'))
+            : "a prepared transaction (see pg_prepared_xacts)";
+  }
+  awaited_ = open;
+  if (open.empty()) {
+    wait_.reset();
+    step_ = Step::snapshot;
+    return;
+  }
+  const MonoTime::duration waited = now.mono - awaited_since_;
+  due_ = now.mono + std::clamp<MonoTime::duration>(waited, kWriterPollMin, kWriterPatience);
+  Error wait = transient("the recovery waits for " + who + ", which has written to the outbox",
+                         "no event is lost; events flow when that transaction ends");
+  if (waited < kWriterPatience || describe(wait) == describe(wait_)) return;
+  note_({LogLevel::warn, wait.message, {{"hint", wait.hint}}});
+  wait_ = std::move(wait);
+}
+
+void RecoveryChecks::take_orphans(const QueryResult& rows, Now /*now*/) {
+  if (rows.text(0, "has_marker") != "t") {
+    objection_ = "the receipts were deleted";
+  } else if (rows.text(0, "has_orphans") == "t") {
+    objection_ = fmt::format(
+        "somebody deletes rows of {}, or changes their key or time, so the missed ones may be gone "
+        "too",
+        tables_[checked_].outbox);
+  }
+  if (++checked_ == tables_.size() || !objection_.empty()) step_ = Step::done;
+}
+
+}  // namespace outrider

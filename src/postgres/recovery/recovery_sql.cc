@@ -1,0 +1,98 @@
+#include "postgres/recovery/recovery_sql.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "outrider/base/text.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/receipts/table_sweep.h"
+
+namespace outrider {
+namespace {
+
+/// A purge by age that has reached the gap has taken the newest sent rows, so those suffice.
+constexpr int kOrphanHashes = 100'000;
+/// A time without a zone may be local time.
+constexpr Second kZoneBehindMax = Second{12} * 3'600;
+
+}  // namespace
+
+std::string receipts_doubt(const RegisteredTable& table) {
+  if (table.is_absent) return {};
+  if (!table.receipts()) return table.outbox + " has no receipts from before the gap";
+  if (!table.renamed_from.empty()) return table.outbox + " was renamed meanwhile";
+  if (!table.awaits_earlier_rows) return {};
+  return "the receipts of " + table.outbox + " began while the slot still held rows for it";
+}
+
+// A table without any receipt goes by its neighbours, or by the time at which the marker was made.
+std::string floor_sql() {
+  return fmt::format(
+      "coalesce(t.floor_second, (SELECT pg_catalog.max(r.second) - {trail} FROM outrider.receipts "
+      "r "
+      "WHERE r.slot = t.slot AND r.outbox = t.outbox AND r.second BETWEEN {dated} AND {now}), "
+      "coalesce((SELECT pg_catalog.max(n.floor_second) FROM outrider.receipt_tables n WHERE n.slot "
+      "= t.slot), (SELECT pg_catalog.min(r.second) - {trail} FROM outrider.receipts r WHERE r.slot "
+      "= t.slot AND r.outbox = ''), {now}) - CASE WHEN t.definition::json ->> 'time_type' LIKE "
+      "'{zoneless}(%' THEN {zone} ELSE 0 END)",
+      fmt::arg("trail", TableSweep::kFloorTrail), fmt::arg("dated", kUndated + 1),
+      fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
+      fmt::arg("zoneless", static_cast<unsigned>(kTimestampOid)), fmt::arg("zone", kZoneBehindMax));
+}
+
+std::string recoverable_sql(const TableReceipts& table, Second floor) {
+  const ReceiptDefinition& rows = table.definition;
+  const Second from = std::max({floor, table.first_second, kUndated + 1});
+  return fmt::format(
+      "{} AND {} AND NOT EXISTS (SELECT FROM ({}) outrider_receipt WHERE outrider_receipt.hash = "
+      "{})",
+      rows.between_sql(from, kEndOfTime), rows.selected_sql(),
+      table.hashes_sql(kAllKinds, fmt::format("r.second >= {}", from)), rows.hash_sql());
+}
+
+std::string receipt_entry_sql(const ReceiptDefinition& definition) {
+  return fmt::format("pg_catalog.concat({}, ':', {}, ',')", definition.second_sql(),
+                     definition.hash_sql());
+}
+
+std::string write_carried_receipts_sql(const std::string& slot, const RecoveryProgress& progress) {
+  if (progress.receipts.empty()) return {};
+  const std::string rows = fmt::format(
+      "SELECT pg_catalog.split_part(entry, ':', 1)::bigint AS second, pg_catalog.split_part(entry, "
+      "':', 2)::bigint AS hash FROM pg_catalog.string_to_table({}, ',') entry WHERE entry <> ''",
+      quote_literal(progress.receipts));
+  return TableReceipts{slot, progress.table, {}}.insert_sql('f', rows) + "; ";
+}
+
+std::string orphans_sql(const TableReceipts& table, Second floor) {
+  const ReceiptDefinition& rows = table.definition;
+  return fmt::format(
+      "WITH newest AS MATERIALIZED (SELECT second, hashes FROM (SELECT r.second, r.hashes, "
+      "pg_catalog.sum(pg_catalog.cardinality(r.hashes)) OVER (ORDER BY r.second DESC ROWS "
+      "UNBOUNDED PRECEDING) - pg_catalog.cardinality(r.hashes) AS newer FROM outrider.receipts r "
+      "WHERE {own} AND r.kind = 's' AND r.second >= greatest({floor}, (SELECT t.cleaned_second + 1 "
+      "FROM outrider.receipt_tables t WHERE {registered}))) s WHERE newer < {hashes}) "
+      "SELECT {marker} AS has_marker, EXISTS (SELECT pg_catalog.unnest(hashes) FROM newest EXCEPT "
+      "SELECT {hash} FROM {table} o WHERE {time} >= (SELECT "
+      "pg_catalog.to_timestamp(pg_catalog.min(second)) FROM newest) AND {time} < (SELECT "
+      "pg_catalog.to_timestamp(pg_catalog.max(second) + 1) FROM newest)) AS has_orphans",
+      fmt::arg("own", table.own_sql("r")), fmt::arg("registered", table.own_sql("t")),
+      fmt::arg("floor", floor), fmt::arg("hashes", kOrphanHashes),
+      fmt::arg("marker", has_marker_sql(table.slot)), fmt::arg("hash", rows.hash_sql()),
+      fmt::arg("table", table.outbox), fmt::arg("time", rows.time_sql()));
+}
+
+// A transaction keeps its locks until its commit is visible. Any role can see them.
+std::string open_writers_sql(const std::vector<TableReceipts>& tables) {
+  const auto name = [](const TableReceipts& table) { return quote_literal(table.outbox); };
+  return fmt::format(
+      "SELECT DISTINCT l.virtualtransaction AS id, l.pid, a.application_name AS application FROM "
+      "pg_catalog.pg_locks l LEFT JOIN pg_catalog.pg_stat_activity a USING (pid) WHERE l.mode = "
+      "'RowExclusiveLock' AND l.granted AND l.database = (SELECT oid FROM pg_catalog.pg_database "
+      "WHERE datname = pg_catalog.current_database()) AND l.relation IN (SELECT "
+      "pg_catalog.unnest({}) FROM pg_catalog.unnest(ARRAY[{}]::text[]) outbox)",
+      table_tree_sql("pg_catalog.to_regclass(outbox)::pg_catalog.oid"), join(tables, ", ", name));
+}
+
+}  // namespace outrider

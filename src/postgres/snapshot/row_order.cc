@@ -1,0 +1,98 @@
+#include "postgres/snapshot/row_order.h"
+
+#include <fmt/format.h>
+
+#include "outrider/base/hex.h"
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
+#include "outrider/base/timestamp_text.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+/// What stands for NULL, which a row comparison would leave out; null for a type that cannot sort.
+const char* lowest_value(const Column& column) {
+  switch (column.type_oid) {
+    case kInt2Oid:
+    case kInt4Oid:
+    case kInt8Oid:
+    case kNumericOid:
+      return "-9223372036854775807";
+    case kDateOid:
+    case kTimestampOid:
+    case kTimestamptzOid:
+      return "'-infinity'";
+    case kUuidOid:
+      return "'00000000-0000-0000-0000-000000000000'";
+    case kTextOid:
+    case kVarcharOid:
+    case kBpcharOid:
+      return "'' COLLATE \"C\"";
+    default:
+      return nullptr;
+  }
+}
+
+std::uint64_t rank_of_number(std::optional<std::int64_t> number) {
+  return number ? static_cast<std::uint64_t>(*number) ^ (std::uint64_t{1} << 63U) : 0;
+}
+
+std::uint64_t rank_of_time(std::optional<WallTime> time) {
+  return time ? rank_of_number(time->time_since_epoch().count()) : 0;
+}
+
+std::uint64_t rank_of_bytes(std::string_view bytes) {
+  std::uint64_t rank = 0;
+  for (std::size_t i = 0; i < sizeof(rank); ++i) {
+    rank = rank << 8U | (i < bytes.size() ? static_cast<unsigned char>(bytes[i]) : 0U);
+  }
+  return rank;
+}
+
+}  // namespace
+
+Result<std::optional<std::size_t>> RowOrder::column_of(const PagedTable& table) const {
+  const auto sorts = [&table](std::optional<std::size_t> column) {
+    return column && lowest_value(table.columns[*column]) != nullptr;
+  };
+  if (named.empty() && sorts(table.counter)) return table.counter;
+  const std::optional<std::size_t> column =
+      find_column(table.columns, named.empty() ? time : named);
+  if (sorts(column)) return column;
+  if (named.empty()) return std::nullopt;
+  return fail(ErrorKind::configuration,
+              fmt::format("table {} has no column \"{}\" that is a number, a time, a UUID or text",
+                          quote_table_name(table.name), named),
+              "correct delivery.order_by, or remove it; no event is lost");
+}
+
+Result<std::string> RowOrder::sort_sql(const PagedTable& table) const {
+  OUTRIDER_TRY(const std::optional<std::size_t> index, column_of(table));
+  if (!index) return std::string();
+  const Column& column = table.columns[*index];
+  return fmt::format("coalesce({}.{}, {})", quote_always(table.name.table),
+                     quote_always(column.name), lowest_value(column));
+}
+
+std::uint64_t rank_of(const Column& column, std::string_view text) {
+  switch (column.type_oid) {
+    case kInt2Oid:
+    case kInt4Oid:
+    case kInt8Oid:
+    case kNumericOid:
+      return rank_of_number(parse_number(text.substr(0, text.find('.'))));
+    case kTimestamptzOid:
+      return rank_of_time(parse_timestamptz(text));
+    case kTimestampOid:
+      return rank_of_time(parse_timestamp(text));
+    case kDateOid:
+    case kUuidOid:
+      return rank_of_bytes(from_hex(replace_all(std::string(text), "-", "")));
+    default:
+      return rank_of_bytes(text);
+  }
+}
+
+}  // namespace outrider

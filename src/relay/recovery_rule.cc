@@ -1,0 +1,118 @@
+#include "outrider/relay/recovery_rule.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "outrider/checkpoint/recovery_progress.h"
+#include "outrider/ports/table_recovery.h"
+
+namespace outrider {
+namespace {
+
+/// Starts the timer at its first call.
+MonoTime::duration time_since(std::optional<MonoTime>& first, MonoTime now) {
+  if (!first) first = now;
+  return now - *first;
+}
+
+}  // namespace
+
+bool receipts_account_for(const ResumePoint& committed, Lsn receipts_position) {
+  if (committed.partial_rows > 0) return committed.partial_commit_lsn < receipts_position;
+  if (committed.lsn <= receipts_position) return true;
+  // No event lies between the mark and the checkpoint.
+  const HistoryMark& last = committed.history;
+  switch (last.kind) {
+    case HistoryMark::Kind::none:
+      return false;
+    case HistoryMark::Kind::start:
+      return true;
+    case HistoryMark::Kind::before:
+      return last.lsn <= receipts_position;
+    case HistoryMark::Kind::commit:
+    case HistoryMark::Kind::split_before:
+      break;
+  }
+  return last.lsn < receipts_position;
+}
+
+Result<> RecoveryRule::may_replace_slot(const Trouble& sink, bool has_in_flight, bool defers,
+                                        MonoTime now) {
+  const bool is_patient = time_since(missing_since_, now) < kRefusingSinkPatience;
+  const char* const hint = "no event is lost: the rows wait in the table, and are sent from there";
+  if (sink && sink->side != ErrorSide::checkpoints &&
+      (is_outage(*sink) || (has_in_flight && is_patient))) {
+    sink_up_since_.reset();
+    return fail(transient("the slot is lost, and a new one is made when the sink is back", hint));
+  }
+  if (defers && time_since(sink_up_since_, now) < policy_.reconnect_time) {
+    return fail(transient("the slot is lost, and a new one is made in a moment", hint));
+  }
+  return {};
+}
+
+Result<RecoveryRule::Decision> RecoveryRule::find_gap(const Facts& facts) const {
+  std::optional<StoredPosition> known = facts.checkpoint;
+  if (const Lsn position = facts.receipts_position; !known && position.is_valid()) {
+    known.emplace().identity = facts.identity;
+    known->flushed = known->point.lsn = position;
+  }
+  SlotPolicy strict = policy_;
+  strict.on_slot_lost = OnSlotLost::stop;
+  StreamStart start = facts.start;
+  start.created = false;
+  Result<SlotVerdict> verdict = judge_slot(facts.identity, start, known, strict, facts.fork);
+  if (verdict || !known) return Decision();
+  if (verdict.error().cause != ErrorCause::slot_lost) return fail(std::move(verdict).error());
+  return Decision{.gap_from = known->flushed, .loss = std::move(verdict).error()};
+}
+
+bool RecoveryRule::is_accounted(const Facts& facts) const {
+  const std::optional<StoredPosition>& stored = facts.checkpoint;
+  if (!exactly_once_ || !stored || !stored->exactly_once) return true;
+  // The checkpoint of a recovery brings its last receipts along. A failover may have lost others.
+  if (const std::optional<RecoveryProgress> progress = RecoveryProgress::of(stored)) {
+    return stored->identity.timeline == facts.identity.timeline || progress->table.empty();
+  }
+  return receipts_account_for(stored->point, facts.receipts_position);
+}
+
+Result<RecoveryRule::Decision> RecoveryRule::decide(const Facts& facts, MonoTime now) {
+  OUTRIDER_TRY(Decision decision, find_gap(facts));
+  const Lsn slot = facts.start.slot_confirmed_lsn;
+  const std::optional<StoredPosition>& stored = facts.checkpoint;
+  const bool resumes = RecoveryProgress::of(stored).has_value();
+  const bool has_passed_receipts = resumes || slot > facts.receipts_position;
+  if (!decision.loss && !has_passed_receipts && !facts.has_late_rows) return decision;
+
+  std::string obstacle = decision.loss ? facts.obstacle : "";
+  if (obstacle.empty() && !facts.receipts_position.is_valid()) obstacle = "the receipts begin anew";
+  if (!snapshot_of(stored).empty()) obstacle = "the snapshot is not finished";
+  decision.holds_rows =
+      facts.receipts_position.is_valid() && has_passed_receipts && !is_accounted(facts);
+  if (obstacle.empty() && !is_accounted(facts)) {
+    obstacle = "the last events in Kafka have no receipt, and would be sent twice";
+    if (decision.loss && time_since(unaccounted_since_, now) < 2 * policy_.reconnect_time) {
+      return fail(transient("the slot was lost, and the last events in Kafka have no receipt yet",
+                            "no event is lost; waiting for the relay that has sent them"));
+    }
+    if (decision.loss) {
+      decision.loss->hint =
+          "the rows are safe in the table; to recover them in order, and repeat the events of the "
+          "last second, start once with --set delivery.guarantee=at_least_once; to repeat none, "
+          "see docs/operations/lost-slot.md";
+    }
+  }
+  if (obstacle.empty()) {
+    // A restart of the server can take the slot back behind what was delivered.
+    const Lsn committed = stored && (resumes || stored->exactly_once) ? stored->point.lsn : Lsn();
+    const Lsn until = std::max({slot, facts.receipts_position, resumes ? committed : Lsn()});
+    if (until >= committed) decision.until = until;
+  } else if (decision.loss) {
+    OUTRIDER_TRY(decision.loss,
+                 tolerate_loss(unrecovered(*decision.loss, obstacle), policy_.on_slot_lost));
+  }
+  return decision;
+}
+
+}  // namespace outrider

@@ -1,0 +1,120 @@
+"""A repair by hand gets a safe time, keeps a key's order, and is not advised for delivered rows."""
+
+import contextlib
+import re
+
+import pytest
+
+from support.rigs.control import command, obeyed
+from support.rigs.failovers import refused_start
+from support.rigs.neighbours import outrider
+from support.rigs.pair import PARKING
+from support.rigs.receipts import ACCEPTING, PARTITIONED, PLAIN, payloads, rows_sql
+from support.servers import successors
+
+BACKWARDS = "now() - n * interval '1 ms'"
+WITHOUT_NUMBER = f"{PLAIN}; ALTER TABLE outbox DROP number"
+
+
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_the_time_in_the_error_covers_the_gap(init_rig, end):
+    r = init_rig(PLAIN, receipts=False).init().start()
+    r.write("old", created_at="now() - interval '1 hour'")
+    with contextlib.closing(r.cluster.connect(r.dbname, autocommit=False)) as slow:
+        slow.cursor().execute("INSERT INTO outbox (payload) VALUES ('slow')")
+        for _ in range(5):
+            r.wait_confirmed()
+            r.sql("SELECT pg_sleep(0.2)")
+        getattr(r.relay, end)()
+        r.drop_slot()
+        slow.commit()
+    r.write("missed")
+    since = re.search(r"republish --since (\d[\w:.-]+)", refused_start(r.relay))
+    assert since, r.relay.log_text()
+    r.configure(ACCEPTING).start()
+    (gap,) = obeyed(r.relay, "status")["pipelines"][0]["gaps"]
+    assert f"--since {since[1]}" in gap["hint"]
+    obeyed(r.relay, "republish", "--since", since[1])
+    assert r.arrived() == ["old", "slow", "missed"]
+
+
+@pytest.mark.parametrize(
+    ("sql", "time"),
+    [
+        (PLAIN, BACKWARDS),
+        (PARTITIONED, BACKWARDS),
+        (WITHOUT_NUMBER, "CASE WHEN n > 1 THEN now() + n * interval '1 us' END"),
+    ],
+    ids=["number", "partitioned", "time"],
+)
+def test_republish_sends_in_the_order_of_insertion(init_rig, sql, time):
+    r = init_rig(f"{sql}; {rows_sql(2_500, created_at=time)}").init().start()
+    obeyed(r.relay, "republish", "--where", "true")
+    assert r.arrived() == payloads(2_500)
+
+
+def test_verify_repairs_in_that_order_across_its_batches(init_rig):
+    r = init_rig(PLAIN, receipts=False).init().start()
+    r.stop()
+    r.sql(rows_sql(4_500))
+    r.drop_slot()
+    r.configure(ACCEPTING).start()
+    command(r.relay, "verify", "--republish-missing", "--include-undecidable")
+    assert r.arrived() == payloads(4_500)
+
+
+def check_of(r, number):
+    (report,) = command(r.relay, "doctor")[1]
+    return next((each for each in report["checks"] if each["number"] == number), {})
+
+
+def test_the_order_column_can_be_named_and_doctor_tells_the_order(init_rig):
+    r = init_rig(f"{PLAIN}; {rows_sql(20, created_at=BACKWARDS)}").init()
+    assert "go by number" in check_of(r, 123)["found"]
+    r.configure({"delivery": {"order_by": "sequence"}})
+    assert check_of(r, 123)["verdict"] == "fail"
+    r.configure({"delivery": {"order_by": "created_at"}}).start()
+    obeyed(r.relay, "republish", "--where", "true")
+    assert r.arrived() == payloads(20)[::-1]
+    r.sql("ALTER TABLE outbox ALTER number SET CACHE 20")
+    r.configure({"delivery": {"order_by": "", "on_missed_rows": "send"}})
+    assert check_of(r, 123)["verdict"] == "warn"
+
+
+@contextlib.contextmanager
+def moved_by_hand(r):
+    """A drained move with `forget-position` and `init`. Yields the new server and init's warnings."""
+    r.stop()
+    with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
+        r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
+        file = ["-c", r.relay.config_path]
+        outrider("forget-position", *file)
+        done = outrider("init", *file, "--apply", "--role", r.slot, "--dsn", new.dsn(r.dbname))
+        yield new, done.stderr
+
+
+def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
+    r = init_rig(PLAIN, over=PARKING)
+    r.pipeline["route"] = {"replacement": "${routedByValue}"}
+    r.configure({"dead_letters": {"automatic_retry": "off"}}).init().start()
+    r.write("poison", event_type="'no topic'")
+    with moved_by_hand(r) as (new, _warnings):
+        assert check_of(r, 124).get("verdict") == "fail", "doctor passes over the dead letters"
+        outrider("adopt", "--apply", "-c", r.relay.config_path)
+        assert check_of(r, 124)["verdict"] == "pass"
+        r.start()
+        rows = f"('follower', 'k', '{r.topic}'), ('other', 'o', '{r.topic}')"
+        new.psql(f"INSERT INTO outbox (payload, aggregate_id, event_type) VALUES {rows}", r.dbname)
+        r.expect(["other"])
+        assert r.relay.stop() == 0
+        letters = command(r.start().relay, "dead-letters", "list")[1]
+        assert [each["reason"] for each in letters if "reason" in each] == ["unroutable", "key_parked"]
+
+
+@pytest.mark.parametrize("receipts", [True, False])
+def test_no_advice_sends_a_delivered_table_again(init_rig, receipts):
+    r = init_rig("SELECT", receipts=receipts).init().start()
+    r.write("1", "2", aggregate_type="'order'", aggregate_id="'k'", event_type="'made'")
+    with moved_by_hand(r) as (_new, warnings):
+        advice = warnings + outrider("doctor", "-c", r.relay.config_path, code=None).stdout
+        assert "processed_at IS NULL" not in advice and "--where true" not in advice
