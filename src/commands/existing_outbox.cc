@@ -7,6 +7,7 @@
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/receipt_registry.h"
 
 namespace outrider {
 
@@ -28,6 +29,14 @@ std::string way_to_other_table(const InitFlags& flags) {
   way += flags.write_config.empty() ? "put the settings below in the configuration"
                                     : "remove " + shell_word(flags.write_config);
   return way + ", and run init again with these flags in place of any --table:";
+}
+
+/// Whether the table begins with the columns that `init` gives it, of which a stream marks none.
+bool has_own_layout(const OutboxFacts& table) {
+  return join(table.columns, " ", &Column::name)
+      .starts_with(
+          "id aggregate_type aggregate_id event_type payload created_at attempts "
+          "processed_at");
 }
 
 }  // namespace
@@ -66,6 +75,11 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
   const SourceConfig& source = pipeline.source;
   const bool snapshots = source.snapshot != SnapshotMode::never;
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
+  const bool was_relayed =
+      sampled > 0 && !look("SELECT 1 WHERE " + receipts_installed_sql(true)).rows.empty() &&
+      !look("SELECT 1 FROM outrider.receipt_pipelines WHERE system_id IS NOT NULL AND slot = " +
+            quote_literal(source.slot))
+           .rows.empty();
   for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
     const std::string name = quote_table_name(facts.tables[i].name);
     const auto& oid = facts.tables[i].oid;
@@ -77,6 +91,17 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
                     fmt::arg("publication", quote_literal(source.publication))));
     if (rows.rows.empty()) continue;
     const bool marked = rows.text(0, "marked") != "0";
+    // After a move to another server, every delivered row is older than the slot.
+    const bool may_be_delivered =
+        was_relayed || (!marked && !snapshots && has_own_layout(facts.tables[i]));
+    if (may_be_delivered && rows.text(0, "waiting") != "0") {
+      warn(fmt::format("{} has rows from before the slot, which an earlier slot may have sent",
+                       name),
+           "after an upgrade or a restore, see outrider adopt; after a lost slot, see "
+           "docs/operations/lost-slot.md; send rows that no relay has read with outrider republish "
+           "--since TIME");
+      continue;
+    }
     const bool has_more = rows.text(0, "has_more") == "t";
     if (snapshots && !facts.slot) {
       if (!marked) continue;

@@ -85,11 +85,10 @@ void Pipeline::watch_source(Now now) {
                                : SourceProgress{!polling_->stands_by(), polling_->finished_polls()};
   // The stream may go on beside a snapshot, but its events wait for the snapshot's end.
   if (snapshot_ && snapshot_->reads_tables() && !standby) own = {true, snapshot_->answers()};
-  if (recovery_ && recovery_->is_running() && !standby) {
-    own = {true, own.advances + recovery_->answers()};
-  }
+  const bool recovers = recovery_ && recovery_->is_running() && !standby;
+  if (recovers) own = {true, own.advances + recovery_->answers()};
   if (relay_->stopping() || relay_->pending_records() > 0 || relay_->trouble() ||
-      (held && (sink_trouble() || checkpoint_trouble()))) {
+      ((held || recovers) && (sink_trouble() || checkpoint_trouble()))) {
     own.work_ahead = false;
   } else if (relay_->phase() != Phase::streaming && !held && !standby) {
     // A source that connects is not ready anyway, but reconnecting is no progress.

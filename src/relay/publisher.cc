@@ -432,8 +432,22 @@ void Publisher::count_letter(const DeadLetter& letter, std::uint64_t sequence, c
   ports_.observer.on_dead_letter(letter.event, letter.row, letter.reason, error);
 }
 
+/// A key's letters are released in the order of their places. That of a recovered row is made up,
+/// and may lie before earlier letters. So its letter is placed just before the stream, by the time
+/// of the recovery's snapshot, the row's page and its index there.
+Result<ProduceStatus> Publisher::write_letter(DeadLetter letter, std::uint64_t sequence, Now now) {
+  if (recovery_.recovers_rows()) {
+    constexpr std::uint64_t kPlacesPerPage = 1'024;
+    const Lsn stream = recovery_.position();
+    const auto page = static_cast<std::uint64_t>(letter.commit_time.time_since_epoch().count()) -
+                      bytes_between(letter.row.commit_lsn, stream);
+    letter.row = {Lsn::from_wire(stream.to_wire() - 1), page * kPlacesPerPage + letter.row.index};
+  }
+  return ports_.letter_writer->store(letter, sequence, now);
+}
+
 Result<bool> Publisher::store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now) {
-  OUTRIDER_TRY(const ProduceStatus stored, ports_.letter_writer->store(letter, sequence, now));
+  OUTRIDER_TRY(const ProduceStatus stored, write_letter(letter, sequence, now));
   if (stored == ProduceStatus::busy) {
     return false;
   }
@@ -631,7 +645,7 @@ Result<bool> Publisher::dead_letter(const TurnedDown& report, DeadLetterReason r
     count_letter(letter, sequence, error, now);
     return true;
   }
-  OUTRIDER_TRY(const ProduceStatus stored, ports_.letter_writer->store(letter, sequence, now));
+  OUTRIDER_TRY(const ProduceStatus stored, write_letter(letter, sequence, now));
   if (stored == ProduceStatus::busy) return false;
   producer_.isolator.accepted(sequence);
   tracker_.move_to_dead_letters(sequence);

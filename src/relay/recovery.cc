@@ -94,6 +94,7 @@ Result<> Recovery::replace_slot(Now now) {
   if (state_ == State::none) {
     // Without loading the checkpoint, a new process needs that time to notice an outage of Kafka.
     const bool defers = !ever_streamed_ && (has_stood_by_ || exactly_once);
+    if (defers) ports_.sink.probe();
     OUTRIDER_TRY(rule_.may_replace_slot(
         ports_.sink.trouble(), tracker_.in_flight(AckTracker::Place::sink) > 0, defers, now.mono));
   }

@@ -38,10 +38,10 @@ bool receipts_account_for(const ResumePoint& committed, Lsn receipts_position) {
 
 Result<> RecoveryRule::may_replace_slot(const Trouble& sink, bool has_in_flight, bool defers,
                                         MonoTime now) {
-  const bool is_patient = time_since(missing_since_, now) < kRefusingSinkPatience;
+  const bool is_patient = time_since(missing_since_, now) <
+                          (has_in_flight ? kRefusingSinkPatience : policy_.reconnect_time);
   const char* const hint = "no event is lost: the rows wait in the table, and are sent from there";
-  if (sink && sink->side != ErrorSide::checkpoints &&
-      (is_outage(*sink) || (has_in_flight && is_patient))) {
+  if (sink && sink->side != ErrorSide::checkpoints && (is_outage(*sink) || is_patient)) {
     sink_up_since_.reset();
     return fail(transient("the slot is lost, and a new one is made when the sink is back", hint));
   }

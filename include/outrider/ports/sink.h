@@ -255,6 +255,9 @@ class EventSink : public Pollable {
   /// Clears cached rejections, because an operator says that the broker was repaired.
   virtual void forget_faults() {}
 
+  /// Has a sink that keeps no connection open find out whether it is reachable; see trouble().
+  virtual void probe() {}
+
   virtual SinkPath path() const { return {}; }
 };
 

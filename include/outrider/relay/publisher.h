@@ -145,6 +145,7 @@ class Publisher {
   Result<bool> answer(const TurnedDown& report, Now now);
   Result<bool> dead_letter(const TurnedDown& report, DeadLetterReason reason, const Error& error,
                            Now now);
+  Result<ProduceStatus> write_letter(DeadLetter letter, std::uint64_t sequence, Now now);
   Result<bool> store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now);
   Result<bool> send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now);
   Error letter_topic_failed(Error error) const;

@@ -116,6 +116,7 @@ class Adoption {
                                     ? fmt::format("of system identifier {}, at {}", former_system(),
                                                   checkpoint_->flushed.to_string())
                                     : "none");
+    if (!safe_time().empty()) print_finding("delivered", "at least all rows before " + safe_time());
     print_finding("slot",
                   server_.slot ? "at " + server_.slot->confirmed_flush_lsn.to_string() : "missing");
     print_finding("receipts", receipts_.doubt.empty() ? "came along" : receipts_.doubt);
@@ -193,7 +194,9 @@ class Adoption {
       OUTRIDER_TRY(advance_sequence(session_, each));
     OUTRIDER_TRY(session_.query("BEGIN"));
     if (moves_pipeline() && receipts_.is_installed) OUTRIDER_TRY(session_.query(receipts_sql()));
-    if (moves_pipeline() && checkpoint_) OUTRIDER_TRY(place_->forget(here_, flags_.force));
+    // A checkpoint that came along with the database is a copy, which no other relay uses.
+    const bool force = flags_.force || slot_policy(pipeline_).checkpoints_fail_over;
+    if (moves_pipeline() && checkpoint_) OUTRIDER_TRY(place_->forget(here_, force));
     OUTRIDER_TRY(letters_.move(checkpoint_ ? checkpoint_->point : ResumePoint()));
     OUTRIDER_TRY(session_.query("COMMIT"));
     return {};

@@ -50,6 +50,7 @@ class KeyedSink final : public EventSink, private Refusals {
   bool next_report(SinkReport& report) override;
   void restart(Now now) override;
   Trouble trouble() const override;
+  void probe() override { transport_->probe(); }
   Trouble stall_reason() const override;
   SinkPath path() const override { return transport_->path(); }
   Refusals* refusals() override { return this; }

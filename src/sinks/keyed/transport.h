@@ -112,6 +112,8 @@ class Transport : public Pollable {
   /// Tells the operator why nothing can be delivered; nothing while healthy. There must be a
   /// trouble before the first login, or a wrong password would not fail the startup.
   virtual Trouble trouble() const = 0;
+  /// See EventSink::probe().
+  virtual void probe() {}
 
   /// stall_reason() explains why acknowledgements are late. path() returns measurements, such as
   /// the round-trip time, that size the flow-control window.

@@ -101,6 +101,10 @@ class WebhookTransport final : public PacedTransport {
     if (trouble_) connect_at_ = pace_.pause_end().value_or(MonoTime{});
   }
 
+  void probe() override {
+    if (!trouble_) connect_at_ = MonoTime{};
+  }
+
   Trouble trouble() const override {
     if (unresolved_) return unresolved_;
     return has_login() && login_.trouble() ? login_.trouble() : trouble_;

@@ -206,7 +206,7 @@ def test_a_row_has_the_same_id_in_every_recovery(victim_postgres):
         for recoveries in (1, 2):
             bank.sql(advance_sql(bank.name))
             bank.relays[0].start(wait_ready=False)
-            receiver.wait_for(recoveries)
+            wait_until(lambda n=recoveries: len(receiver.accepted()) == n, PATIENCE_S, "the row")
             bank.relays[0].kill()
         first, second = receiver.accepted()
         assert first.webhook_id == second.webhook_id

@@ -15,12 +15,13 @@ from support.rigs.recovering import PATIENCE_S, Bank, EveryRequest
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.servers import successors
 from support.servers.patroni import PatroniCluster
-from support.servers.postgres_majors import INSTALLED, MajorCluster, Standby
+from support.servers.postgres_majors import INSTALLED, MajorCluster, Standby, cluster_with_tools
 
 
 @pytest.fixture
-def cluster():
-    with MajorCluster(INSTALLED, dead_letters=False) as made:
+def cluster(request):
+    make, major = getattr(request, "param", (MajorCluster, INSTALLED))
+    with make(major, dead_letters=False) as made:
         yield made
 
 
@@ -137,8 +138,9 @@ def test_a_dump_and_restore(cluster, address, bank):
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("cluster", [(cluster_with_tools, 15)], indirect=True, ids=["15"])
 def test_pg_upgrade(cluster, address, bank):
-    with successors.upgraded(cluster, 18) as new:
+    with successors.upgraded(cluster, 16) as new:
         address.lead_to(new.port)
         adopt(bank)
         finish(bank)
@@ -158,6 +160,7 @@ def test_a_blue_green_switch(cluster, address, bank):
 
 @pytest.mark.parametrize("destination", ["kafka"], indirect=True)
 def test_without_the_receipts_adopt_asks_for_a_time_and_names_one(cluster, address, bank):
+    wait_until(lambda: "all rows before" in bank.run("adopt").stdout, PATIENCE_S, "a time", 0.5)
     address.lead_to(cleanup.free_port())
     without = "--exclude-table-data=outrider.receipt*"
     with successors.restored_dump(cluster, bank.name, bank.name, without) as new:

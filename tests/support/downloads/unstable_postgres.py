@@ -10,10 +10,7 @@ from pathlib import Path
 
 from support.downloads.fetch import fetched, run
 
-_PACKAGES = {
-    18: ("postgresql-18", "postgresql-18-wal2json", "postgresql-client-18"),
-    19: ("postgresql-19",),
-}
+_PACKAGES = {18: ("postgresql-18", "postgresql-18-wal2json"), 19: ("postgresql-19",)}
 _KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 _STARTER = """#!/bin/sh
 root=$(dirname "$0")/../../../../..
@@ -22,8 +19,7 @@ exec "$root/{loader}" --library-path "$root/{loader.parent}" --argv0 "$0" "$0.re
 
 
 def home(major):
-    packages = " ".join(_PACKAGES[major])
-    return str(fetched(f"postgres/{major}", packages, lambda folder: _unpack(folder, major)))
+    return str(fetched(f"postgres/{major}", "experimental", lambda folder: _unpack(folder, major)))
 
 
 def _own_lists(folder):

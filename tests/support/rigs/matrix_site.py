@@ -40,7 +40,7 @@ class KafkaDestination:
         self._broker.create_topics(topic, partitions=3)
 
     def take(self, topic):
-        records = {(each.partition, each.offset): each for each in self._consumer.read(topic)}
+        records = {(topic, one.partition, one.offset): one for one in self._consumer.read(topic)}
         new = [record for place, record in records.items() if place not in self._taken]
         self._taken.update(records)
         return new

@@ -17,7 +17,7 @@ import pytest
 
 from support import cleanup
 from support.downloads import unstable_postgres
-from support.downloads.fetch import fetched, from_maven
+from support.downloads.fetch import fetched, from_conda, from_maven
 from support.servers.postgres_cluster import PostgresCluster, find_binaries, unprivileged_user
 
 INSTALLED = int(re.search(r"\d+", subprocess.check_output(
@@ -113,6 +113,14 @@ def cluster_with_wal2json(major, **options):
         return PostgresCluster(**options)
     home = _for_the_user(unstable_postgres.home(major))
     return PostgresCluster(bin_dir=os.path.join(home, "bin"), **options)
+
+
+def cluster_with_tools(major, **options):
+    """From conda-forge, which has pg_upgrade and the programs that it calls."""
+    package = f"postgresql={major}"
+    home = fetched(f"postgres/conda-{major}", package, lambda to: from_conda(to, package))
+    return PostgresCluster(bin_dir=os.path.join(_for_the_user(str(home)), "bin"),
+                           settings={"output_plugin_libraries": None}, **options)
 
 
 class Standby(MajorCluster):

@@ -3,10 +3,11 @@
 import contextlib
 import os
 import subprocess
+from pathlib import Path
 
 from support.cleanup import wait_until
 from support.servers.postgres_cluster import PostgresCluster
-from support.servers.postgres_majors import cluster_with_wal2json
+from support.servers.postgres_majors import cluster_with_tools
 
 
 def _as_owner(cluster, program, *words):
@@ -15,7 +16,10 @@ def _as_owner(cluster, program, *words):
     identity = {"user": owner.st_uid, "group": owner.st_gid} if os.getuid() == 0 else {}
     command = [os.path.join(cluster.bin_dir, program), *map(str, words)]
     done = subprocess.run(command, cwd=cluster.directory, capture_output=True, text=True, **identity)
-    assert done.returncode == 0, done.stdout + done.stderr
+    logs = Path(cluster.data_dir).glob("pg_upgrade_output.d/*/log/*_dump_*.log")
+    assert done.returncode == 0, "".join(
+        [done.stdout, done.stderr, *(log.read_text()[-900:] for log in logs)]
+    )
     return done.stdout
 
 
@@ -28,9 +32,8 @@ def restored_dump(old, dbname, role, *options):
 
 
 def upgraded(old, major):
-    new = cluster_with_wal2json(major, start=False, dead_letters=False)
+    new = cluster_with_tools(major, start=False, dead_letters=False)
     old.stop()
-    _as_owner(new, "pg_checksums", "--disable", "--no-sync", new.data_dir)
     places = ("-b", old.bin_dir, "-d", old.data_dir, "-D", new.data_dir)
     _as_owner(new, "pg_upgrade", *places, "-U", "postgres", "--no-sync")
     return new.start()
