@@ -45,7 +45,9 @@ std::string indexed_sql(const ColumnTraits& column, std::string key) {
 /// relay has confirmed its commit.
 std::string reason_sql(const PipelineConfig& config, const std::vector<ColumnTraits>& traits) {
   if (polls(config)) {
-    return "CASE WHEN " + Bookkeeping::of(traits).waits("o.") + " THEN 'backlog' ELSE 'passed' END";
+    const Bookkeeping book = Bookkeeping::of(traits, config.source.polling);
+    return fmt::format("CASE WHEN {} THEN 'backlog' WHEN {} THEN 'passed' END", book.waits("o."),
+                       book.is_event("o."));
   }
   return fmt::format(
       "CASE WHEN EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = {} AND wal_status <> "

@@ -14,6 +14,7 @@
 #include "commands/rows_to_mark.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "daemon/application.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
@@ -62,7 +63,9 @@ class ChangeOver {
     source().create_slot = true;
     source().create_publication = true;
     source().snapshot = SnapshotMode::only;
-    source().snapshot_after_polling = true;
+    for (const Table& table : tables_) {
+      source().left_by_polling[quote_table_name(table.name)] = table.book.waits();
+    }
     OUTRIDER_TRY(const int code, run({}));
     if (code == kExitOk) {
       tell("done: relays that poll wait now; start relays with source.mode: wal");
@@ -73,7 +76,8 @@ class ChangeOver {
     if (code == kExitOk && was_there) {
       tell(
           "if the slot was made without this command, rows from before it were left out: send them "
-          "with outrider republish --where \"processed_at IS NULL\"");
+          "with outrider republish --where " +
+          shell_word(tables_.front().book.waits()));
     }
     return code;
   }
@@ -146,7 +150,7 @@ class ChangeOver {
       OUTRIDER_TRY(const QueryResult columns, session_->query(polled_table_sql(name)));
       OUTRIDER_TRY(const PolledTable polled,
                    take_polled_table(columns, name, known.source, known.outbox, known.route));
-      OUTRIDER_TRY(check_plain_marks(polled, "change-over"));
+      OUTRIDER_TRY(check_has_marks(polled, "change-over"));
       source().polling.order_by = polled.order.name;
       if (!polled.exact_order() && polled.serial != polled.table.columns[polled.id].name) {
         order_warnings_.push_back(fmt::format(
@@ -155,8 +159,7 @@ class ChangeOver {
             "lost. See docs/guides/migrating.md, \"From polling to the WAL\"",
             quote_table_name(name), quote_identifier(polled.order.name)));
       }
-      tables_.push_back(
-          {name, quote_always(polled.table.columns[polled.id].name), polled.book.mark()});
+      tables_.push_back({name, quote_always(polled.table.columns[polled.id].name), polled.book});
     }
     return {};
   }

@@ -7,18 +7,16 @@
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/mark_proposal.h"
 #include "postgres/receipts/receipt_registry.h"
 
 namespace outrider {
 
-extern const std::string_view kLookalikesSql, kUnsentSql, kOlderRowsSql;
+extern const std::string_view kLookalikesSql, kOlderRowsSql;
 
 namespace {
 
 constexpr std::size_t kSampledTablesMax = 100;
-constexpr char kBriefLook[] =
-    "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL lock_timeout = '200ms'; "
-    "SET LOCAL statement_timeout = '5s'; ";
 
 /// Returns what to do with the flags that relay another table.
 std::string way_to_other_table(const InitFlags& flags) {
@@ -47,7 +45,7 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
   // A connector's file has made both choices already.
   if (pipeline.route.router == RouterKind::debezium || facts.rule.empty()) return;
   const auto look = [&session](const std::string& sql) {
-    return session.query(kBriefLook + sql).value_or(QueryResult());
+    return session.query(kBriefLookSql + sql).value_or(QueryResult());
   };
   const auto warn = [&warnings](const std::string& message, const std::string& hint) {
     warnings.push_back({ErrorKind::configuration, message, hint, {}});
@@ -83,8 +81,8 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
   for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
     const std::string name = quote_table_name(facts.tables[i].name);
     const auto& oid = facts.tables[i].oid;
-    const QueryResult unsent = look(fmt::format(fmt::runtime(kUnsentSql), fmt::arg("oid", oid)));
-    const std::string waits = unsent.rows.empty() ? "true" : unsent.text(0, "waits");
+    const MarkProposal found = propose_marks(session, facts.tables[i].name, source.polling);
+    const std::string& waits = found.waits;
     const QueryResult rows = look(
         fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits), fmt::arg("table", name),
                     fmt::arg("oid", oid), fmt::arg("slot", quote_literal(source.slot)),
@@ -107,11 +105,13 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
       if (!marked) continue;
       warn("the snapshot sends every row of " + name + ", also those that are marked as sent",
            "to send only the others, set source.snapshot: never, and run init again");
-    } else if (rows.text(0, "waiting") != "0" || (marked && has_more)) {
+    } else if (rows.text(0, "waiting") != "0" ||
+               (marked && (has_more || !found.other_values.empty()))) {
       const std::string count = has_more ? "rows" : rows.text(0, "waiting") + " row(s)";
       warn(fmt::format("{} has {} from before the slot that may still wait, and the relay does NOT "
-                       "send those{}",
-                       name, count, snapshots ? ": only a new slot gets a snapshot" : ""),
+                       "send those{}{}",
+                       name, count, snapshots ? ": only a new slot gets a snapshot" : "",
+                       found.note_on_others()),
            fmt::format("if nobody else sends them, start the relay and run this, which may deliver "
                        "them after newer events: outrider republish -c {}{} --table {} --where {}",
                        flags.write_config.empty() ? "FILE" : shell_word(flags.write_config), which,

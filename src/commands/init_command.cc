@@ -575,7 +575,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   options.database = facts.database;
-  OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options));
+  OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options, warnings));
   for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
   OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
   if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));

@@ -27,9 +27,8 @@ std::string remembered(std::size_t table) {
 /// Returns an SQL condition: the outbox row `o` is unprocessed, and has the same id and physical
 /// table as the candidate `p` in the temporary table.
 std::string has_remembered_id(const RowsToMark::Table& table) {
-  return fmt::format(
-      "o.{} = p.outrider_id AND o.tableoid = p.outrider_relation AND o.processed_at IS NULL",
-      table.id);
+  return fmt::format("o.{} = p.outrider_id AND o.tableoid = p.outrider_relation AND {}", table.id,
+                     table.book.waits("o."));
 }
 
 /// Identifies a candidate row by its xmin as well as its id: ids need not be unique, and a later
@@ -55,8 +54,9 @@ Result<> RowsToMark::remember(const std::string& snapshot) {
     OUTRIDER_TRY(session_.query(fmt::format(
         "BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT {}; CREATE TEMPORARY "
         "TABLE {} AS SELECT {} AS outrider_id, tableoid AS outrider_relation, xmin AS outrider_xid "
-        "FROM {} WHERE processed_at IS NULL; COMMIT",
-        quote_literal(snapshot), remembered(i), tables_[i].id, quote_table_name(tables_[i].name))));
+        "FROM {} WHERE {}; COMMIT",
+        quote_literal(snapshot), remembered(i), tables_[i].id, quote_table_name(tables_[i].name),
+        tables_[i].book.waits())));
   }
   return {};
 }
@@ -185,7 +185,7 @@ Result<std::int64_t> RowsToMark::mark() {
         "AND {4} AND ({5}) IS TRUE RETURNING 1) SELECT pg_catalog.count(*) AS taken, (SELECT "
         "pg_catalog.count(*) FROM done) AS marked FROM p",
         remembered(i), kMarkedAtOnce, quote_table_name(tables_[i].name),
-        has_remembered_id(tables_[i]), kIsRememberedRow, conditions_[i], tables_[i].mark);
+        has_remembered_id(tables_[i]), kIsRememberedRow, conditions_[i], tables_[i].book.mark());
     for (bool more = true; more;) {
       OUTRIDER_TRY(const QueryResult rows, session_.query(sql));
       marked += rows.number(0, "marked").value_or(0);

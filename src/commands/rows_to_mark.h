@@ -13,6 +13,7 @@
 #include "outrider/config/config.h"
 #include "postgres/cleanup/published_rows.h"
 #include "postgres/client/sql_session.h"
+#include "postgres/polling/bookkeeping.h"
 
 namespace outrider {
 
@@ -20,8 +21,8 @@ class RowsToMark {
  public:
   struct Table {
     QualifiedName name;
-    std::string id;    ///< The quoted name of the id column.
-    std::string mark;  ///< The SQL assignment that marks a row as processed.
+    std::string id;  ///< The quoted name of the id column.
+    Bookkeeping book;
   };
 
   struct Letters {

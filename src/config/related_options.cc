@@ -91,9 +91,20 @@ OptionFault order_fault(const OrderedPair& pair, const PairedNumber& low,
                       high.value(), pair.otherwise)};
 }
 
+/// A polled row that is given back before its request can time out would be sent without end.
+void cover_request_timeout(LoadedConfig& loaded, std::size_t pipeline) {
+  const PipelineConfig& config = loaded.config.pipelines[pipeline];
+  if (config.source.mode != SourceMode::polling) return;
+  PairedNumber hold(loaded, pipeline, "source.polling.hold_max_ms");
+  const std::int64_t usual = PollingConfig{}.hold_max_ms;
+  if (config.sink() == SinkKind::webhook) hold.give_way(usual + config.webhook.timeout_ms);
+  if (config.sink() == SinkKind::sqs) hold.give_way(usual + config.sqs.timeout_ms);
+}
+
 }  // namespace
 
 std::vector<OptionFault> fit_related_options(LoadedConfig& loaded, std::size_t pipeline) {
+  cover_request_timeout(loaded, pipeline);
   // The first pass lowers defaults that are too high and the second raises those that are too low,
   // so that a default bounded by two explicit values satisfies both.
   for (auto pair = kOrderedPairs.rbegin(); pair != kOrderedPairs.rend(); ++pair) {

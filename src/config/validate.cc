@@ -173,8 +173,26 @@ class Validator {
     }
   }
 
+  void polled_status(const MarkConfig& marks) {
+    const std::string at = at_ + ".source.polling.";
+    if (marks.status_column.empty()) {
+      if (marks.waiting_values.empty() && marks.sent_value.empty()) return;
+      problem(at + (marks.sent_value.empty() ? "waiting_values" : "sent_value"),
+              "needs status_column: name the column that has these values");
+    } else if (marks.waiting_values.empty() || marks.sent_value.empty()) {
+      problem(at + "status_column",
+              "needs waiting_values and sent_value, such as [PENDING] and SENT");
+    } else if (std::ranges::count(marks.waiting_values, marks.sent_value) > 0) {
+      problem(at + "sent_value",
+              "is one of waiting_values, so rows would be sent without end: remove it there");
+    } else if (marks.sent_column == marks.status_column) {
+      problem(at + "sent_column", "is the status_column too: remove it, or name a time column");
+    }
+  }
+
   // What a table that is polled cannot give; silence would promise it.
   void polling(const PipelineConfig& config) {
+    polled_status(config.source.polling);
     if (config.source.mode != SourceMode::polling) {
       return;
     }

@@ -235,7 +235,10 @@ Error Pipeline::sink_stall() const {
   for (const Trouble& trouble : {store, sink_trouble(), relay_->trouble()}) {
     if (trouble) return on_side(ErrorSide::relay, *trouble);
   }
-  return on_side(ErrorSide::sink, transient("no broker has acknowledged the oldest write"));
+  const std::string nobody = config_.sink() == SinkKind::kafka
+                                 ? "no broker has"
+                                 : std::string(words_of(config_.sink()).name) + " has not";
+  return on_side(ErrorSide::sink, transient(nobody + " acknowledged the oldest write"));
 }
 
 // After a reconnect the last error stays set until rows flow.

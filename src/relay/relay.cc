@@ -718,6 +718,8 @@ void Relay::update_waking(Now now) {
       phase_ == Phase::streaming ? source_.deadline() : std::nullopt;
   sink_.set_waking(!read || *read > now.mono + kReportPatience);
   sink_.set_reading(phase_ == Phase::streaming);
+  sink_.expect_more(phase_ == Phase::streaming && !source_.awaits_acknowledgement() &&
+                    !tenure_->publisher.rows_wait_for_retry());
 }
 
 std::optional<MonoTime> Relay::deadline(Now now) const {
@@ -866,7 +868,8 @@ void Relay::lose_source(Error error, Now now) {
     enter(may_be_only_copy || tenure_->recovery.gap().pending() ? Phase::draining : Phase::stopped);
     return;
   }
-  ++counters_.source_losses;
+  // A polled batch that the sink has not taken in time ends the stream, but not the connection.
+  if (error.side != ErrorSide::sink) ++counters_.source_losses;
   auto delay = backoff_.next();
   if (error.kind == ErrorKind::configuration) {
     source_relapses_.add(now.mono);

@@ -32,12 +32,22 @@ enum class SourceMode : std::uint8_t { wal, polling };
 enum class PollingOrder : std::uint8_t { per_key, none };
 enum class OnPublished : std::uint8_t { mark, remove };
 
-struct PollingConfig {
+/// How a polled table tells sent rows from waiting ones. With nothing named, `processed_at` does.
+struct MarkConfig {
+  bool is_named() const { return !sent_column.empty() || !status_column.empty(); }
+
+  std::string sent_column;
+  std::string status_column;  ///< If set, it decides, and sent_column is only written.
+  std::vector<std::string> waiting_values;
+  std::string sent_value;
+};
+
+struct PollingConfig : MarkConfig {
   PollingOrder ordering = PollingOrder::per_key;
   OnPublished on_success = OnPublished::mark;
   std::string order_by = "number";  ///< Column with the order of insertion.
   std::string channel = "outrider";  ///< A NOTIFY on it wakes the relay.
-  std::int64_t batch_rows_max = 200;
+  std::int64_t batch_rows_max = 0;   ///< 0: auto.
   std::int64_t batch_bytes_max = 1024 * 1024;
   std::int64_t interval_ms = 5'000;   ///< Between two looks while nothing wakes the relay.
   std::int64_t hold_max_ms = 10'000;  ///< Rows are locked no longer than this.
@@ -52,8 +62,9 @@ struct SourceConfig {
   bool create_slot = false;
   bool failover_slot = false;
   SnapshotMode snapshot = SnapshotMode::never;
-  /// Of the rows in the snapshot those that polling has left, in its order: `outrider change-over`.
-  bool snapshot_after_polling = false;
+  /// Set by `outrider change-over`: the SQL condition of the waiting rows, by quoted table name.
+  /// The snapshot then has only those rows, in polling's order.
+  std::map<std::string, std::string> left_by_polling;
   PluginChoice plugin = PluginChoice::automatic;
   std::string publication = "outrider";
   bool create_publication = false;

@@ -248,9 +248,12 @@ class EventSink : public Pollable {
   /// the loop will run soon anyway.
   virtual void set_waking(bool /*on*/) {}
 
-  /// Tells the sink whether the relay is reading rows. While reading is paused, nothing is produced
-  /// until the next delivery report, so the sink need not wait for its batches to fill.
+  /// Tells the sink whether the relay is reading rows, or is paused.
   virtual void set_reading(bool /*on*/) {}
+
+  /// Tells the sink whether more records may come before its next delivery report. If not, it must
+  /// not wait for its batches to fill.
+  virtual void expect_more(bool /*on*/) {}
 
   /// Clears cached rejections, because an operator says that the broker was repaired.
   virtual void forget_faults() {}

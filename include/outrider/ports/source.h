@@ -134,6 +134,9 @@ class ChangeSource : public Pollable {
   /// True if next() may have a change without waiting for the socket.
   virtual bool has_buffered() const = 0;
 
+  /// True if no further row will come until those already given are acknowledged.
+  virtual bool awaits_acknowledgement() const { return false; }
+
   /// Pauses or resumes reading from the socket. A paused source still needs calls to drive().
   virtual void set_reading(bool on) = 0;
 

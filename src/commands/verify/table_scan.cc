@@ -145,9 +145,11 @@ class TableScan {
     plan.selected.columns.emplace_back();
     if (polls(config_)) {
       OUTRIDER_TRY(const QueryResult rows, database_.query(polled_table_sql(table.name)));
-      plan.book = Bookkeeping::of(take_column_traits(rows));
+      plan.book = Bookkeeping::of(take_column_traits(rows), config_.source.polling);
+      if (plan.book.status) plan.conditions.push_back(plan.book.is_event());
     }
-    plan.selected.columns.push_back({plan.book.processed ? plan.book.processed->name : "xmin"});
+    const std::optional<ColumnTraits>& mark = plan.book.decider();
+    plan.selected.columns.push_back({mark ? mark->name : "xmin"});
     OUTRIDER_TRY(plan_time_range(plan));
     if (options_.republish_missing) {
       const RowOrder order{config_.delivery.order_by, config_.cleanup.time_column};

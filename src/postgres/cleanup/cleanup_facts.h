@@ -13,6 +13,7 @@
 #include "outrider/base/result.h"
 #include "outrider/model/change.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/cleanup/polled_marks.h"
 #include "postgres/cleanup/removal_rule.h"
 #include "postgres/receipts/receipt_definition.h"
 
@@ -102,7 +103,7 @@ struct CleanupTable {
   std::string owner;
   TimeColumn time;
   bool by_time = false;  ///< True if the table is range-partitioned by the time column.
-  bool has_processed_at = false;
+  std::optional<PolledMarks> marks;
   bool is_partitioned = false;
   /// True if outrider.polling_refusals, which tracks the rows that polling failed to send, may list
   /// rows of this table.

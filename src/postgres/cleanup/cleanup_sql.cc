@@ -72,25 +72,6 @@ std::uint32_t xid_in(const QueryResult& rows, std::size_t row, std::string_view 
   return static_cast<std::uint32_t>(rows.number(row, name).value_or(0));
 }
 
-/// Whether a value in the processed_at of table `c` means that polling has published the row. An
-/// application may have such a column of its own; beside the other two it is polling's.
-std::string has_marks_sql(bool polls) {
-  static constexpr char kColumns[] =
-      "(SELECT pg_catalog.count(*) = {} FROM pg_catalog.pg_attribute a WHERE attrelid = c.oid AND "
-      "(attname = 'processed_at' AND {}{}))";
-  const std::string is_null = starts_as_null_sql("a");
-  if (polls) {
-    // It has to be a time: polling also takes a flag, whose false is not NULL.
-    return fmt::format(
-        kColumns, 1, is_null,
-        " AND (SELECT typcategory = 'D' FROM pg_catalog.pg_type WHERE oid = atttypid)");
-  }
-  return fmt::format(kColumns, 3, is_null,
-                     fmt::format(" AND atttypid IN ({}, {}) OR attname = 'retry_after' OR attname "
-                                 "= 'attempts' AND atttypid IN ({}, {}, {})",
-                                 kTimestampOid, kTimestamptzOid, kInt2Oid, kInt4Oid, kInt8Oid));
-}
-
 std::string epoch_ms_sql(const std::string& time) {
   return fmt::format("pg_catalog.floor(pg_catalog.date_part('epoch', {}) * 1000)::bigint", time);
 }
@@ -99,6 +80,7 @@ std::string epoch_ms_sql(const std::string& time) {
 
 CleanupSql::CleanupSql(const PipelineConfig& config)
     : cleanup_(config.cleanup),
+      marks_(config.source.polling),
       publication_(config.source.publication),
       polls_(config.source.mode == SourceMode::polling) {}
 
@@ -156,7 +138,7 @@ std::string CleanupSql::table_facts() const {
       "pg_catalog.pg_get_partkeydef(c.oid) AS partition_key, "
       "tc.atttypid::bigint AS time_type, tc.attnum AS time_number, tc.xmin AS time_xid, NOT "
       "tc.xmin = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum = -1) "
-      "AS time_altered, {marks} AS has_processed, {columns} AS column_list FROM ({tables}) t, "
+      "AS time_altered, {marks}, {columns} AS column_list FROM ({tables}) t, "
       "LATERAL (SELECT * FROM pg_catalog.pg_class WHERE relname = "
       "t.table_name AND relkind IN ('r', 'p') AND relnamespace = (SELECT oid FROM "
       "pg_catalog.pg_namespace WHERE nspname = t.schema_name) OFFSET 0) c LEFT JOIN LATERAL "
@@ -171,7 +153,8 @@ std::string CleanupSql::table_facts() const {
       fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("time", quote_literal(cleanup_.time_column)),
       fmt::arg("columns", readers_.empty() ? "NULL" : kColumnListSql),
-      fmt::arg("marks", has_marks_sql(polls_)), fmt::arg("tables", outbox_tables_sql(rule_)),
+      fmt::arg("marks", polled_marks_sql(marks_, polls_)),
+      fmt::arg("tables", outbox_tables_sql(rule_)),
       fmt::arg("publication", quote_literal(publication_)));
 }
 
@@ -228,7 +211,7 @@ CleanupTable CleanupSql::take_table(const QueryResult& rows, std::size_t row) co
   table.time = {cleanup_.time_column, rows.number(row, "time_type").value_or(0),
                 rows.number(row, "time_number").value_or(0), xid_in(rows, row, "time_xid")};
   table.has_refusals = rows.text(row, "has_refusals") == "t";
-  table.has_processed_at = rows.text(row, "has_processed") == "t";
+  table.marks = take_polled_marks(marks_, rows, row);
   table.is_partitioned = rows.value(row, "partition_key").has_value();
   table.by_time =
       rows.text(row, "partition_key") == "RANGE (" + quote_identifier(cleanup_.time_column) + ")";
@@ -263,14 +246,8 @@ Result<> CleanupSql::check_table(const CleanupTable& table, const QueryResult& r
                 "run outrider init --apply as an administrator, which lets the role share the "
                 "table's ownership, or set cleanup.method: rows");
   }
-  // Polled rows are aged by their processed_at.
-  if (polls_ && !table.has_processed_at) {
-    return fail(
-        ErrorKind::configuration,
-        fmt::format("{} has no column processed_at that is NULL until a row is published", name),
-        "add such a column of type timestamptz, or set cleanup.retention_ms: 0");
-  }
-  if (!table.time.is_time() && (whole_days || !polls_)) {
+  if (polls_ && !table.marks) return fail(untrusted_marks_error(marks_, name));
+  if (!table.time.is_time() && (whole_days || !polls_ || table.marks->sent_at.empty())) {
     return fail(ErrorKind::configuration,
                 fmt::format("{} has no column \"{}\" with a time (type timestamptz or timestamp), "
                             "by which to find old rows",
@@ -303,7 +280,7 @@ void CleanupSql::take_leaf(const QueryResult& rows, std::size_t row, CleanupFact
     leaf.table = facts.tables.size() - 1;
     leaf.name = rows.text(row, "leaf");
     leaf.oid = oid;
-    leaf.version = fmt::format("{} {} {} {}", table.has_processed_at, table.membership.xid,
+    leaf.version = fmt::format("{} {} {} {}", table.marks.has_value(), table.membership.xid,
                                table.time.number, table.time.type);
     leaf.through_root = through_root;
     if (oid == rows.text(row, "leaf_oid")) {
@@ -375,7 +352,11 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows, bool remove
 }
 
 std::string CleanupSql::aged_by(const CleanupTable& table) const {
-  return polls_ ? "o.processed_at" : row_time_sql(table);
+  if (!polls_ || !table.marks) return row_time_sql(table);
+  const PolledMarks& marks = *table.marks;
+  if (marks_.status_column.empty() && !marks.sent_at.empty()) return marks.sent_at;
+  return fmt::format("CASE WHEN {} THEN {} END", marks.is_sent,
+                     marks.sent_at.empty() ? row_time_sql(table) : marks.sent_at);
 }
 
 /// The row never gets old. A polled row without a time only waits to be published.
@@ -409,7 +390,7 @@ std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& 
   if (step.kind != DueMap::Step::Kind::survey) {
     from += " AND " + in_pages_sql(step.first, step.end);
   }
-  if (leaf.is_day && !polls_ && !table.has_processed_at && table.needs_inference) {
+  if (leaf.is_day && !polls_ && !table.marks && table.needs_inference) {
     from += fmt::format(" AND {}::timestamptz > {}::timestamptz", quote_literal(leaf.ends_at),
                         quote_literal(skip_until));
   }

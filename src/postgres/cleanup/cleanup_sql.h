@@ -103,6 +103,7 @@ class CleanupSql {
   std::string as_owner(const CleanupTable& table) const;
 
   CleanupConfig cleanup_;
+  MarkConfig marks_;
   std::string publication_;
   TableRule rule_;
   bool polls_ = false;

@@ -9,7 +9,6 @@
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/polling/bookkeeping.h"
 
 namespace outrider {
 namespace {
@@ -59,19 +58,20 @@ std::string written_as_member(std::span<const CleanupMember> members, bool reche
   return fmt::format("({}){}", sql, unchanged);
 }
 
-/// Returns the SQL condition that polling has set processed_at. With `recheck`, the statement also
-/// verifies that the column still defaults to NULL, because a default added since we read the
+/// Returns the SQL condition that polling has marked the row. With `recheck`, the statement also
+/// verifies that new rows still lack the mark, because a default added since we read the
 /// catalog would make unsent rows look processed.
 std::string marked_by_polling(const CleanupTable& table, std::span<const CleanupMember> members,
                               bool recheck) {
-  if (!table.has_processed_at || table.is_shared) return "false";
-  if (!recheck) return "o.processed_at IS NOT NULL";
+  if (!table.marks || table.is_shared) return "false";
+  if (!recheck) return table.marks->is_sent;
   std::vector<std::string> oids{table.oid};
   for (const CleanupMember& member : members) oids.push_back(member.oid);
   return fmt::format(
-      "o.processed_at IS NOT NULL AND (SELECT pg_catalog.bool_and({}) FROM pg_catalog.pg_attribute "
-      "a WHERE attrelid IN ({}) AND attname = 'processed_at')",
-      starts_as_null_sql("a"), join(oids, ", "));
+      "{} AND (SELECT pg_catalog.bool_and({}) FROM pg_catalog.pg_attribute "
+      "a WHERE attrelid IN ({}) AND attname = {})",
+      table.marks->is_sent, table.marks->starts_unsent, join(oids, ", "),
+      quote_literal(table.marks->column));
 }
 
 /// Returns the SQL condition that a row was not written by the transaction that added its table to
@@ -204,7 +204,9 @@ std::string published_sql(const CleanupTable& table, std::span<const CleanupMemb
                                           : later_than_origin(table, covered.origin));
     // Exclude rows that polling failed to send before the pipeline switched to a slot. The slot
     // never saw them, whatever their timestamp says.
-    if (table.has_processed_at) tests.emplace_back("coalesce(o.attempts, 0) = 0");
+    if (table.marks && table.marks->counts_attempts) {
+      tests.emplace_back("coalesce(o.attempts, 0) = 0");
+    }
     if (table.has_refusals) {
       tests.emplace_back(
           "NOT EXISTS (SELECT FROM outrider.polling_refusals x WHERE x.relation = o.tableoid AND "
@@ -231,20 +233,17 @@ std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
                                 const CoveredRows& covered) {
   const CleanupTable& own = facts.tables[table];
   const bool has_own_time =
-      own.time.is_time() && !(own.has_processed_at && own.time.name == "processed_at");
+      own.time.is_time() && !(own.marks && own.time.name == own.marks->column);
+  std::string marks;
+  if (own.marks) marks = ", " + quote_always(own.marks->column);
+  if (own.marks && own.marks->counts_attempts) marks += ", attempts";
   return fmt::format("(SELECT {} IS TRUE FROM (SELECT tableoid, ctid, xmin, cmin{}{}) o)",
-                     published_sql(facts, table, covered),
-                     own.has_processed_at ? ", processed_at, attempts" : "",
+                     published_sql(facts, table, covered), marks,
                      has_own_time ? ", " + quote_always(own.time.name) : "");
 }
 
 std::string behind_mark_sql(const std::string& mark) {
   return "NOT " + written_since(xid_literal(mark));
-}
-
-std::string starts_as_null_sql(std::string_view attribute) {
-  return fmt::format("NOT {}.attnotnull AND {} ~ '^[(]*NULL($|[:)])'", attribute,
-                     column_default_sql(attribute));
 }
 
 std::string row_time_sql(const CleanupTable& table) {

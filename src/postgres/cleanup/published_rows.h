@@ -1,7 +1,7 @@
 // Defines which outbox rows are known to be published. The clean-up, `outrider change-over`
 // and `outrider verify` all use this definition.
 //
-// A row is known to be published (or dead-lettered) if polling has set its processed_at, or if it
+// A row is known to be published (or dead-lettered) if polling has marked it as sent, or if it
 // was written within the slot's coverage (the period in which it delivered every row) and the slot
 // has advanced past it. A row stores no LSN, and an UPDATE or a rewrite changes its xmin, so its
 // timestamp decides whether it falls in that period (docs/adr/0026). These functions do no I/O;
@@ -68,9 +68,6 @@ std::string published_value_sql(const CleanupFacts& facts, std::size_t table,
 /// Returns the SQL condition that the row was written by a transaction before `mark`.
 std::string behind_mark_sql(const std::string& mark);
 
-/// Returns the SQL condition that a column is nullable and defaults to NULL. `attribute` is the
-/// alias of the column's pg_attribute row.
-std::string starts_as_null_sql(std::string_view attribute);
 /// Returns the SQL expression for the row's time column as a timestamptz.
 std::string row_time_sql(const CleanupTable& table);
 /// Returns an SQL expression that lists the xids that attached table `oid` to its parent, and each

@@ -42,6 +42,7 @@ bool move_rows(PGresult* result, QueryResult& rows) {
   }
   for (int row = 0; row < PQntuples(result); ++row) {
     auto& out = rows.rows.emplace_back();
+    out.reserve(rows.columns.size());
     for (int column = 0; column < columns; ++column) {
       if (PQgetisnull(result, row, column) != 0) {
         out.emplace_back(std::nullopt);

@@ -3,8 +3,12 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <limits>
 
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {
@@ -41,12 +45,17 @@ std::string as_time_of(const ColumnTraits& column, const std::string& time) {
   return column.type == kTimestampOid ? fmt::format("(({}) AT TIME ZONE 'UTC')", time) : time;
 }
 
+bool is_named_like_time(const std::string& name) {
+  const auto ends_it = [&name](const char* end) { return name.ends_with(end); };
+  return std::ranges::any_of(std::array{"_at", "At", "_on", "On", "time", "Time"}, ends_it);
+}
+
 std::string processed_value(const ColumnTraits& column) {
   const std::string now = "pg_catalog.clock_timestamp()";
   if (column.type == kBoolOid) return "true";
   if (column.is_text()) return cut_to_length(column, now + "::text");
   if (!column.is_integer()) return as_time_of(column, now);
-  if (column.type == kInt2Oid || column.name == "processed") return "1";
+  if (column.type == kInt2Oid || !is_named_like_time(column.name)) return "1";
   return fmt::format("pg_catalog.date_part('epoch', {}) * {}", now,
                      column.type == kInt8Oid ? 1000 : 1);
 }
@@ -62,19 +71,29 @@ std::string column_default_sql(std::string_view attribute) {
       attribute);
 }
 
+std::optional<std::string> ColumnTraits::constant_default() const {
+  if (parse_number(default_value)) return default_value;
+  const std::size_t end = default_value.rfind("'::");
+  if (!default_value.starts_with("'") || end == std::string::npos) return std::nullopt;
+  return replace_all(default_value.substr(1, end - 1), "''", "'");
+}
+
 const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name) {
   const auto found = std::ranges::find(columns, name, &ColumnTraits::name);
   return found == columns.end() ? nullptr : &*found;
 }
 
-Bookkeeping Bookkeeping::of(std::span<const ColumnTraits> columns) {
+Bookkeeping Bookkeeping::of(std::span<const ColumnTraits> columns, const MarkConfig& marks) {
   const auto fitting = [columns](std::string_view name, auto fits) {
     const ColumnTraits* column = find_traits(columns, name);
     return column != nullptr && fits(*column) ? std::optional(*column) : std::nullopt;
   };
+  const auto any = [](const ColumnTraits&) { return true; };
   Bookkeeping book;
-  book.processed = fitting("processed_at", [](const ColumnTraits&) { return true; });
-  if (!book.processed) {
+  book.marks = marks;
+  book.status = fitting(marks.status_column, any);
+  book.processed = fitting(marks.is_named() ? marks.sent_column : "processed_at", any);
+  if (!book.processed && !marks.is_named()) {
     book.processed = fitting("processed", [](const ColumnTraits& column) {
       return column.type == kBoolOid || column.is_integer() || column.is_time();
     });
@@ -94,13 +113,13 @@ bool Bookkeeping::can_mark() const {
   const bool takes_mark = column.is_integer() || column.is_time() || column.is_text() ||
                           column.type == kDateOid || column.type == kTimeOfDayOid ||
                           column.type == kZonedTimeOfDayOid;
-  return is_flag(column) || (takes_mark && !column.not_null);
+  return is_flag(column) || (takes_mark && (status || !column.not_null));
 }
 
 // PostgreSQL prints a constant default with parentheses and casts, such as ('0'::int8)::flag, so
 // they are stripped before comparing.
 bool Bookkeeping::new_rows_wait() const {
-  if (!processed) return true;
+  if (!processed || status) return true;
   std::string value = processed->default_value.substr(0, processed->default_value.find("::"));
   std::erase_if(value, [](char c) { return c == '(' || c == ')'; });
   return value == "NULL" || (is_flag(*processed) && (value == waiting_value() || value == "'0'"));
@@ -112,15 +131,19 @@ const char* Bookkeeping::waiting_value() const {
 }
 
 bool Bookkeeping::marks_with_time() const {
-  return processed && processed->name == "processed_at" &&
+  return processed && (marks.is_named() || processed->name == "processed_at") &&
          (processed->is_time() || processed->type == kDateOid);
 }
 
 // Each "not processed" condition is spelled as a partial index usually spells it (`NOT processed`),
 // since the planner uses such an index only if it can prove that the query implies its predicate.
 std::string Bookkeeping::waits(std::string_view row) const {
+  if (status) {
+    return fmt::format("{}{} IN ({})", row, quote_identifier(status->name),
+                       join(marks.waiting_values, ", ", quote_literal));
+  }
   if (!processed) return "true";
-  const std::string column = fmt::format("{}{}", row, processed->name);
+  const std::string column = fmt::format("{}{}", row, quote_identifier(processed->name));
   if (!is_flag(*processed)) return column + " IS NULL";
   if (processed->type == kBoolOid) {
     return processed->not_null ? "NOT " + column : column + " IS NOT TRUE";
@@ -128,13 +151,27 @@ std::string Bookkeeping::waits(std::string_view row) const {
   return processed->not_null ? column + " = 0" : fmt::format("coalesce({}, 0) = 0", column);
 }
 
+std::string Bookkeeping::is_event(std::string_view row) const {
+  if (!status) return "true";
+  return fmt::format("({} OR {}{} = {})", waits(row), row, quote_identifier(status->name),
+                     quote_literal(marks.sent_value));
+}
+
 bool Bookkeeping::waits_with(const ColumnValue& value) const {
+  // A char(n) is padded with blanks.
+  if (status) return value.text.substr(0, value.text.find_last_not_of(' ') + 1) != marks.sent_value;
   if (!processed || value.state == ColumnValue::State::null) return true;
   return is_flag(*processed) && (value.text == "f" || value.text == "0");
 }
 
 std::string Bookkeeping::mark() const {
-  return processed ? fmt::format("{} = {}", processed->name, processed_value(*processed)) : "";
+  std::vector<std::string> assignments;
+  const auto assign = [&](const ColumnTraits& column, const std::string& value) {
+    assignments.push_back(fmt::format("{} = {}", quote_identifier(column.name), value));
+  };
+  if (status) assign(*status, quote_literal(marks.sent_value));
+  if (processed) assign(*processed, processed_value(*processed));
+  return join(assignments, ", ");
 }
 
 std::string Bookkeeping::as_retry_time(const std::string& time) const {

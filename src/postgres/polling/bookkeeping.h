@@ -1,7 +1,7 @@
 // Bookkeeping describes the columns in which polling records a row's outcome, and builds their SQL.
 //
-// The columns are recognised by name and may be missing. Values are fitted to each column's type
-// and length, because one rejected value would roll back the updates of a whole batch. Pure.
+// The columns are configured or recognised by name, and may be missing. Values are fitted to each
+// column's type and length, because one rejected value would roll back a whole batch. Pure.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,9 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "outrider/config/config.h"
 #include "outrider/model/change.h"
 
 namespace outrider {
@@ -25,8 +27,12 @@ struct ColumnTraits {
   bool is_unique = false;
   /// True if a CHECK constraint may reject a value, and PL/pgSQL is available to catch that error.
   bool is_checked = false;
-  std::string default_value = "NULL";  ///< The column's default as SQL text.
+  std::string default_value = "NULL";    ///< The column's default as SQL text.
+  std::vector<std::string> labels = {};  ///< Of an enum.
 
+  /// The default without quotes and casts, or nullopt if it is NULL or not a constant.
+  std::optional<std::string> constant_default() const;
+  bool can_hold_status() const { return is_text() || is_integer() || !labels.empty(); }
   bool is_integer() const { return type == kInt2Oid || type == kInt4Oid || type == kInt8Oid; }
   bool is_time() const { return type == kTimestamptzOid || type == kTimestampOid; }
   bool is_text() const { return type == kTextOid || type == kVarcharOid || type == kBpcharOid; }
@@ -39,15 +45,21 @@ std::string column_default_sql(std::string_view attribute);
 const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name);
 
 struct Bookkeeping {
-  /// The column that flags a published row: `processed_at`, or else `processed`. If the table has
-  /// neither, a row is pending until it is deleted.
+  /// The column that flags a published row: the configured one, `processed_at` or `processed`.
+  /// Without it and a status, a row is pending until it is deleted.
   std::optional<ColumnTraits> processed;
+  /// If there is one, it alone tells whether a row waits. A row may then be in a third state.
+  std::optional<ColumnTraits> status;
+  MarkConfig marks;
   // Each of these columns is nullopt if it is missing or its type cannot hold what polling writes.
   std::optional<ColumnTraits> attempts;
   std::optional<ColumnTraits> retry_after;
   std::optional<ColumnTraits> last_error;
 
-  static Bookkeeping of(std::span<const ColumnTraits> columns);
+  static Bookkeeping of(std::span<const ColumnTraits> columns, const MarkConfig& marks);
+
+  /// The column that tells whether a row waits.
+  const std::optional<ColumnTraits>& decider() const { return status ? status : processed; }
 
   /// Whether failed deliveries are recorded in the outbox row, not in outrider.polling_refusals.
   bool notes_refusals() const { return attempts && retry_after; }
@@ -57,13 +69,14 @@ struct Bookkeeping {
   bool new_rows_wait() const;
   /// Returns the SQL value of the `processed` column that means "not yet published".
   const char* waiting_value() const;
-  /// Returns whether published rows get a time in `processed_at`, from which the outbox clean-up
-  /// counts their retention.
+  /// Returns whether published rows get a time, from which the clean-up counts their retention.
   bool marks_with_time() const;
 
   /// Returns the SQL condition that a row is not processed. `row` is an optional prefix like "o.".
   std::string waits(std::string_view row = {}) const;
-  /// Whether this value of `processed` means that the row is not processed.
+  /// Returns the SQL condition that a row waits or was sent.
+  std::string is_event(std::string_view row = {}) const;
+  /// Whether this value of decider() means that the row is not processed.
   bool waits_with(const ColumnValue& value) const;
   /// Returns the SQL assignment that marks a row as processed.
   std::string mark() const;

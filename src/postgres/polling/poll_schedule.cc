@@ -15,6 +15,9 @@ constexpr milliseconds kContentionMax{500};
 constexpr std::size_t kBlockedMax = 20'000;
 /// The statistics on rejected rows are refreshed at least this often.
 constexpr std::chrono::seconds kCheckEvery{10};
+/// After so many takes of all lanes one leaves some free, so that other relays can join in.
+constexpr int kSweepsMax = 15;
+constexpr std::chrono::seconds kSharedFor{5};
 
 }  // namespace
 
@@ -53,7 +56,8 @@ void PollSchedule::on_checked(const PollingLook& check, Now now) {
   }
 }
 
-void PollSchedule::on_take_sent(Now now) {
+void PollSchedule::on_take_sent(Now now, bool is_brisk) {
+  sweeps_ = is_brisk && now.mono >= shared_until_ && sweeps_ < kSweepsMax ? sweeps_ + 1 : 0;
   sent_at_ = now.mono;
   expects_rows_ = false;
   if (now.mono >= blocked_at_ + kLongPause) {
@@ -63,8 +67,9 @@ void PollSchedule::on_take_sent(Now now) {
 
 void PollSchedule::on_taken(const Taken& taken, Now now) {
   if (taken.found) {
-    rows_left_ = taken.gate.missed == 0 && taken.gate.seen > taken.rows;
+    rows_left_ = taken.gate.missed == 0 && (sweeps() ? taken.full : taken.gate.seen > taken.rows);
   }
+  if (taken.gate.missed > 0) shared_until_ = now.mono + kSharedFor;
   backlog_ = taken.found && taken.full;
   for (const std::string& queue : taken.blocked) {
     if (blocked_.size() < kBlockedMax) {

@@ -44,7 +44,8 @@ class PollSchedule {
   void retry_in(Now now, std::chrono::milliseconds delay);
   void on_check_sent(Now now) { sent_at_ = now.mono; }
   void on_checked(const PollingLook& check, Now now);
-  void on_take_sent(Now now);
+  /// `is_brisk`: the sink takes a backlog as fast as the server can give it.
+  void on_take_sent(Now now, bool is_brisk = false);
   void on_taken(const Taken& taken, Now now);
 
   /// Records that the table has unprocessed rows.
@@ -60,6 +61,9 @@ class PollSchedule {
   /// pending. It may if rows are expected and that query ran recently.
   bool may_take(Now now) const;
   std::uint32_t lanes_max() const { return backlog_ ? kLanesOfOne : kLanes; }
+  /// Whether the take that is being sent locks every lane, which spares the server a search for the
+  /// rows of a few.
+  bool sweeps() const { return sweeps_ > 0; }
   /// Returns the keys that the next batch skips, since another session has locked a row of each.
   const std::vector<std::string>& blocked() const { return blocked_; }
 
@@ -76,7 +80,9 @@ class PollSchedule {
   bool rows_left_ = false;
   /// A take skips rejected rows that are not due, so only a check can tell that they are gone.
   bool refused_since_check_ = false;
-  bool backlog_ = false;  ///< True if the last batch was full, so more rows probably wait.
+  bool backlog_ = false;     ///< True if the last batch was full, so more rows probably wait.
+  int sweeps_ = 0;           ///< In a row.
+  MonoTime shared_until_{};  ///< Another relay has held lanes lately.
   std::vector<std::string> blocked_;
   /// When a key was last added to `blocked_`, the keys skipped because of other sessions' row
   /// locks.

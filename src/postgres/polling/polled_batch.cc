@@ -1,43 +1,45 @@
 #include "postgres/polling/polled_batch.h"
 
-#include <set>
+#include <iterator>
 #include <utility>
+
+#include "outrider/base/parse_number.h"
 
 namespace outrider {
 
-std::vector<std::string> PolledBatch::load(QueryResult page, bool in_order, WallTime earliest,
-                                           Now now) {
-  page_ = std::move(page);
-  rows_.clear();
-  next_ = 0;
-  part_ = Part::begin;
-  std::set<std::string> passed;
-  std::vector<std::string> blocked;
-  for (std::size_t i = 0; i < page_.rows.size() && page_.value(i, kPolledFound); ++i) {
-    const std::string queue = page_.text(i, kPolledQueue);
-    if (!page_.value(i, kPolledLocked)) {
-      if (passed.insert(queue).second) {
-        blocked.push_back(queue);
-      }
-    } else if (!in_order || passed.count(queue) == 0) {
-      const std::optional<std::int64_t> since = page_.number(i, kPolledSince);
+void PolledBatch::load(QueryResult part, bool in_order, WallTime earliest, Now now) {
+  const std::size_t first = page_.rows.size();
+  if (first == 0) loaded_at_ = now.mono;
+  page_.columns = std::move(part.columns);
+  std::ranges::move(part.rows, std::back_inserter(page_.rows));
+  const std::size_t found_at = page_.column(kPolledFound);
+  const std::size_t queue_at = page_.column(kPolledQueue);
+  const std::size_t locked_at = page_.column(kPolledLocked);
+  const std::size_t since_at = page_.column(kPolledSince);
+  for (std::size_t i = first; i < page_.rows.size() && page_.rows[i][found_at]; ++i) {
+    const auto& values = page_.rows[i];
+    for (const auto& value : values) bytes_ += value ? std::ssize(*value) : 0;
+    const std::string queue = values[queue_at].value_or("");
+    if (!values[locked_at]) {
+      blocked_.insert(queue);
+    } else if (!in_order || !blocked_.contains(queue)) {
+      const std::optional<std::int64_t> since = parse_number(values[since_at].value_or(""));
       const WallTime created = since ? WallTime(std::chrono::microseconds(*since)) : now.wall;
       rows_.push_back({i, position_, std::min(std::max(created, earliest), now.wall)});
       position_ = behind(position_);
     }
   }
   held_ = !rows_.empty();
-  loaded_at_ = now.mono;
-  return blocked;
 }
 
 void PolledBatch::clear() {
-  held_ = false;
   rows_.clear();
+  blocked_.clear();
   page_ = QueryResult{};
+  bytes_ = 0;
   next_ = 0;
   part_ = Part::begin;
-  ++times_cleared_;
+  if (std::exchange(held_, false)) ++times_cleared_;
 }
 
 Change PolledBatch::next(const Relation& relation, const PagedTable& table) {
@@ -58,8 +60,9 @@ Change PolledBatch::next(const Relation& relation, const PagedTable& table) {
 
 std::string PolledBatch::table_row() const {
   const std::size_t at = rows_[next_].at;
-  return "polled " + page_.text(at, kPolledRelation) + " " + page_.text(at, kPolledTid) + " " +
-         page_.text(at, kPolledVersion);
+  return "polled " + page_.value(at, kPolledRelation).value_or(page_.text(0, kPolledRoot)) + " " +
+         page_.text(at, kPolledTid) + " " + page_.text(at, kPolledVersion) + " " +
+         page_.text(0, kPolledServer);
 }
 
 void PolledBatch::rewind() {
@@ -100,15 +103,17 @@ std::int64_t PolledBatch::attempt_at(Lsn position) const {
   return row == rows_.end() ? 1 : attempt_of(*row);
 }
 
-PolledOutcomes PolledBatch::outcomes(const RetryDelay& retry_delay_after) const {
+PolledOutcomes PolledBatch::take_outcomes(const RetryDelay& retry_delay_after) {
   PolledOutcomes outcomes;
   outcomes.root = root();
-  for (const Row& row : rows_) {
-    if (row.position >= flushed_ || row.follows) {
+  const std::size_t relation_at = page_.column(kPolledRelationOid);
+  const std::size_t tid_at = page_.column(kPolledTid);
+  for (Row& row : rows_) {
+    if (row.position >= flushed_ || row.follows || std::exchange(row.recorded, true)) {
       continue;
     }
-    const std::string relation = page_.text(row.at, kPolledRelationOid);
-    const std::string tid = page_.text(row.at, kPolledTid);
+    const std::string relation = page_.rows[row.at][relation_at].value_or("");
+    const std::string tid = page_.rows[row.at][tid_at].value_or("");
     if (row.refused) {
       outcomes.refused.push_back(
           {relation, tid, attempt_of(row), retry_delay_after(attempt_of(row)), row.why});

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,10 +27,13 @@ class PolledBatch {
   /// is still in flight.
   using IsSettled = std::function<bool(Lsn)>;
 
-  /// Loads the polled rows, clamping their creation times between `earliest` and `now`. Returns the
-  /// record keys of rows that another session has locked. With `in_order`, later rows with those
-  /// keys are skipped, to preserve per-key order.
-  std::vector<std::string> load(QueryResult page, bool in_order, WallTime earliest, Now now);
+  /// Adds polled rows, clamping their creation times between `earliest` and `now`. With `in_order`,
+  /// rows behind one of their key that another session has locked are skipped.
+  void load(QueryResult part, bool in_order, WallTime earliest, Now now);
+  /// Returns the keys of the rows that another session has locked.
+  const std::set<std::string>& blocked() const { return blocked_; }
+  /// Returns all that the server gave for this batch.
+  const QueryResult& page() const { return page_; }
   void clear();
 
   bool has_next() const { return next_ < rows_.size(); }
@@ -49,8 +53,9 @@ class PolledBatch {
   void raise_attempt(Lsn position, std::int64_t attempt);
   /// Returns which delivery attempt this is for the row, or 1 if the row is not in the batch.
   std::int64_t attempt_at(Lsn position) const;
-  /// Splits the finished rows into published and rejected ones, to be recorded in the table.
-  PolledOutcomes outcomes(const RetryDelay& retry_delay_after) const;
+  /// Splits the finished rows into published and rejected ones, to be recorded in the table. Each
+  /// row is given once.
+  PolledOutcomes take_outcomes(const RetryDelay& retry_delay_after);
   /// Returns the OID of the outbox table. A batch must be loaded.
   std::string root() const { return page_.text(0, kPolledRootOid); }
 
@@ -58,7 +63,11 @@ class PolledBatch {
   bool held() const { return held_; }
   MonoTime loaded_at() const { return loaded_at_; }
   std::size_t size() const { return rows_.size(); }
+  std::int64_t bytes() const { return bytes_; }
   bool all_flushed() const { return rows_.empty() || flushed_ > rows_.back().position; }
+  bool has_flushed(std::size_t rows) const {
+    return rows > 0 && rows <= rows_.size() && flushed_ > rows_[rows - 1].position;
+  }
   Lsn flushed() const { return flushed_; }
   Lsn next_position() const { return position_; }
   std::uint64_t times_cleared() const { return times_cleared_; }
@@ -72,6 +81,7 @@ class PolledBatch {
     bool follows = false;
     std::string why = {};
     std::int64_t attempt_min = 0;
+    bool recorded = false;
   };
   enum class Part : std::uint8_t { begin, insert, commit };
 
@@ -82,7 +92,9 @@ class PolledBatch {
   std::int64_t attempt_of(const Row& row) const;
 
   QueryResult page_;
+  std::int64_t bytes_ = 0;  ///< Of the values in `page_`.
   std::deque<Row> rows_;
+  std::set<std::string> blocked_;
   std::size_t next_ = 0;  ///< The index in `rows_` of the row that next() reads.
   Part part_ = Part::begin;
   std::vector<ColumnValue> values_;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/filter_sql.h"
@@ -24,15 +26,66 @@ Advice add_mark_column(const std::string& table) {
   return Advice::run(fmt::format("ALTER TABLE {} ADD COLUMN processed_at timestamptz", table));
 }
 
+/// Returns what is wrong with a value for the status column, or nothing.
+std::string status_value_fault(const ColumnTraits& column, const std::string& value) {
+  if (!column.labels.empty() && std::ranges::count(column.labels, value) == 0) {
+    return "its values are " + join(column.labels, ", ");
+  }
+  const bool is_plain_number = std::to_string(parse_number(value).value_or(0)) == value;
+  if (column.is_integer() && !is_plain_number) return "it holds whole numbers";
+  // A char(n) ignores a final blank, so the value for sent could equal one for waiting.
+  return value.ends_with(' ') ? "a status does not end in a blank" : "";
+}
+
+Result<> check_named_marks(const PolledTable& polled) {
+  const Bookkeeping& book = polled.book;
+  const MarkConfig& marks = book.marks;
+  const auto unfit = [&](const std::string& why, const std::string& hint) {
+    return fail(naming_table({ErrorKind::configuration, why, hint, {}}, polled.table.name));
+  };
+  const auto missing = [&](const std::string& column, const char* option) {
+    return unfit(fmt::format("it has no column \"{}\" (source.polling.{})", column, option),
+                 "name one of " + join(polled.table.columns, ", ", &Column::name));
+  };
+  if (!marks.sent_column.empty() && !book.processed) {
+    return missing(marks.sent_column, "sent_column");
+  }
+  if (marks.status_column.empty()) return {};
+  if (!book.status) return missing(marks.status_column, "status_column");
+  const ColumnTraits& status = *book.status;
+  if (!status.can_hold_status()) {
+    return unfit(fmt::format("its column \"{}\" is not text, an enum or an integer", status.name),
+                 "name a time or a flag as source.polling.sent_column instead");
+  }
+  std::vector<std::string> values = marks.waiting_values;
+  values.push_back(marks.sent_value);
+  for (const std::string& value : values) {
+    if (const std::string fault = status_value_fault(status, value); !fault.empty()) {
+      return unfit(fmt::format(R"(its column "{}" cannot be "{}": {})", status.name, value, fault),
+                   "correct source.polling.waiting_values or sent_value");
+    }
+  }
+  if (status.constant_default() == marks.sent_value || status.default_value == "GENERATED") {
+    return unfit(fmt::format("its column \"{}\" is generated or has the value for sent as its "
+                             "default, so new rows may look sent although they never were",
+                             status.name),
+                 "correct source.polling.sent_value, or make a waiting value the default");
+  }
+  return {};
+}
+
 Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polling) {
+  OUTRIDER_TRY(check_named_marks(polled));
   const std::string name = quote_table_name(polled.table.name);
   const std::optional<ColumnTraits>& column = polled.book.processed;
   const bool marks = polling.on_success == OnPublished::mark;
-  if (!column && marks) {
+  if (!polled.book.decider() && marks) {
     return fail(
         ErrorKind::configuration,
         fmt::format("outbox table {} cannot be polled: it has no column processed_at", name),
-        add_mark_column(name) +
+        "if a column marks its sent rows, name it as source.polling.sent_column or status_column, "
+        "which outrider init proposes; else " +
+            add_mark_column(name) +
             ", or have published rows deleted with source.polling.on_success: delete; mind that "
             "either sends every row that is in the table now");
   }
@@ -44,15 +97,16 @@ Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polli
                 "make it a timestamptz that is NULL in new rows, or a boolean");
   }
   if (column && !polled.book.new_rows_wait()) {
-    return fail(ErrorKind::configuration,
-                fmt::format("outbox table {} cannot be polled: its column {} has a default or is "
-                            "generated, so new rows look published; such rows were never sent",
-                            name, column->name),
-                Advice::run(fmt::format("ALTER TABLE {} ALTER COLUMN {} SET DEFAULT {}", name,
-                                        column->name, polled.book.waiting_value())) +
-                    fmt::format("; mind that rows which got the default are sent only if you first "
-                                "set their {} to {}, and that the clean-up deletes them otherwise",
-                                column->name, polled.book.waiting_value()));
+    return fail(
+        ErrorKind::configuration,
+        fmt::format("outbox table {} cannot be polled: its column {} has a default or is "
+                    "generated, so new rows look published; such rows were never sent",
+                    name, column->name),
+        Advice::run(fmt::format("ALTER TABLE {} ALTER COLUMN {} SET DEFAULT {}", name,
+                                quote_identifier(column->name), polled.book.waiting_value())) +
+            fmt::format("; mind that rows which got the default are sent only if you first "
+                        "set their {} to {}, and that the clean-up deletes them otherwise",
+                        column->name, polled.book.waiting_value()));
   }
   return {};
 }
@@ -126,7 +180,9 @@ std::string polled_table_sql(const QualifiedName& name) {
   (t.base_type <> a.atttypid OR EXISTS (SELECT FROM pg_catalog.pg_constraint k
     WHERE k.conrelid = a.attrelid AND k.contype = 'c' AND a.attnum = ANY (k.conkey)))
   AND EXISTS (SELECT FROM pg_catalog.pg_language l WHERE l.lanname = 'plpgsql'
-    AND pg_catalog.has_language_privilege(l.oid, 'USAGE')) AS is_checked
+    AND pg_catalog.has_language_privilege(l.oid, 'USAGE')) AS is_checked,
+  (SELECT pg_catalog.string_agg(enumlabel, E'\n' ORDER BY enumsortorder) FROM pg_catalog.pg_enum
+    WHERE enumtypid = t.base_type) AS labels
 FROM ({}) p JOIN pg_catalog.pg_attribute a ON a.attname = p.attname AND a.attrelid = (
   SELECT c.oid FROM pg_catalog.pg_class c WHERE c.relname = {} AND c.relnamespace = (
     SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = {})), LATERAL (
@@ -151,6 +207,9 @@ std::vector<ColumnTraits> take_column_traits(const QueryResult& rows) {
                        static_cast<std::int32_t>(rows.number(row, "base_typmod").value_or(-1)),
                        is("not_null"), is("has_default"), is("is_serial"), is("is_unique"),
                        is("is_checked"), rows.text(row, "default_value")});
+    if (const std::optional<std::string>& labels = rows.value(row, "labels")) {
+      for (const auto label : split_at(*labels, '\n')) columns.back().labels.emplace_back(label);
+    }
   }
   return columns;
 }
@@ -163,7 +222,7 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
   PolledTable polled;
   polled.table = tables.front();
   polled.shape = rows.text(0, "shape");
-  polled.book = Bookkeeping::of(columns);
+  polled.book = Bookkeeping::of(columns, source.polling);
   OUTRIDER_TRY(check_mark_column(polled, source.polling));
   OUTRIDER_TRY(choose_order(polled, columns, source.polling));
   const Result<OutboxLayout> found = find_outbox_layout(polled.table.columns, outbox, route);
@@ -203,29 +262,35 @@ std::string PolledTable::waits(std::string_view row) const {
 
 Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup) {
   if (cleanup.retention_ms == 0 || table.book.marks_with_time()) return {};
+  if (table.book.marks.is_named()) {
+    if (find_column(table.table.columns, cleanup.time_column)) return {};
+    return fail(ErrorKind::configuration,
+                fmt::format("outbox table {} has no time of sending and no column \"{}\", from "
+                            "which cleanup.retention_ms would count",
+                            quote_table_name(table.table.name), cleanup.time_column),
+                "set cleanup.time_column to the column with the time of the event");
+  }
   return fail(ErrorKind::configuration,
               fmt::format("outbox table {} has no time in a column processed_at, from which "
                           "cleanup.retention_ms would count",
                           quote_table_name(table.table.name)),
+              "name its flag as source.polling.sent_column, to count from cleanup.time_column, or "
               "remove cleanup.retention_ms; source.polling.on_success: delete needs no clean-up");
 }
 
-Result<> check_plain_marks(const PolledTable& table, std::string_view command) {
-  if (table.book.waits() == "processed_at IS NULL") return {};
+Result<> check_has_marks(const PolledTable& table, std::string_view command) {
+  if (table.book.decider()) return {};
   const std::string name = quote_table_name(table.table.name);
-  return fail(
-      ErrorKind::configuration,
-      fmt::format("{} needs a column processed_at that is NULL until a row is published, "
-                  "and outbox table {} has none; nothing was changed",
-                  command, name),
-      table.book.processed
-          ? Advice::words("stop the relays, and replace the flag by a timestamptz of that name")
-          : add_mark_column(name));
+  return fail(ErrorKind::configuration,
+              fmt::format("{} needs a column processed_at, or another that marks a published row, "
+                          "and outbox table {} has none; nothing was changed",
+                          command, name),
+              add_mark_column(name));
 }
 
 // Describing an index locks its table, so OFFSET 0 keeps that from happening to other tables.
 std::string polling_index_present_sql(const PolledTable& table, bool of_refused) {
-  const std::optional<ColumnTraits>& processed = table.book.processed;
+  const std::optional<ColumnTraits>& processed = table.book.decider();
   const std::string begins_with =
       fmt::format("pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = pg_catalog.quote_ident({})",
                   quote_literal(of_refused ? table.refused_index_column() : table.order.name));
@@ -236,8 +301,13 @@ std::string polling_index_present_sql(const PolledTable& table, bool of_refused)
     wanted = "p NOT LIKE '%attempts%'";
   }
   if (processed) {
-    wanted +=
-        fmt::format(" AND p LIKE '%{0}%' AND p NOT LIKE '%{0} IS NOT NULL%'", processed->name);
+    wanted += fmt::format(
+        " AND pg_catalog.strpos(p, {0}) > 0 AND pg_catalog.strpos(p, {0} || ' IS NOT NULL') = 0",
+        fmt::format("pg_catalog.quote_ident({})", quote_literal(processed->name)));
+  }
+  for (const std::string& value : table.book.marks.waiting_values) {
+    wanted += fmt::format(" AND pg_catalog.strpos(p, {}) > 0",
+                          quote_literal(replace_all(value, "'", "''")));
   }
   return fmt::format(
       "SELECT 1 FROM (SELECT * FROM pg_catalog.pg_index WHERE indrelid = "
@@ -248,7 +318,7 @@ std::string polling_index_present_sql(const PolledTable& table, bool of_refused)
 
 std::string polling_index_definition(const PolledTable& table, bool of_refused) {
   std::vector<std::string> conditions;
-  if (table.book.processed) conditions.push_back(table.book.waits());
+  if (table.book.decider()) conditions.push_back(table.book.waits());
   if (of_refused) conditions.emplace_back("attempts > 0");
   return fmt::format("({}){}{}",
                      quote_identifier(of_refused ? table.refused_index_column() : table.order.name),
@@ -256,6 +326,7 @@ std::string polling_index_definition(const PolledTable& table, bool of_refused) 
 }
 
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source) {
+  const std::optional<ColumnTraits>& mark = table.book.decider();
   return fmt::format(
       R"(SET LOCAL jit = off; SELECT f.*, n.nspname AS relative_schema, r.relname AS relative_table
 FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_recovery() AS recovery,
@@ -284,11 +355,10 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
   LATERAL (SELECT * FROM pg_catalog.pg_namespace WHERE oid = r.relnamespace OFFSET 0) n)",
       fmt::arg("name", quote_literal(quote_table_name(table.table.name))),
       fmt::arg("order", quote_literal(table.order.name)),
-      fmt::arg("may_mark",
-               source.polling.on_success == OnPublished::mark && table.book.processed
-                   ? fmt::format("pg_catalog.has_column_privilege(c.oid, '{}', 'UPDATE')",
-                                 table.book.processed->name)
-                   : "pg_catalog.has_table_privilege(c.oid, 'DELETE')"),
+      fmt::arg("may_mark", source.polling.on_success == OnPublished::mark && mark
+                               ? fmt::format("pg_catalog.has_column_privilege(c.oid, {}, 'UPDATE')",
+                                             quote_literal(mark->name))
+                               : "pg_catalog.has_table_privilege(c.oid, 'DELETE')"),
       fmt::arg("index", polling_index_present_sql(table, false)),
       fmt::arg("refused", polling_index_present_sql(table, true)),
       fmt::arg("messages", message_functions_present_sql()),
@@ -374,6 +444,13 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
              "\", which is not jsonb, so all rows of " + name +
              " keep one order: a refused row holds back every other",
          Advice::words("make the column jsonb, or set source.polling.ordering: none"));
+  }
+  const std::optional<ColumnTraits>& status = table.book.status;
+  if (const auto first = status ? status->constant_default() : std::nullopt;
+      first && std::ranges::count(source.polling.waiting_values, *first) == 0) {
+    warn(fmt::format(R"(new rows of {} get the {} "{}", and are not sent while they have it)", name,
+                     source.polling.status_column, *first),
+         Advice::words("if they are meant to be, add it to source.polling.waiting_values"));
   }
   const auto create_index = [&](bool of_refused) {
     return Advice::run(fmt::format("CREATE INDEX CONCURRENTLY ON {} {}", name,

@@ -67,10 +67,10 @@ std::vector<ColumnTraits> take_column_traits(const QueryResult& rows);
 Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedName& name,
                                       const SourceConfig& source, const OutboxConfig& outbox,
                                       const RouteConfig& route);
-/// Fails if a clean-up is configured and the table's marks do not tell the time of publication.
+/// Fails if a clean-up is configured and no column tells a sent row's age.
 Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup);
-/// For a command that knows a waiting row only by `processed_at IS NULL`.
-Result<> check_plain_marks(const PolledTable& table, std::string_view command);
+/// For a command that has to tell sent rows from waiting ones.
+Result<> check_has_marks(const PolledTable& table, std::string_view command);
 
 struct PollingFacts {
   int backend_pid = 0;

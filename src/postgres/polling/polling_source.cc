@@ -33,6 +33,8 @@ constexpr milliseconds kSharedLockPatience{25};
 /// batch.
 constexpr milliseconds kLocateAfter{50};
 constexpr milliseconds kSlotExaminedEvery{1'000};
+/// A smaller batch does not repay the statements and requests of a second part.
+constexpr std::size_t kSplitRowsMin = 1'000;
 
 /// The connection, a read-only server, its resources or its operator: no table is at fault.
 bool concerns_the_server(const std::string& sqlstate) {
@@ -204,7 +206,7 @@ Result<> PollingSource::on_answer(Answer& answer, OnRows on_rows, OnRefusal on_r
   MarksProgress marks = MarksProgress::committed;
   if (std::exchange(marking_, false)) {
     marks = answer.error ? marks_progress(answer.rows) : marks;
-    marks_failed_ = marks_failed_ && marks != MarksProgress::committed;
+    marks_failed_ = marks_failed_ && (marks != MarksProgress::committed || batch_.held());
   }
   if (!answer.error) {
     ++answers_;
@@ -316,6 +318,7 @@ Result<> PollingSource::on_connected(Now now) {
       // The idle timeout does not end a backend that waits for a frozen relay to read its rows.
       fmt::format("; SET LOCAL tcp_user_timeout = {}; ", (2 * hold_max_).count());
   marking_ = false;
+  last_rows_ = 0;
   slot_is_due_ = true;
   if (!tables_.several()) {
     return inspect(now);
@@ -540,22 +543,43 @@ bool PollingSource::knows_none_waits() const {
 /// `before`: what ends the last batch, in the same message to the server.
 Result<> PollingSource::take(const std::string& before, Now now) {
   TableRotation::Table& table = tables_.current();
-  table.schedule.on_take_sent(now);
-  const PollingSql::Turn turn{static_cast<std::uint32_t>(random_() % kLanes),
-                              table.schedule.lanes_max(), slot_ != PollingSlot::foreign,
-                              limit_.rows()};
+  table.schedule.on_take_sent(now, limit_.has_grown());
+  // One of several tables can be set aside after an error only while none of its rows is in flight.
+  const bool splits = limit_.has_grown() && last_rows_ >= kSplitRowsMin && !tables_.several();
+  first_part_ = splits ? last_rows_ / 2 : 0;
+  const PollingSql::Turn turn{.first_lane = static_cast<std::uint32_t>(random_() % kLanes),
+                              .lanes_max = table.schedule.lanes_max(),
+                              .heeds_slot = slot_ != PollingSlot::foreign,
+                              .rows_max = limit_.rows(),
+                              .sweeps = table.schedule.sweeps(),
+                              .first_part = first_part_};
   return send(fmt::format("{}{}{}; {}", before, begin_, table.sql->reserve_marks(),
                           table.sql->take(turn, table.schedule.blocked())),
-              &PollingSource::on_taken, now, &PollingSource::on_take_refused);
+              &PollingSource::on_first_part, now, &PollingSource::on_take_refused);
+}
+
+void PollingSource::load(QueryResult& rows, Now now) {
+  batch_.load(std::move(rows), source_.polling.ordering == PollingOrder::per_key,
+              earliest_creation(tables_.current(), now), now);
+}
+
+Result<> PollingSource::on_first_part(QueryResult& rows, Now now) {
+  if (first_part_ == 0 || rows.rows.size() < first_part_) return on_taken(rows, now);
+  OUTRIDER_TRY(send(kTakeRestSql, &PollingSource::on_taken, now));
+  load(rows, now);
+  return {};
 }
 
 Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
-  PollSchedule::Taken taken{take_gate(rows.text(0, kPolledState))};
-  taken.found = rows.value(0, kPolledFound).has_value();
-  taken.full = std::ssize(rows.rows) >= limit_.rows();
+  load(rows, now);
+  const QueryResult& page = batch_.page();
+  PollSchedule::Taken taken{take_gate(page.text(0, kPolledState))};
+  taken.found = page.value(0, kPolledFound).has_value();
+  // A grown batch is often ended by its bytes, and not by its rows.
+  taken.full =
+      std::ssize(page.rows) >= (limit_.has_grown() ? BatchLimit::kUsualRows : limit_.rows());
   TableRotation::Table& table = tables_.current();
-  taken.blocked = batch_.load(std::move(rows), source_.polling.ordering == PollingOrder::per_key,
-                              earliest_creation(table, now), now);
+  taken.blocked.assign(batch_.blocked().begin(), batch_.blocked().end());
   taken.held = batch_.held();
   taken.rows = batch_.size();
   rows_locked_ = !taken.held && !(taken.blocked.empty() && table.schedule.blocked().empty());
@@ -573,6 +597,7 @@ Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
   if (taken.held) {
     return {};
   }
+  forget_batch();
   tables_.on_success();
   return send("ROLLBACK", nullptr, now);
 }
@@ -595,7 +620,7 @@ Result<> PollingSource::on_holding(Now now) {
     return release(now);
   }
   if (now.mono < batch_.loaded_at() + hold_max_) {
-    return {};
+    return mark_first_part(now);
   }
   give_back_ = true;
   overdue_at_ = now.mono;
@@ -610,6 +635,28 @@ Result<> PollingSource::on_holding(Now now) {
           "HELD_TOO_LONG")));
 }
 
+std::string PollingSource::marks_of_flushed(Now now) {
+  TableRotation::Table& table = tables_.current();
+  PolledOutcomes outcomes = batch_.take_outcomes([&](std::int64_t refusals) {
+    const milliseconds pause = retry_pause(letters_, refusals, random_);
+    table.schedule.retry_in(now, pause);
+    return pause;
+  });
+  outcomes.name = located_.value_or("");
+  marking_ = !outcomes.published.empty() || !outcomes.refused.empty();
+  marks_members_ = outcomes.published.size() > outcomes.published.count(outcomes.root);
+  return marking_ ? table.sql->marks(outcomes) : "";
+}
+
+// The transaction stays open, and with it the locks of the rows that are still in flight.
+Result<> PollingSource::mark_first_part(Now now) {
+  const bool is_late = give_back_ || now.mono >= batch_.loaded_at() + BatchLimit::kBrisk;
+  if (is_late || !batch_.has_flushed(first_part_)) return {};
+  first_part_ = 0;
+  const std::string marks = marks_of_flushed(now);
+  return marks.empty() ? Result<>() : send(marks, nullptr, now);
+}
+
 Result<> PollingSource::release(Now now) {
   if (!located_ && now.mono >= batch_.loaded_at() + kLocateAfter) {
     return send(locate_table_sql(batch_.root()), &PollingSource::on_located, now);
@@ -618,17 +665,13 @@ Result<> PollingSource::release(Now now) {
   if (!batch_.all_flushed()) {
     batch_.abandon_unsettled(is_settled_);
   }
-  const auto delay_after = [&](std::int64_t refusals) {
-    const milliseconds pause = retry_pause(letters_, refusals, random_);
-    schedule.retry_in(now, pause);
-    return pause;
-  };
-  PolledOutcomes outcomes = batch_.outcomes(delay_after);
-  outcomes.name = located_.value_or("");
-  marking_ = !outcomes.published.empty() || !outcomes.refused.empty();
-  marks_members_ = outcomes.published.size() > outcomes.published.count(outcomes.root);
-  const std::string end = (marking_ ? tables_.current().sql->marks(outcomes) : "") + "COMMIT";
-  if (!gave_back_) limit_.acknowledged(std::ssize(batch_), now.mono - batch_.loaded_at());
+  const std::string end = marks_of_flushed(now) + "COMMIT";
+  last_rows_ = batch_.size();
+  if (!gave_back_) {
+    // The server counts stored bytes, and compressed values are far larger once they are read.
+    limit_.acknowledged(std::ssize(batch_), now.mono - batch_.loaded_at(),
+                        batch_.bytes() > 4 * source_.polling.batch_bytes_max);
+  }
   forget_batch();
   if (std::exchange(gave_back_, false)) {
     schedule.note_rows_left();
@@ -684,10 +727,8 @@ Result<bool> PollingSource::next(Change& change, Now) {
 
 Result<> PollingSource::send_status(const StandbyStatus& status, Now now) {
   batch_.flush(status.flushed_lsn);
-  if (batch_.size() > 0 && batch_.all_flushed() && runner_.idle()) {
-    return release(now);
-  }
-  return {};
+  if (batch_.size() == 0 || !runner_.idle()) return {};
+  return batch_.all_flushed() ? release(now) : mark_first_part(now);
 }
 
 SourceState PollingSource::state() const {

@@ -5,6 +5,8 @@
 // up: they only grow, and mean nothing to the server. A batch that Kafka does not acknowledge
 // within source.polling.hold_max_ms is given back: the core first throws away what its producer
 // still holds (begins_anew), then the locks go. A NOTIFY wakes an idle source.
+// A large batch comes in two parts, so that the server reads or marks one while the sink has the
+// other.
 // A batch is of one table, and TableRotation says of which. Owns its one connection. Outlived by
 // the loop. Thread: loop; nothing blocks. Errors: what keeps a single listed table from being
 // polled is `configuration`, and with several tables one of table_problems(); all else is
@@ -59,6 +61,7 @@ class PollingSource final : public ChangeSource {
   const SlotIdentity& identity() const override { return identity_; }
   SourceState state() const override;
   bool has_buffered() const override;
+  bool awaits_acknowledgement() const override { return batch_.held() && !batch_.has_next(); }
   std::optional<MonoTime> deadline() const override;
 
   /// The row at this position is refused: it stays where it is and is tried again later. `follows`:
@@ -131,6 +134,8 @@ class PollingSource final : public ChangeSource {
   Result<> on_idle(Now now);
   Result<> on_surveyed(QueryResult& rows, Now now);
   Result<> on_looked(QueryResult& rows, Now now);
+  Result<> on_first_part(QueryResult& rows, Now now);
+  void load(QueryResult& rows, Now now);
   Result<> on_taken(QueryResult& rows, Now now);
   Result<> on_marked(QueryResult& rows, Now now);
   Result<> on_located(QueryResult& rows, Now now);
@@ -138,6 +143,8 @@ class PollingSource final : public ChangeSource {
   Result<> on_slot(QueryResult& rows, Now now);
   Result<> on_holding(Now now);
   Result<> take(const std::string& before, Now now);
+  Result<> mark_first_part(Now now);
+  std::string marks_of_flushed(Now now);
   Result<> release(Now now);
   /// `on_refusal` gets an error of the server that may concern only some of several tables.
   Result<> send(const std::string& sql, OnRows on_rows, Now now, OnRefusal on_refusal = nullptr);
@@ -185,6 +192,8 @@ class PollingSource final : public ChangeSource {
   bool marking_ = false;                ///< The statement in flight begins with marks.
   bool marks_members_ = false;          ///< Some of them are in a partition or child.
   bool marks_failed_ = false;           ///< The last marks were refused.
+  std::size_t last_rows_ = 0;           ///< Of the batch before.
+  std::size_t first_part_ = 0;          ///< Its rows, if this batch has two parts and no marks yet.
   std::string eviction_;                ///< Is sent once it is due, since others held rows.
   MonoTime evict_at_{};
   std::optional<PolledTable> inspected_;  ///< Between the two statements that examine a table.

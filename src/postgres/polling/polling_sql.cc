@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 
 #include "outrider/route/outbox_layout.h"
@@ -12,6 +13,8 @@ namespace outrider {
 namespace {
 
 constexpr char kDead[] = "r.retry_after = 'infinity'";
+/// Runs once a statement. The side table is usually empty, and then no row is looked up in it.
+constexpr char kHasNotes[] = "EXISTS (SELECT FROM outrider.polling_refusals)";
 
 std::string polling_lock_class(const QualifiedName& table) {
   return "pg_catalog.hashtext(" + quote_literal("outrider polling " + quote_table_name(table)) +
@@ -30,6 +33,19 @@ std::string has_changed(const PolledTable& table) {
   const std::string name = quote_literal(quote_table_name(table.table.name));
   return fmt::format("{} <> {}", table_shape_sql(name + "::pg_catalog.regclass"),
                      quote_literal(table.shape));
+}
+
+/// About the stored bytes of the row `o`, and never 0. Only values that may be long are measured.
+std::string stored_size_sql(const std::vector<Column>& columns) {
+  static constexpr std::array kShortTypes = {kBoolOid, kInt2Oid,      kInt4Oid,       kInt8Oid,
+                                             kUuidOid, kTimestampOid, kTimestamptzOid};
+  std::string sql = fmt::format("{}::bigint", 4 * columns.size());
+  for (const Column& column : columns) {
+    if (std::ranges::count(kShortTypes, column.type_oid) > 0) continue;
+    sql +=
+        fmt::format(" + coalesce(pg_catalog.pg_column_size(o.{}), 0)", quote_always(column.name));
+  }
+  return sql;
 }
 
 }  // namespace
@@ -137,14 +153,15 @@ std::string PollingSql::order() const {
 
 /// With `with_key`: and no row of its key was refused and waits. A row without a key waits alone.
 std::string PollingSql::open(bool with_key) const {
-  std::string sql = table_.waits("o.") + " AND ";
-  sql += table_.book.notes_refusals()
-             ? due("o")
+  const bool in_row = table_.book.notes_refusals();
+  std::string sql =
+      in_row ? due("o")
              : "NOT EXISTS (SELECT" + refusal_aside() + " AND x.retry_after > pg_catalog.now())";
   if (with_key && table_.key && polling_.ordering == PollingOrder::per_key) {
     sql += " AND (" + key_ + " = '' OR " + key_is_free() + ")";
   }
-  return sql;
+  return table_.waits("o.") + " AND " +
+         (in_row ? sql : fmt::format("(NOT {} OR {})", kHasNotes, sql));
 }
 
 // Statistics of quiet times say that no row waits, so the planner would as soon look for refused
@@ -202,19 +219,23 @@ std::string PollingSql::count_waiting(std::uint64_t cap) const {
 std::string PollingSql::gate(const Turn& turn, const std::string& wanted) const {
   std::string lanes = "'*/0'";
   if (polling_.ordering == PollingOrder::per_key) {
-    const std::string window = std::to_string(4 * polling_.batch_rows_max);
-    lanes =
+    const std::string candidates =
+        turn.sweeps
+            ? fmt::format("SELECT lane, 0 AS seen FROM pg_catalog.generate_series(0, {}) lane",
+                          kLanes - 1)
+            : fmt::format(
+                  "SELECT f.lane, pg_catalog.sum(pg_catalog.count(*)) OVER () AS seen FROM (SELECT "
+                  "{} AS lane{} o WHERE {} ORDER BY o.{} LIMIT {}) f GROUP BY f.lane ORDER BY "
+                  "(f.lane + {}) % {} LIMIT {}",
+                  lane(), from_, wanted, quote_always(table_.order.name),
+                  4 * std::max(turn.rows_max, BatchLimit::kUsualRows), turn.first_lane, kLanes,
+                  turn.lanes_max);
+    lanes = fmt::format(
         "(SELECT coalesce(pg_catalog.string_agg(t.lane::text, ',') FILTER (WHERE t.mine), '') "
         "|| '/' || pg_catalog.count(*) FILTER (WHERE NOT t.mine) || '/' || "
         "coalesce(pg_catalog.max(t.seen), 0) FROM (SELECT w.*, "
-        "pg_catalog.pg_try_advisory_xact_lock(" +
-        lock_class_ +
-        ", w.lane) AS mine FROM (SELECT f.lane, pg_catalog.sum(pg_catalog.count(*)) OVER () AS "
-        "seen FROM (SELECT " +
-        lane() + " AS lane" + from_ + " o WHERE " + wanted + " ORDER BY o." +
-        quote_always(table_.order.name) + " LIMIT " + window +
-        ") f GROUP BY f.lane ORDER BY (f.lane + " + std::to_string(turn.first_lane) + ") % " +
-        std::to_string(kLanes) + " LIMIT " + std::to_string(turn.lanes_max) + ") w OFFSET 0) t)";
+        "pg_catalog.pg_try_advisory_xact_lock({}, w.lane) AS mine FROM ({}) w OFFSET 0) t)",
+        lock_class_, candidates);
   }
   return fmt::format(
       "SELECT pg_catalog.set_config('outrider.lanes', CASE WHEN NOT "
@@ -222,6 +243,31 @@ std::string PollingSql::gate(const Turn& turn, const std::string& wanted) const 
       "{} THEN 'changed' ELSE {} END, true)",
       lock_class_, everybody(), turn.heeds_slot ? polled_slot_exists(slot_) : "false",
       has_changed(table_), lanes);
+}
+
+// A mark changes no key, so rows that refer to this one may come meanwhile.
+std::string PollingSql::row_lock() const {
+  return polling_.on_success == OnPublished::mark ? " FOR NO KEY UPDATE SKIP LOCKED"
+                                                  : " FOR UPDATE SKIP LOCKED";
+}
+
+// The oldest rows of the lanes that gate() has taken, each with the stored bytes `before` it.
+std::string PollingSql::choose_rows(const Turn& turn, const std::string& wanted) const {
+  const bool in_lanes = polling_.ordering == PollingOrder::per_key;
+  const std::string mine =
+      "pg_catalog.split_part(pg_catalog.current_setting('outrider.lanes'), '/', 1)";
+  const std::string in_mine = fmt::format(
+      " AND ((SELECT pg_catalog.cardinality({0}) = {1}) OR {2} = ANY ((SELECT "
+      "{0}::integer[])::integer[]))",
+      fmt::format("pg_catalog.string_to_array({}, ',')", mine), kLanes, lane());
+  // The sum of integers is far cheaper than that of bigints, which is a numeric.
+  return fmt::format(
+      "SELECT s.*, pg_catalog.sum(s.size) OVER (ROWS UNBOUNDED PRECEDING) - s.size AS before FROM "
+      "(SELECT o.tableoid AS relation, o.ctid AS tid, {} AS queue, least({}, "
+      "{})::integer AS size{} o WHERE (SELECT {} NOT IN ('', 'paused', 'log', 'changed')) AND {}{} "
+      "ORDER BY {} LIMIT {}{}) s",
+      queue(), stored_size_sql(table_.table.columns), polling_.batch_bytes_max, from_, mine, wanted,
+      in_lanes ? in_mine : "", order(), turn.rows_max, in_lanes ? "" : row_lock());
 }
 
 // Rows are chosen first and locked second, so that one that somebody else has locked is seen to be
@@ -232,59 +278,41 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
       open(true) + (held_up.empty() ? std::string()
                                     : " AND " + queue() + " NOT IN (" + join(held_up, ",") + ")");
   const std::vector<Column>& columns = table_.table.columns;
-  std::vector<std::string> sizes;
-  std::vector<std::string> inner;
-  std::vector<std::string> outer;
+  std::string values;
   for (std::size_t i = 0; i < columns.size(); ++i) {
-    const std::string name = "o." + quote_always(columns[i].name);
-    const std::string alias = "c" + std::to_string(i);
-    sizes.push_back("coalesce(pg_catalog.pg_column_size(" + name + "), 0)::bigint");
-    inner.push_back(name + " AS " + alias);
-    outer.push_back("l." + alias);
+    values += fmt::format("o.{} AS c{}, ", quote_always(columns[i].name), i);
   }
-  const bool in_lanes = polling_.ordering == PollingOrder::per_key;
-  const std::string mine =
-      "pg_catalog.split_part(pg_catalog.current_setting('outrider.lanes'), '/', 1)";
-  const std::string since =
+  const char* const since =
       table_.created_at
-          ? "CASE WHEN pg_catalog.isfinite(o.created_at) THEN (EXTRACT(EPOCH FROM o.created_at) * "
-            "1000000)::bigint END"
+          ? "CASE WHEN pg_catalog.isfinite(o.created_at) THEN (pg_catalog.date_part('epoch', "
+            "o.created_at) * 1000000)::bigint END"
           : "NULL::bigint";
+  const std::string attempts =
+      table_.book.notes_refusals()
+          ? "o.attempts"
+          : fmt::format("CASE WHEN {} THEN (SELECT x.attempts{}) END", kHasNotes, refusal_aside());
   // As in refused_rows(), the cast keeps the planner from searching the index of all that wait.
-  const std::string still_waits = fmt::format("({})::integer = 1", table_.waits("o."));
-  // A mark changes no key, so rows that refer to this one may come meanwhile.
-  const std::string lock =
-      polling_.on_success == OnPublished::mark ? " FOR NO KEY UPDATE" : " FOR UPDATE";
-  return gate(turn, wanted) +
-         "; WITH chosen AS MATERIALIZED (SELECT p.place, p.relation, p.tid, p.queue FROM (SELECT "
-         "q.*, "
-         "pg_catalog.sum(q.size) OVER (ORDER BY q.place ROWS BETWEEN UNBOUNDED PRECEDING AND 1 "
-         "PRECEDING) AS before FROM (SELECT pg_catalog.row_number() OVER () AS place, s.* FROM "
-         "(SELECT o.tableoid AS relation, o.ctid AS tid, " +
-         queue() + " AS queue, " + join(sizes, " + ") + " AS size" + from_ + " o WHERE (SELECT " +
-         mine + " NOT IN ('', 'paused', 'log', 'changed')) AND " + wanted +
-         (in_lanes ? " AND " + lane() + " = ANY ((SELECT pg_catalog.string_to_array(" + mine +
-                         ", ','))::integer[])"
-                   : std::string()) +
-         " ORDER BY " + order() + " LIMIT " +
-         std::to_string(std::min(turn.rows_max, polling_.batch_rows_max)) +
-         (in_lanes ? std::string() : lock + " SKIP LOCKED") +
-         ") s) q) p WHERE coalesce(p.before, 0) < " + std::to_string(polling_.batch_bytes_max) +
-         ") SELECT " + join(outer, ", ") +
-         ", g.state, c.place AS found, l.locked, c.relation::pg_catalog.regclass::text AS "
-         "relation, c.relation AS relation_oid, " +
-         quote_literal(name_) +
-         "::pg_catalog.regclass::oid AS root_oid, l.tid, l.version, c.queue, l.attempts_so_far, "
-         "l.since FROM (SELECT "
-         "pg_catalog.current_setting('outrider.lanes') AS state) g LEFT JOIN chosen c ON true LEFT "
-         "JOIN LATERAL (SELECT true AS locked, o.ctid::text AS tid, "
-         "pg_catalog.concat_ws(' ', o.xmin, pg_catalog.current_database(), " +
-         server_ + ") AS version, greatest(" +
-         (table_.book.notes_refusals() ? "o.attempts"
-                                       : "(SELECT x.attempts" + refusal_aside() + ")") +
-         ", 0)::bigint AS attempts_so_far, " + since + " AS since, " + join(inner, ", ") + from_ +
-         " o WHERE o.tableoid = c.relation AND o.ctid = c.tid AND " + still_waits + lock +
-         " SKIP LOCKED) l ON true ORDER BY c.place";
+  // Both joins can only be nested loops, which keep the order of the chosen rows without a sort.
+  const std::string rows = fmt::format(
+      "SELECT t.*, {first} pg_catalog.current_setting('outrider.lanes') END AS state, "
+      "{first} {root}::text END AS root, {first} {root}::oid END AS root_oid, {first} "
+      "pg_catalog.concat_ws(' ', pg_catalog.current_database(), {server}) END AS server FROM "
+      "(SELECT) one LEFT JOIN (SELECT l.*, c.before AS found, c.tid, c.queue, c.relation AS "
+      "relation_oid, nullif(c.relation, {root}::oid)::pg_catalog.regclass AS relation FROM "
+      "({chosen}) c LEFT JOIN LATERAL (SELECT {values}true AS locked, o.xmin AS version, "
+      "nullif(greatest({attempts}, 0)::bigint, 0) AS attempts_so_far, {since} AS since{from} o "
+      "WHERE o.tableoid = c.relation AND o.ctid = c.tid AND ({waits})::integer = 1{lock}) l ON "
+      "true WHERE c.before < {bytes}) t ON true",
+      fmt::arg("first", "CASE WHEN coalesce(t.found, 0) = 0 THEN"),
+      fmt::arg("root", quote_literal(name_) + "::pg_catalog.regclass"), fmt::arg("server", server_),
+      fmt::arg("chosen", choose_rows(turn, wanted)), fmt::arg("values", values),
+      fmt::arg("attempts", attempts), fmt::arg("since", since), fmt::arg("from", from_),
+      fmt::arg("waits", table_.waits("o.")), fmt::arg("lock", row_lock()),
+      fmt::arg("bytes", polling_.batch_bytes_max));
+  if (turn.first_part == 0) return gate(turn, wanted) + "; " + rows;
+  return fmt::format(
+      "{}; DECLARE outrider_batch NO SCROLL CURSOR FOR {}; FETCH {} FROM outrider_batch",
+      gate(turn, wanted), rows, turn.first_part);
 }
 
 // PostgreSQL's timeouts do not apply while a backend waits to write. Over TCP the kernel ends such

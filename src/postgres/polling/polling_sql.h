@@ -17,6 +17,7 @@
 #include "outrider/config/config.h"
 #include "outrider/ports/dead_letter_store.h"
 #include "postgres/client/query_result.h"
+#include "postgres/polling/batch_limit.h"
 #include "postgres/polling/polled_table.h"
 
 namespace outrider {
@@ -24,6 +25,8 @@ namespace outrider {
 inline constexpr std::uint32_t kLanes = 32;
 /// Behind a backlog a transaction takes no more than these, so that several relays share the work.
 inline constexpr std::uint32_t kLanesOfOne = 8;
+
+inline constexpr char kTakeRestSql[] = "FETCH ALL FROM outrider_batch";
 
 /// The rows of a batch whose outcome is known, by the OID of the table or partition that has them.
 struct PolledOutcomes {
@@ -53,7 +56,10 @@ class PollingSql {
     std::uint32_t first_lane = 0;
     std::uint32_t lanes_max = kLanes;
     bool heeds_slot = true;  ///< False if the slot is known to be another table's.
-    std::int64_t rows_max = INT64_MAX;  ///< Lowers source.polling.batch_rows_max.
+    std::int64_t rows_max = BatchLimit::kUsualRows;
+    bool sweeps = false;  ///< Takes every lane that is free, whether or not it has rows.
+    /// If not 0, only so many rows come at first, and kTakeRestSql gives the others.
+    std::size_t first_part = 0;
   };
   /// Within a transaction: take lanes, then lock and read the oldest rows of theirs. `held_up`:
   /// values of kPolledQueue whose rows are left out.
@@ -89,7 +95,7 @@ class PollingSql {
   /// The database's encoding may lack a character of an error's text (PollingFacts::is_utf8).
   void use_ascii() { only_ascii_ = true; }
 
-  /// PollingFacts::may_identify: rows then keep their kPolledVersion over a restart of the server.
+  /// PollingFacts::may_identify: rows then keep their kPolledServer over a restart of the server.
   void use_system_identifier() {
     server_ = "(SELECT system_identifier FROM pg_catalog.pg_control_system())";
   }
@@ -128,6 +134,8 @@ class PollingSql {
   std::string lane() const;
   std::string queue() const;
   std::string gate(const Turn& turn, const std::string& wanted) const;
+  std::string choose_rows(const Turn& turn, const std::string& wanted) const;
+  std::string row_lock() const;
 
   PolledTable table_;
   PollingConfig polling_;
@@ -185,15 +193,19 @@ struct PollingGate {
 };
 PollingGate take_gate(const std::string& state);
 
-// The columns of take(), behind those of the table: c0, c1, …
+// The columns of take(), behind those of the table: c0, c1, … Only the first row has these four.
 inline constexpr char kPolledState[] = "state";
-inline constexpr char kPolledFound[] = "found";    ///< NULL: no row at all.
-inline constexpr char kPolledLocked[] = "locked";  ///< NULL: somebody else holds the row.
-inline constexpr char kPolledRelation[] = "relation";
-inline constexpr char kPolledRelationOid[] = "relation_oid";
+inline constexpr char kPolledRoot[] = "root";
 inline constexpr char kPolledRootOid[] = "root_oid";
+inline constexpr char kPolledServer[] = "server";
+
+/// The stored bytes of the rows before this one. NULL: no row at all.
+inline constexpr char kPolledFound[] = "found";
+inline constexpr char kPolledLocked[] = "locked";  ///< NULL: somebody else holds the row.
+inline constexpr char kPolledRelation[] = "relation";  ///< NULL: the root.
+inline constexpr char kPolledRelationOid[] = "relation_oid";
 inline constexpr char kPolledTid[] = "tid";
-/// With the relation and the tid it names one version of one row, on any server.
+/// With the server, the relation and the tid it names one version of one row.
 inline constexpr char kPolledVersion[] = "version";
 /// A number that rows of one key share; a row without a key has its own.
 inline constexpr char kPolledQueue[] = "queue";

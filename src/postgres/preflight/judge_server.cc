@@ -320,11 +320,14 @@ void add_warnings(const Case& known, StartPlan& plan) {
   if (const std::optional<Error> idle = idle_slots_warning(facts, known.source)) {
     plan.warnings.push_back(idle->message + "; " + idle->hint);
   }
-  if (!facts.slot && known.source.snapshot == SnapshotMode::never && may_be_polled(known)) {
+  const bool has_named_marks = known.source.polling.is_named();
+  if (!facts.slot && known.source.snapshot == SnapshotMode::never &&
+      (has_named_marks || may_be_polled(known))) {
     plan.warnings.push_back(
         "the outbox table has the columns of one that is polled, and a new slot does not see rows "
         "that polling has left: make the slot with outrider change-over --to wal, or send them "
-        "with outrider republish --where \"processed_at IS NULL\"");
+        "with outrider republish --where " +
+        std::string(has_named_marks ? "and their condition" : "\"processed_at IS NULL\""));
   }
   if (MessageEncoding(facts.encoding, known.outbox, known.route).unsupported()) {
     plan.warnings.push_back(

@@ -10,6 +10,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/mark_proposal.h"
 #include "postgres/schema/init_sql.h"
 
 namespace outrider {
@@ -54,6 +55,15 @@ InitStatement polling_index(const QualifiedName& table, bool of_refused, std::st
           std::move(sql), relation_present(table.schema, index)};
 }
 
+/// The condition of a waiting row in a table as init would create it.
+std::string shipped_waits(const MarkConfig& marks) {
+  std::vector<ColumnTraits> columns;
+  for (const auto& name : {std::string("processed_at"), marks.sent_column, marks.status_column}) {
+    if (!name.empty()) columns.push_back({name});
+  }
+  return Bookkeeping::of(columns, marks).waits();
+}
+
 /// For a table that init creates, or cannot look at.
 void add_shipped_indexes(const QualifiedName& table, const PipelineConfig& pipeline,
                          std::vector<InitStatement>& statements) {
@@ -61,8 +71,8 @@ void add_shipped_indexes(const QualifiedName& table, const PipelineConfig& pipel
     const std::string column =
         of_refused ? refused_index_key(pipeline) : pipeline.source.polling.order_by;
     const std::string before = create_index_on(table, of_refused) + "(";
-    const std::string after =
-        fmt::format(") WHERE processed_at IS NULL{}", of_refused ? " AND attempts > 0" : "");
+    const std::string after = fmt::format(") WHERE {}{}", shipped_waits(pipeline.source.polling),
+                                          of_refused ? " AND attempts > 0" : "");
     statements.push_back(
         polling_index(table, of_refused,
                       column.empty() ? on_recognised_key(quote_table_name(table), before, after)
@@ -101,6 +111,32 @@ Result<PolledTable> take_table_for_init(QueryResult& rows, const QualifiedName& 
   return table;
 }
 
+/// Says where the configuration and the marks that the table seems to have differ.
+std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
+                                     const QueryResult& columns, const PipelineConfig& pipeline) {
+  const MarkConfig& named = pipeline.source.polling;
+  const MarkProposal found = propose_marks(session, table, named);
+  const std::string name = quote_table_name(table);
+  if (named.is_named()) {
+    if (found.other_values.empty()) return std::nullopt;
+    return Error{ErrorKind::configuration,
+                 fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up", name,
+                             named.status_column, join(found.other_values, " or ")),
+                 "if such rows wait, add their value to source.polling.waiting_values",
+                 {}};
+  }
+  const auto used = Bookkeeping::of(take_column_traits(columns), named).decider();
+  if (found.column().empty() || (used && used->name == found.column())) return std::nullopt;
+  return Error{
+      ErrorKind::configuration,
+      fmt::format("outbox table {} seems to mark its sent rows in column \"{}\", which polling "
+                  "heeds only if it is named, so they may be sent again{}",
+                  name, found.column(), found.note_on_others()),
+      "if that is right, put these options in the configuration, or run init again with: " +
+          found.flags(pipeline.name.empty() ? "0" : pipeline.name),
+      {}};
+}
+
 }  // namespace
 
 QualifiedName refused_view(const QualifiedName& table) {
@@ -112,13 +148,20 @@ std::string polled_present_sql(const QualifiedName& table) {
 }
 
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
-                               const PipelineConfig& pipeline, InitOptions& options) {
+                               const PipelineConfig& pipeline, InitOptions& options,
+                               std::vector<Error>& warnings) {
   if (pipeline.source.mode != SourceMode::polling) return {};
+  bool saw_match = false;
   for (const OutboxFacts& each : facts.tables) {
     OUTRIDER_TRY(QueryResult rows, session.query(polled_table_sql(each.name)));
     if (rows.rows.empty()) continue;
     const bool is_listed = facts.rule.lists(each.name);
     Result<PolledTable> table = take_table_for_init(rows, each.name, pipeline);
+    // The matches of a pattern are alike, so one speaks for all.
+    if (!options.helpers_only && (is_listed || !std::exchange(saw_match, true))) {
+      const std::optional<Error> advice = advise_on_marks(session, each.name, rows, pipeline);
+      if (advice) warnings.push_back(*advice);
+    }
     if (!table && is_listed && !options.helpers_only) {
       return fail(std::move(table).error());
     }
@@ -135,10 +178,10 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
 std::string polling_indexes_sql(const std::string& table, const PipelineConfig& pipeline) {
   const std::string key = refused_index_key(pipeline);
   return fmt::format(
-      "CREATE INDEX ON {0} ({1}) WHERE processed_at IS NULL;\n"
-      "CREATE INDEX ON {0} ({2}) WHERE processed_at IS NULL AND attempts > 0;\n",
+      "CREATE INDEX ON {0} ({1}) WHERE {3};\n"
+      "CREATE INDEX ON {0} ({2}) WHERE {3} AND attempts > 0;\n",
       table, quote_identifier(pipeline.source.polling.order_by),
-      quote_identifier(key.empty() ? "aggregate_id" : key));
+      quote_identifier(key.empty() ? "aggregate_id" : key), shipped_waits(pipeline.source.polling));
 }
 
 void add_indexes_of_matches(const InitOptions& options, std::vector<InitStatement>& statements) {
@@ -162,10 +205,11 @@ void add_polling_statements(const QualifiedName& table, const PipelineConfig& pi
     const QualifiedName view = refused_view(table);
     statements.push_back(
         {InitPart::table, "view of the rows that were refused for good",
-         fmt::format("CREATE OR REPLACE VIEW {} AS SELECT * FROM {} WHERE {} AND attempts > 0 AND "
-                     "retry_after = 'infinity'",
-                     quote_table_name(view), name,
-                     polled == nullptr ? "processed_at IS NULL" : polled->book.waits()),
+         fmt::format(
+             "CREATE OR REPLACE VIEW {} AS SELECT * FROM {} WHERE {} AND attempts > 0 AND "
+             "retry_after = 'infinity'",
+             quote_table_name(view), name,
+             polled == nullptr ? shipped_waits(pipeline.source.polling) : polled->book.waits()),
          relation_present(view.schema, view.table)});
   }
 }

@@ -16,9 +16,11 @@ namespace outrider {
 
 /// Inspects the outbox tables with blocking queries, and records in `options` what they need for
 /// polling. A table that cannot be polled is an error if it is configured by name; if it only
-/// matches a pattern, it is left for `outrider doctor` and the relay to report.
+/// matches a pattern, it is left for `outrider doctor` and the relay to report. A warning proposes
+/// options for the marks that a table seems to have.
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
-                               const PipelineConfig& pipeline, InitOptions& options);
+                               const PipelineConfig& pipeline, InitOptions& options,
+                               std::vector<Error>& warnings);
 
 void add_indexes_of_matches(const InitOptions& options, std::vector<InitStatement>& statements);
 

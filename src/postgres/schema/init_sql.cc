@@ -197,6 +197,12 @@ std::string outbox_definition(const PipelineConfig& pipeline, bool partitioned) 
     list.add(pipeline.source.polling.order_by, "bigint GENERATED ALWAYS AS IDENTITY (CACHE 1)");
     list.add("retry_after", "timestamptz");
     list.add("last_error", "text");
+    const MarkConfig& marks = pipeline.source.polling;
+    if (!marks.sent_column.empty()) list.add(marks.sent_column, "timestamptz");
+    if (!marks.status_column.empty()) {
+      const std::string status = "text NOT NULL DEFAULT " + quote_literal(marks.waiting_values[0]);
+      list.add(marks.status_column, status.c_str());
+    }
   }
   // The column comes last, so that an INSERT without a column list still fits.
   if (pipeline.route.router == RouterKind::native && pipeline.outbox.columns.headers.empty()) {

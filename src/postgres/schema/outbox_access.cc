@@ -98,7 +98,8 @@ std::optional<Error> cleanup_misfit(const PipelineConfig& pipeline, const Outbox
   const std::string name = quote_table_name(table.name);
   const bool polls = pipeline.source.mode == SourceMode::polling;
   if (cleanup.retention_ms == 0) return std::nullopt;
-  if (polls && !table.has_processed_time) {
+  // check_polled_cleanup() judges the marks that the user has named.
+  if (polls && !table.has_processed_time && !pipeline.source.polling.is_named()) {
     return Error{ErrorKind::configuration,
                  fmt::format("cleanup.retention_ms cannot work: {} is polled and has no timestamp "
                              "column \"processed_at\"",

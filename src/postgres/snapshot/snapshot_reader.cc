@@ -641,7 +641,7 @@ std::unique_ptr<SnapshotReader> make_snapshot_reader(EventLoop& loop, const Sour
   auto reader = std::make_unique<SnapshotReader>(
       libpq_connector(loop, reader_options(source, dsn, std::move(note))), rule.names(),
       std::move(conditions), route.router == RouterKind::debezium,
-      source.snapshot_after_polling ? source.polling.order_by : std::string());
+      source.left_by_polling.empty() ? std::string() : source.polling.order_by);
   reader->follow(std::move(rule), std::move(on_left_out));
   return reader;
 }

@@ -18,11 +18,11 @@ constexpr std::chrono::seconds kProgressInterval{5};
 
 /// What polling has published it has marked.
 ConditionsOf wanted_rows(const SourceConfig& source) {
-  if (!source.snapshot_after_polling) {
+  if (source.left_by_polling.empty()) {
     return {};
   }
-  return [](const PagedTable&) -> Result<std::vector<std::string>> {
-    return std::vector<std::string>{"processed_at IS NULL"};
+  return [waits = source.left_by_polling](const PagedTable& table) {
+    return Result<std::vector<std::string>>({waits.at(quote_table_name(table.name))});
   };
 }
 

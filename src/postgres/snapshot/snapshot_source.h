@@ -95,6 +95,9 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
     return creation_allowed_ ? SourceState::opening : inner_.state();
   }
   bool has_buffered() const override;
+  bool awaits_acknowledgement() const override {
+    return stage_ == Stage::confirming && (mode_ == SnapshotMode::only || stream_spent_);
+  }
   std::optional<MonoTime> deadline() const override;
 
   SnapshotStatus status() const;

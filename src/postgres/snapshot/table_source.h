@@ -38,6 +38,7 @@ class TableSource final : public ChangeSource {
   bool has_buffered() const override {
     return state_ == SourceState::finishing || (started_ && rows_.has_buffered());
   }
+  bool awaits_acknowledgement() const override { return at_end_; }
   std::optional<MonoTime> deadline() const override { return rows_.reader().deadline(); }
 
   /// Everything before this position is in Kafka.

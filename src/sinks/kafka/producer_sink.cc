@@ -107,7 +107,7 @@ void ProducerSink::set_waking(bool on) {
   client_.instance().set_waking(on || client_.queues().congested());
 }
 
-void ProducerSink::set_reading(bool on) {
+void ProducerSink::expect_more(bool on) {
   if (!client_.start_failure()) client_.queues().pace().set_reading(on);
 }
 

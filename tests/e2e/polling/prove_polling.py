@@ -18,7 +18,7 @@ from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import EVENT_TYPES, Progress, audit_topics, say, stop_cleanly
 
 RELAYS = 3
-BATCH = 200  # source.polling.batch_rows_max
+BATCH = 200  # Batches that grow: polling-backlog.
 
 
 def prove(short):
@@ -58,7 +58,8 @@ class LongTransactions:
 class _Shared:
     def __init__(self, cluster, kafka, rows, kills, outage_s):
         self.kafka, self.rows, self.kills, self.outage_s = kafka, rows, kills, outage_s
-        self.r = PolledRig(cluster, kafka, partitions=6)
+        self.r = PolledRig(cluster, kafka, partitions=6,
+                           over={"source": {"polling": {"batch_rows_max": BATCH}}})
         self.relays = [self.r.relay] + [self.r.another_relay() for _ in range(RELAYS - 1)]
 
     def run(self):

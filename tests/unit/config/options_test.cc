@@ -152,6 +152,15 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
         option.key() != "aws_iam") {
       request.sets.push_back("pipelines.0.kafka.aws_iam=true");
     }
+    const std::vector<std::string> status = {"status_column=a", "waiting_values=[b]",
+                                             "sent_value=c"};
+    const auto is_own = [&](const std::string& set) {
+      return set.starts_with(std::string(option.key()) + "=");
+    };
+    for (const std::string& set : status) {
+      if (is_own(set) || std::ranges::none_of(status, is_own)) continue;
+      request.sets.push_back("pipelines.0.source.polling." + set);
+    }
     if (option.section() == "pipelines[].debezium") {
       request.sets.push_back("pipelines.0.route.router=debezium");
     }

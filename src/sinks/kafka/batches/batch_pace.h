@@ -63,8 +63,8 @@ class BatchPace {
   void turn(MonoTime now) {
     if (std::exchange(added_in_turn_, false)) added_at_ = now;
   }
-  /// Sets whether the relay is reading from PostgreSQL. While backpressure pauses reading, batches
-  /// cannot grow, so they are sent without delay.
+  /// Sets whether more records may come before an acknowledgement. If not, batches cannot grow, so
+  /// they are sent without delay.
   void set_reading(bool on) { reading_ = on; }
   void sent(MonoTime now) { sent_at_ = now; }
   /// Sets whether a Kafka transaction is accepting records. Consumers cannot see an open

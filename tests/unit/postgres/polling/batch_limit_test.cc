@@ -21,6 +21,24 @@ TEST(BatchLimit, FollowsTheTimeThatBatchesTake) {
   }
 }
 
+TEST(BatchLimit, GrowsOnlyWhileABacklogIsAcknowledgedFast) {
+  BatchLimit limit(0, 10s);
+  limit.acknowledged(199, 1ms);
+  EXPECT_EQ(limit.rows(), 200);
+  limit.acknowledged(200, 1s);
+  EXPECT_EQ(limit.rows(), 200);
+  for (const int grown : {800, 3'200, 4'000, 4'000}) {
+    limit.acknowledged(limit.rows(), 10ms);
+    EXPECT_EQ(limit.rows(), grown);
+  }
+  limit.acknowledged(4'000, 1s);
+  EXPECT_EQ(limit.rows(), 2'000);
+  limit.acknowledged(2'000, 10ms, true);
+  EXPECT_EQ(limit.rows(), 1'000);
+  limit.acknowledged(3, 1ms);
+  EXPECT_EQ(limit.rows(), 200);
+}
+
 TEST(BatchLimit, AStuckRowDoesNotKeepOthersOutOfTheBatch) {
   BatchLimit limit(200, 10s);
   limit.overdue(200, true);

@@ -27,6 +27,7 @@ class OutboxModel {
     bool processed = false;
     int attempts = 0;
     int locked_by = 0;
+    char uncommitted = 0;  ///< The quote around its place in the marks, which tells their kind.
   };
   std::deque<Row> rows;
   bool pooled = false;
@@ -40,7 +41,9 @@ class OutboxModel {
 
   void unlock(int session) {
     for (Row& each : rows) {
-      if (each.locked_by == session) each.locked_by = 0;
+      if (each.locked_by != session) continue;
+      each.locked_by = 0;
+      each.uncommitted = 0;
     }
   }
 
@@ -55,38 +58,59 @@ class OutboxModel {
     }
     if (statement.has("AS last_error")) return refused_rows();
     if (statement.has("WITH again") || statement.has("WITH gone")) return command(statement);
-    if (statement.has("; COMMIT")) commit_marks(statement);
+    write_marks(statement);
+    if (statement.has("; COMMIT") || statement.sql.starts_with("COMMIT")) commit_marks();
     if (statement.has("; COMMIT") || statement.sql.starts_with("COMMIT") ||
         statement.sql == "ROLLBACK") {
       unlock(statement.session);
     }
-    return statement.has("WITH chosen") ? take(statement.session) : Answer{};
+    if (statement.has(kTakeRestSql)) return fetch(statement.session, cursor_.size());
+    return statement.has("AS found") ? take(statement) : Answer{};
   }
 
  private:
   static bool waits(const Row& row) { return !row.processed && row.attempts == 0; }
-  static std::string tid(const Row& row) { return "(0," + std::to_string(row.number) + ")"; }
+  static std::size_t number_behind(const std::string& sql, std::string_view word) {
+    return std::stoul(sql.substr(sql.rfind(word) + word.size()));
+  }
 
-  Answer take(int session) {
+  Answer take(const FakeStatement& statement) {
+    // As if batch_bytes_max ended a batch there.
+    const auto limit = std::min<std::size_t>(number_behind(statement.sql, "LIMIT"), 1'000);
+    cursor_.clear();
+    for (const Row& each : rows) {
+      if (waits(each) && cursor_.size() < limit) cursor_.push_back(each.number);
+    }
+    return fetch(statement.session,
+                 statement.has("FETCH") ? number_behind(statement.sql, "FETCH") : limit);
+  }
+
+  Answer fetch(int session, std::size_t count) {
     std::vector<int> taken;
-    for (Row& each : rows) {
-      if (!waits(each) || std::ssize(taken) == kBatchRows) continue;
-      EXPECT_EQ(each.locked_by, 0) << "an earlier transaction is still open";
-      each.locked_by = session;
-      taken.push_back(each.number);
+    for (; !cursor_.empty() && taken.size() < count; cursor_.pop_front()) {
+      taken.push_back(cursor_.front());
+      EXPECT_EQ(std::exchange(row(taken.back()).locked_by, session), 0)
+          << "an earlier transaction is still open";
     }
     return {taken_rows("public.outbox", taken), {}};
   }
 
-  void commit_marks(const FakeStatement& statement) {
-    for (Row& each : rows) {
-      const bool published = statement.has('"' + tid(each) + '"');
-      const bool refused = statement.has('\'' + tid(each) + '\'');
-      if (!published && !refused) continue;
+  void write_marks(const FakeStatement& statement) {
+    const std::string& sql = statement.sql;
+    for (auto at = sql.find("(0,"); at != std::string::npos; at = sql.find("(0,", at + 1)) {
+      const char quote = sql[at - 1];
+      if (quote != '"' && quote != '\'') continue;
+      Row& each = row(std::stoi(sql.substr(at + 3, 8)));
       EXPECT_EQ(each.locked_by, statement.session) << "row " << each.number << " is not locked";
-      EXPECT_EQ(each.acknowledged, published) << "row " << each.number;
-      each.processed = published;
-      each.attempts += refused ? 1 : 0;
+      EXPECT_EQ(each.acknowledged, quote == '"') << "row " << each.number;
+      EXPECT_EQ(std::exchange(each.uncommitted, quote), 0) << "row " << each.number;
+    }
+  }
+
+  void commit_marks() {
+    for (Row& each : rows) {
+      each.processed = each.processed || each.uncommitted == '"';
+      each.attempts += each.uncommitted == '\'' ? 1 : 0;
     }
   }
 
@@ -112,15 +136,18 @@ class OutboxModel {
     }
     return rows_answer({"count"}, {{std::to_string(count)}});
   }
+
+  std::deque<int> cursor_;
 };
 
-/// The source with a stand-in for the core, whose sink acknowledges one row a turn.
+/// The source with a stand-in for the core, whose sink acknowledges `rows_a_turn`.
 struct PollingRig {
-  explicit PollingRig(FakePostgres& fake, OnPublished on_success = OnPublished::mark)
+  explicit PollingRig(FakePostgres& fake, OnPublished on_success = OnPublished::mark,
+                      std::int64_t batch_rows = kBatchRows)
       : server(fake) {
     PipelineConfig config;
     config.source.mode = SourceMode::polling;
-    config.source.polling.batch_rows_max = kBatchRows;
+    config.source.polling.batch_rows_max = batch_rows;
     config.source.polling.on_success = on_success;
     source = std::move(*PollingSource::create(
         DeadlineLoop::events(), config, {}, [](const SourceNote&) {}, server.connector()));
@@ -140,7 +167,7 @@ struct PollingRig {
   void turn() {
     Result<> done = source->drive(loop.now);
     for (Change change; done && source->next(change, loop.now).value();) take(change);
-    if (done && can_acknowledge()) done = acknowledge();
+    for (int i = 0; i < rows_a_turn && done && can_acknowledge(); ++i) done = acknowledge();
     if (!done) {
       errors.push_back(done.error());
       EXPECT_EQ(done.error().kind, ErrorKind::transient) << describe(done.error());
@@ -193,6 +220,7 @@ struct PollingRig {
   std::vector<int> arrived;  ///< Without repetitions.
   std::vector<Error> errors;
   int poison = 0;
+  int rows_a_turn = 1;
   int acknowledgements_left = 1'000;
   bool ended = false;
 };
@@ -219,6 +247,22 @@ TEST(PollingSourceCutConnection, AllRowsArriveInOrderAndAreMarkedOnlyWhenAcknowl
     EXPECT_TRUE(std::ranges::any_of(statements, [&](auto& each) { return each.has(part); }))
         << part;
   }
+}
+
+TEST(PollingSourceCutConnection, TheSameWhenBatchesComeInTwoParts) {
+  const auto statements = for_each_cut([](FakePostgres& server) {
+    PollingRig rig(server, OnPublished::mark, kAutomatic);
+    rig.model.add(3'000);
+    rig.poison = 2'100;
+    rig.rows_a_turn = 100;
+    rig.acknowledgements_left = 10'000;
+    ASSERT_TRUE(rig.drains());
+    EXPECT_EQ(rig.arrived.size(), 2'999U);
+    EXPECT_TRUE(std::ranges::is_sorted(rig.arrived));
+    EXPECT_EQ(rig.model.row(2'100).attempts, 1);
+  });
+  const auto marks_a_part = [](auto& each) { return each.has("AS marked") && !each.has("COMMIT"); };
+  EXPECT_EQ(std::ranges::count_if(statements, marks_a_part), 1);
 }
 
 TEST(PollingSourceCutConnection, TheSameWhenDeletingBehindAPooler) {

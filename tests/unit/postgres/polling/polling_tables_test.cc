@@ -69,7 +69,7 @@ class TenantsModel {
     if (statement.has("AS may_mark")) return {polling_fact_rows(0), {}};
     if (statement.has("key_position")) return columns(tenant);
     if (statement.has("AS by_log")) return look(tenant);
-    if (statement.has("WITH chosen")) return take(schemas.front(), tenant);
+    if (statement.has("AS found")) return take(schemas.front(), tenant);
     if (statement.has("AS last_error")) return dead_rows(statement, tenant);
     return statement.has("WITH marked") ? mark(statement, tenant) : command(statement, tenant);
   }
@@ -393,7 +393,7 @@ TEST(PollingTables, IdleTablesShareAStatementAndANotificationWakesOne) {
   server.notify(std::to_string(rig.model.add("t_50", 1).oid));
   ASSERT_TRUE(rig.drains("t_50"));
   EXPECT_EQ(sent_since(notified, "AS pending"), 0);
-  EXPECT_EQ(sent_since(notified, "WITH chosen"), 1);
+  EXPECT_EQ(sent_since(notified, "AS found"), 1);
 }
 
 TEST(PollingTables, ManyProblemsMakeFewWarnings) {

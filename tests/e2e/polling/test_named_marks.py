@@ -1,0 +1,138 @@
+"""The clean-up, dead letters, verify and change-over follow the marks that the user has named."""
+
+import pytest
+
+from support.rigs.polled_by_init import TOO_LARGE, UUID_EVENT
+from support.rigs.relay import EXIT_CONFIGURATION
+
+SENT = "it's sent"
+STATUS = {"status_column": "State", "waiting_values": ["new", "again"], "sent_value": SENT}
+TABLE = f"""CREATE TYPE stage AS ENUM ('new', 'again', 'it''s sent', 'held');
+CREATE TABLE outbox ({UUID_EVENT}, number bigserial, created_at timestamptz DEFAULT now(),
+  "State" {{}} DEFAULT 'new', "isSent" boolean NOT NULL DEFAULT false, "sentAt" timestamp)"""
+WAITS = "\"State\" IN ('new', 'again')"
+
+
+def rig(by_init, marks=STATUS, kind="stage", over=None, **options):
+    return by_init(
+        TABLE.format(kind), over={"source": {"polling": marks}, **(over or {})}, **options
+    )
+
+
+def write_each_state(r):
+    for number, state in enumerate([SENT, "new", "held", "again", None]):
+        r.sql(
+            'INSERT INTO outbox (payload, created_at, "State", "isSent", "sentAt") VALUES'
+            " (%s, '2020-01-01', %s, %s, %s)",
+            (number, state, state == SENT, "2020-01-02" if state == SENT else None),
+        )
+
+
+def succeeds(r, *words):
+    done = r.outrider(*words)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.mark.parametrize(
+    ("marks", "kind", "sent", "left"),
+    [
+        (STATUS, "stage", "13", "24"),
+        (STATUS, "char(12)", "13", "24"),
+        ({**STATUS, "sent_column": "sentAt"}, "text", "13", "1234"),
+        ({"sent_column": "isSent"}, "text", "1234", None),
+        ({"sent_column": "sentAt"}, "text", "1234", "1234"),
+    ],
+    ids=["enum", "padded", "status-and-time", "flag", "time"],
+)
+def test_the_clean_up_deletes_only_old_sent_rows(by_init, marks, kind, sent, left):
+    r = rig(by_init, marks, kind, {"cleanup": {"retention_ms": 3_600_000}})
+    write_each_state(r)
+    rows = "SELECT string_agg(payload, '' ORDER BY number) FROM outbox"
+    with r.cluster.connect(r.dbname) as other:
+        other.cursor().execute("SELECT FROM outbox WHERE payload = '1' FOR UPDATE")
+        r.start().until(rows, [("1234",)])
+    other.close()
+    r.expect(sent)
+    assert r.relay.stop() == 0
+    r.start().until(rows, [(left,)])
+
+
+def test_a_refused_row_keeps_its_status_until_it_is_discarded(by_init):
+    r = rig(by_init)
+    r.limit_size()
+    r.sql(f"INSERT INTO outbox (payload) VALUES ({TOO_LARGE})")
+    r.insert("behind")
+    r.start().until("SELECT retry_after = 'infinity' FROM outrider.polling_refusals", [(True,)])
+    assert r.sql('SELECT "State" FROM outbox') == [("new",), ("new",)]
+    assert r.sql("SELECT id::text FROM outbox WHERE number = 1")[0][0] in succeeds(
+        r, "dead-letters", "list", "--json"
+    )
+    succeeds(r, "dead-letters", "discard", "--all")
+    r.expect(["behind"])
+    r.until('SELECT "State" FROM outbox', [(SENT,), (SENT,)])
+
+
+def test_verify_misses_a_sent_row_but_none_in_a_third_state(by_init):
+    r = rig(by_init)
+    write_each_state(r)
+    r.start().drained(waiting=WAITS)
+    assert r.doctor_failures() == []
+    assert r.outrider("verify").returncode == 1
+    r.sql("DELETE FROM outbox WHERE payload = '0'")
+    succeeds(r, "verify")
+
+
+def test_a_change_over_and_back_sends_each_waiting_row_once(by_init):
+    r = rig(by_init)
+    write_each_state(r)
+    wal = ("--set", "pipelines.0.source.mode=wal")
+    assert r.init(*wal).returncode == 0
+    succeeds(r, "change-over", "--to", "wal")
+    r.expect("13")
+    r.insert("5")
+    succeeds(r, "change-over", "--to", "polling")
+    r.insert("6")
+    r.start().drained(waiting=WAITS)
+    r.expect("1356")
+    states = [state for (state,) in r.sql('SELECT "State" FROM outbox ORDER BY number')]
+    assert states == [SENT, SENT, "held", SENT, None, SENT, SENT]
+
+
+def test_init_names_the_values_that_are_left_alone(by_init):
+    r = rig(by_init, {**STATUS, "waiting_values": ["NEW"]}, "text", init=None)
+    write_each_state(r)
+    assert "is NULL or again or held or new are neither sent" in r.init().stderr
+    assert "are not sent while they have it" in r.start().relay.log_text()
+
+
+def test_a_table_that_init_creates_has_the_named_columns(by_init):
+    r = by_init(over={"source": {"polling": {**STATUS, "sent_column": "sent_at"}}}).start()
+    r.sql(
+        "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)"
+        " VALUES ('order', 'k', 'made', '1')"
+    )
+    r.until('SELECT "State", sent_at IS NOT NULL FROM outbox', [(SENT, True)])
+    r.expect("1")
+    assert "no index finds" not in r.relay.log_text()
+
+
+@pytest.mark.parametrize(
+    ("marks", "said"),
+    [
+        ({"sent_column": "sent_at"}, 'no column "sent_at"'),
+        ({"sent_column": "created_at"}, "new rows look published"),
+        ({**STATUS, "status_column": "state"}, 'no column "state"'),
+        ({**STATUS, "status_column": "isSent"}, "is not text"),
+        ({**STATUS, "status_column": "number"}, "whole numbers"),
+        ({**STATUS, "sent_value": "SENT"}, "its values are new, again"),
+        ({**STATUS, "waiting_values": ["held"], "sent_value": "new"}, "as its default"),
+        ({**STATUS, "sent_value": "again"}, "without end"),
+        ({**STATUS, "sent_column": "State"}, "is the status_column too"),
+        ({"status_column": "State"}, "needs waiting_values"),
+        ({"sent_value": SENT}, "needs status_column"),
+    ],
+)
+def test_marks_that_cannot_work_are_refused(by_init, marks, said):
+    done = rig(by_init, marks, init=None, create_topic=False).init()
+    assert done.returncode == EXIT_CONFIGURATION and said in done.stderr, done.stderr
