@@ -716,10 +716,10 @@ void Relay::update_reading() {
 void Relay::update_waking(Now now) {
   const std::optional<MonoTime> read =
       phase_ == Phase::streaming ? source_.deadline() : std::nullopt;
-  sink_.set_waking(!read || *read > now.mono + kReportPatience);
   sink_.set_reading(phase_ == Phase::streaming);
   sink_.expect_more(phase_ == Phase::streaming && !source_.awaits_acknowledgement() &&
                     !tenure_->publisher.rows_wait_for_retry());
+  sink_.set_waking(!read || *read > now.mono + kReportPatience);
 }
 
 std::optional<MonoTime> Relay::deadline(Now now) const {

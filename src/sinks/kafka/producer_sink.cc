@@ -52,6 +52,7 @@ ProducerSink::ProducerSink(EventLoop& loop, ProducerSettings settings, SettingsP
 void ProducerSink::restart(Now now) {
   client_.set_time(now);
   reporting_ = {};
+  report_pace_ = {};
   store_.replace_producer();
 }
 
@@ -104,11 +105,18 @@ Result<> ProducerSink::drive_parts() {
 // Off means that the relay reads again within milliseconds, and takes reports then.
 void ProducerSink::set_waking(bool on) {
   if (client_.start_failure()) return;
-  client_.instance().set_waking(on || client_.queues().congested());
+  client_.instance().set_waking((on && !report_pace_.deadline()) || client_.queues().congested());
 }
 
 void ProducerSink::expect_more(bool on) {
-  if (!client_.start_failure()) client_.queues().pace().set_reading(on);
+  if (client_.start_failure()) return;
+  PartitionQueues& queues = client_.queues();
+  queues.pace().set_reading(on);
+  // The records of a thin stream are due at once, so sending them here saves a turn.
+  const bool is_prompt = queues.pace().rate() == StreamRate::thin && !client_.exactly_once() &&
+                         !reporting_.drive_failed;
+  if (is_prompt && queues.has_queued()) client_.send_batches();
+  report_pace_.end_turn(!on || !is_prompt || queues.has_queued(), client_.now().mono);
 }
 
 SinkPath ProducerSink::path() const {
@@ -258,6 +266,7 @@ Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint
   if (!*added) return ProduceStatus::busy;
   const bool old = record.timestamp_ms < wall_ms(client_.now()) - stream_rate::kBacklogAge.count();
   client_.queues().pace().added(old, client_.now().mono);
+  report_pace_.added(client_.now().mono);
   ++reporting_.open;
   if (client_.exactly_once()) {
     client_.transactions().produced(sequence, static_cast<std::uint64_t>(lone_batch_bytes(record)),
@@ -470,7 +479,8 @@ Trouble ProducerSink::trouble() const {
 std::optional<MonoTime> ProducerSink::deadline() const {
   if (reporting_.drive_failed) return std::nullopt;  // The caller decides when to restart.
   if (client_.has_work()) return client_.now().mono;
-  const std::optional<MonoTime> due = client_.deadline(reports_due());
+  const std::optional<MonoTime> due =
+      earliest(client_.deadline(reports_due()), report_pace_.deadline());
   const KafkaClient::Loss* loss = client_.loss();
   if (loss == nullptr) return earliest(due, store_.deadline(reports_due()));
   return reporting_.loss_told ? due : earliest(due, reporting_.purge_at);

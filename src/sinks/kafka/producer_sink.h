@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "sinks/kafka/batches/report_pace.h"
 #include "sinks/kafka/checkpoints/kafka_checkpoint_store.h"
 #include "sinks/kafka/kafka_client.h"
 #include "sinks/kafka/producer.h"
@@ -94,6 +95,7 @@ class ProducerSink final : public KafkaProducerSink {
   KafkaClient client_;
   KafkaCheckpointStore store_;  ///< Holds a topic handle of the client, so it is destroyed first.
   Reporting reporting_;
+  ReportPace report_pace_;
   TimestampWindows windows_;
   std::uint64_t expired_ = 0;
 };

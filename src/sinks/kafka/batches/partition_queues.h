@@ -47,6 +47,7 @@ class PartitionQueues {
   /// Returns true if batches are waiting for a free connection. Any delivery report may free one,
   /// and so should wake the event loop.
   bool congested() const { return waiting_ > 0; }
+  bool has_queued() const { return queued_.records > 0; }
   /// Resumes sending after a queue-full error. Call when librdkafka has freed delivered records.
   void room_freed() { client_full_ = false; }
   BatchPace& pace() { return pace_; }
