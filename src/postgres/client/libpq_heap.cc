@@ -7,6 +7,7 @@
 #include "outrider/base/large_buffers.h"
 
 // These symbols are null in programs that are not linked with mimalloc.
+#pragma weak mi_collect
 #pragma weak mi_heap_new
 #pragma weak mi_heap_collect
 #pragma weak mi_heap_delete
@@ -19,6 +20,10 @@
 #endif
 
 namespace outrider {
+
+void release_freed_memory() {
+  if (&mi_collect != nullptr) mi_collect(true);
+}
 
 LibpqHeap::LibpqHeap() {
   if (&mi_heap_new != nullptr) heap_ = mi_heap_new();

@@ -13,6 +13,10 @@ struct mi_heap_s;
 
 namespace outrider {
 
+/// Returns the memory that this thread has freed to the kernel. The allocator would do so only in
+/// the course of later allocations, which come on top of it until then.
+void release_freed_memory();
+
 class LibpqHeap {
  public:
   LibpqHeap();

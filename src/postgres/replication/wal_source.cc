@@ -121,7 +121,10 @@ void WalSource::end_tenure(TenureEnd why) {
 void WalSource::disconnect() {
   peers_.closed();
   opener_.reset();
-  stream_.reset();
+  if (stream_) {
+    stream_.reset();
+    release_freed_memory();  // It may have held source.streaming_bytes_max of open transactions.
+  }
   replication_.close();
   control_.close();
   watch_.end();
