@@ -28,7 +28,7 @@ def parser():
     made = argparse.ArgumentParser(prog="./dev bench", description=__doc__.splitlines()[0])
     add = made.add_argument
     add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
-        help="quick (default): what must hold, about 25 minutes; full: everything, for hours, and"
+        help="quick (default): what must hold, about 35 minutes; full: everything, for hours, and"
              " goes on where it was ended; list: scenarios and contestants; report: the last quick"
              " session again; docs: docs/evidence/performance.md from it,"
              " and from as much of a full"
@@ -36,7 +36,7 @@ def parser():
     add("--scenario", type=_names, default=[], metavar="NAME,…")
     add("--contestant", type=_names, default=[], metavar="NAME,…")
     add("--script", action="append", default=[], metavar="PATH",
-        help="another relay's script, as in tests/bench/contestants; it takes part everywhere")
+        help="another relay's script, as in tests/bench/contestants; it takes part on the WAL")
     add("--rows", type=int, metavar="N", help="rows of a backlog")
     add("--seconds", type=int, metavar="N", help="length of a steady load")
     add("--rounds", type=int, metavar="N")
@@ -56,7 +56,7 @@ def plan(arguments, found):
               if not one.script.startswith(os.path.join(contestants.HERE, "contestants", ""))]
     items = []
     for item in plans.PROFILES[profile](rows, seconds):
-        names = [name for name in (*item.contestants, *guests)
+        names = [name for name in (*item.contestants, *(guests if item.open_to_guests else ()))
                  if not arguments.contestant or name in arguments.contestant]
         if names and (not arguments.scenario or item.scenario.name in arguments.scenario):
             items.append(plans.Item(item.scenario, tuple(names), arguments.rounds or item.rounds))
@@ -91,7 +91,7 @@ def measure(arguments, items, asked, found):
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "quick" and not (arguments.scenario or arguments.contestant):
-        say("on a quiet machine this takes about 25 minutes")
+        say("on a quiet machine this takes about 35 minutes")
     Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
     return state
 

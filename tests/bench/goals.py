@@ -10,6 +10,15 @@ OURS_ONCE = "outrider-pgoutput-exactly-once"
 RELEASED = "released-pgoutput"
 RELEASED_ONCE = "released-pgoutput-exactly-once"
 TUNED = "debezium-tuned"
+POLLER = "outrider-polling"
+LOOP = "plain-loop"
+#: Scenario: (what it has, whether a column numbers its rows, keys).
+POLLED_BACKLOGS = {
+    "polled": ("1,000 keys", True, 1_000),
+    "polled-one-key": ("one key", True, 1),
+    "polled-by-time": ("created_at alone", False, 1_000),
+    "polled-by-time-one-key": ("created_at alone, one key", False, 1),
+}
 MODES = ("pgoutput", "wal2json", "pgoutput-exactly-once")
 READERS = ("paced-reader", "pg-recvlogical")
 
@@ -23,13 +32,14 @@ class Figure:
     name: str
 
     def rounds(self, runs):
-        return [run["figures"][self.name] for run in runs
+        """{round: figure}"""
+        return {run["round"]: run["figures"][self.name] for run in runs
                 if run["scenario"] == self.scenario and run["contestant"] == self.contestant
-                and self.name in run.get("figures", {})]
+                and self.name in run.get("figures", {})}
 
     def value(self, runs):
         values = self.rounds(runs)
-        return statistics.median(values) if values else None
+        return statistics.median(values.values()) if values else None
 
 
 @dataclasses.dataclass(frozen=True)
@@ -51,8 +61,9 @@ class Goal:
 
     def holds(self, runs):
         value = self.reached(runs)
-        if value is None:
-            return None
+        return None if value is None else self.admits(value)
+
+    def admits(self, value):
         return value >= self.at_least if self.at_least is not None else value <= self.at_most
 
     def limit(self):
@@ -60,22 +71,31 @@ class Goal:
                 else f"at most {self.at_most:g}") + f" {self.unit}"
 
 
-class NoRegression(Goal):
-    """A ratio to the last release. Rounds of one binary differ by more than these limits, so it
-    fails only if our best round misses the limit against the release's worst."""
+class ByPairs(Goal):
+    """The median of the ratios within each round, whose runs meet the machine in a like state."""
+
+    def pairs(self, runs):
+        theirs = self.below.rounds(runs)
+        return [ours / theirs[number] for number, ours in self.above.rounds(runs).items()
+                if theirs.get(number)]
+
+    def reached(self, runs):
+        pairs = self.pairs(runs)
+        return statistics.median(pairs) if pairs else None
+
+
+class NoRegression(ByPairs):
+    """For figures that differ by more than their limit between two runs of one binary. It fails if
+    every pair misses the limit."""
 
     def holds(self, runs):
-        if self.reached(runs) is None:
-            return None
-        ours, theirs = self.above.rounds(runs), self.below.rounds(runs)
-        if self.at_least is not None:
-            return max(ours) >= self.at_least * min(theirs)
-        return min(ours) <= self.at_most * max(theirs)
+        pairs = self.pairs(runs)
+        return any(map(self.admits, pairs)) if pairs else None
 
 
-def ratio(text, scenario, figure, ours, other, **limit):
+def ratio(text, scenario, figure, ours, other, kind=Goal, **limit):
     """The goal that compares one figure of two contestants."""
-    return Goal(text, Figure(scenario, ours, figure), Figure(scenario, other, figure), **limit)
+    return kind(text, Figure(scenario, ours, figure), Figure(scenario, other, figure), **limit)
 
 
 def _as_released(what, scenario, figure, mode="pgoutput", **limit):
@@ -103,9 +123,28 @@ def _steady_loads():
                                at_most=most)
 
 
-GOALS = (*_large_transactions(), *_steady_loads(),
-         _as_released("1,000 events/s, CPU: the last release's at the same time", "paired-1k",
-                      "cpu_to_released", at_most=1.05),
+def _on_the_table():
+    for scenario, (what, _numbered, _keys) in POLLED_BACKLOGS.items():
+        yield ratio(f"polling, {what}: the loop's rate", scenario, "rows_per_s", POLLER, LOOP,
+                    ByPairs, at_least=1)
+        yield ratio(f"polling, {what}: the loop's server CPU", scenario, "server_s_per_million",
+                    POLLER, LOOP, ByPairs, at_most=1.5)
+    yield Goal("polling ten times the backlog: its own rate",
+               Figure("polled-tenfold", POLLER, "rows_per_s"),
+               Figure("polled", POLLER, "rows_per_s"), at_least=0.8)
+    yield _as_released("polling 500 events/s, p50: the last release's", "polled-500", "p50_ms",
+                       "polling", at_most=1)
+    yield _as_released("snapshot: the last release's rate", "snapshot", "rows_per_s", "snapshot",
+                       at_least=0.95)
+    yield ratio("backlog with receipts: the rate without", "receipts", "rows_per_s",
+                "outrider-receipts", OURS, NoRegression, at_least=0.85)
+
+
+GOALS = (*_large_transactions(), *_steady_loads(), *_on_the_table(),
+         *(ratio(f"{what}, CPU: the last release's at the same time", scenario, "cpu_to_released",
+                 OURS, RELEASED, ByPairs, at_most=most)
+           for what, scenario, most in (("1,000 events/s", "paired-1k", 1.05),
+                                        ("backlog", "paired-drain", 1.1))),
          *(_as_released(f"backlog, {mode}: the last release's rate", "single", "rows_per_s", mode,
                         at_least=0.95) for mode in MODES))
 PEAK_MB_MAX = {"on loopback": 48, "across a network": 128}
@@ -126,7 +165,7 @@ def lines(runs, goals=GOALS):
         value = goal.reached(runs)
         text = "not measured" if value is None else f"{value:.2f} {goal.unit}"
         if goal.holds(runs) and not Goal.holds(goal, runs):
-            text += ", but met by the best round"
+            text += ", but met by one pair"
         found.append((goal.text, goal.limit(), text, goal.holds(runs)))
     for shaped, (where, most) in enumerate(PEAK_MB_MAX.items()):
         peak = peak_mb([run for run in runs if bool(_SHAPED.search(run["scenario"])) == shaped])

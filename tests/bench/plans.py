@@ -2,11 +2,13 @@
 
 import dataclasses
 
-from bench.goals import MODES, OURS, OURS_JSON, OURS_ONCE, RELEASED, RELEASED_ONCE, TUNED
-from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, Start
+from bench.goals import (LOOP, MODES, OURS, OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER, RELEASED,
+                         RELEASED_ONCE, TUNED)
+from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDrain, Start
 from bench.shapes import Shape
 from bench.stage import DataSet
 from bench.sustained import BesideBulkJob, Sustained
+from bench.tables import NUMBERED, POLLED, TIME_ALONE, PolledLive, TableDrain
 
 PGOUTPUT = ("outrider-pgoutput", "pg-recvlogical-pgoutput")
 WAL2JSON = ("outrider-wal2json", "pg-recvlogical-wal2json")
@@ -26,6 +28,7 @@ class Item:
     scenario: object
     contestants: tuple
     rounds: int = 3
+    open_to_guests: bool = True
 
 
 def _live(rate, seconds, shape):
@@ -48,11 +51,28 @@ def warm_up(rows):
     themselves, at the cost of whoever comes first."""
     live = Live("warm-live", "warming up with a steady load", 5_000, 8)
     drain = Drain("warm-drain", "warming up with a backlog", DataSet(min(rows, 150_000)))
+    polled = TableDrain("warm-polled", "warming up with polling", min(rows, 100_000), POLLED)
     everybody = (OURS, OURS_ONCE, TUNED, "debezium-stock", "debezium-eager")
     far = Shape(2, 144)
-    return [Item(live, everybody, 1), Item(drain, everybody, 1),
+    return [Item(live, everybody, 1), Item(drain, everybody, 1), Item(polled, (POLLER, LOOP), 1),
             Item(dataclasses.replace(drain, shape=far), everybody, 1),
             Item(_sustained(5_000, 8, far), everybody, 2)]
+
+
+def _on_the_table(rows, seconds):
+    for name, (what, numbered, keys) in POLLED_BACKLOGS.items():
+        yield (TableDrain(name, f"polling {rows // 4:,} rows, {what}", rows // 4, POLLED,
+                          NUMBERED if numbered else TIME_ALONE, keys), (POLLER, LOOP), 3)
+    yield (TableDrain("polled-tenfold", "polling ten times that backlog", rows * 5 // 2, POLLED),
+           (POLLER,), 3)
+    yield (PolledLive("polled-500", "polling 500 events a second", 0,
+                      (*POLLED, "--with", "outbox_notify"), seconds=seconds),
+           (POLLER, "released-polling"), 3)
+    yield (TableDrain("snapshot", f"a snapshot of {rows // 2:,} rows", rows // 2,
+                      ("--set", "source.snapshot=initial")),
+           ("outrider-snapshot", "released-snapshot"), 3)
+    yield (TableDrain("receipts", "a backlog with receipts and without", rows // 2, ()),
+           ("outrider-receipts", OURS), 3)
 
 
 def quick(rows, seconds):
@@ -73,10 +93,13 @@ def quick(rows, seconds):
               ("bulk-events", "the same, and the job writes 100 events", 100))),
         Item(Drain("single", "backlog of one-row transactions on loopback", backlog),
              BESIDE_RELEASED),
+        Item(PairedDrain("paired-drain", "that backlog, beside the last release", backlog),
+             (OURS, RELEASED)),
         Item(_drain("single", backlog, Shape(20, 144)), (*RELAYS, OURS_JSON, OURS_ONCE), 1),
         Item(_drain("single", backlog, Shape(20, 1_000)), (OURS,), 1),
         Item(Drain("huge", f"one transaction of {rows * 5 // 2:,} events", DataSet(rows * 5 // 2, 0)),
              (OURS, RELEASED)),
+        *(Item(*each, open_to_guests=False) for each in _on_the_table(rows, seconds)),
     ]
 
 

@@ -14,6 +14,7 @@ FIGURES = {
     "catch_up_s": ("caught up after s", 1), "cpu_percent": ("CPU %", 2),
     "walsender_percent": ("walsender CPU %", 2),
     "cpu_s_per_million": ("CPU s / M", 1), "walsender_s_per_million": ("walsender CPU s / M", 1),
+    "server_s_per_million": ("server CPU s / M", 1),
     "broker_s_per_million": ("broker CPU s / M", 1),
     "cpu_to_released": ("CPU, × the last release's", 3),
     "job_s": ("job s", 1), "spilled_mb": ("spilled MB", 0),

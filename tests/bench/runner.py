@@ -129,6 +129,8 @@ class Runner:
 
     def _warm(self, stage, item):
         scenario = item.scenario
+        if not any(map(self._able.get, item.contestants)):
+            return
         with progress(scenario.title):
             if (stage.take_shape(scenario.shape) or scenario.prepare(stage)) is None:
                 for name in filter(self._able.get, item.contestants * item.rounds):

@@ -138,6 +138,22 @@ class Paired(Scenario):
 
 
 @dataclasses.dataclass(frozen=True)
+class PairedDrain(Drain):
+    """As Paired, for a backlog. All CPU time counts, from the start of each process."""
+
+    def run(self, stage, contestant):
+        with (self.contestant(stage, contestant, True) as (run, _slot, topics),
+              self.contestant(stage, find()[RELEASED], True) as (other, _other, other_topics)):
+            both = ((run, topics), (other, other_topics))
+            for one, its_topics in both:
+                stage.wait_records(one, its_topics, stage.rows)
+                one.sampler.end()
+            for _one, its_topics in both:
+                stage.audit(stage.first, stage.rows, its_topics)
+            return {"cpu_to_released": run.sampler.used()[0] / other.sampler.used()[0]}
+
+
+@dataclasses.dataclass(frozen=True)
 class Ceiling(Scenario):
     """The highest of some steady rates at which p99 stays under 100 ms."""
 

@@ -32,16 +32,20 @@ STANDSTILL_S = 90
 SETTLED_S = 0.4
 WRITERS_WITH_FSYNC = 10  # Each waits for the disk.
 
-_TABLES = """
+OUTBOX_SQL = """
 CREATE TABLE outbox (
   id uuid PRIMARY KEY DEFAULT gen_random_uuid(), aggregatetype varchar(255) NOT NULL,
   aggregateid varchar(255) NOT NULL, type varchar(255) NOT NULL, payload jsonb);
+"""
+_OTHER_OBJECTS = """
 CREATE TABLE orders (id bigint, customer text, note text);
 CREATE PUBLICATION outrider FOR TABLE outbox WITH (publish = 'insert');
 CREATE PUBLICATION outrider_even FOR TABLE outbox WHERE (aggregateid ~ '[02468]$')
   WITH (publish = 'insert');
 CREATE PUBLICATION outrider_odd FOR TABLE outbox WHERE (aggregateid !~ '[02468]$')
   WITH (publish = 'insert');
+"""
+ROW_OF_SQL = """
 CREATE FUNCTION row_of(i bigint, size int) RETURNS TABLE (key text, event text, body jsonb)
 LANGUAGE sql STABLE AS $body$
   SELECT 'key-' || i % 1000,
@@ -130,7 +134,7 @@ class Stage:
         self.kafka = (DistantBroker if self._network else KafkaBroker)(
             log_append_time=True, heap="1g", measured=measured,
             settings={"log.segment.delete.delay.ms": "1000"})
-        self.cluster.query(_TABLES)
+        self.cluster.query(OUTBOX_SQL + _OTHER_OBJECTS + ROW_OF_SQL)
         self._watch = self.cluster.connect()
         self._next_number = 1
         self._next_run = 1
@@ -252,10 +256,13 @@ class Stage:
                                                    for name, value in options.items()),
         }
 
+    def run_name(self):
+        self._next_run += 1
+        return f"run_{self._next_run - 1}"
+
     def slot(self, plugin, from_data=True):
         """A slot of its own for the next run: at the beginning of the data, or here."""
-        name = f"run_{self._next_run}"
-        self._next_run += 1
+        name = self.run_name()
         if from_data:
             self.cluster.query("SELECT pg_copy_logical_replication_slot(%s, %s, false, %s)",
                                (MASTER_SLOT, name, plugin))
@@ -297,6 +304,12 @@ class Stage:
             cursor.execute("SELECT active_pid FROM pg_replication_slots"
                            " WHERE slot_name IN (%s, %s) AND active_pid IS NOT NULL",
                            (slot, slot + "_more"))
+            return [pid for (pid,) in cursor.fetchall()]
+
+    def sessions(self, role):
+        """Process ids of all that the server runs for a role."""
+        with self._watch.cursor() as cursor:
+            cursor.execute("SELECT pid FROM pg_stat_activity WHERE usename = %s", (role,))
             return [pid for (pid,) in cursor.fetchall()]
 
     def _drop_slot(self, name):
@@ -359,13 +372,13 @@ class Stage:
                 break
         return judged(found)
 
-    def probe(self, what, first, count, topics, timeout_s=900, **settings):
+    def probe(self, what, first, count, topics, timeout_s=900, keys=KEYS, **settings):
         """Run the probe and return what it prints."""
         if self.shape.production:
             settings["writers"] = WRITERS_WITH_FSYNC
         names = {name.upper(): str(value) for name, value in settings.items()}
         done = subprocess.run(
-            [os.path.join(self.programs, "probe"), what, str(first), str(count), str(KEYS),
+            [os.path.join(self.programs, "probe"), what, str(first), str(count), str(keys),
              self.kafka.bootstrap_servers, *topics], capture_output=True, text=True, check=False,
             timeout=timeout_s, stdin=subprocess.DEVNULL,
             env={**os.environ, "OUTBOX_DSN": self.cluster.dsn(), **names})

@@ -61,6 +61,16 @@ def test_a_regression_has_to_show_in_every_round(ours, holds):
     assert [line[-1] for line in goals.lines(runs) if line[-1] is not None] == [holds]
 
 
+@pytest.mark.parametrize("scenario, figure, ours", [
+    ("live-1k", "cpu_s_per_million", (100, 125, 150)),  # Our best round beats the release's worst.
+    ("paired-drain", "cpu_to_released", (80, 125, 150))])  # Of runs at the same time, the median.
+def test_a_quarter_more_cpu_is_a_regression_on_a_machine_that_drifts(scenario, figure, ours):
+    runs = [run(name, number, scenario=scenario, **{figure: value})
+            for name, values in (("outrider-pgoutput", ours), ("released-pgoutput", (80, 100, 120)))
+            for number, value in enumerate(values, 1)]
+    assert [line[-1] for line in goals.lines(runs) if line[-1] is not None] == [False]
+
+
 def test_the_release_to_compare_with_is_the_latest():
     with open(contestants.find()[goals.RELEASED].script, encoding="utf-8") as script:
         assert f"outrider-{released.LATEST}\n" in script.read()

@@ -1,0 +1,123 @@
+"""Scenarios that need the outbox table itself: polling, a snapshot, and receipts.
+
+Each run gets a new table in a database of its own, and the role and indexes that `outrider init`
+gives. The server's CPU is that of all sessions of this role.
+"""
+
+import contextlib
+import dataclasses
+import subprocess
+import time
+
+from bench.contestants import Run
+from bench.scenarios import WARM_UP_S, Scenario, latency, monotonic
+from bench.stage import KEYS, OUTBOX_SQL, ROW_OF_SQL, judged
+from support.rigs.relay import environment
+
+DATABASE = "bench_tables"
+ROLE = "bench_relay"
+TIME_ALONE = "ADD created_at timestamptz NOT NULL DEFAULT now(), ADD processed_at timestamptz"
+NUMBERED = f"""{TIME_ALONE}, ADD number bigint GENERATED ALWAYS AS IDENTITY,
+  ADD attempts integer NOT NULL DEFAULT 0, ADD retry_after timestamptz, ADD last_error text"""
+POLLED = ("--set", "source.mode=polling")
+
+_SEED = """
+CREATE UNLOGGED TABLE seed AS SELECT i, r.* FROM generate_series(1, {rows}) i, row_of(i, 160) r
+"""
+_FILL = """
+DO $body$ DECLARE r seed; BEGIN FOR r IN SELECT * FROM seed ORDER BY i LOOP
+  INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+    VALUES ('order', 'key-' || r.i % {keys}, r.event, r.body);
+  COMMIT;
+END LOOP; END $body$
+"""
+
+
+def _sql(stage, text):
+    with contextlib.closing(stage.cluster.connect(DATABASE)) as connection:
+        connection.cursor().execute(text)
+
+
+@dataclasses.dataclass(frozen=True)
+class TableDrain(Scenario):
+    """A backlog in the table. `init` has the flags that prepare it."""
+
+    rows: int
+    init: tuple
+    columns: str = NUMBERED
+    keys: int = KEYS
+
+    def prepare(self, stage):
+        stage.drop_data()
+        stage.cluster.query(f"DROP DATABASE IF EXISTS {DATABASE} WITH (FORCE)")
+        stage.cluster.query(f"CREATE DATABASE {DATABASE}")
+        _sql(stage, ROW_OF_SQL + _SEED.format(rows=self.rows))
+
+    def _make_table(self, stage, contestant, slot):
+        _sql(
+            stage,
+            "DROP TABLE IF EXISTS outbox CASCADE; DROP SCHEMA IF EXISTS outrider CASCADE;"
+            f" DROP PUBLICATION IF EXISTS outrider; {OUTBOX_SQL}"
+            f" ALTER TABLE outbox {self.columns}, SET (autovacuum_enabled = off)",
+        )
+        receipts = dict(contestant.options).get("receipts", "off")
+        words = ["init", "--apply", "--dsn", stage.cluster.dsn(DATABASE), "--role", ROLE]
+        for setting in (f"source.slot={slot}", "source.plugin=pgoutput"):
+            words += ["--set", setting]
+        words += ["--set", f"delivery.receipts={receipts}", *self.init]
+        done = subprocess.run(
+            [stage.outrider, *words], capture_output=True, text=True, env=environment(), check=False
+        )
+        if done.returncode != 0:
+            raise RuntimeError(f"init failed: {done.stderr}")
+        for statement in (_FILL.format(keys=self.keys), "VACUUM ANALYZE outbox", "CHECKPOINT"):
+            _sql(stage, statement)
+
+    @contextlib.contextmanager
+    def started(self, stage, contestant):
+        """(run, topics); all is gone afterwards."""
+        slot = stage.run_name()
+        prefix, topics = stage.topics(slot)
+        try:
+            self._make_table(stage, contestant, slot)
+            places = {
+                **stage.environment(contestant.plugin, slot, prefix),
+                "BENCH_DSN": stage.cluster.dsn(DATABASE, user=ROLE),
+                "BENCH_ORDER_BY": "number" if self.columns == NUMBERED else "created_at",
+            }
+            with Run(contestant, places, lambda: stage.sessions(ROLE), stage.kafka.pid) as run:
+                yield run, topics
+        finally:
+            stage.remove(slot, [*topics, prefix + "positions"])
+
+    def run(self, stage, contestant):
+        with self.started(stage, contestant) as (run, topics):
+            stage.wait_records(run, topics, self.rows)
+            run.sampler.end()
+            found = judged(stage.probe("audit", 1, self.rows, topics, keys=self.keys))
+        per_million = 1e6 / self.rows
+        return {
+            "rows_per_s": 1000 * self.rows / max(1, found["last_ms"] - found["first_ms"]),
+            "cpu_s_per_million": run.sampler.used(monotonic(found["first_ms"]))[0] * per_million,
+            "server_s_per_million": run.sampler.used()[1] * per_million,
+            "peak_mb": run.sampler.peak_kb() / 1024,
+            "duplicates": found["duplicates"],
+        }
+
+
+@dataclasses.dataclass(frozen=True)
+class PolledLive(TableDrain):
+    """Events at a steady rate into a table that starts empty, timed as in Live."""
+
+    rate: int = 500
+    seconds: int = 10
+
+    def run(self, stage, contestant):
+        warm_up = self.rate * WARM_UP_S
+        count = warm_up + self.rate * self.seconds
+        load = {"rate": self.rate, "warm_up": warm_up, "outbox_dsn": stage.cluster.dsn(DATABASE)}
+        with self.started(stage, contestant) as (run, topics):
+            while not stage.sessions(ROLE):
+                run.check()
+                time.sleep(0.05)
+            return latency(judged(stage.probe("live", 1, count, topics, **load)))
