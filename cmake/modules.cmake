@@ -45,7 +45,8 @@ function(outrider_prelude name)
 endfunction()
 
 # The upgrade tests include this file in the first release's build, which has no target for fmt.
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND TARGET fmt::fmt)
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND TARGET fmt::fmt
+   AND NOT OUTRIDER_SHIP)
   outrider_prelude(prelude_cold -Og)
   # With it GCC 12 warns of overflows in std::string that are not there, so a build in which
   # warnings are errors goes without.
@@ -56,7 +57,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" 
 endif()
 
 # How a unit is compiled. No row passes through cold code, so it gets the level that compiles
-# fastest. That is not -O0, which emits every template.
+# fastest. That is not -O0, which emits every template. The packages have at least -O2 everywhere.
 set(OUTRIDER_HOT PRELUDE prelude_hot ${unless_precompiled})
 set(OUTRIDER_COLD PRELUDE prelude_cold -Og)
 # CLI11 parses one command line, in less time than it takes to optimise any function of it.
@@ -68,6 +69,9 @@ set(OUTRIDER_CLI11 -O0)
 function(outrider_compile_unit target group)
   cmake_parse_arguments(PARSE_ARGV 2 unit "" PRELUDE "")
   set(flags ${unit_UNPARSED_ARGUMENTS})
+  if(OUTRIDER_SHIP)
+    list(TRANSFORM flags REPLACE "^-O[01g]$" -O2)
+  endif()
   set(precompiled "")
   if(TARGET "${unit_PRELUDE}")
     set(header ${PROJECT_BINARY_DIR}/CMakeFiles/${unit_PRELUDE}.dir/cmake_pch.hxx)

@@ -29,9 +29,9 @@ jobs:
           init-shell: none
       - run: ./dev package
       - name: The RabbitMQ sink is built in
-        run: build/conda/src/app/outrider --version 2>&1 | grep '^rabbitmq-c [0-9]'
+        run: build/conda-ship/src/app/outrider --version 2>&1 | grep '^rabbitmq-c [0-9]'
       - name: The NATS sink is built in
-        run: build/conda/src/app/outrider --version 2>&1 | grep '^nats.c [0-9]'
+        run: build/conda-ship/src/app/outrider --version 2>&1 | grep '^nats.c [0-9]'
       - name: The .rpm installs and runs on glibc 2.28
         run: >-
           docker run --rm --volume "$PWD/build/package:/package:ro" almalinux:8

@@ -30,7 +30,7 @@ conda_environment() {
 
 has_conda() { command -v micromamba >/dev/null || command -v conda >/dev/null; }
 need_conda() {
-  conda_environment environment.yml "$CONDA_ENV" build/conda build/conda-debug
+  conda_environment environment.yml "$CONDA_ENV" build/conda{,-debug,-ship}
   need_source librabbitmq RabbitMQ
   need_source nats.c NATS
 }

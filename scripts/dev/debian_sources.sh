@@ -51,9 +51,12 @@ debian_source() (
   done <debian/patches/series
 )
 
+hardening_flags() { grep '^-' packaging/hardening-flags | paste -sd " "; }
+
 # build_source <folder> <target> <CMake's option…>
 build_source() {
-  CFLAGS="-ffile-prefix-map=$1/=" LDFLAGS="" in_conda cmake -S "$1/source" -B "$1/build" \
+  CFLAGS="-ffile-prefix-map=$1/= $(hardening_flags)" LDFLAGS="" \
+    in_conda cmake -S "$1/source" -B "$1/build" \
     -G Ninja -Wno-dev -DCMAKE_POLICY_VERSION_MINIMUM=3.5 -DCMAKE_BUILD_TYPE=Release \
     -DCMAKE_C_COMPILER="$CONDA_ENV/bin/gcc" -DCMAKE_POSITION_INDEPENDENT_CODE=ON \
     -DCMAKE_{INSTALL_PREFIX,PREFIX_PATH}="$CONDA_ENV" -DCMAKE_INSTALL_LIBDIR=lib "${@:3}" &&
@@ -80,14 +83,16 @@ install_source() {
   local record=$CONDA_ENV/share/$2
   "install_$2" "$1" &&
     mkdir -p "$record" && cat "$1"/source/{LICENSE*,debian/copyright} >"$record/copyright" &&
-    sed -n '1s/.*(\(.*\)).*/\1/p' "$1/source/debian/changelog" >"$record/version"
+    sed -n '1s/.*(\(.*\)).*/\1/p' "$1/source/debian/changelog" >"$record/version" &&
+    hardening_flags >"$record/flags"
 }
 
 # need_source <package> <sink>: where it is not to be had, the relay is built without that sink.
 SOURCES_TRIED=""
 need_source() {
-  local work
-  [[ ! -f $CONDA_ENV/share/$1/version && $SOURCES_TRIED != *"$1"* ]] || return 0
+  local work built=$CONDA_ENV/share/$1/flags
+  if [[ -f $built && $(<"$built") == "$(hardening_flags)" ]]; then return 0; fi
+  [[ $SOURCES_TRIED != *"$1"* ]] || return 0
   SOURCES_TRIED+=" $1"
   if ! command -v apt-get >/dev/null || ! command -v patch >/dev/null; then
     echo "dev: building without the $2 sink: its library's source needs apt and patch" >&2
@@ -96,7 +101,7 @@ need_source() {
   say "building $1 from Debian's source package"
   work=$(mktemp -d)
   if run_quietly "$1" install_source "$work" "$1"; then
-    rm -f build/conda/build.ninja build/conda-debug/build.ninja  # CMake has to look again.
+    rm -f build/conda{,-debug,-ship}/build.ninja  # CMake has to look again.
   else
     echo "dev: building without the $2 sink; see above" >&2
   fi

@@ -113,8 +113,19 @@ def _check_files(release):
         assert b"placehold_placehold" not in content, f"{path} names conda's build folder"
     say("the newest glibc that a symbol needs: {}.{}; no file names the checkout".format(*newest))
     assert (2, 17) <= newest <= GLIBC_MAX
+    _check_hardening(prefix, programs)
     _check_libraries(prefix, programs)
     packaged_sinks.check_program(prefix / "bin/outrider")
+
+
+def _check_hardening(prefix, programs):
+    _output(Path(ROOT, "packaging/hardening.py"), prefix / "bin/outrider")
+    for archive in ("librabbitmq.a", "libnats.a"):
+        symbols = _output("nm", Path(ROOT, "build/conda-env/lib", archive))
+        assert "__stack_chk_fail" in symbols and "printf_chk" in symbols, archive
+    lazy = {path.name for path in programs if "NOW" not in _output("readelf", "-d", prefix / path)}
+    assert lazy <= {"libgcc_s.so.1", "libstdc++.so.6"}, lazy
+    say(f"the binary is hardened; conda-forge builds {sorted(lazy)} without full RELRO")
 
 
 def _check_libraries(prefix, programs):
