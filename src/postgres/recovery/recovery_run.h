@@ -58,6 +58,7 @@ class RecoveryRun {
 
   Result<bool> next(Change& change, Now now);
   bool has_buffered() const;
+  bool awaits_acknowledgement() const { return stage_ == Stage::settling || awaits_receipts(); }
   void send_rows(Now now);
   void skip_rows();
   void note_progress(Lsn flushed, bool is_settled);

@@ -189,6 +189,10 @@ bool RecoverySource::has_buffered() const {
   return gives_changes() ? run_->has_buffered() : inner_.has_buffered();
 }
 
+bool RecoverySource::awaits_acknowledgement() const {
+  return gives_changes() ? run_->awaits_acknowledgement() : inner_.awaits_acknowledgement();
+}
+
 void RecoverySource::set_reading(bool on) {
   inner_.set_reading(on && (!gives_changes() || run_->stage() == Stage::looking));
 }

@@ -46,6 +46,7 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   std::optional<MonoTime> deadline() const override;
   Result<bool> next(Change& change, Now now) override;
   bool has_buffered() const override;
+  bool awaits_acknowledgement() const override;
   std::string table_row() const override { return run_ ? "recovery" : inner_.table_row(); }
   void set_reading(bool on) override;
   Result<> send_status(const StandbyStatus& status, Now now) override;
