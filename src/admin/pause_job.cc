@@ -1,6 +1,7 @@
 #include "admin/pause_job.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <list>
 #include <string>
