@@ -50,9 +50,10 @@ std::string gap_remedy(const Gap& gap, bool is_reconciled) {
            accept;
   }
   const std::string send =
-      is_reconciled ? "outrider republish --missing"
-                    : "outrider verify --republish-missing (Kafka) or outrider republish" +
-                          (has_known_start(gap) ? " --since " + safe_since(gap.from) : "");
+      is_reconciled
+          ? "outrider republish --missing"
+          : "outrider verify --republish-missing (Kafka) or outrider republish" +
+                (has_known_start(gap) ? " --since " + safe_since(gap.from) + kLocalTimeAdvice : "");
   return fmt::format("send the rows that are still in the outbox with {}{}; then run {}", send,
                      gap.rows_may_be_gone
                          ? "; other events may be in no outbox table, and have to be written again"

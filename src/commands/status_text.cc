@@ -78,7 +78,10 @@ std::string backlog_rows(const JsonDom& pipeline) {
     out += status_row("not yet read", "any events of the last " + duration_words(ms / 1e3));
   }
   out += recovery_row(pipeline["recovery"]);
-  out += status_row("catch-up", pipeline["catch_up"]["text"].text());
+  // The position in the WAL stands still during a recovery, however well that goes.
+  if (!pipeline["recovery"]["running"].is_true()) {
+    out += status_row("catch-up", pipeline["catch_up"]["text"].text());
+  }
   for (const JsonDom& verdict : pipeline["slot_verdicts"].elements()) {
     out += status_row(
         "slot", (verdict["concern"].text() == "act" ? "ACT NOW: " : "") + verdict["text"].text());

@@ -719,6 +719,8 @@ void Relay::update_waking(Now now) {
   sink_.set_reading(phase_ == Phase::streaming);
   sink_.expect_more(phase_ == Phase::streaming && !source_.awaits_acknowledgement() &&
                     !tenure_->publisher.rows_wait_for_retry());
+  sink_.set_stream_waiting(source_.awaits_acknowledgement() && source_.traits().replays &&
+                           source_.traits().gives_older_rows);
   sink_.set_waking(!read || *read > now.mono + kReportPatience);
 }
 

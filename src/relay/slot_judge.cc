@@ -25,7 +25,9 @@ Lsn unrecovered_from(const StoredPosition& stored) {
 
 // The slot first: what is written again before there is one to see it would be lost a second time.
 constexpr const char* kRepublishHint =
-    "start once with --set delivery.on_slot_lost=recreate, which creates a new slot if there is "
+    "if rows stay in the table and have receipts, delivery.on_missed_rows: send recovers them in "
+    "order; otherwise start once with --set delivery.on_slot_lost=recreate, which creates a new "
+    "slot if there is "
     "none; wait until the relay streams, then resend the rows of the gap (\"outrider republish\", "
     "with --missing if there are receipts; "
     "docs/operations/troubleshooting.md, \"Lost slot\"); to start afresh after a teardown, run "

@@ -79,7 +79,9 @@ class LostSlotAudit:
             bank.sql(f"{rows}; {drop_sql(bank.name)}")
             with contextlib.suppress(psycopg2.errors.DuplicateObject):  # The relay was quicker.
                 if how == "remade":
-                    bank.sql(f"SELECT pg_create_logical_replication_slot('{bank.name}', '{plugin}')")
+                    bank.sql(
+                        f"SELECT pg_create_logical_replication_slot('{bank.name}', '{plugin}')"
+                    )
         # No stream can replay these rows any more, so they must not arrive again.
         counts = bank.arrived()
         self._settled = {token: max(counts[token], 1) for token in receipted} | self._settled

@@ -51,7 +51,8 @@ def measure(cluster, kafka, rows):
         f"a gap of {rows:,} rows among {2 * rows:,}: {rows / recovery_s:,.0f} a second,"
         f" {drain_s / recovery_s:.2f} × the WAL's (at least 0.5)": recovery_s <= 2 * drain_s,
         f"its peak memory: {peak_mb:.0f} MB (under 96)": peak_mb < 96,
-        f"a gap of {SMALL_GAP} rows there: closed after {small_s:.1f} s (at most 10)": small_s <= 10,
+        f"a gap of {SMALL_GAP} rows there: closed after {small_s:.1f} s (at most 10)": small_s
+        <= 10,
     }
 
 

@@ -255,6 +255,9 @@ class EventSink : public Pollable {
   /// not wait for its batches to fill.
   virtual void expect_more(bool /*on*/) {}
 
+  /// While this is on, the whole stream waits behind the records in flight, as at a recovery's end.
+  virtual void set_stream_waiting(bool /*on*/) {}
+
   /// Clears cached rejections, because an operator says that the broker was repaired.
   virtual void forget_faults() {}
 

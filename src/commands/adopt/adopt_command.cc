@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 #include <memory>
@@ -25,6 +26,7 @@
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/gaps/slot_gaps.h"
 #include "postgres/gaps/stored_gaps.h"
+#include "postgres/recovery/recovery_sql.h"
 
 namespace outrider {
 namespace {
@@ -49,6 +51,11 @@ class Adoption {
     OUTRIDER_TRY(look());
     show();
     std::fflush(stdout);
+    if (since_ && receipts_.doubt.empty()) {
+      return not_adopted("--since has no effect, because this server has receipts",
+                         "leave it out; to send rows from before the receipts began, start the "
+                         "relay and run: outrider republish --since TIME");
+    }
     if (moves_pipeline()) OUTRIDER_TRY(check());
     if (!moves_pipeline() && letters_.letters() == 0 && sequences_.behind.empty()) {
       fmt::print("\nThere is nothing to adopt: the pipeline runs on this server.\n");
@@ -75,6 +82,7 @@ class Adoption {
       return not_adopted("this role may not call pg_control_system()",
                          "give an administrator's connection as --dsn");
     }
+    OUTRIDER_TRY(check_same_server());
     OUTRIDER_TRY(place_, checkpoint_place_of(pipeline_));
     OUTRIDER_TRY(checkpoint_, place_->read(here_));
     OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline_.outbox));
@@ -82,11 +90,29 @@ class Adoption {
       OUTRIDER_TRY(const QueryResult rows, session_.query(candidate_tables_sql(pipeline_, rule)));
       tables_ = take_candidate_tables(rows, pipeline_);
     }
+    if (since_ && has_local_times()) *since_ -= kZoneBehindMax;
     OUTRIDER_TRY(receipts_,
                  read_adopted_receipts(session_, pipeline_, tables_, checkpoint_, since_));
     OUTRIDER_TRY(letters_, StrandedLetters::find(session_, pipeline_, here_, former_system()));
     OUTRIDER_TRY(sequences_, find_own_sequences(session_, tables_));
     return {};
+  }
+
+  /// An administrator may lack the relay's password, so only a different answer counts.
+  Result<> check_same_server() const {
+    if (flags_.dsn.empty()) return {};
+    const auto own =
+        open_dsn(pipeline_.source.dsn, {.application_name = kAdoptName, .dsn_name = "source.dsn"});
+    const std::string system_id = own ? system_identifier_of(**own) : "";
+    if (system_id.empty() || system_id == here_.system_id) return {};
+    return not_adopted("--dsn and source.dsn lead to different servers",
+                       "point both at the new server");
+  }
+
+  bool has_local_times() const {
+    return std::ranges::any_of(tables_, [](const CandidateTable& table) {
+      return table.definition && table.definition->lacks_zone();
+    });
   }
 
   std::string former_system() const {
@@ -119,7 +145,12 @@ class Adoption {
     if (!safe_time().empty()) print_finding("delivered", "at least all rows before " + safe_time());
     print_finding("slot",
                   server_.slot ? "at " + server_.slot->confirmed_flush_lsn.to_string() : "missing");
-    print_finding("receipts", receipts_.doubt.empty() ? "came along" : receipts_.doubt);
+    const char* const origin =
+        receipts_.system_id == here_.system_id ? "of this server" : "came along";
+    print_finding("receipts", receipts_.doubt.empty() ? origin : receipts_.doubt);
+    if (since_ && has_local_times()) {
+      print_finding("--since", "taken 12 hours earlier, as a time column may hold local time");
+    }
     if (moves_pipeline() && knows_unsent_rows()) {
       print_finding("rows to send", std::to_string(receipts_.unsent_rows));
     }
@@ -168,9 +199,6 @@ class Adoption {
   }
 
   Result<> check() const {
-    if (since_ && receipts_.doubt.empty() && receipts_.system_id != here_.system_id) {
-      return not_adopted("the receipts tell exactly which rows are unsent", "leave out --since");
-    }
     if ((sends() || since_) && !receipts_.is_installed) {
       return not_adopted(
           "there are no receipts: " + receipts_.doubt,
@@ -216,7 +244,7 @@ class Adoption {
     }
     const std::string rows = knows_unsent_rows()   ? "--missing"
                              : safe_time().empty() ? "--since TIME"
-                                                   : "--since " + safe_time();
+                                                   : "--since " + safe_time() + kLocalTimeAdvice;
     return fmt::format(
         "With delivery.on_missed_rows: report, the relay sends no older row by itself.\n{}Start "
         "the relay and, unless the former slot was drained, run: outrider republish {}",

@@ -62,6 +62,9 @@ Outcome slot_exists(const DoctorInput& in) {
     if (is_new && idle) return as_warning(failed(*idle));
     return passed(in.slot_name() + " does not exist yet; the relay creates it when it starts");
   }
+  if (!is_new && in.pipeline.delivery.on_missed_rows == OnMissedRows::send) {
+    return failed(in.slot_name() + " does not exist", "start the relay: it makes the slot again");
+  }
   if (is_new && !others.empty()) {
     const std::string near = nearest(in.pipeline.source.slot, others);
     return failed(in.slot_name() + " does not exist",

@@ -289,7 +289,8 @@ Result<> check_slot(const Case& known) {
                     "set source.create_slot: true, run outrider init --apply, or run SELECT "
                     "pg_create_logical_replication_slot(" +
                     quote_literal(known.source.slot) + ", '" + plugin +
-                    "'); a new slot sees only what is committed after it was made");
+                    "'); a new slot sees only what is committed after it was made, so after an "
+                    "upgrade or a restore see outrider adopt first");
   }
   return {};
 }

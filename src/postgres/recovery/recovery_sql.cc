@@ -13,8 +13,6 @@ namespace {
 
 /// A purge by age that has reached the gap has taken the newest sent rows, so those suffice.
 constexpr int kOrphanHashes = 100'000;
-/// A time without a zone may be local time.
-constexpr Second kZoneBehindMax = Second{12} * 3'600;
 
 }  // namespace
 

@@ -13,6 +13,9 @@
 
 namespace outrider {
 
+/// A time without a zone may be local time.
+inline constexpr Second kZoneBehindMax = Second{12} * 3'600;
+
 /// Why the table's receipts do not tell which rows of a gap are unsent, as a clause; or empty.
 std::string receipts_doubt(const RegisteredTable& table);
 

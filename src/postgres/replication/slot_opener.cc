@@ -418,7 +418,8 @@ Result<> SlotOpener::require_slot(Now now) {
          "find out who dropped it (Patroni drops a slot that is not listed under "
          "\"slots:\"; a failover slot that was still temporary goes at a promotion), start "
          "once with --set delivery.on_slot_lost=recreate, wait until the relay streams, then "
-         "resend the rows of the gap (\"outrider republish\")",
+         "resend the rows of the gap (\"outrider republish\"); or, if rows stay in the table and "
+         "have receipts, set delivery.on_missed_rows: send",
          "SLOT_MISSING"},
         "; rows committed between " + resume_from_->to_string() + " and " +
             slot_.server_wal_end.to_string() + " may be missing in " +

@@ -28,7 +28,8 @@ void FailureJudge::Destination::note_delivery(std::uint64_t ticket, bool had_fai
   // The share stops short of subnormal numbers, on which arithmetic is slow.
   failing_share = failing_share < 1e-3 ? 0 : failing_share - failing_share / kShareSmoothing;
   failing_since.reset();
-  has_new_failure = has_blind_verdict = false;
+  new_failures = 0;
+  has_blind_verdict = false;
   if (ticket > run_ticket) invalid_run = 0;
 }
 
@@ -92,9 +93,9 @@ void FailureJudge::delivered(const QueuedMessage& queued, std::uint64_t ticket, 
 void FailureJudge::note_new_failure(Destination& destination, std::uint64_t ticket) {
   destination.failing_share += (1 - destination.failing_share) / kShareSmoothing;
   if (ticket < destination.newest_ticket) return;
-  destination.has_new_failure = true;
+  ++destination.new_failures;
   // A destination that has never worked says nothing about the others.
-  if (destination.delivered_at) whole_.has_new_failure = true;
+  if (destination.delivered_at) ++whole_.new_failures;
 }
 
 FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, const SendOutcome& outcome,
@@ -104,7 +105,8 @@ FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, const Se
   Failure& failure = failures_[lane_of(queued)];
   if (queued.refused_before) {
     const bool others_pass = destination.newest_ticket > failure.ticket &&
-                             has_delivered_lately(destination, now) && !destination.has_new_failure;
+                             has_delivered_lately(destination, now) &&
+                             destination.new_failures == 0;
     failure = {event_of(queued), last_ticket_, now};
     return others_pass ? Verdict::at_fault : Verdict::unknown;
   }
@@ -126,7 +128,8 @@ FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, const Se
   } else if (failure.strikes == 0) {
     failure.since = now;
   }
-  if (failure.code == code && is_at_fault(queued, failure, destination, now)) {
+  if ((failure.code == code && is_at_fault(queued, failure, destination, now)) ||
+      blocks_stream(failure, destination, now)) {
     failure.at_fault = true;
     return is_new ? Verdict::repeated : Verdict::at_fault;
   }
@@ -139,15 +142,24 @@ bool FailureJudge::is_at_fault(const QueuedMessage& queued, const Failure& failu
   if (failure.at_fault) {
     // A key that was given up gets no more patience, or its messages would fill the window.
     return (failure.follows_delivery && lately) ||
-           (!destination.has_new_failure && (lately || !reading_));
+           (destination.new_failures == 0 && (lately || !reading_));
   }
   const bool overtaken = newest_sequence_ >= queued.sequence + kOvertakenMax;
   const auto patience = overtaken ? std::min(patience_, kShortPatience) : patience_;
   if (failure.strikes < kStrikes || now - failure.since < patience) return false;
-  if (failure.follows_delivery || !destination.has_new_failure) return true;
+  if (failure.follows_delivery || destination.new_failures == 0) return true;
   // Either an outage has begun since the strikes, or every key now waits behind a bad message.
   // Giving up one of them lets the next message of its key tell which.
   return !std::exchange(destination.has_blind_verdict, true);
+}
+
+/// No second strike can come, so one suffices. A lone failure without any may be an outage, which
+/// then costs one dead letter.
+bool FailureJudge::blocks_stream(const Failure& failure, Destination& destination,
+                                 MonoTime now) const {
+  const bool is_due = stream_waits_ && now - destination.failing_since.value_or(now) >= patience_;
+  if (!is_due || destination.new_failures > 1) return false;
+  return failure.strikes > 0 || !std::exchange(destination.has_blind_verdict, true);
 }
 
 bool FailureJudge::believes_invalid(const Record& record) {
@@ -165,7 +177,7 @@ bool FailureJudge::destination_fails_alone(const Record& record, MonoTime now) {
   const Destination& own = destination_of(record);
   if (!destination_per_topic_ || !own.failing_since || !whole_.delivered_at) return false;
   if (!own.delivered_at)
-    return !whole_.has_new_failure && now - *own.failing_since >= kShortPatience;
+    return whole_.new_failures == 0 && now - *own.failing_since >= kShortPatience;
   return *whole_.delivered_at - *own.failing_since >= patience_ &&
          has_delivered_lately(whole_, now);
 }

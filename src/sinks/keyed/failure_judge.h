@@ -47,6 +47,8 @@ class FailureJudge {
 
   /// While the relay reads no rows, no further message can show that the destination works.
   void set_reading(bool on) { reading_ = on; }
+  /// While the stream waits behind the failing messages, only a verdict can bring further ones.
+  void set_stream_waiting(bool on) { stream_waits_ = on; }
 
   /// Call it for each send, with its first message.
   void sending(const QueuedMessage& queued, std::uint64_t ticket);
@@ -78,7 +80,7 @@ class FailureJudge {
     double failing_share = 0;
     // These three describe the time since the last delivery.
     std::optional<MonoTime> failing_since;
-    bool has_new_failure = false;  ///< A further key has begun to fail, as in an outage.
+    std::uint64_t new_failures = 0;  ///< Further keys that have begun to fail, as in an outage.
     bool has_blind_verdict = false;
     std::uint32_t invalid_run = 0;
     std::uint64_t run_ticket = 0;  ///< Only the delivery of a later send ends the run.
@@ -105,12 +107,14 @@ class FailureJudge {
   void note_new_failure(Destination& destination, std::uint64_t ticket);
   bool is_at_fault(const QueuedMessage& queued, const Failure& failure, Destination& destination,
                    MonoTime now) const;
+  bool blocks_stream(const Failure& failure, Destination& destination, MonoTime now) const;
   void forget_old(MonoTime now);
 
   const std::chrono::milliseconds patience_;
   const bool lanes_by_topic_;
   const bool destination_per_topic_;
   bool reading_ = true;
+  bool stream_waits_ = false;
   Destination whole_;                                    ///< All destinations together.
   std::unordered_map<std::size_t, Destination> topics_;  ///< By a hash of the topic.
   std::unordered_map<std::size_t, Failure> failures_;    ///< By a hash of the lane's name.

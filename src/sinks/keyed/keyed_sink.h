@@ -55,6 +55,9 @@ class KeyedSink final : public EventSink, private Refusals {
   SinkPath path() const override { return transport_->path(); }
   Refusals* refusals() override { return this; }
   void set_reading(bool on) override { judge_.set_reading(on); }
+  void set_stream_waiting(bool on) override {
+    judge_.set_stream_waiting(on && letters_.on_poison != OnPoison::stop);
+  }
 
   CheckpointStore& checkpoints();
   std::optional<MonoTime> checkpoint_pending_since() const;

@@ -196,6 +196,38 @@ def test_no_slot_is_made_while_kafka_is_down_or_after_teardown(sending, victim_k
         assert r.slot_state() is None
 
 
+@contextlib.contextmanager
+def failing_recovery(cluster, failing):
+    """Thirty rows are recovered, one for each key in turn. Those in `failing` get a 500."""
+    with WebhookReceiver() as receiver:
+        destination = EveryRequest(receiver, patience_ms=100)
+        receiver.script = lambda request: 500 if int(request.body) in failing else 200
+        with Bank(f"host=127.0.0.1 port={cluster.port}", destination, PARKING) as bank:
+            bank.sql(bank.burst(30))
+            bank.sql(advance_sql(bank.name))
+            yield bank.start()
+
+
+def test_a_failing_row_at_the_end_of_a_recovery_holds_up_only_its_key(victim_postgres):
+    with failing_recovery(victim_postgres, {29}) as bank:
+        bank.sql(bank.burst(10))
+        others = set(range(40)) - {29, 39}
+        wait_until(lambda: bank.arrived().keys() == others, PATIENCE_S, "the other keys")
+        bank.assert_in_order()
+
+
+def test_an_outage_during_a_recovery_makes_no_dead_letter(victim_postgres):
+    failing = set(range(30))
+    with failing_recovery(victim_postgres, failing) as bank:
+        requests = bank.destination.receiver.requests
+        wait_until(
+            lambda: requests and requests[-1].arrived > requests[0].arrived + 1, PATIENCE_S, "tries"
+        )
+        assert not bank.sql("SELECT 1 FROM outrider.dead_letters")
+        failing.clear()
+        bank.catch_up().assert_in_order()
+
+
 def test_a_row_has_the_same_id_in_every_recovery(victim_postgres):
     with (
         WebhookReceiver() as receiver,
@@ -210,3 +242,13 @@ def test_a_row_has_the_same_id_in_every_recovery(victim_postgres):
             bank.relays[0].kill()
         first, second = receiver.accepted()
         assert first.webhook_id == second.webhook_id
+
+
+def test_adopt_since_finds_rows_with_a_local_time_and_is_never_ignored(sending):
+    local = "ALTER TABLE outbox ALTER created_at TYPE timestamp, ALTER created_at SET DEFAULT"
+    r = sending(sql=f"{PLAIN}; {local} now() AT TIME ZONE 'America/New_York'").lose()
+    adopt = ("adopt", "-c", r.relay.config_path, "--since", "1h", "--apply")
+    assert "republish --since" in outrider(*adopt, code=78).stderr
+    r.sql("DELETE FROM outrider.receipts")
+    assert re.search(r"rows to send +2\n", outrider(*adopt).stdout)
+    assert r.start().read_all() == ["before", "before", "missed"]

@@ -176,6 +176,8 @@ def test_a_clone_is_not_adopted_while_its_original_is_relayed(cluster, bank):
         there = ["--set", f"source.dsn={clone.dsn(bank.name, bank.name)}"]
         refusal = bank.run("adopt", *there, "--apply", code=EXIT_CONFIGURATION).stderr
         assert "source.name" in refusal
+        stale = bank.run("adopt", *there, "--dsn", bank.dsn(), "--apply", code=EXIT_CONFIGURATION)
+        assert "different servers" in stale.stderr
         apart = ["--set", "http.listen=", "--set", "control.socket="]
         stop = bank.run("run", *there, *apart, code=EXIT_FATAL).stderr
         assert "another database cluster" in stop and clone.slot(bank.name) is None

@@ -108,7 +108,10 @@ def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
         r.expect(["other"])
         assert r.relay.stop() == 0
         letters = command(r.start().relay, "dead-letters", "list")[1]
-        assert [each["reason"] for each in letters if "reason" in each] == ["unroutable", "key_parked"]
+        assert [each["reason"] for each in letters if "reason" in each] == [
+            "unroutable",
+            "key_parked",
+        ]
 
 
 @pytest.mark.parametrize("receipts", [True, False])

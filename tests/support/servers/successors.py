@@ -15,7 +15,9 @@ def _as_owner(cluster, program, *words):
     owner = os.stat(cluster.directory)
     identity = {"user": owner.st_uid, "group": owner.st_gid} if os.getuid() == 0 else {}
     command = [os.path.join(cluster.bin_dir, program), *map(str, words)]
-    done = subprocess.run(command, cwd=cluster.directory, capture_output=True, text=True, **identity)
+    done = subprocess.run(
+        command, cwd=cluster.directory, capture_output=True, text=True, **identity
+    )
     logs = Path(cluster.data_dir).glob("pg_upgrade_output.d/*/log/*_dump_*.log")
     assert done.returncode == 0, "".join(
         [done.stdout, done.stderr, *(log.read_text()[-900:] for log in logs)]
