@@ -24,11 +24,12 @@ const std::vector<Option> kOptions = {
      {.words = {"debug", "info", "warn", "error"}, .reloads = true}},
     {PROCESS_OPTION(log.format), "Format of the log lines.", {.words = {"text", "json"}}},
     {PROCESS_OPTION(http.listen),
-     "`host:port` or `[ipv6]:port`. Empty: no HTTP.",
+     "Address to listen on, as `host:port` or `[ipv6]:port`. Empty: no HTTP.",
      {.may_be_empty = true}},
     {PROCESS_OPTION(http.token),
-     "Bearer token for the status, metrics and recent events; /livez and /readyz stay open. It is "
-     "read at each request. Empty: none is needed.",
+     "Bearer token that requests for the status, metrics and recent events must carry. /livez, "
+     "/readyz and the empty status page stay open. Write it as `${env:NAME}` or `${file:/path}`; "
+     "it is read again at each request. Empty: no token is needed.",
      {.may_be_empty = true, .hidden = true}},
     {PROCESS_OPTION(http.admin_token),
      "Bearer token with which the status page also shows keys and payloads, retries and discards "
@@ -36,16 +37,21 @@ const std::vector<Option> kOptions = {
      "like it. Empty: HTTP changes nothing and shows no payload.",
      {.may_be_empty = true, .hidden = true}},
     {PROCESS_OPTION(control.socket),
-     "Absolute path of the Unix socket, in an existing folder. Only the relay's user and root may "
-     "use it. `${config_name}` stands for the file's name without its extension. `auto`: the relay "
-     "chooses. Empty: none.",
+     "Absolute path of the Unix socket through which commands such as `outrider status` reach this "
+     "process, for example `/run/outrider-shop/control.sock`. Its folder must exist, and only the "
+     "relay's user and root may use it. `${config_name}` stands for the file's name without its "
+     "extension. `auto`: the relay chooses a path, and runs without a socket if it finds none. "
+     "Empty: those commands do not work.",
      {.may_be_empty = true}},
-    {PIPELINE_OPTION(name), "Unique name, from a-z, 0-9, _ and -.", {.required = true}},
+    {PIPELINE_OPTION(name),
+     "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be unique.",
+     {.required = true}},
     {PIPELINE_OPTION(source.mode),
-     "wal: stream rows from a replication slot. polling: select them from the table.",
+     "wal: stream rows from a replication slot. polling: select and mark them in the table.",
      {.words = {"wal", "polling"}}},
     {PIPELINE_OPTION(source.dsn),
-     "A libpq connection string, with one or more hosts. For an IAM login to Amazon RDS add "
+     "A libpq connection string, as a URI or key=value pairs, with one or more hosts. Write the "
+     "password as `${env:NAME}` or `${file:/path}`. For an IAM login to Amazon RDS add "
      "`aws_iam=on`, and if needed `aws_region` and `aws_profile`.",
      {.required = true, .conninfo = true}},
     {PIPELINE_OPTION(source.name),
@@ -53,85 +59,95 @@ const std::vector<Option> kOptions = {
      "of a-z, 0-9 and _. A primary and its standbys share one name.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.slot),
-     "The pipeline's own replication slot: up to 63 of a-z, 0-9 and _.",
+     "Name of the logical replication slot: 1 to 63 of a-z, 0-9 and _. Each pipeline needs its "
+     "own.",
      {}},
     {PIPELINE_OPTION(source.create_slot),
-     "Create a missing slot. It does not see earlier rows.",
+     "Create the slot if it does not exist. A slot does not see rows that were committed before "
+     "it.",
      {}},
     {PIPELINE_OPTION(source.failover_slot),
-     "Create it as a failover slot (PostgreSQL 17 and later). Never list one under Patroni's "
-     "`slots`.",
+     "Create the slot as a failover slot, which PostgreSQL 17 and later copy to standbys. Never "
+     "list such a slot under Patroni's `slots`.",
      {}},
     {PIPELINE_OPTION(source.snapshot),
      "Whether rows older than the slot are published. initial: create the slot, publish them, "
      "then stream. only: exit after them. An existing slot gets no snapshot.",
      {.words = {"never", "initial", "only"}}},
     {PIPELINE_OPTION(source.plugin),
-     "auto: an existing slot's own; for a new slot, wal2json if the server allows it, else "
-     "pgoutput.",
+     "Output plugin of the slot. With auto an existing slot keeps its own; a new one takes "
+     "wal2json where the server has and allows it, else pgoutput.",
      {.words = {"auto", "wal2json", "pgoutput"}}},
-    {PIPELINE_OPTION(source.publication), "The publication that pgoutput reads.", {}},
+    {PIPELINE_OPTION(source.publication),
+     "Name of the publication that pgoutput reads. Not used with wal2json.",
+     {}},
     {PIPELINE_OPTION(source.create_publication),
-     "Create a missing publication, for inserts into the outbox tables.",
+     "Create an insert-only publication of the outbox tables when it does not exist.",
      {}},
     {PIPELINE_OPTION(source.allow_row_filter),
      "Accept a publication with a row filter. Hidden rows are never sent.",
      {.advanced = true}},
     {PIPELINE_OPTION(source.streaming),
      "pgoutput only: receive large transactions while they are open, so that later events do not "
-     "wait.",
+     "wait. Nothing is published before its commit.",
      {}},
     {PIPELINE_OPTION(source.streaming_bytes_max),
-     "Memory for the rows of open transactions. Beyond it they are read after their commit.",
+     "Memory for the published rows of open transactions. Beyond it the relay reconnects, and "
+     "reads them after their commit.",
      {.min = 4'096, .max = 16 * kGiB, .advanced = true}},
     {PIPELINE_OPTION(source.connect_timeout_ms),
      "Timeout of an attempt to connect.",
      {.min = 100, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.status_interval_ms),
-     "Longest time between status messages to the server. A short wal_sender_timeout shortens it.",
+     "Longest time between two status messages to the server. A short wal_sender_timeout shortens "
+     "it further.",
      {.min = 10, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.confirm_interval_ms),
      "Time between confirmations, at most status_interval_ms. Longer means more repeats after a "
      "crash. Unless it is set, a pipeline with receipts confirms after 100 events or a second.",
      {.min = 0, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.wal_sender_timeout_ms),
-     "Silence after which the server frees a dead relay's slot. 0: the server's setting.",
+     "The server's wal_sender_timeout for the relay's session. After this much silence the server "
+     "frees a dead relay's slot, so that a standby can take it. 0 keeps the server's setting.",
      {.min = 0, .max = 24 * kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.silence_probe_ms),
-     "Silence after which the server is probed. After twice that, the relay reconnects.",
+     "The relay probes a server that is silent for this long, and reconnects after twice that.",
      {.min = 100, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.reconnect_first_ms),
-     "First pause before a reconnect. It doubles, with jitter.",
+     "Pause before the first new attempt to connect; it doubles, with jitter, up to "
+     "reconnect_max_ms.",
      {.min = 1, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.reconnect_max_ms),
-     "Longest pause before a reconnect.",
+     "Longest pause between two attempts to connect.",
      {.min = 1, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.slot_poll_interval_ms),
-     "How often a standby relay tries the slot.",
+     "How often a standby relay checks whether the slot has become free.",
      {.min = 10, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.evict_holder_after_ms),
-     "Silence after which a standby disconnects the active relay; at least twice "
-     "status_interval_ms. 0: never.",
+     "A standby disconnects a relay that holds the slot and is silent for this long. At least "
+     "twice status_interval_ms. 0: never.",
      {.min = 0, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.watch_interval_ms),
      "How often the slot and synchronous standbys are checked. Every third check includes the "
      "publication and tables.",
      {.min = 10, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.lock_timeout_ms),
-     "Lock timeout for creating the slot or publication.",
+     "Longest wait for a lock while the slot or the publication is created.",
      {.min = 1, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.read_pause_us),
      "Longest pause between reads above 2,500 events a second, which saves CPU. A backlog from "
      "a local server pauses up to 100 ms. 0: no pauses.",
      {.min = 0, .max = 100'000, .advanced = true}},
     {PIPELINE_OPTION(source.heartbeat_sql),
-     "Statement to run periodically, with the role's search path. It is not needed to free WAL.",
+     "Statement to run periodically, such as an insert of a heartbeat event. It has the role's "
+     "search path. It is not needed to free WAL.",
      {.may_be_empty = true, .has_placeholders = true}},
     {PIPELINE_OPTION(source.heartbeat_interval_ms),
      "How often heartbeat_sql runs.",
      {.min = 100, .max = 24 * kHourMs}},
     {PIPELINE_OPTION(source.former_partitions),
-     "Detached or dropped partitions whose unsent rows count as events.",
+     "Partitions that were detached or dropped while they held rows not yet relayed. Their rows "
+     "count as events of the outbox table.",
      {.may_be_empty = true, .advanced = true}},
     {PIPELINE_OPTION(source.foreign_tables),
      "Tables whose rows are never events. With a partitioned outbox wal2json sends all tables, "
@@ -180,79 +196,87 @@ const std::vector<Option> kOptions = {
      "their `timeout_ms` is added to the default.",
      {.min = 100, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(outbox.tables),
-     "Outbox tables, as `schema.table` (quoted as in SQL), `tenant_*.outbox` or `/regular "
-     "expression/`. It may be empty with `messages.prefixes`.",
+     "Outbox tables, each a name (`schema.table`, quoted as in SQL) or a pattern "
+     "(`tenant_*.outbox` or `/regular expression/`). The list may be empty if all events are "
+     "logical messages (`messages.prefixes`).",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(outbox.exclude_tables),
-     "Names and patterns to exclude from those patterns.",
+     "Names and patterns to exclude from the patterns in `tables`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(outbox.columns.id),
-     "The event's id, sent as header `id`.",
+     "Column with the event's id, sent as header `id`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.event_type),
      "Column with the event's type.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.aggregate_type),
-     "The kind of thing that the event is about.",
+     "Column with the kind of thing the event is about.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.aggregate_id),
-     "Column with the record's key.",
+     "Column that becomes the record's key.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.payload),
-     "Column with the record's value.",
+     "Column that becomes the record's value.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.timestamp),
-     "The record's timestamp: timestamptz, timestamp (UTC) or bigint (Unix milliseconds). Empty or "
-     "NULL: the commit time.",
+     "Column with the record's timestamp: timestamptz, timestamp (read as UTC) or bigint "
+     "(milliseconds since 1970). Empty, or NULL in a row: the time of the commit.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.partition),
-     "Kafka only: the record's partition, of any integer type. Empty or NULL: the key decides.",
+     "Kafka only: column with the number of the record's partition: smallint, integer or bigint. "
+     "Empty, or NULL in a row: the key decides.",
      {.may_be_empty = true, .native_router = true, .needs = &SinkCapabilities::partitions}},
     {PIPELINE_OPTION(outbox.columns.trace_context),
-     "A W3C traceparent, or Debezium's `tracingspancontext` text, sent as headers `traceparent` "
-     "and `tracestate`.",
+     "Column with a W3C trace context, sent as headers `traceparent` and `tracestate`. It holds a "
+     "traceparent, or the text that Debezium's outbox libraries write into `tracingspancontext`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.headers),
-     "A JSON object whose members are sent as headers.",
+     "Column with a JSON object, each member of which is sent as a header.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.key),
-     "none: records have no key and no order, and the table needs no such column.",
+     "What the record's key is made from. none: records have no key and therefore no order, and "
+     "the table needs no such column.",
      {.words = {"aggregate_id", "none"}, .native_router = true}},
     {PIPELINE_OPTION(outbox.payload_encoding),
-     "base64: a row's payload is decoded before it is sent. Not with an envelope.",
+     "How the payload is stored. base64: it is decoded, and its bytes are sent. That cannot be "
+     "combined with an envelope.",
      {.words = {"none", "base64"}, .native_router = true}},
     {PIPELINE_OPTION(outbox.headers),
-     "Columns sent as headers, each `column` or `column:header`.",
+     "Further columns sent as record headers, each `column` or `column:header`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.messages.prefixes),
-     "Prefixes of events, from a-z, A-Z, 0-9 and `_-.:/`. `outrider.emit_message()` uses "
-     "`outrider`.",
+     "Prefixes of the messages that are events, from a-z, A-Z, 0-9 and `_-.:/`. "
+     "`outrider.emit_message()` uses `outrider`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.messages.non_transactional),
      "Also send non-transactional messages, even if their transaction rolls back.",
      {.native_router = true}},
     {PIPELINE_OPTION(outbox.envelope),
-     "Columns sent with `payload` in one JSON object, each `column` or `column:name`.",
+     "Further columns sent in the value, each `column` or `column:name`: the value is then a JSON "
+     "object of `payload` and these.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.missing_columns),
-     "A table lacks a column of headers or envelope. refuse: the start, or the row, is refused. "
-     "ignore: the column is left out.",
+     "What to do if a table lacks a column of `headers` or `envelope`. refuse: the relay does not "
+     "start, and a row written without the column is refused. ignore: the column is left out.",
      {.words = {"refuse", "ignore"}, .native_router = true}},
     {PIPELINE_OPTION(outbox.empty_payload),
-     "tombstone: send a null value for a payload of only white space and control characters, or "
-     "for NULL in an envelope.",
+     "What to do with a payload that has only white space and control characters, or is NULL in an "
+     "envelope. send: send it as it is. tombstone: send a null value. Without an envelope, NULL is "
+     "always a null value.",
      {.words = {"send", "tombstone"}, .native_router = true}},
     {PIPELINE_OPTION(outbox.position_headers),
      "Add the headers `outrider.xid`, `outrider.commit_lsn` and `outrider.index`.",
      {.native_router = true}},
     {PIPELINE_OPTION(outbox.source_headers),
-     "Add the headers `outrider.schema` and `outrider.table`.",
+     "Send the name of the event's outbox table, as headers `outrider.schema` and "
+     "`outrider.table`. Consumers need them where ids are unique only within a table.",
      {}},
     {PIPELINE_OPTION(outbox.cloudevents.source),
-     "A URI reference such as `/shop/orders`. Empty: no CloudEvents.",
+     "`source` of the events, a URI reference such as `/shop/orders`. Makes each record a "
+     "CloudEvent 1.0 in binary mode. Empty: no such headers.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.cloudevents.content_type),
-     "The header `content-type`.",
+     "Media type of the payload, sent as header `content-type`.",
      {.native_router = true}},
     {"pipelines[].filter.include",
      [](Scope s) { return field_of(s.pipeline->outbox.filter.include); },
@@ -263,88 +287,94 @@ const std::vector<Option> kOptions = {
      "Event types not to send, even if included.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(route.router),
-     "debezium: `debezium.properties` shape the records, in place of `by`, `pattern`, "
-     "`replacement`, `topic`, `outbox.columns` and `outbox.headers`.",
+     "native: this section and `outbox` shape the records. debezium: `debezium.properties` do, and "
+     "`by`, `pattern`, `replacement`, `topic`, `outbox.columns` and `outbox.headers` are not used.",
      {.words = {"native", "debezium"}}},
     {PIPELINE_OPTION(route.topic),
-     "One topic for all events, in place of by, pattern and replacement. It may hold `${schema}` "
-     "and `${table}`.",
+     "One topic for every event, or with `${schema}` and `${table}` one for each outbox table. "
+     "Excludes by, pattern and replacement.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(route.by),
      "What the topic is made from: event_type, aggregate_type, a column's name or "
      "`column->member`.",
      {.excluded_by = kOneTopic, .native_router = true}},
     {PIPELINE_OPTION(route.pattern),
-     "Regular expression for the whole value of `by`, as in Debezium.",
+     "Regular expression that must match the whole value of `by`, as in Debezium.",
      {.excluded_by = kOneTopic, .native_router = true, .has_placeholders = true}},
     {PIPELINE_OPTION(route.replacement),
-     "The topic. `${name}` or `$1` stands for a group of the pattern, `${schema}` and `${table}` "
-     "for the outbox table.",
+     "Topic name, in which `${name}` or `$1` stands for a group of the pattern, and `${schema}` "
+     "and `${table}` for the event's outbox table.",
      {.excluded_by = kOneTopic, .native_router = true, .has_placeholders = true}},
     {PIPELINE_OPTION(route.topics_max),
-     "Most topics in one run, missing and forbidden ones aside. An event for a further topic is "
-     "refused.",
+     "Most topics that one run sends to or creates. An event for a further topic is refused. "
+     "Missing and forbidden topics do not count.",
      {.min = 1, .max = 1'000'000, .advanced = true}},
     {PIPELINE_OPTION(debezium.properties),
-     "Keys and values as in the connector's file, for `route.router: debezium`.",
+     "Debezium's own keys and values, as in the connector's JSON file: `topic.prefix`, "
+     "`value.converter`, `transforms.outbox.table.field.event.id`. Only with `route.router: "
+     "debezium`.",
      {.may_be_empty = true, .has_placeholders = true}},
     {PIPELINE_OPTION(schema_registry.url),
-     "`https://host:port`; several are tried in turn.",
+     "Address of the registry, `https://host:port`; several are tried in turn. Empty: none.",
      {.may_be_empty = true, .hidden = true, .commas = true}},
     {PIPELINE_OPTION(schema_registry.user_info),
-     "`user:password` for basic authentication.",
+     "`user:password` for HTTP basic authentication, such as `relay:${env:REGISTRY_PASSWORD}`.",
      {.may_be_empty = true, .hidden = true}},
     {PIPELINE_OPTION(schema_registry.token),
-     "Bearer token, in place of user_info.",
+     "Bearer token, in place of user_info. Write it as `${env:NAME}` or `${file:/path}`.",
      {.may_be_empty = true, .hidden = true}},
     {PIPELINE_OPTION(schema_registry.headers),
-     "Further HTTP headers, such as `target-sr-cluster`.",
+     "Further HTTP headers of each request, such as `target-sr-cluster`.",
      {.may_be_empty = true, .hidden = true}},
     {PIPELINE_OPTION(schema_registry.ca_file),
-     "PEM file of trusted authorities. Empty: the host's, or `SSL_CERT_FILE` and `SSL_CERT_DIR`.",
+     "PEM file of the authorities to trust. Empty: the host's, or those that `SSL_CERT_FILE` and "
+     "`SSL_CERT_DIR` name.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(schema_registry.certificate_file),
-     "PEM file of the client certificate.",
+     "PEM file of the client certificate. Empty: none.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(schema_registry.key_file),
-     "Its private key, if in another file.",
+     "PEM file of the client certificate's private key. Empty: the key is in certificate_file.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(schema_registry.key_password),
-     "That key's password.",
+     "Password of the client certificate's private key, if that is encrypted.",
      {.may_be_empty = true, .hidden = true}},
     {PIPELINE_OPTION(schema_registry.timeout_ms),
-     "Timeout of a request to one address.",
+     "Longest time for one request to one address.",
      {.min = 100, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(schema_registry.framing),
-     "The payloads' format. Unless none, each is prefixed with its schema's id, in Confluent's "
-     "wire format.",
+     "The format that the payloads already have. Unless it is none, each payload is prefixed with "
+     "the id of its registered schema, in Confluent's wire format.",
      {.words = {"none", "avro", "protobuf", "json"}, .native_router = true}},
     {PIPELINE_OPTION(schema_registry.subject),
-     "The schema's subject. This and the next two options may hold `${topic}`, `${event_type}` and "
-     "`${header:NAME}`.",
+     "For framing: the schema's subject. `${topic}`, `${event_type}` and `${header:NAME}` stand "
+     "for parts of the event, also in `version` and `message_indexes`.",
      {.native_router = true}},
     {PIPELINE_OPTION(schema_registry.version),
-     "The subject's version: a number or `latest`.",
+     "For framing: the version of the subject, a number or `latest`.",
      {.native_router = true}},
     {PIPELINE_OPTION(schema_registry.message_indexes),
-     "Protobuf: the payload's message. `0` is the schema's first, `1.0` the first within the "
-     "second.",
+     "For Protobuf: which message of the schema the payload is. `0` is the first, `1.0` the first "
+     "within the second.",
      {.native_router = true}},
     {PIPELINE_OPTION(schema_registry.latest_ttl_ms),
-     "How long the id of `latest` is cached; longer if the registry is down.",
+     "How long the id of `latest` is cached. It stays in use until the registry answers.",
      {.min = 100, .max = 24 * kHourMs, .native_router = true, .advanced = true}},
     {PIPELINE_OPTION(delivery.guarantee),
      "at_least_once: a crash may repeat records. exactly_once: Kafka consumers with "
      "`read_committed` see no repeats.",
      {.words = {"at_least_once", "exactly_once"}}},
     {PIPELINE_OPTION(delivery.witness),
-     "Keep a checkpoint, which reveals a dropped, advanced or restored slot.",
+     "Keep a checkpoint, which reveals a dropped, advanced or restored slot. Exactly once and "
+     "receipts need it.",
      {.advanced = true}},
     {PIPELINE_OPTION(delivery.position_topic),
      "Kafka only: compacted topic for checkpoints. Pipelines may share it.",
      {.needs = &SinkCapabilities::position_topic}},
     {PIPELINE_OPTION(delivery.checkpoint_dsn),
-     "Not for Kafka: database with the checkpoint table. Empty: source.dsn.",
+     "Not for Kafka: the database with the table `outrider.checkpoints`. Set it if the source is a "
+     "standby, which takes no writes, or to keep the checkpoint safe from a failover or restore of "
+     "the source. Empty: source.dsn.",
      {.may_be_empty = true, .checkpoint_table = true, .conninfo = true}},
     {PIPELINE_OPTION(delivery.receipts),
      "Record in the source database which rows were sent, so that a missed row is found and never "
@@ -364,32 +394,37 @@ const std::vector<Option> kOptions = {
      "exit. recreate: log the gap and go on, with a new slot if needed.",
      {.words = {"stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),
-     "Kafka only: an event is older than its topic's retention. warn: send it as it is. stamp_now: "
-     "send it with the present time. stop: exit.",
+     "Kafka only: what to do with an event that is older than its topic's retention, which Kafka "
+     "may delete at once. warn: send it as it is. stamp_now: send it with the present time, and "
+     "its own in a header. stop: exit. An event that has become too old for the topic to accept "
+     "always gets the present time.",
      {.words = {"warn", "stamp_now", "stop"}, .needs = &SinkCapabilities::retention}},
     {PIPELINE_OPTION(delivery.on_large_transaction),
-     "Exactly once: a transaction exceeds the `transaction_*` limits. split: use several Kafka "
-     "transactions. stop: exit.",
+     "Exactly once only: what to do if a PostgreSQL transaction exceeds the `transaction_*` "
+     "limits. split: use several Kafka transactions, so that consumers see its first part early. "
+     "stop: exit before any of it is visible.",
      {.words = {"split", "stop"}, .needs = &SinkCapabilities::transactions}},
     {PIPELINE_OPTION(delivery.transaction_records_max),
-     "Exactly once: records in a Kafka transaction.",
+     "Exactly once only: limit on the records of a transaction; see on_large_transaction.",
      {.min = 1, .max = 10'000'000, .needs = &SinkCapabilities::transactions, .advanced = true}},
     {PIPELINE_OPTION(delivery.transaction_bytes_max),
-     "Exactly once: bytes in a Kafka transaction.",
+     "Exactly once only: limit on the bytes of a transaction; see on_large_transaction.",
      {.min = 1'024, .max = 16 * kGiB, .needs = &SinkCapabilities::transactions, .advanced = true}},
     {PIPELINE_OPTION(delivery.transaction_ms),
-     "Exactly once: how long a Kafka transaction gathers records. auto: adapt to the load.",
+     "Exactly once only: how long a Kafka transaction gathers records while consumers wait. auto: "
+     "adapt to the load.",
      {.min = 1,
       .max = kHourMs,
       .needs = &SinkCapabilities::transactions,
       .automatic = true,
       .advanced = true}},
     {PIPELINE_OPTION(delivery.transaction_max_ms),
-     "Exactly once: longest time for one PostgreSQL transaction; at least transaction_ms.",
+     "Exactly once only: longest time for sending one PostgreSQL transaction, after which "
+     "on_large_transaction applies. It must be at least transaction_ms.",
      {.min = 1, .max = kHourMs, .needs = &SinkCapabilities::transactions, .advanced = true}},
     {PIPELINE_OPTION(delivery.transaction_timeout_ms),
-     "Exactly once: when the broker aborts a dead relay's transaction. Above transaction_max_ms, "
-     "at most the broker's `transaction.max.timeout.ms`.",
+     "Exactly once only: when the broker aborts a dead relay's transaction. More than "
+     "transaction_max_ms, at most the broker's `transaction.max.timeout.ms`.",
      {.min = 1'000, .max = kHourMs, .needs = &SinkCapabilities::transactions, .advanced = true}},
     {PIPELINE_OPTION(dead_letters.on_poison),
      "A row cannot be sent. dead_letter: store it and go on. park_key: also store later rows "
@@ -401,16 +436,19 @@ const std::vector<Option> kOptions = {
      "become dead letters.",
      {.words = {"wait", "stop", "dead_letter"}}},
     {PIPELINE_OPTION(dead_letters.dsn),
-     "Database with the dead-letter table. Empty: source.dsn.",
+     "Database with the table of dead letters, needed when the source is a standby, which takes no "
+     "writes. Empty: source.dsn.",
      {.may_be_empty = true, .excluded_by = kLetterTopic, .conninfo = true}},
     {PIPELINE_OPTION(dead_letters.topic),
-     "Topic in place of the table, without retries or park_key.",
+     "Topic for dead letters in place of the table. There is no retry from a topic, and no "
+     "park_key.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(dead_letters.parked_keys_max),
-     "Parked keys at which the relay waits.",
+     "Most keys that park_key may park at once. At one more the relay waits, and is not ready, "
+     "until a key is released.",
      {.min = 1, .max = 10'000'000, .advanced = true}},
     {PIPELINE_OPTION(dead_letters.burst),
-     "Dead letters allowed at once.",
+     "Dead letters allowed at once. Beyond that the relay slows to per_minute, and is not ready.",
      {.min = 1, .max = 1'000'000, .advanced = true}},
     {PIPELINE_OPTION(dead_letters.per_minute),
      "Dead letters allowed each minute after a burst.",
@@ -422,29 +460,34 @@ const std::vector<Option> kOptions = {
      "Refusals, the first included, after which automatic retries end.",
      {.min = 1, .max = 1'000, .excluded_by = kLetterTopic}},
     {PIPELINE_OPTION(dead_letters.retry_first_ms),
-     "First pause before an automatic retry. It doubles.",
+     "Pause before the first automatic retry of a letter; it doubles with each, up to "
+     "retry_max_ms.",
      {.min = 100, .max = 24 * kHourMs, .excluded_by = kLetterTopic, .advanced = true}},
     {PIPELINE_OPTION(dead_letters.retry_max_ms),
-     "Longest pause before an automatic retry.",
+     "Longest pause between two automatic retries of a letter.",
      {.min = 100, .max = 24 * kHourMs, .excluded_by = kLetterTopic, .advanced = true}},
     {PIPELINE_OPTION(cleanup.retention_ms),
-     "Age at which published rows are removed. 0: never.",
+     "Published rows are removed from the outbox tables when they are this old. 0: nothing is "
+     "removed.",
      {.min = 0, .max = 10 * 365 * 24 * kHourMs}},
     {PIPELINE_OPTION(cleanup.method),
-     "Delete rows, or drop or detach the partitions of a table like "
-     "`sql/outbox_table_partitioned.sql`.",
+     "How old rows are removed. rows: delete them. drop_partitions, detach_partitions: remove "
+     "whole partitions, which needs no vacuum, and create new ones ahead. Those two need a table "
+     "like that of `sql/outbox_table_partitioned.sql`.",
      {.words = {"rows", "drop_partitions", "detach_partitions"}}},
     {PIPELINE_OPTION(cleanup.time_column),
-     "Column with a row's age; UTC if it has no zone. Polling prefers the time of sending.",
+     "Column with a row's time, for the clean-up and for receipts. A time without a zone is read "
+     "as UTC. Under polling the clean-up prefers the time of sending.",
      {}},
     {PIPELINE_OPTION(cleanup.rows_per_second),
      "Highest average rate of deletes.",
      {.min = 1, .max = 1'000'000}},
     {PIPELINE_OPTION(cleanup.days_ahead),
-     "Days for which partitions are created ahead.",
+     "How many days ahead partitions are made; not with `method: rows`.",
      {.min = 1, .max = 366}},
     {PIPELINE_OPTION(cleanup.other_slots),
-     "Slots that must have passed a row before it goes. A filter requires it, even if empty.",
+     "Slots of other readers of the outbox, which must have passed a row before it is removed. A "
+     "pipeline with a filter must set this list, even if it is empty.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(cleanup.other_types),
      "Event types that may go although no known filter selects them.",
@@ -458,10 +501,14 @@ const std::vector<Option> kOptions = {
      "sent alone.",
      {.min = 1'024, .max = 16 * kGiB, .reloads = true, .automatic = true, .advanced = true}},
     {PIPELINE_OPTION(limits.shutdown_timeout_ms),
-     "Longest wait for acknowledgements after SIGTERM; then the exit code is 75.",
+     "Longest wait for acknowledgements after SIGTERM. The relay then exits with 75, and "
+     "duplicates are possible.",
      {.min = 0, .max = 24 * kHourMs, .reloads = true}},
     {PIPELINE_OPTION(limits.stall_timeout_ms),
-     "Time without progress after which the pipeline is stalled, and not ready.",
+     "The pipeline is not ready when a write is unacknowledged for this long, or when work lies "
+     "ahead of the source and it does not advance. The source gets at least three "
+     "source.watch_interval_ms, or three source.polling.interval_ms. Exactly once waits for a "
+     "write at least 2 s longer than delivery.transaction_max_ms.",
      {.min = 100, .max = 24 * kHourMs, .reloads = true}},
 };
 

@@ -132,133 +132,159 @@ void reconnects_by_link(S s) {
 
 const Metrics kRelayMetrics = {
     {counter, "outbox_events_published_total",
-     "Events acknowledged (exactly once: committed), without duplicates and dead letters",
+     "Events whose record the broker has acknowledged (exactly once: whose Kafka transaction is "
+     "committed); duplicates and dead letters are not counted",
      core_counter<&RelayCounters::acknowledged>},
-    {counter, "outbox_events_produced_total", "Events handed to the sink, resent ones included",
+    {counter, "outbox_events_produced_total",
+     "Events handed to the sink, including those resent after a producer restart",
      core_counter<&RelayCounters::events>},
     {counter, "outbox_dead_letters_total",
-     "Rows that became dead letters, those of parked keys included",
+     "Rows that became dead letters, including later rows of parked keys",
      core_counter<&RelayCounters::dead_letters>},
-    {counter, "outbox_followers_total", "Dead letters caused only by a parked key",
+    {counter, "outbox_followers_total",
+     "Rows that became dead letters only because their key was parked",
      core_counter<&RelayCounters::followers>},
-    {counter, "outbox_isolations_total", "Refused batches that were resent row by row",
+    {counter, "outbox_isolations_total", "Refused batches whose rows were sent again one by one",
      core_counter<&RelayCounters::isolations>},
-    {counter, "outbox_topic_faults_total", "Attempts that failed because of the topic",
+    {counter, "outbox_topic_faults_total", "Attempts that failed because of the topic, not the row",
      core_counter<&RelayCounters::topic_faults>},
     {counter, "outbox_produced_bytes_total", "Bytes of keys, values and headers handed to the sink",
      core_counter<&RelayCounters::bytes>},
-    {counter, "outbox_transactions_total", "Transactions with events",
+    {counter, "outbox_transactions_total", "Transactions with at least one event",
      core_counter<&RelayCounters::transactions>},
-    {counter, "outbox_empty_transactions_total", "Transactions received without events",
+    {counter, "outbox_empty_transactions_total",
+     "Transactions that the server sent without an event",
      core_counter<&RelayCounters::empty_transactions>},
-    {counter, "outbox_other_table_rows_total", "Rows received from other tables",
+    {counter, "outbox_other_table_rows_total", "Rows received from tables that are not outboxes",
      core_counter<&RelayCounters::other_tables>},
-    {counter, "outbox_events_filtered_total", "Streamed or snapshot events that the filter skipped",
+    {counter, "outbox_events_filtered_total",
+     "Events in the stream or snapshot that the filter skipped",
      core_counter<&RelayCounters::filtered>},
-    {counter, "outbox_updates_ignored_total", "Outbox updates ignored",
+    {counter, "outbox_updates_ignored_total",
+     "Updates received from an outbox table; only inserts are events",
      core_counter<&RelayCounters::updates>},
-    {counter, "outbox_deletes_ignored_total", "Outbox deletes ignored",
+    {counter, "outbox_deletes_ignored_total",
+     "Deletes received from an outbox table; only inserts are events",
      core_counter<&RelayCounters::deletes>},
-    {counter, "outbox_truncates_ignored_total", "Outbox truncates ignored",
+    {counter, "outbox_truncates_ignored_total",
+     "Truncates received from an outbox table; only inserts are events",
      core_counter<&RelayCounters::truncates>},
-    {counter, "outbox_messages_ignored_total", "Logical messages ignored",
+    {counter, "outbox_messages_ignored_total", "Logical messages received that are not events",
      core_counter<&RelayCounters::messages>},
-    {counter, "outbox_known_rows_total", "Replayed rows skipped as already handled",
+    {counter, "outbox_known_rows_total",
+     "Rows that the server sent again and the relay skipped as already handled",
      core_counter<&RelayCounters::known_rows>},
-    {counter, "outbox_status_updates_total", "Status updates sent to the server",
+    {counter, "outbox_status_updates_total", "Standby status updates sent to the server",
      core_counter<&RelayCounters::statuses>},
-    {counter, "outbox_pauses_total", "Pauses in reading, for backpressure or a waiting row",
+    {counter, "outbox_pauses_total",
+     "Times reading stopped because too much was in flight, or a row had to wait",
      core_counter<&RelayCounters::pauses>},
-    {counter, "outbox_source_losses_total", "Lost or failed database connections",
+    {counter, "outbox_source_losses_total", "Times the database link was lost or could not be made",
      core_counter<&RelayCounters::source_losses>},
-    {counter, "outbox_producer_restarts_total", "Restarts of the sink or the Kafka producer",
+    {counter, "outbox_producer_restarts_total",
+     "Times the sink was restarted (Kafka: its producer replaced) and records resent",
      core_counter<&RelayCounters::sink_restarts>},
     {counter,
      "outbox_events_failed_total",
-     "Rows that could not be decoded, routed or sent, except those of a parked key or waiting for "
-     "their topic",
+     "Rows that could not be decoded, routed or sent, by event type (unknown: it could not be "
+     "read); excludes rows behind a parked key and rows that wait for their topic",
      [](S s) {
        for (const auto& [type, count] : s.meter().failed_by_type()) s.put(count, {type});
      },
      {"event_type"}},
     {counter,
      "outbox_received_records_total",
-     "Outbox rows received, each counted once",
+     "Outbox rows received; a row that the server resends counts once",
      by_table<&TableTraffic::rows>,
      {"table"}},
     {counter,
      "outbox_received_bytes_total",
-     "Bytes of received outbox rows, as the plugin prints them",
+     "Bytes of the values of received outbox rows, as the output plugin prints them",
      by_table<&TableTraffic::bytes>,
      {"table"}},
     {counter,
      "outbox_stage_seconds_total",
-     "Time spent in the stages receive, decode and produce, estimated from one call in 16",
+     "Time of the loop spent on receive (taking messages from the connection), decode (output "
+     "plugin's bytes to rows) and produce (handing records to the sink); an estimate from one call "
+     "in 16; a rate of 1 means that the stage uses a whole core",
      stage_seconds,
      {"stage"}},
     {counter,
      "outbox_errors_total",
-     "Errors by side: database (class: SQLSTATE class, or transient), the sink (its error code), "
-     "row (code or reason), stop (the pipeline ended)",
+     "Errors by side and class. database: a connection failed; the class is the SQLSTATE's first "
+     "two characters, or transient. The sink's name: the class is its error code. row: a row "
+     "failed, with this code or reason. stop: the pipeline ended",
      errors_by_side,
      {"side", "class"}},
     {counter,
      "outbox_reconnects_total",
-     "Reconnections: stream (attempts included), control, polling, dead_letters, kafka (idle "
-     "connections included)",
+     "Reconnections by link: stream (attempts included), control, polling, dead_letters, or kafka "
+     "(lost broker connections, idle ones included)",
      reconnects_by_link,
      {"link"}},
     {gauge, "outbox_events_pending",
-     "Rows received but not yet delivered or stored as dead letters. Polling: unprocessed rows in "
-     "the tables, counted about every 2 s, up to 100,000",
+     "Rows received from the server whose record or dead letter is not durable yet; for rows not "
+     "yet received see outbox_slot_backlog_bytes. With polling: the rows in the tables that are "
+     "neither processed nor dead, counted about every 2 s and up to 100,000",
      [](S s) { s.put(s.pipeline.pending_events()); }},
-    {gauge, "outbox_in_flight_records", "Records from the oldest unacknowledged one to the newest",
+    {gauge, "outbox_in_flight_records",
+     "Records from the oldest unacknowledged one to the newest, including acknowledged ones "
+     "between them",
      [](S s) { s.put(s.relay().tracker().span()); }},
-    {gauge, "outbox_in_flight_bytes", "Memory of unacknowledged records",
+    {gauge, "outbox_in_flight_bytes", "Memory counted for records not yet acknowledged",
      [](S s) { s.put(s.relay().tracker().in_flight_bytes()); }},
     {gauge, "outbox_in_flight_records_limit", "Records in flight at which reading pauses",
      [](S s) { s.put(s.relay().window().records_max()); }},
     {gauge, "outbox_in_flight_bytes_limit", "Bytes in flight at which reading pauses",
      [](S s) { s.put(s.relay().window().bytes_max()); }},
     {gauge, "outbox_oldest_unconfirmed_age_seconds",
-     "Time since the oldest unacknowledged transaction committed. With none in flight: since the "
-     "relay was last caught up, or 0 within 3 checks of the slot (at least 3 s)",
+     "Time since the commit of the oldest unacknowledged transaction (the server's clock against "
+     "the relay's). With none in flight: the time since the relay was last caught up, or started; "
+     "0 while that is within 3 checks of the slot (at least 3 s). See "
+     "outbox_oldest_age_is_upper_bound",
      [](S s) { s.put(unconfirmed_age(s).seconds); }},
     {gauge, "outbox_oldest_age_is_upper_bound",
-     "1 while that age is an upper bound, because PostgreSQL may hold unread events",
+     "1 while outbox_oldest_unconfirmed_age_seconds is an upper bound: nothing is in flight, but "
+     "PostgreSQL may hold unread events (paused, disconnected, hung, standby)",
      [](S s) { s.put(unconfirmed_age(s).upper_bound); }},
     {gauge,
      "outbox_front_record_age_seconds",
-     "Age of the oldest unacknowledged record, if over 1 s. topic is dead_letters for a write to "
-     "that table",
+     "Time since the commit of the oldest unacknowledged record, if over 1 s; nothing later is "
+     "confirmed. partition is unknown if the key does not determine it; topic is dead_letters for "
+     "a write to that table",
      front_age,
      {"topic", "partition"},
      1000},
     {gauge,
      "outbox_phase",
-     "1 for the current phase",
+     "1 for the phase the relay is in, 0 for the others",
      [](S s) {
        for (Phase phase : kPhases) s.put(s.relay().phase() == phase, {to_string(phase)});
      },
      {"phase"}},
     {gauge,
      "outbox_role",
-     "1 for the current role: active, standby, or none while not connected",
+     "1 for the role: active (has the slot and streams), standby (another process has the slot), "
+     "none (no link, or connecting); 0 for the others",
      [](S s) {
        for (const char* role : kRoles) s.put(std::string_view(s.pipeline.role()) == role, {role});
      },
      {"role"}},
-    {gauge, "outbox_pipeline_ready", "1 while the pipeline is ready",
+    {gauge, "outbox_pipeline_ready", "1 while /readyz calls the pipeline ready",
      [](S s) { s.put(s.supervised.readiness().ready); }},
-    {gauge, "outbox_pipeline_failed", "1 while a failed pipeline waits for outrider restart",
+    {gauge, "outbox_pipeline_failed",
+     "1 while the pipeline is stopped by an error and waits for outrider restart",
      [](S s) { s.put(s.supervised.failed()); }},
-    {counter, "outbox_pipeline_restarts_total", "Restarts of the pipeline within this process",
+    {counter, "outbox_pipeline_restarts_total",
+     "Times the pipeline was restarted within this process, by command or by itself",
      // Each run counts its own start; the earlier ones are carried over like any counter.
      [](S s) { s.put(s.supervised.restarts() > 0); }},
     {gauge,
      "outbox_stall_seconds",
-     "Duration of a stall. side: database, the sink, checkpoints, dead_letters or relay. code: the "
-     "error, such as STANDBY_WAIT, or unknown",
+     "Time for which the oldest pending write has had no acknowledgement, or PostgreSQL has made "
+     "no progress; only past limits.stall_timeout_ms. side: database, the sink's section, "
+     "checkpoints, dead_letters or relay. code: the error's name, such as NOT_ENOUGH_REPLICAS or "
+     "STANDBY_WAIT, or unknown",
      [](S s) {
        if (const std::optional<Stall> stall = s.pipeline.stall()) {
          s.put(stall->duration.count(), {s.pipeline.observer().name_of(stall->why.side),
@@ -278,24 +304,33 @@ const Metrics kRelayMetrics = {
        }
      },
      {"kind"}},
-    {gauge, "outbox_table_problems", "Outbox tables that cannot be read or have other columns",
+    {gauge, "outbox_table_problems",
+     "Outbox tables that cannot be read or have other columns, while the others flow; outrider "
+     "status names them",
      [](S s) { s.put(s.pipeline.table_problems().size()); }},
     {gauge, "outbox_paused_by_operator", "1 while outrider pause is in force",
      [](S s) { s.put(s.relay().paused_by_operator()); }},
     {histogram, "outbox_commit_to_ack_seconds",
-     "From a transaction's commit (server's clock) to its last acknowledgement",
+     "From a transaction's commit to the acknowledgement of its last record, by the server's and "
+     "the relay's clocks; one sample per transaction with events",
      [](S s) { s.put(s.meter().commit_to_ack()); }},
     {histogram, "outbox_batch_duration_seconds",
-     "From first send to last acknowledgement of the transactions that complete together",
+     "Time from sending a batch's first record to its last acknowledgement. A batch is the "
+     "transactions that complete in one turn of the event loop (exactly once: in one Kafka "
+     "transaction)",
      [](S s) { s.put(s.meter().batch_duration()); }},
-    {gauge, "outbox_slot_seen_age_seconds", "Time since the slot's state was read",
+    {gauge, "outbox_slot_seen_age_seconds",
+     "Time since the slot's state was last read; still reported while the other slot metrics are "
+     "absent",
      [](S s) { s.put_age(s.slot_seen_at); }},
-    {gauge, "outbox_dead_letters_seen_age_seconds", "Time since the dead letters were counted",
+    {gauge, "outbox_dead_letters_seen_age_seconds", "Time since the dead letters were last counted",
      [](S s) { s.put_age(s.pipeline.letter_summary_at()); }},
-    {gauge, "outbox_parked_keys", "Parked keys", [](S s) { s.put(s.relay().parked_keys()); }},
+    {gauge, "outbox_parked_keys",
+     "Keys whose later rows become dead letters too, to keep their order (on_poison: park_key)",
+     [](S s) { s.put(s.relay().parked_keys()); }},
     {counter,
      "outbox_dead_letters_retried_total",
-     "Retried dead letters: delivered or refused",
+     "Dead letters sent again, by outcome: delivered, refused",
      [](S s) {
        s.put(s.meter().retried_delivered(), {"delivered"});
        s.put(s.meter().retried_refused(), {"refused"});
@@ -304,30 +339,37 @@ const Metrics kRelayMetrics = {
 };
 
 const Metrics kWalMetrics = {
-    {gauge, "outbox_streaming_enabled", "1 while the server streams open transactions",
+    {gauge, "outbox_streaming_enabled",
+     "1 if the server streams open transactions to the relay now, 0 if it would spill them",
      [](S s) { s.put(s.pipeline.wal()->streams_open_transactions()); }},
-    {gauge, "outbox_streaming_held_bytes", "Memory for rows of open transactions",
+    {gauge, "outbox_streaming_held_bytes",
+     "Memory that holds rows of open transactions, at most source.streaming_bytes_max",
      [](S s) { s.put(s.pipeline.wal()->open_transaction_bytes()); }},
     {counter, "outbox_streaming_suspensions_total",
-     "Reconnects to read a large transaction without streaming",
+     "Times that the relay reconnected to read a large transaction without streaming",
      [](S s) { s.put(s.pipeline.wal()->streaming_suspensions()); }},
-    {gauge, "outbox_received_lsn_bytes", "WAL position received; 0 before the first stream",
+    {gauge, "outbox_received_lsn_bytes",
+     "WAL position up to which everything was received; 0 before the first stream",
      [](S s) { s.put(s.pipeline.at_server(s.relay().tracker().received_lsn()).to_wire()); }},
-    {gauge, "outbox_flushed_lsn_bytes", "WAL position durable at the broker",
+    {gauge, "outbox_flushed_lsn_bytes",
+     "WAL position up to which everything is durable at the broker; 0 before the first stream",
      [](S s) { s.put(s.pipeline.at_server(s.relay().tracker().flushed_lsn()).to_wire()); }},
-    {gauge, "outbox_confirmed_lsn_bytes", "WAL position that this process has confirmed",
+    {gauge, "outbox_confirmed_lsn_bytes",
+     "WAL position last confirmed to the server by this process; 0 before the first stream",
      [](S s) { s.put(s.pipeline.at_server(s.relay().confirmed_lsn()).to_wire()); }},
     {gauge, "outbox_confirmed_lsn_age_seconds",
-     "Time since the slot last advanced; it grows on an idle server too",
+     "Time since any relay last advanced the slot. It also grows on a server that writes nothing, "
+     "so read it together with outbox_slot_backlog_bytes",
      [](S s) { s.put(to_seconds(s.now.mono - s.meter().confirmed_at())); }},
 };
 
 const Metrics kSnapshotMetrics = {
-    {gauge, "outbox_snapshot_running", "1 during a snapshot",
+    {gauge, "outbox_snapshot_running",
+     "1 while rows that are older than the slot are published; only with source.snapshot",
      [](S s) { s.put(s.pipeline.snapshot()->status().state == SnapshotStatus::State::reading); }},
-    {gauge, "outbox_snapshot_published_rows", "Snapshot rows acknowledged",
+    {gauge, "outbox_snapshot_published_rows", "Snapshot rows that the broker has acknowledged",
      [](S s) { s.put(s.pipeline.snapshot()->status().rows); }},
-    {gauge, "outbox_snapshot_rows", "Rows in the snapshot; 0 if not counted",
+    {gauge, "outbox_snapshot_rows", "Total rows of the snapshot; 0 if they were not counted",
      [](S s) { s.put(s.pipeline.snapshot()->status().total.value_or(0)); }},
 };
 
@@ -341,39 +383,53 @@ const Metrics kRecoveryMetrics = {
 };
 
 const Metrics kSlotMetrics = {
-    {gauge, "outbox_slot_exists", "1 if the slot exists", [](S s) { s.put(s.slot().exists); }},
-    {gauge, "outbox_slot_active", "1 if a process reads the slot",
+    {gauge, "outbox_slot_exists", "1 if the server has the slot, 0 if not",
+     [](S s) { s.put(s.slot().exists); }},
+    {gauge, "outbox_slot_active", "1 if a process reads from the slot, 0 if not",
      [](S s) { s.put(s.slot().active); }},
-    {gauge, "outbox_server_in_recovery", "1 if the server is a standby",
+    {gauge, "outbox_server_in_recovery", "1 if the PostgreSQL server is a standby",
      [](S s) { s.put(s.slot().server_in_recovery); }},
-    {gauge, "outbox_server_wal_end_bytes", "WAL position written, or on a standby replayed",
+    {gauge, "outbox_server_wal_end_bytes",
+     "WAL position up to which the server has written (a standby: has replayed)",
      slot_position<&SlotHealth::wal_end>},
-    {gauge, "outbox_slot_confirmed_lsn_bytes", "The slot's confirmed_flush_lsn",
+    {gauge, "outbox_slot_confirmed_lsn_bytes",
+     "confirmed_flush_lsn: WAL position confirmed to the slot",
      slot_position<&SlotHealth::confirmed_lsn>},
-    {gauge, "outbox_slot_restart_lsn_bytes", "The slot's restart_lsn; absent when it is lost",
+    {gauge, "outbox_slot_restart_lsn_bytes",
+     "restart_lsn: WAL position from which the slot keeps WAL; none when it is lost",
      slot_position<&SlotHealth::restart_lsn>},
-    {gauge, "outbox_slot_backlog_bytes", "WAL after the confirmed position, other tables' included",
+    {gauge, "outbox_slot_backlog_bytes",
+     "WAL from the slot's confirmed position to the end: it may hold unpublished rows, and "
+     "includes other tables' WAL",
      [](S s) {
        if (s.slot().confirmed_lsn.is_valid()) s.put(s.slot().backlog_bytes());
      }},
-    {gauge, "outbox_slot_retained_bytes", "WAL that the slot retains",
+    {gauge, "outbox_slot_retained_bytes", "WAL that the server keeps because of the slot",
      [](S s) {
        if (s.slot().restart_lsn.is_valid()) s.put(s.slot().retained_bytes());
      }},
-    {gauge, "outbox_slot_safe_wal_bytes", "WAL left before max_slot_wal_keep_size, if that is set",
+    {gauge, "outbox_slot_safe_wal_bytes",
+     "safe_wal_size: WAL that can be written before the slot risks being invalidated; only with "
+     "max_slot_wal_keep_size set, 0 once it is past",
      [](S s) { s.put(s.slot().safe_wal_bytes); }},
     {gauge, "outbox_slot_catalog_xmin_age_transactions",
-     "age(catalog_xmin): how far the slot holds back vacuum of the catalogs",
+     "age(catalog_xmin): transactions since the oldest whose catalog rows the slot keeps from "
+     "being vacuumed",
      [](S s) { s.put(s.slot().catalog_xmin_age); }},
     {gauge, "outbox_slot_spilled_transactions",
-     "Transactions decoded on disk (PostgreSQL 14 and later)",
+     "Transactions that the server decoded on disk, since its statistics were reset (PostgreSQL 14 "
+     "and later)",
      [](S s) { s.put(s.slot().spilled_transactions); }},
-    {gauge, "outbox_slot_spilled_bytes", "Bytes decoded on disk (PostgreSQL 14 and later)",
+    {gauge, "outbox_slot_spilled_bytes",
+     "Bytes of transactions that the server decoded on disk (PostgreSQL 14 and later)",
      [](S s) { s.put(s.slot().spilled_bytes); }},
     {gauge, "outbox_slot_large_transaction_seconds",
-     "How long the server has been decoding a large transaction on disk",
+     "How long the server has been decoding a large transaction on disk, which holds up later "
+     "events; 0 if it is not",
      [](S s) { s.put(s.slot().large_transaction_seconds()); }},
-    {gauge, "outbox_slot_decoded_transactions", "Transactions decoded (PostgreSQL 14 and later)",
+    {gauge, "outbox_slot_decoded_transactions",
+     "Transactions that the server decoded for the slot, since its statistics were reset "
+     "(PostgreSQL 14 and later)",
      [](S s) { s.put(s.slot().decoded_transactions); }},
     {gauge,
      "outbox_slot_wal_status",
@@ -382,7 +438,8 @@ const Metrics kSlotMetrics = {
      {"status"}},
     {gauge,
      "outbox_slot_invalidated",
-     "1 while the slot is invalidated (PostgreSQL 16 and later)",
+     "1 while the slot is invalidated, with the server's reason (PostgreSQL 17 and later; 16 "
+     "reports only conflicting)",
      slot_text<&SlotHealth::invalidation_reason>,
      {"reason"}},
 };
@@ -390,77 +447,87 @@ const Metrics kSlotMetrics = {
 const Metrics kSinkMetrics = {
     {counter,
      "outbox_sent_records_total",
-     "Records acknowledged, with repeats, dead letters and aborted transactions, without "
-     "checkpoints",
+     "Records that a broker has acknowledged, by topic: repeats and dead letters included (exactly "
+     "once: those of transactions that were aborted later, too), checkpoints excluded",
      by_topic<&DeliveryCounts::Topic::records>,
      {"topic"}},
     {counter,
      "outbox_sent_bytes_total",
-     "Uncompressed bytes of acknowledged keys and values",
+     "Bytes of acknowledged records' keys and values, uncompressed",
      by_topic<&DeliveryCounts::Topic::bytes>,
      {"topic"}},
     {histogram, "outbox_produce_latency_seconds",
-     "From handing a record to the sink to its acknowledgement",
+     "From the hand-over of a record to the sink to the broker's acknowledgement; one sample per "
+     "record",
      [](S s) { s.put(s.sink().produce_latency()); }},
     {gauge,
      "outbox_sink_healthy",
-     "1 while the broker answers, no destination is awaited and no write is stalled",
+     "1 while the broker answers, no destination is waited for and no write to it is stalled. "
+     "sink: the name of its section",
      [](S s) { s.put(!s.pipeline.broker_trouble(), {s.pipeline.sink_words().section}); },
      {"sink"}},
 };
 
 const Metrics kKeyedMetrics = {
     {counter, "outbox_sink_retries_total",
-     "Not for Kafka: messages resent after a rejection, throttling or lost connection",
+     "Not for Kafka: messages sent again after a rejection, throttling or a lost connection",
      [](S s) { s.put(s.pipeline.keyed()->retries()); }},
-    {gauge, "outbox_sink_unanswered_records", "Not for Kafka: messages sent and not answered",
+    {gauge, "outbox_sink_unanswered_records",
+     "Not for Kafka: messages sent and not answered yet; each key has at most one, or one webhook "
+     "batch",
      [](S s) { s.put(s.pipeline.keyed()->in_flight()); }},
-    {gauge, "outbox_sink_waiting_records", "Not for Kafka: messages not sent yet",
+    {gauge, "outbox_sink_waiting_records",
+     "Not for Kafka: messages not sent yet. Many of these beside few unanswered ones indicate a "
+     "hot key",
      [](S s) { s.put(s.pipeline.keyed()->waiting()); }},
 };
 
 const Metrics kKafkaMetrics = {
-    {counter, "outbox_kafka_retries_total", "Requests resent",
+    {counter, "outbox_kafka_retries_total", "Requests that the Kafka client sent again",
      [](S s) { s.put(s.kafka().totals().retries); }},
-    {counter, "outbox_kafka_request_timeouts_total", "Requests that timed out",
+    {counter, "outbox_kafka_request_timeouts_total", "Requests that no broker answered in time",
      [](S s) { s.put(s.kafka().totals().request_timeouts); }},
     {counter, "outbox_kafka_network_sent_bytes_total",
      "Bytes sent to brokers, compressed, requests included",
      [](S s) { s.put(s.kafka().totals().sent_bytes); }},
     {counter, "outbox_expired_records_total",
-     "Records beyond their topic's retention or timestamp limits",
+     "Records whose timestamp is beyond their topic's retention or timestamp limits",
      [](S s) { s.put(s.pipeline.kafka()->expired_records()); }},
-    {gauge, "outbox_kafka_producers", "Producers in use",
+    {gauge, "outbox_kafka_producers", "Kafka producers in use; more than one while requests queue",
      [](S s) { s.put(s.pipeline.kafka()->producers()); }},
-    {gauge, "outbox_kafka_healthy", "As outbox_sink_healthy, for Kafka",
+    {gauge, "outbox_kafka_healthy",
+     "1 while a broker answers, no topic is waited for and no write to Kafka is stalled",
      [](S s) { s.put(!s.pipeline.broker_trouble()); }},
-    {gauge, "outbox_kafka_statistics_age_seconds", "Time since the Kafka client gave statistics",
+    {gauge, "outbox_kafka_statistics_age_seconds",
+     "Time since the Kafka client last gave its statistics",
      [](S s) { s.put_age(s.kafka().statistics_at()); }},
 };
 
 const Metrics kClientMetrics = {
     {gauge, "outbox_kafka_queue_records",
-     "Unanswered records in the Kafka client, checkpoints included",
+     "Records in the Kafka client that wait or have no answer yet, checkpoints included",
      [](S s) { s.put(s.kafka().statistics()->queue_records); }},
-    {gauge, "outbox_kafka_queue_bytes", "Bytes of unanswered records",
+    {gauge, "outbox_kafka_queue_bytes",
+     "Bytes of the records in the Kafka client that wait or have no answer yet",
      [](S s) { s.put(s.kafka().statistics()->queue_bytes); }},
-    {gauge, "outbox_kafka_brokers_connected", "Connected brokers; idle ones may be missing",
+    {gauge, "outbox_kafka_brokers_connected", "Brokers with a connection; idle ones may have none",
      [](S s) {
        s.put(std::ranges::count_if(s.kafka().statistics()->brokers, &BrokerStatistics::up));
      }},
     {gauge,
      "outbox_kafka_broker_rtt_avg_seconds",
-     "Mean round-trip time; 0 without requests",
+     "Mean round-trip time of requests to the broker in the last statistics interval; 0 without "
+     "requests",
      by_broker<&BrokerStatistics::rtt_avg_s>,
      {"broker"}},
     {gauge,
      "outbox_kafka_broker_rtt_p99_seconds",
-     "99th percentile of the round-trip time",
+     "99th percentile of the round-trip time of requests to the broker",
      by_broker<&BrokerStatistics::rtt_p99_s>,
      {"broker"}},
     {gauge,
      "outbox_kafka_broker_throttle_avg_seconds",
-     "Mean delay imposed by quotas",
+     "Mean delay that the broker's quotas asked for",
      by_broker<&BrokerStatistics::throttle_avg_s>,
      {"broker"}},
 };
@@ -472,10 +539,11 @@ bool has_client_statistics(S s) {
 
 const Metrics kDeadLetterMetrics = {
     {gauge, "outbox_dead_letters_stored",
-     "This slot's dead letters; absent with dead_letters.topic or on_poison: stop",
+     "Dead letters of this slot in the table, as counted every 10 s by the active relay; absent "
+     "with dead_letters.topic, or with on_poison: stop",
      [](S s) { s.put(s.pipeline.letter_summary()->letters); }},
     {gauge, "outbox_dead_letter_oldest_age_seconds",
-     "Time since the oldest dead letter first failed",
+     "Time since the first failure of the oldest dead letter; absent when there is none",
      [](S s) {
        if (const auto& oldest = s.pipeline.letter_summary()->oldest) {
          s.put(std::max(0.0, to_seconds(s.now.wall - *oldest)));
@@ -485,21 +553,26 @@ const Metrics kDeadLetterMetrics = {
 
 const Metrics kCleanupMetrics = {
     {counter, "outbox_cleanup_removed_rows_total",
-     "Rows deleted, without those of whole partitions",
+     "Published rows deleted from the outbox tables; excludes rows of dropped or detached "
+     "partitions",
      [](S s) { s.put(s.pipeline.cleaner()->counts().removed_rows); }},
     {counter,
      "outbox_cleanup_partitions_total",
-     "Partitions ended (dropped or detached) or made",
+     "Partitions of the outbox tables by what was done: ended (dropped or detached), made",
      [](S s) {
        s.put(s.pipeline.cleaner()->counts().ended_partitions, {"ended"});
        s.put(s.pipeline.cleaner()->counts().made_partitions, {"made"});
      },
      {"done"}},
-    {gauge, "outbox_cleanup_age_seconds", "Time since the clean-up last finished all tables",
+    {gauge, "outbox_cleanup_age_seconds",
+     "Time since the clean-up last finished all tables; absent until then, and without "
+     "cleanup.retention_ms",
      [](S s) { s.put_age(s.pipeline.cleaner()->counts().round_ended); }},
     {gauge,
      "outbox_cleanup_blocked",
-     "Causes that keep old rows; outrider status describes them",
+     "Causes for which the clean-up leaves old rows, by reason: error, relay_behind, "
+     "open_transaction, lock, trigger, not_known_published, snapshot, no_time, future_time, "
+     "other_slot, unselected; outrider status describes them",
      [](S s) {
        std::array<std::uint64_t, kCleanupReasons.size()> counts{};
        for (const CleanupObstacle& each : s.pipeline.cleaner()->obstacles()) {
@@ -509,8 +582,8 @@ const Metrics kCleanupMetrics = {
      },
      {"reason"}},
     {gauge, "outbox_cleanup_kept_rows",
-     "Rows kept for good: not known to be published, without a time, or selected by no known "
-     "filter",
+     "Old rows that the clean-up keeps because they are not known to be published, have no time, "
+     "or are selected by no known filter",
      [](S s) {
        std::int64_t rows = 0;
        for (const CleanupObstacle& each : s.pipeline.cleaner()->obstacles()) rows += each.rows;

@@ -16,40 +16,44 @@ constexpr Section kKafkaSections[] = {
 
 const Option kKafkaOptions[] = {
     {PIPELINE_OPTION(kafka.bootstrap_servers),
-     "Brokers to ask first, each `host:port`.",
+     "Brokers to ask first: `host:port`, several with commas or as a list.",
      {.required = true, .commas = true}},
     {PIPELINE_OPTION(kafka.properties),
-     "librdkafka's producer properties. Those that would break the guarantees are refused.",
+     "Any producer property of librdkafka by its own name. Those that would break the delivery "
+     "guarantees are refused with the reason.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.aws_iam),
-     "Log in to Amazon MSK by IAM, with `sasl_ssl` and `OAUTHBEARER`.",
+     "Log in to Amazon MSK by IAM. It implies `security.protocol: sasl_ssl` and `sasl.mechanism: "
+     "OAUTHBEARER`.",
      {}},
     {PIPELINE_OPTION(kafka.aws_region),
-     "Empty: the region in the first broker's name, else `AWS_REGION`.",
+     "Region of the MSK cluster. Empty: the one in the first broker's name, else `AWS_REGION`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.aws_profile),
-     "Empty: the first credentials of environment, web identity, default profile, container and "
-     "instance.",
+     "AWS profile with the credentials. Empty: the first of environment, web identity, default "
+     "profile, container and instance that is configured.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.oauth.token_file),
-     "File with the token; replace it by a rename. It is read again after four fifths of a JWT's "
-     "lifetime, or else every four minutes.",
+     "File with the token for `sasl.mechanism: OAUTHBEARER`. Another program must renew it, and "
+     "replace the file by a rename. It is read again after four fifths of a JWT's lifetime, or "
+     "every four minutes for any other token.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.oauth.extensions),
-     "SASL extensions, such as `logicalCluster`.",
+     "SASL extensions sent with the token, such as `logicalCluster`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.topics.create), "Create a missing topic instead of waiting for it.", {}},
     {PIPELINE_OPTION(kafka.topics.partitions),
-     "Its partitions. -1: the broker's default.",
+     "Partitions of a created topic; -1 takes the broker's default.",
      {.min = -1, .max = 100'000}},
     {PIPELINE_OPTION(kafka.topics.replication_factor),
-     "Its replicas. -1: the broker's default.",
+     "Replicas of a created topic; -1 takes the broker's default.",
      {.min = -1, .max = 1'000}},
     {PIPELINE_OPTION(kafka.topics.config),
-     "Its settings, such as `retention.ms`.",
+     "Settings of a created topic by Kafka's own names, such as `retention.ms`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.producers_max),
-     "Most producers under load, each with its own connections. Exactly once uses one.",
+     "Most producers that are started under load, each with its own connections. Exactly once uses "
+     "one.",
      {.min = 1, .max = 64, .advanced = true}},
     {PIPELINE_OPTION(kafka.fatal_errors_max),
      "Producers that may fail within a minute before the relay backs off.",

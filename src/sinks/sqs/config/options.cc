@@ -10,26 +10,29 @@ constexpr Section kSqsSections[] = {
 
 const Option kSqsOptions[] = {
     {PIPELINE_OPTION(sqs.queue_url),
-     "The queue's URL. It may hold `${topic}`, in which anything but letters, digits, `-` and `_` "
-     "becomes `-`.",
+     "URL of the queue; a name that ends in `.fifo` is a FIFO queue. With `${topic}` in the name "
+     "each topic has its own queue, and other characters of the topic than letters, digits, `-` "
+     "and `_` become `-`.",
      {.required = true}},
     {PIPELINE_OPTION(sqs.endpoint),
-     "Where requests go. Empty: the host of queue_url.",
+     "Where requests go, `https://host:port`. Empty: to the host of queue_url.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(sqs.aws_region),
-     "Empty: the region in the host's name, else `AWS_REGION`.",
+     "Region of the queues. Empty: the one in the host's name, else `AWS_REGION`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(sqs.aws_profile),
-     "AWS profile. Empty: as for `kafka.aws_profile`.",
+     "AWS profile with the credentials. Empty: the same sources as for `kafka.aws_profile`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(sqs.message_group_id),
-     "One FIFO group for all messages, which then go one at a time. Empty: the record's key.",
+     "One FIFO group for all messages, which then go one at a time. Empty: the record's key is its "
+     "group.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(sqs.requests_max),
-     "Concurrent requests, each with up to ten messages.",
+     "Requests under way at once, each with up to ten messages.",
      {.min = 1, .max = 256}},
     {PIPELINE_OPTION(sqs.timeout_ms),
-     "Timeout of a request. From 64 KiB it doubles after each timeout, up to 16 times this.",
+     "Longest time for one request. For those of 64 KiB or more it doubles after each timeout, up "
+     "to 16 times this.",
      {.min = 100, .max = 120'000, .advanced = true}},
 };
 
