@@ -30,6 +30,15 @@ install(DIRECTORY ${OUTRIDER_ROOT}/monitoring/ DESTINATION ${CMAKE_INSTALL_DATAD
 install(DIRECTORY ${OUTRIDER_ROOT}/docs DESTINATION ${doc} COMPONENT program
         REGEX "/images/.*[.]py$|/__pycache__$|/examples/[^/]+/(node_modules|bin|build|target)$"
         EXCLUDE)
+set(moved_list ${OUTRIDER_ROOT}/packaging/moved-pages.txt)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${moved_list})
+file(STRINGS ${moved_list} moved_pages REGEX "^[^#]")
+foreach(line IN LISTS moved_pages)
+  string(REGEX MATCH "^[^ ]+" page "${line}")
+  string(REGEX MATCH "[^ ]+$" new_page "${line}")
+  file(WRITE ${CMAKE_BINARY_DIR}/moved/docs/${page} "Moved to [${new_page}](${new_page}).\n")
+  install(FILES ${CMAKE_BINARY_DIR}/moved/docs/${page} DESTINATION ${doc}/docs COMPONENT program)
+endforeach()
 # The unit and the example file of earlier packages name these two pages.
 foreach(page CONFIGURATION.md OPERATIONS.md)
   file(WRITE ${CMAKE_BINARY_DIR}/moved/${page} "Moved: see [docs/${page}](docs/${page}).\n")

@@ -73,18 +73,27 @@ def named_by(revision):
     return re.findall(r"(docs/[\w/-]+\.md)(?:#(outrider\w+))?", sources)
 
 
+def packaged_redirects():
+    """The present page for each former one that only the packages redirect."""
+    rows = re.findall(r"^(\w\S+) (\S+)$", read("packaging/moved-pages.txt"), flags=re.M)
+    return {f"docs/{old}": f"docs/{new}" for old, new in rows}
+
+
 @pytest.mark.parametrize("revision", REVISIONS)
 def test_pages_that_a_release_names_lead_somewhere(revision):
     named = named_by(revision)
     assert len(named) > 20
+    moved = packaged_redirects()
     for page, alert in named:
-        assert page in PAGES
+        assert moved.get(page, page) in PAGES
         assert not alert or alert in anchors(read(page)), f"{page}#{alert}"
 
 
 def test_a_page_only_redirects_if_a_release_names_it():
-    named = {page for revision in REVISIONS for page, _alert in named_by(revision)}
-    assert {page for page in PAGES if read(page).startswith("Moved to ")} <= named
+    named = [each for revision in REVISIONS for each in named_by(revision)]
+    of_alerts = {page for page, alert in named if alert}
+    assert {page for page in PAGES if read(page).startswith("Moved to ")} <= of_alerts
+    assert set(packaged_redirects()) <= {page for page, _alert in named} - set(PAGES)
 
 
 def test_pages_and_sections_that_the_sources_name_exist():

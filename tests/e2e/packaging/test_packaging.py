@@ -51,6 +51,9 @@ def test_the_links_of_the_packaged_manual_lead_somewhere(package, tmp_path):
     for path in (manual, "usr/share/doc/outrider/OPERATIONS.md",
                  "usr/share/doc/outrider/CONFIGURATION.md"):
         assert tmp_path / "relay" / path in pages
+    with open(os.path.join(ROOT, "packaging/moved-pages.txt"), encoding="utf-8") as moved:
+        for page in re.findall(r"^\w\S+", moved.read(), flags=re.M):
+            assert tmp_path / "relay/usr/share/doc/outrider/docs" / page in pages
 
 
 def test_the_package_depends_on_the_libraries_the_binary_loads(package):
