@@ -32,14 +32,14 @@ void PolledBatch::load(QueryResult part, bool in_order, WallTime earliest, Now n
   held_ = !rows_.empty();
 }
 
-void PolledBatch::clear() {
+QueryResult PolledBatch::clear() {
   rows_.clear();
   blocked_.clear();
-  page_ = QueryResult{};
   bytes_ = 0;
   next_ = 0;
   part_ = Part::begin;
   if (std::exchange(held_, false)) ++times_cleared_;
+  return std::exchange(page_, {});
 }
 
 Change PolledBatch::next(const Relation& relation, const PagedTable& table) {

@@ -34,7 +34,9 @@ class PolledBatch {
   const std::set<std::string>& blocked() const { return blocked_; }
   /// Returns all that the server gave for this batch.
   const QueryResult& page() const { return page_; }
-  void clear();
+  /// Returns the rows, so that the caller can choose when to spend the time that freeing them
+  /// takes.
+  QueryResult clear();
 
   bool has_next() const { return next_ < rows_.size(); }
   /// Returns the batch's next Begin, Insert or Commit, valid until the next call. Requires

@@ -75,7 +75,7 @@ std::string PollingSql::finish_rows(std::string_view step, const std::string& ta
       "WITH {0} AS ({1} WHERE {2} RETURNING o.tableoid AS relation, {3} AS event_id), noted AS "
       "(DELETE FROM outrider.polling_refusals WHERE ((relation, event_id) IN (SELECT * FROM {0})) "
       "IS TRUE)",
-      step, change, rows, id_of("o"));
+      step, change, rows, fmt::format("CASE WHEN {} THEN {} END", kHasNotesSql, id_of("o")));
 }
 
 std::string PollingSql::publish(const std::string& target, const PolledOutcomes& outcomes) const {

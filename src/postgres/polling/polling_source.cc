@@ -571,6 +571,7 @@ Result<> PollingSource::on_first_part(QueryResult& rows, Now now) {
 }
 
 Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
+  OUTRIDER_TRY(mark_first_part(now));
   load(rows, now);
   const QueryResult& page = batch_.page();
   PollSchedule::Taken taken{take_gate(page.text(0, kPolledState))};
@@ -672,6 +673,7 @@ Result<> PollingSource::release(Now now) {
     limit_.acknowledged(std::ssize(batch_), now.mono - batch_.loaded_at(),
                         batch_.bytes() > 4 * source_.polling.batch_bytes_max);
   }
+  const QueryResult spent = batch_.clear();  // It is freed while the server works.
   forget_batch();
   if (std::exchange(gave_back_, false)) {
     schedule.note_rows_left();

@@ -13,8 +13,6 @@ namespace outrider {
 namespace {
 
 constexpr char kDead[] = "r.retry_after = 'infinity'";
-/// Runs once a statement. The side table is usually empty, and then no row is looked up in it.
-constexpr char kHasNotes[] = "EXISTS (SELECT FROM outrider.polling_refusals)";
 
 std::string polling_lock_class(const QualifiedName& table) {
   return "pg_catalog.hashtext(" + quote_literal("outrider polling " + quote_table_name(table)) +
@@ -161,7 +159,7 @@ std::string PollingSql::open(bool with_key) const {
     sql += " AND (" + key_ + " = '' OR " + key_is_free() + ")";
   }
   return table_.waits("o.") + " AND " +
-         (in_row ? sql : fmt::format("(NOT {} OR {})", kHasNotes, sql));
+         (in_row ? sql : fmt::format("(NOT {} OR {})", kHasNotesSql, sql));
 }
 
 // Statistics of quiet times say that no row waits, so the planner would as soon look for refused
@@ -287,10 +285,10 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
           ? "CASE WHEN pg_catalog.isfinite(o.created_at) THEN (pg_catalog.date_part('epoch', "
             "o.created_at) * 1000000)::bigint END"
           : "NULL::bigint";
-  const std::string attempts =
-      table_.book.notes_refusals()
-          ? "o.attempts"
-          : fmt::format("CASE WHEN {} THEN (SELECT x.attempts{}) END", kHasNotes, refusal_aside());
+  const std::string attempts = table_.book.notes_refusals()
+                                   ? "o.attempts"
+                                   : fmt::format("CASE WHEN {} THEN (SELECT x.attempts{}) END",
+                                                 kHasNotesSql, refusal_aside());
   // As in refused_rows(), the cast keeps the planner from searching the index of all that wait.
   // Both joins can only be nested loops, which keep the order of the chosen rows without a sort.
   const std::string rows = fmt::format(

@@ -26,6 +26,8 @@ inline constexpr std::uint32_t kLanes = 32;
 /// Behind a backlog a transaction takes no more than these, so that several relays share the work.
 inline constexpr std::uint32_t kLanesOfOne = 8;
 
+/// Runs once a statement. The side table is usually empty, and then no row is looked up in it.
+inline constexpr char kHasNotesSql[] = "EXISTS (SELECT FROM outrider.polling_refusals)";
 inline constexpr char kTakeRestSql[] = "FETCH ALL FROM outrider_batch";
 
 /// The rows of a batch whose outcome is known, by the OID of the table or partition that has them.
