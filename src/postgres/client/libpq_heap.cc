@@ -8,6 +8,8 @@
 
 // These symbols are null in programs that are not linked with mimalloc.
 #pragma weak mi_collect
+#pragma weak mi_option_get
+#pragma weak mi_option_set
 #pragma weak mi_heap_new
 #pragma weak mi_heap_collect
 #pragma weak mi_heap_delete
@@ -21,8 +23,19 @@
 
 namespace outrider {
 
-void release_freed_memory() {
-  if (&mi_collect != nullptr) mi_collect(true);
+void free_promptly(const std::function<void()>& release) {
+  if (&mi_collect == nullptr) return release();
+#if MI_MALLOC_VERSION < 212
+  constexpr mi_option_t kDelay = mi_option_decommit_delay;
+#else
+  constexpr mi_option_t kDelay = mi_option_purge_delay;
+#endif
+  // A collection alone leaves the free pages of a segment that is still in use.
+  const long delay = mi_option_get(kDelay);
+  mi_option_set(kDelay, 0);
+  release();
+  mi_collect(true);
+  mi_option_set(kDelay, delay);
 }
 
 LibpqHeap::LibpqHeap() {

@@ -6,6 +6,7 @@
 // nothing is released. Thread: the one that created it. No errors.
 #pragma once
 
+#include <functional>
 #include <string_view>
 #include <vector>
 
@@ -13,9 +14,9 @@ struct mi_heap_s;
 
 namespace outrider {
 
-/// Returns the memory that this thread has freed to the kernel. The allocator would do so only in
-/// the course of later allocations, which come on top of it until then.
-void release_freed_memory();
+/// Returns the memory that `release` frees to the kernel. The allocator would do so only in the
+/// course of later allocations, which come on top of it until then.
+void free_promptly(const std::function<void()>& release);
 
 class LibpqHeap {
  public:

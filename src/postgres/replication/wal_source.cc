@@ -121,10 +121,8 @@ void WalSource::end_tenure(TenureEnd why) {
 void WalSource::disconnect() {
   peers_.closed();
   opener_.reset();
-  if (stream_) {
-    stream_.reset();
-    release_freed_memory();  // It may have held source.streaming_bytes_max of open transactions.
-  }
+  // The stream may hold source.streaming_bytes_max of open transactions.
+  if (stream_) free_promptly([this] { stream_.reset(); });
   replication_.close();
   control_.close();
   watch_.end();
