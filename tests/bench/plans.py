@@ -8,7 +8,7 @@ from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDr
 from bench.shapes import Shape
 from bench.stage import DataSet
 from bench.sustained import BesideBulkJob, Sustained
-from bench.tables import NUMBERED, POLLED, TIME_ALONE, PolledLive, TableDrain
+from bench.tables import KEYED_BY_NUMBER, NUMBERED, POLLED, TIME_ALONE, PolledLive, TableDrain
 
 PGOUTPUT = ("outrider-pgoutput", "pg-recvlogical-pgoutput")
 WAL2JSON = ("outrider-wal2json", "pg-recvlogical-wal2json")
@@ -69,7 +69,7 @@ def _on_the_table(rows, seconds):
                       (*POLLED, "--with", "outbox_notify"), seconds=seconds),
            (POLLER, "released-polling"), 3)
     yield (TableDrain("snapshot", f"a snapshot of {rows // 2:,} rows", rows // 2,
-                      ("--set", "source.snapshot=initial")),
+                      ("--set", "source.snapshot=initial"), KEYED_BY_NUMBER),
            ("outrider-snapshot", "released-snapshot"), 3)
     yield (TableDrain("receipts", "a backlog with receipts and without", rows // 2, ()),
            ("outrider-receipts", OURS), 3)

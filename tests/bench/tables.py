@@ -19,6 +19,8 @@ ROLE = "bench_relay"
 TIME_ALONE = "ADD created_at timestamptz NOT NULL DEFAULT now(), ADD processed_at timestamptz"
 NUMBERED = f"""{TIME_ALONE}, ADD number bigint GENERATED ALWAYS AS IDENTITY,
   ADD attempts integer NOT NULL DEFAULT 0, ADD retry_after timestamptz, ADD last_error text"""
+#: A snapshot goes by the primary key.
+KEYED_BY_NUMBER = f"{NUMBERED}, DROP CONSTRAINT outbox_pkey, ADD PRIMARY KEY (number)"
 POLLED = ("--set", "source.mode=polling")
 
 _SEED = """
