@@ -28,7 +28,7 @@ def parser():
     made = argparse.ArgumentParser(prog="./dev bench", description=__doc__.splitlines()[0])
     add = made.add_argument
     add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
-        help="quick (default): what must hold, about 35 minutes; full: everything, for hours, and"
+        help="quick (default): what must hold, about 40 minutes; full: everything, for hours, and"
              " goes on where it was ended; list: scenarios and contestants; report: the last quick"
              " session again; docs: docs/evidence/performance.md from it,"
              " and from as much of a full"
@@ -91,7 +91,7 @@ def measure(arguments, items, asked, found):
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "quick" and not (arguments.scenario or arguments.contestant):
-        say("on a quiet machine this takes about 35 minutes")
+        say("on a quiet machine this takes about 40 minutes")
     Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
     return state
 

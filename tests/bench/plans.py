@@ -76,7 +76,7 @@ def _on_the_table(rows, seconds):
 
 
 def quick(rows, seconds):
-    """The lines that must hold, in about half an hour on a quiet machine."""
+    """The lines that must hold, in about 40 minutes on a quiet machine."""
     backlog, near = DataSet(rows), Shape(2, 144)
     return [
         Item(_sustained(5_000, seconds, near), (*RELAYS, RELEASED)),
