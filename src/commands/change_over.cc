@@ -22,6 +22,7 @@
 #include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/preflight/preflight.h"
 
@@ -159,9 +160,20 @@ class ChangeOver {
             "lost. See docs/guides/migrating.md, \"From polling to the WAL\"",
             quote_table_name(name), quote_identifier(polled.order.name)));
       }
+      if (polled.book.status) warn_of_other_values(name, polled.book.marks);
       tables_.push_back({name, quote_always(polled.table.columns[polled.id].name), polled.book});
     }
     return {};
+  }
+
+  void warn_of_other_values(const QualifiedName& table, const MarkConfig& marks) {
+    const MarkProposal found = propose_marks(*session_, table, marks);
+    if (found.other_values.empty()) return;
+    fmt::print(
+        "warning: rows of {} whose {} is {} stay as they are, because "
+        "source.polling.waiting_values lacks that value; if they wait, send them with outrider "
+        "republish --where\n",
+        quote_table_name(table), marks.status_column, join(found.other_values, " or "));
   }
 
   /// A relay looks for it only when it holds the slot, and with the slot polling has ended.

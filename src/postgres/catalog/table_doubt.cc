@@ -9,12 +9,12 @@
 namespace outrider {
 
 bool is_ruled_out(const CatalogFinding& finding, const CatalogTable& table) {
-  using Evidence = CatalogFinding::Evidence;
-  if (finding.evidence == Evidence::certain || finding.evidence == Evidence::elsewhere ||
-      table.oid.empty()) {
+  if (finding.evidence == CatalogFinding::Evidence::certain ||
+      finding.evidence == CatalogFinding::Evidence::elsewhere || table.oid.empty()) {
     return false;
   }
-  if (finding.evidence == Evidence::faint && table.joined_before_inserts) return true;
+  if (finding.evidence == CatalogFinding::Evidence::faint && table.joined_before_inserts)
+    return true;
   if (!table.written_members) return false;
   const std::vector<std::string>& written = *table.written_members;
   return finding.members.empty()

@@ -66,7 +66,7 @@ std::optional<PolledMarks> take_polled_marks(const MarkConfig& marks, const Quer
                                              std::size_t row) {
   if (rows.text(row, "has_processed") != "t") return std::nullopt;
   const std::string value = "o." + quote_identifier(mark_column(marks));
-  PolledMarks found{mark_column(marks), value + " IS NOT NULL", starts_unsent_sql(marks), value};
+  PolledMarks found{mark_column(marks), is_real_time_sql(value), starts_unsent_sql(marks), value};
   if (!marks.is_named()) return found;
   const bool has_time = rows.text(row, "has_sent_time") == "t";
   found.counts_attempts = rows.text(row, "has_attempts") == "t";
@@ -74,7 +74,7 @@ std::optional<PolledMarks> take_polled_marks(const MarkConfig& marks, const Quer
   if (!marks.status_column.empty()) {
     found.is_sent = fmt::format("({}::text = {}) IS TRUE", value, quote_literal(marks.sent_value));
   } else if (!has_time) {
-    found.is_sent = fmt::format("({}::text NOT IN ('false', '0')) IS TRUE", value);
+    found.is_sent = fmt::format("({}::text ~ '^(true|[1-9])') IS TRUE", value);
   }
   return found;
 }

@@ -78,6 +78,10 @@ std::optional<std::string> ColumnTraits::constant_default() const {
   return replace_all(default_value.substr(1, end - 1), "''", "'");
 }
 
+std::string is_real_time_sql(const std::string& time) {
+  return fmt::format("(pg_catalog.date_part('epoch', {}) BETWEEN 86400 AND 2e11) IS TRUE", time);
+}
+
 const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name) {
   const auto found = std::ranges::find(columns, name, &ColumnTraits::name);
   return found == columns.end() ? nullptr : &*found;

@@ -42,6 +42,10 @@ struct ColumnTraits {
 /// is the alias of the column's pg_attribute row.
 std::string column_default_sql(std::string_view attribute);
 
+/// Returns the SQL condition that a time is set, and is no placeholder for "not yet" such as
+/// 0001-01-01, 1970-01-01 or 9999-12-31.
+std::string is_real_time_sql(const std::string& time);
+
 const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name);
 
 struct Bookkeeping {

@@ -140,6 +140,24 @@ std::string MarkProposal::note_on_others() const {
                      join(other_values, " or "));
 }
 
+Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
+                               const Bookkeeping& book) {
+  if (book.status || !book.processed) return {};
+  if (!book.marks_with_time() && !book.processed->is_integer()) return {};
+  const std::string column = quote_identifier(book.processed->name);
+  const QueryResult rows =
+      glance(session, fmt::format("SELECT v FROM (SELECT {} AS v FROM {} LIMIT {}) s WHERE v IS "
+                                  "NOT NULL AND NOT ({}) LIMIT 1",
+                                  column, quote_table_name(table), kStatusRowsSampled,
+                                  book.marks_with_time() ? is_real_time_sql("v") : "v >= 0"));
+  if (rows.rows.empty()) return {};
+  return fail(
+      ErrorKind::configuration,
+      fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up",
+                  quote_table_name(table), column, rows.text(0, "v")),
+      fmt::format("if that value means that a row waits, write {} instead", book.waiting_value()));
+}
+
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named) {
   const auto columns = take_column_traits(glance(session, polled_table_sql(table)));

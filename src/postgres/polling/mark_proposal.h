@@ -33,6 +33,10 @@ struct MarkProposal {
   std::string waits = "true";             ///< The SQL condition that a row may still wait.
 };
 
+/// Fails if rows have a mark that looks like a placeholder for "not yet", which polling skips.
+Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
+                               const Bookkeeping& book);
+
 /// If `named` names columns, they are taken as they are, and only the rest is found out.
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named);

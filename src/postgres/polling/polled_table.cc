@@ -33,6 +33,11 @@ std::string status_value_fault(const ColumnTraits& column, const std::string& va
   }
   const bool is_plain_number = std::to_string(parse_number(value).value_or(0)) == value;
   if (column.is_integer() && !is_plain_number) return "it holds whole numbers";
+  const auto begins_character = [](char c) { return (c & 0xC0) != 0x80; };
+  if (const int length = column.typmod - 4;
+      column.is_text() && length > 0 && std::ranges::count_if(value, begins_character) > length) {
+    return fmt::format("it holds {} characters", length);
+  }
   // A char(n) ignores a final blank, so the value for sent could equal one for waiting.
   return value.ends_with(' ') ? "a status does not end in a blank" : "";
 }
@@ -49,6 +54,11 @@ Result<> check_named_marks(const PolledTable& polled) {
   };
   if (!marks.sent_column.empty() && !book.processed) {
     return missing(marks.sent_column, "sent_column");
+  }
+  if (!marks.sent_column.empty() && marks.status_column.empty() && book.processed->is_text()) {
+    return unfit(fmt::format("its column \"{}\" is text, and any value would count as sent",
+                             marks.sent_column),
+                 "name it as source.polling.status_column, with waiting_values and sent_value");
   }
   if (marks.status_column.empty()) return {};
   if (!book.status) return missing(marks.status_column, "status_column");

@@ -115,6 +115,9 @@ Result<PolledTable> take_table_for_init(QueryResult& rows, const QualifiedName& 
 std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
                                      const QueryResult& columns, const PipelineConfig& pipeline) {
   const MarkConfig& named = pipeline.source.polling;
+  const Bookkeeping book = Bookkeeping::of(take_column_traits(columns), named);
+  if (Result<> checked = check_no_placeholders(session, table, book); !checked)
+    return checked.error();
   const MarkProposal found = propose_marks(session, table, named);
   const std::string name = quote_table_name(table);
   if (named.is_named()) {
@@ -122,17 +125,19 @@ std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& t
     return Error{ErrorKind::configuration,
                  fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up", name,
                              named.status_column, join(found.other_values, " or ")),
-                 "if such rows wait, add their value to source.polling.waiting_values",
+                 "if such rows wait, add their value to source.polling.waiting_values; if they are "
+                 "sent, check sent_value",
                  {}};
   }
-  const auto used = Bookkeeping::of(take_column_traits(columns), named).decider();
+  const auto& used = book.decider();
   if (found.column().empty() || (used && used->name == found.column())) return std::nullopt;
   return Error{
       ErrorKind::configuration,
       fmt::format("outbox table {} seems to mark its sent rows in column \"{}\", which polling "
                   "heeds only if it is named, so they may be sent again{}",
                   name, found.column(), found.note_on_others()),
-      "if that is right, put these options in the configuration, or run init again with: " +
+      "if that is right, fill in any empty value and put these options in the configuration, or "
+      "run init again with: " +
           found.flags(pipeline.name.empty() ? "0" : pipeline.name),
       {}};
 }

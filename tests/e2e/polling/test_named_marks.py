@@ -58,6 +58,31 @@ def test_the_clean_up_deletes_only_old_sent_rows(by_init, marks, kind, sent, lef
     r.start().until(rows, [(left,)])
 
 
+@pytest.mark.parametrize(
+    ("column", "kind", "sent", "placeholder"),
+    [
+        ("processed_at", "timestamptz", "2020-01-02", "1970-01-01"),
+        ("published_at", "timestamp", "2020-01-02", "0001-01-01"),
+        ("sent_at", "bigint", "1577923200000", "-1"),
+    ],
+)
+def test_a_placeholder_is_named_and_its_row_is_kept(by_init, column, kind, sent, placeholder):
+    marks = {} if column == "processed_at" else {"sent_column": column}
+    r = by_init(
+        f"CREATE TABLE outbox ({UUID_EVENT}, created_at timestamptz DEFAULT '2020-01-01',"
+        f" {column} {kind}); INSERT INTO outbox (payload, {column})"
+        f" VALUES ('waits', '{placeholder}'), ('sent', '{sent}')",
+        over={"source": {"polling": marks}, "cleanup": {"retention_ms": 3_600_000}},
+    )
+    assert f"whose {column} is {placeholder}" in r.init().stderr
+    r.start().until("SELECT payload FROM outbox", [("waits",)])
+
+
+def test_a_status_that_the_column_is_too_short_for_is_refused(by_init):
+    done = rig(by_init, kind="varchar(8)", init=None, create_topic=False).init()
+    assert done.returncode == EXIT_CONFIGURATION and "holds 8 characters" in done.stderr
+
+
 def test_a_refused_row_keeps_its_status_until_it_is_discarded(by_init):
     r = rig(by_init)
     r.limit_size()
@@ -88,7 +113,7 @@ def test_a_change_over_and_back_sends_each_waiting_row_once(by_init):
     write_each_state(r)
     wal = ("--set", "pipelines.0.source.mode=wal")
     assert r.init(*wal).returncode == 0
-    succeeds(r, "change-over", "--to", "wal")
+    assert "is NULL or held stay as they are" in succeeds(r, "change-over", "--to", "wal")
     r.expect("13")
     r.insert("5")
     succeeds(r, "change-over", "--to", "polling")
@@ -130,6 +155,7 @@ def test_a_table_that_init_creates_has_the_named_columns(by_init):
         ({**STATUS, "sent_value": "again"}, "without end"),
         ({**STATUS, "sent_column": "State"}, "is the status_column too"),
         ({"status_column": "State"}, "needs waiting_values"),
+        ({"sent_column": "payload"}, "any value would count as sent"),
         ({"sent_value": SENT}, "needs status_column"),
     ],
 )

@@ -55,7 +55,7 @@ def test_a_generated_mark_is_refused(by_init):
 def test_a_default_that_is_added_later_stops_the_relay_and_the_clean_up(by_init):
     r = by_init(table("processed_at timestamptz"), over={"cleanup": {"retention_ms": 1_000}})
     r.start()
-    r.sql("ALTER TABLE outbox ALTER processed_at SET DEFAULT 'epoch'")
+    r.sql("ALTER TABLE outbox ALTER processed_at SET DEFAULT '2020-01-01'")
     r.insert("unsent")
     wait_until(lambda: "look published" in r.relay.log_text(), PATIENCE_S, "the refusal")
     assert not (r.relay.running() and r.relay.ready())
@@ -73,7 +73,7 @@ def test_a_default_that_arrives_during_a_round_of_the_clean_up_costs_no_row(by_i
     r.until("SELECT count(*) FROM outbox", [(0,)])
     with contextlib.closing(psycopg2.connect(r.cluster.dsn(r.dbname))) as migration:
         migration.cursor().execute(
-            "ALTER TABLE outbox ALTER processed_at SET DEFAULT 'epoch';"
+            "ALTER TABLE outbox ALTER processed_at SET DEFAULT '2020-01-01';"
             " INSERT INTO outbox (payload) SELECT 'unsent' FROM generate_series(1, 500)"
         )
         # The waiting statement has read the catalog as it was before the migration.
