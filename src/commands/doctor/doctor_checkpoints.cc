@@ -7,6 +7,7 @@
 #include "outrider/relay/slot_judge.h"
 #include "pipeline/pipeline.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
+#include "postgres/recovery/recovery_sql.h"
 
 namespace outrider {
 namespace {
@@ -34,14 +35,19 @@ Result<SlotVerdict> judge_start(const DoctorInput& in, std::optional<StoredPosit
   return judge_slot(in.identity, start, stored, policy, fork);
 }
 
+bool may_recover(const DoctorInput& in) {
+  const auto is_sound = [](const RegisteredTable& table) { return receipts_doubt(table).empty(); };
+  return slot_policy(in.pipeline).recovers && in.receipts.state.is_registered &&
+         std::ranges::all_of(in.receipts.state.tables, is_sound);
+}
+
 Outcome checkpoint_fits(const DoctorInput& in) {
   if (!in.checkpoint) return failed(in.checkpoint.error());
   if (!in.wal_end.is_valid()) return skipped("not checked: no replication connection (check 14)");
   if (!in.server.slot && !*in.checkpoint && !makes_slot(in.pipeline.source))
     return skipped(kNoSlot);
   const Result<SlotVerdict> verdict = judge_start(in, *in.checkpoint);
-  if (!verdict && verdict.error().cause == ErrorCause::slot_lost &&
-      slot_policy(in.pipeline).recovers && in.receipts.state.is_registered) {
+  if (!verdict && verdict.error().cause == ErrorCause::slot_lost && may_recover(in)) {
     return warned(verdict.error().message,
                   "start the relay, or let it run: it sends those rows from the table, or says why "
                   "it cannot");

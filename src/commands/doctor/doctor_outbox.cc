@@ -63,7 +63,8 @@ Outcome slot_exists(const DoctorInput& in) {
     return passed(in.slot_name() + " does not exist yet; the relay creates it when it starts");
   }
   if (!is_new && in.pipeline.delivery.on_missed_rows == OnMissedRows::send) {
-    return failed(in.slot_name() + " does not exist", "start the relay: it makes the slot again");
+    return failed(in.slot_name() + " does not exist",
+                  "make none by hand; check 69 says what to do");
   }
   if (is_new && !others.empty()) {
     const std::string near = nearest(in.pipeline.source.slot, others);

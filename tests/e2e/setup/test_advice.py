@@ -82,7 +82,12 @@ def test_a_misspelt_slot_leads_to_the_existing_one_and_its_backlog(shop):
     assert arrived(shop) == [1]
 
 
+def only_report(shop):
+    shop.file.write_text(shop.file.read_text().replace("missed_rows: send", "missed_rows: report"))
+
+
 def test_the_flag_in_the_hint_of_a_lost_slot_is_accepted(shop):
+    only_report(shop)
     emit(shop, 1)
     shop.command(*DRAIN)
     wait_until(lambda: not shop.cluster.slot(shop.name)["active"], 30, "the slot to be free")
@@ -115,6 +120,7 @@ def test_doctor_and_run_agree_after_teardown_and_init(shop):
 
 
 def test_doctor_knows_that_run_creates_no_slot_without_checkpoints(shop):
+    only_report(shop)
     shop.sql("SELECT pg_drop_replication_slot(%s)", shop.name)
     flags = ("--set", "pipelines.0.delivery.witness=false", "pipelines.0.source.create_slot=true")
     assert list(verdicts(shop, "fail", *flags)) == [69]

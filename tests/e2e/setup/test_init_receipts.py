@@ -107,7 +107,8 @@ def test_for_the_users_table_init_only_prints_the_index_and_the_column(shop):
     advice = printed_sql(shop.run("init", "--apply"), "Your table")
     shop.psql(outrider("init", "--slot", shop.name).stdout)
     assert shop.sql(TIME_INDEXES) == [] and len(shop.sql("TABLE outbox")[0]) == 6
-    assert shop.sql("SELECT kind, cardinality(hashes) FROM outrider.receipts") == [("e", 1)]
+    receipts = "SELECT kind, cardinality(hashes) FROM outrider.receipts ORDER BY kind"
+    assert shop.sql(receipts) == [("e", 1), ("m", 0)]
     assert shop.doctor()[122]["fix"]["text"] in advice
     shop.psql(advice)
     assert shop.sql("SELECT number FROM outbox") == [(1,)]

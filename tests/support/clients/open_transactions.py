@@ -10,7 +10,10 @@ def abort_open_transactions(broker):
     """Do now what the broker does at their timeout. For a cluster of one broker."""
 
     def none_left():
-        listed = kafka_wire.call(broker.port, "ListTransactions", 0, StateFilters=_UNFINISHED)
+        try:
+            listed = kafka_wire.call(broker.port, "ListTransactions", 0, StateFilters=_UNFINISHED)
+        except ConnectionError:  # A broker that has only just started may hang up.
+            return False
         for state in listed["TransactionStates"]:
             if state["TransactionState"] == "Ongoing":
                 kafka_wire.call(
