@@ -37,6 +37,22 @@ bool has_own_layout(const OutboxFacts& table) {
           "processed_at");
 }
 
+bool has_relayed(SqlSession& session, const std::string& slot) {
+  const auto finds = [&](const std::string& sql) { return !brief_look(session, sql).rows.empty(); };
+  return finds("SELECT 1 WHERE " + receipts_installed_sql(true)) &&
+         finds("SELECT 1 FROM outrider.receipt_pipelines WHERE system_id IS NOT NULL AND slot = " +
+               quote_literal(slot));
+}
+
+Error maybe_sent_warning(const std::string& table) {
+  return {ErrorKind::configuration,
+          table + " has rows from before the slot, which an earlier slot may have sent",
+          "after an upgrade or a restore, see outrider adopt; after a lost slot, see "
+          "docs/operations/lost-slot.md; send rows that no relay has read with outrider republish "
+          "--since TIME",
+          {}};
+}
+
 }  // namespace
 
 void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeline,
@@ -44,9 +60,6 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
                                std::vector<Error>& warnings) {
   // A connector's file has made both choices already.
   if (pipeline.route.router == RouterKind::debezium || facts.rule.empty()) return;
-  const auto look = [&session](const std::string& sql) {
-    return session.query(kBriefLookSql + sql).value_or(QueryResult());
-  };
   const auto warn = [&warnings](const std::string& message, const std::string& hint) {
     warnings.push_back({ErrorKind::configuration, message, hint, {}});
   };
@@ -54,7 +67,7 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
   const std::string which = named ? " --pipeline " + shell_word(pipeline.name) : "";
   const std::string oids = "ARRAY[" + join(facts.tables, ", ", &OutboxFacts::oid) + "]::oid[]";
   const QueryResult others =
-      look(fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids)));
+      brief_look(session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids)));
   for (std::size_t row = 0; row < others.rows.size(); ++row) {
     const std::string name =
         quote_table_name({others.text(row, "nspname"), others.text(row, "relname")});
@@ -73,17 +86,14 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
   const SourceConfig& source = pipeline.source;
   const bool snapshots = source.snapshot != SnapshotMode::never;
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
-  const bool was_relayed =
-      sampled > 0 && !look("SELECT 1 WHERE " + receipts_installed_sql(true)).rows.empty() &&
-      !look("SELECT 1 FROM outrider.receipt_pipelines WHERE system_id IS NOT NULL AND slot = " +
-            quote_literal(source.slot))
-           .rows.empty();
+  const bool was_relayed = sampled > 0 && has_relayed(session, source.slot);
   for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
     const std::string name = quote_table_name(facts.tables[i].name);
     const auto& oid = facts.tables[i].oid;
     const MarkProposal found = propose_marks(session, facts.tables[i].name, source.polling);
     const std::string& waits = found.waits;
-    const QueryResult rows = look(
+    const QueryResult rows = brief_look(
+        session,
         fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits), fmt::arg("table", name),
                     fmt::arg("oid", oid), fmt::arg("slot", quote_literal(source.slot)),
                     fmt::arg("publication", quote_literal(source.publication))));
@@ -93,11 +103,7 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
     const bool may_be_delivered =
         was_relayed || (!marked && !snapshots && has_own_layout(facts.tables[i]));
     if (may_be_delivered && rows.text(0, "waiting") != "0") {
-      warn(fmt::format("{} has rows from before the slot, which an earlier slot may have sent",
-                       name),
-           "after an upgrade or a restore, see outrider adopt; after a lost slot, see "
-           "docs/operations/lost-slot.md; send rows that no relay has read with outrider republish "
-           "--since TIME");
+      warnings.push_back(maybe_sent_warning(name));
       continue;
     }
     const bool has_more = rows.text(0, "has_more") == "t";

@@ -86,13 +86,19 @@ class Printer {
       leaf(option, option.field(scope), option.concrete_path(index), indent + 2 * now.size(),
            shown);
       // Written out it would contradict the option that leaves it without effect.
-      if (option.is_excluded(scope)) {
+      if (option.is_excluded(scope) || is_replaced_by_recovery(option, pipeline)) {
         shown.insert(shown.find_first_not_of(' '), "# unused: ");
       }
       out += shown;
       section = std::move(now);
     }
     return out;
+  }
+
+  static bool is_replaced_by_recovery(const Option& option, const PipelineConfig* pipeline) {
+    return pipeline != nullptr && option.key() == "on_slot_lost" &&
+           pipeline->delivery.on_slot_lost == OnSlotLost::stop &&
+           pipeline->delivery.on_missed_rows == OnMissedRows::send;
   }
 
   static void headings(const Texts& before, const Texts& now, std::size_t indent,

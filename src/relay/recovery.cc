@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "outrider/base/check.h"
-#include "outrider/ports/peers.h"
 #include "outrider/checkpoint/recovery_progress.h"
+#include "outrider/ports/peers.h"
 #include "outrider/ports/table_recovery.h"
 
 namespace outrider {

@@ -149,7 +149,7 @@ class Recovery {
   bool has_asked_for_hold_ = false;
   bool has_stood_by_ = false;
   bool has_new_slot_ = false;  ///< This tenure has made a slot that replaces none by a recovery.
-  std::uint64_t tenure_ = 0;  ///< The store's number at the first stream.
+  std::uint64_t tenure_ = 0;   ///< The store's number at the first stream.
   /// True if the checkpoint has been loaded but not applied yet.
   bool fresh_ = false;
   StreamStart start_;

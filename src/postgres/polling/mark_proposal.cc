@@ -69,15 +69,11 @@ bool looks_like_mark(const ColumnTraits& column) {
                   : column.type == kBoolOid || column.is_integer());
 }
 
-QueryResult glance(SqlSession& session, const std::string& sql) {
-  return session.query(kBriefLookSql + sql).value_or(QueryResult());
-}
-
 std::set<std::string> status_values(SqlSession& session, const QualifiedName& table,
                                     const ColumnTraits& status) {
   std::set<std::string> values(status.labels.begin(), status.labels.end());
   if (const auto first = status.constant_default()) values.insert(*first);
-  const QueryResult rows = glance(
+  const QueryResult rows = brief_look(
       session, fmt::format("SELECT DISTINCT coalesce(left(v::text, 64), 'NULL') AS value FROM "
                            "(SELECT {} AS v FROM {} LIMIT {}) s LIMIT {}",
                            quote_always(status.name), quote_table_name(table), kStatusRowsSampled,
@@ -119,6 +115,13 @@ std::string unset_marks_sql(const std::vector<ColumnTraits>& columns) {
 
 }  // namespace
 
+QueryResult brief_look(SqlSession& session, const std::string& sql) {
+  const char* const settings =
+      "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL lock_timeout = '200ms'; "
+      "SET LOCAL statement_timeout = '5s'; ";
+  return session.query(settings + sql).value_or(QueryResult());
+}
+
 std::string MarkProposal::flags(const std::string& pipeline) const {
   std::vector<std::string> words;
   const auto set = [&](const char* option, const std::string& value) {
@@ -145,11 +148,11 @@ Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
   if (book.status || !book.processed) return {};
   if (!book.marks_with_time() && !book.processed->is_integer()) return {};
   const std::string column = quote_identifier(book.processed->name);
-  const QueryResult rows =
-      glance(session, fmt::format("SELECT v FROM (SELECT {} AS v FROM {} LIMIT {}) s WHERE v IS "
-                                  "NOT NULL AND NOT ({}) LIMIT 1",
-                                  column, quote_table_name(table), kStatusRowsSampled,
-                                  book.marks_with_time() ? is_real_time_sql("v") : "v >= 0"));
+  const QueryResult rows = brief_look(
+      session, fmt::format("SELECT v FROM (SELECT {} AS v FROM {} LIMIT {}) s WHERE v IS "
+                           "NOT NULL AND NOT ({}) LIMIT 1",
+                           column, quote_table_name(table), kStatusRowsSampled,
+                           book.marks_with_time() ? is_real_time_sql("v") : "v >= 0"));
   if (rows.rows.empty()) return {};
   return fail(
       ErrorKind::configuration,
@@ -160,7 +163,7 @@ Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
 
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named) {
-  const auto columns = take_column_traits(glance(session, polled_table_sql(table)));
+  const auto columns = take_column_traits(brief_look(session, polled_table_sql(table)));
   const auto status = named.is_named()
                           ? std::ranges::find(columns, named.status_column, &ColumnTraits::name)
                           : std::ranges::find_if(columns, looks_like_status);

@@ -13,10 +13,8 @@
 
 namespace outrider {
 
-/// Begins a query whose answer is only advice, and so is not worth a wait.
-inline constexpr char kBriefLookSql[] =
-    "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL lock_timeout = '200ms'; "
-    "SET LOCAL statement_timeout = '5s'; ";
+/// Runs a query whose answer is only advice, and so is not worth a wait. An error gives no rows.
+QueryResult brief_look(SqlSession& session, const std::string& sql);
 
 struct MarkProposal {
   /// The column that would decide, or empty if the table seems to have no marks.

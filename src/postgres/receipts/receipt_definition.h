@@ -38,7 +38,7 @@ struct ReceiptDefinition {
   /// The time column's type and precision. A conversion to another can change the values.
   std::string time_type;
   FilterConfig filter;
-  TypePlace type_place;  ///< Used only with a filter.
+  TypePlace type_place;   ///< Used only with a filter.
   std::string row = "o";  ///< How the SQL names the row. It is not stored.
 
   std::string encode() const;

@@ -48,7 +48,7 @@ class TableSweep {
     bool accepts_gap = false;
     /// The hashes of the gap's rows. Without them an acceptance covers the gap's whole span.
     std::optional<std::string> reported = {};
-    bool keeps_receipts = false;  ///< A proof still needs the receipts whose rows are gone.
+    bool keeps_receipts = false;   ///< A proof still needs the receipts whose rows are gone.
     bool awaits_recovery = false;  ///< The floor does not pass missing rows, which are to be sent.
   };
 

@@ -83,7 +83,7 @@ def test_the_order_column_can_be_named_and_doctor_tells_the_order(init_rig):
 
 @contextlib.contextmanager
 def moved_by_hand(r):
-    """A drained move with `forget-position` and `init`. Yields the new server and init's warnings."""
+    """A drained move by `forget-position` and `init`. Yields the server and init's warnings."""
     r.stop()
     with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
         r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})

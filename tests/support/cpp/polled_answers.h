@@ -26,7 +26,7 @@ inline QueryResult polled_column_rows(const std::vector<ColumnTraits>& columns) 
   QueryResult rows{
       {"number", "listed_children", "partitioned", "readable", "attname", "atttypid", "atttypmod",
        "key_position", "base_type", "base_typmod", "not_null", "has_default", "is_serial",
-       "is_unique", "is_checked", "shape", "default_value", "labels"},
+       "is_unique", "is_checked", "shape", "default_value", "labels", "counts"},
       {}};
   const auto flag = [](bool is) { return is ? "t" : "f"; };
   for (const ColumnTraits& column : columns) {
@@ -35,7 +35,8 @@ inline QueryResult polled_column_rows(const std::vector<ColumnTraits>& columns) 
     rows.rows.push_back({"0", "", "f", "t", column.name, type, typmod,
                          column.name == "id" ? "1" : "", type, typmod, flag(column.not_null),
                          flag(column.has_default), flag(column.is_serial), flag(column.is_unique),
-                         flag(column.is_checked), "1", column.default_value, std::nullopt});
+                         flag(column.is_checked), "1", column.default_value, std::nullopt,
+                         flag(column.is_serial)});
   }
   return rows;
 }

@@ -114,7 +114,7 @@ class CleanupRig {
   }
 
   Answer remove(const FakeStatement& statement, const Guards& guards) {
-    EXPECT_THAT(statement.sql, HasSubstr("('epoch', o.processed_at) BETWEEN"));
+    EXPECT_THAT(statement.sql, HasSubstr("o.processed_at) BETWEEN 86400"));
     if (!polls_) {
       const std::string quote = statement.has("DROP TABLE") ? "''" : "'";  // Within a DO block.
       EXPECT_THAT(statement.sql, HasSubstr("NOT (pg_catalog.age(o.xmin) <= pg_catalog.age(" +
