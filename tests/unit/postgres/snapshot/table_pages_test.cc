@@ -21,9 +21,9 @@ PagedTable outbox() {
 }
 
 QueryResult columns(std::vector<std::vector<std::optional<std::string>>> rows) {
-  for (auto& row : rows) row.emplace_back("f");
-  return {{"number", "listed_children", "partitioned", "readable", "attname", "atttypid",
-           "atttypmod", "key_position", "counts"},
+  for (auto& row : rows) row.emplace(row.begin(), "f");
+  return {{"counts", "number", "listed_children", "partitioned", "readable", "attname", "atttypid",
+           "atttypmod", "key_position"},
           std::move(rows)};
 }
 
