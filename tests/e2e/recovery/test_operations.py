@@ -70,8 +70,10 @@ def adopt(bank, *flags):
 @pytest.mark.full
 @pytest.mark.parametrize("planned", [True, False], ids=["switchover", "failover"])
 def test_patroni_with_its_defaults(destination, planned):
-    with PatroniCluster() as patroni, Bank(patroni.dsn(), destination) as bank:
-        patroni.wait_for_replay()
+    with (
+        PatroniCluster() as patroni,
+        Bank(patroni.dsn(), destination, wait_for_replay=patroni.wait_for_replay) as bank,
+    ):
         bank.start().start_writers().wait_booked(20)
         before = bank.catch_up().recoveries()
         if planned:

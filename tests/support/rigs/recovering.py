@@ -75,7 +75,7 @@ class EveryRequest(WebhookDestination):
 class Bank:
     """`server` has the host and port, or several, that lead to the present primary."""
 
-    def __init__(self, server, destination, *overs):
+    def __init__(self, server, destination, *overs, wait_for_replay=lambda: None):
         self.name = f"bank_{os.getpid()}_{next(_numbers)}"
         self.server, self.destination = server, destination
         self.arrivals = []
@@ -100,8 +100,10 @@ class Bank:
         for relay in self.relays:
             socket_in(relay)
         self.sql(f"CREATE DATABASE {self.name}", dbname="postgres")
+        wait_for_replay()
         self.run("init", "--apply", "--role", self.name, "--dsn", self.dsn())
         self.sql(_TABLES)
+        wait_for_replay()
 
     def __enter__(self):
         return self
