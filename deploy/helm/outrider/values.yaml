@@ -43,6 +43,18 @@ http:
   # "[::]" in a cluster with IPv6 only.
   address: 0.0.0.0
   port: 9640
+  # The Secret with the token that the status and metrics then require, as {name: …, key: …}.
+  # The ServiceMonitor sends it.
+  tokenSecret: {}
+  # Likewise, a second token with which the status page shows payloads and runs commands.
+  adminTokenSecret: {}
+
+networkPolicy:
+  enabled: false
+  # The peers that may connect to http.port, such as Prometheus. Empty: no pod may.
+  from: []
+  # Egress rules for the database and the sink; the chart adds DNS. Empty: no restriction.
+  egress: []
 
 serviceAccount:
   create: true

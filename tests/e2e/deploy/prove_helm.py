@@ -20,6 +20,9 @@ DEPLOYMENT = "deployment/shop-outrider"
 VALUES = [
     *("-f", rendered.EXAMPLE_VALUES),
     *("--set", "serviceMonitor.enabled=true,prometheusRule.enabled=true,minReadySeconds=1"),
+    *("--set", "http.adminTokenSecret.name=outrider-http,http.adminTokenSecret.key=admin"),
+    *("--set", "networkPolicy.enabled=true,networkPolicy.egress[0].ports[0].port=5432"),
+    *("--set", "networkPolicy.from[0].podSelector.matchLabels.app=prometheus"),
 ]
 
 
@@ -60,6 +63,7 @@ def _prepare_cluster(plane):
     labels = {"pod-security.kubernetes.io/enforce": "restricted"}
     plane.call("/api/v1/namespaces", {"metadata": {"name": "shop", "labels": labels}})
     plane.call("/api/v1/namespaces/shop/secrets", rendered.secret("outrider-db", password=PASSWORD))
+    plane.call("/api/v1/namespaces/shop/secrets", rendered.secret("outrider-http", admin="a" * 32))
     # In place of the Prometheus Operator's definitions; these take any fields.
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     for kind in ("ServiceMonitor", "PrometheusRule"):

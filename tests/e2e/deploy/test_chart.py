@@ -17,6 +17,7 @@ from support.rigs.relay import binary, environment
 RULES = ROOT / "monitoring" / "prometheus" / "outrider-alerts.yaml"
 MONITORED = {"serviceMonitor": {"enabled": True}, "prometheusRule": {"enabled": True}}
 NO_PIPELINES = {"config": {"pipelines": []}}
+TOKEN = {"name": "http", "key": "token"}
 SYNTAX = "a: {{ .Release.Name }} \"b\" 'c' #d \\n é 🚀\n---\nkind: Secret\n\t${routedByValue}"
 
 
@@ -226,6 +227,14 @@ def test_what_exists_is_used_and_not_made():
             "shutdown_timeout_ms as a number",
         ),
         ({**MONITORED, "config": {"http": {"token": "${env:T}"}}}, "serviceMonitor.tokenSecret"),
+        ({"http": {"tokenSecret": {"name": "http"}}}, "http.tokenSecret"),
+        ({"http": {"tokenSecret": {**TOKEN, "key": "../a"}}}, "http.tokenSecret.key"),
+        ({"http": {"tokenSecret": TOKEN, "adminTokenSecret": TOKEN}}, "a key of its own"),
+        (
+            {"http": {"tokenSecret": TOKEN}, "config": {"http": {"token": "${env:T}"}}},
+            "only one of http.tokenSecret",
+        ),
+        ({"networkPolicy": {"ingress": []}}, "ingress"),
         ({"prometheusRule": {"enabled": True, "disabled": ["Down"]}}, "there is no alert"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
@@ -253,6 +262,48 @@ def test_the_monitor_finds_the_service_and_has_the_token():
     ((endpoint,), (port,)) = monitor["spec"]["endpoints"], service["spec"]["ports"]
     assert endpoint["port"] == port["name"]
     assert endpoint["authorization"] == {"credentials": token}
+
+
+def test_the_monitor_gets_the_readers_token_of_the_chart():
+    http = {"tokenSecret": TOKEN, "adminTokenSecret": {**TOKEN, "key": "admin"}}
+    (endpoint,) = one(chart({**MONITORED, "http": http}), "ServiceMonitor")["spec"]["endpoints"]
+    assert endpoint["authorization"] == {"credentials": TOKEN}
+
+
+def test_the_values_of_a_release_without_tokens_and_policy_still_render():
+    """`helm upgrade --reuse-values` leaves out the defaults of the new chart."""
+    older = {"networkPolicy": None, "http": {"tokenSecret": None, "adminTokenSecret": None}}
+    assert chart({**MONITORED, **older}) == chart(MONITORED)
+
+
+def test_a_policy_without_peers_admits_nobody_to_the_relays_and_the_job():
+    manifests = chart({"networkPolicy": {"enabled": True}, "job": {"args": ["verify"]}})
+    policy = one(manifests, "NetworkPolicy")["spec"]
+    selector = policy.pop("podSelector")
+    assert policy == {"policyTypes": ["Ingress"]}
+    (among,) = selector["matchExpressions"]
+    assert among["operator"] == "In"
+
+    def selects(pod):
+        labels = pod["metadata"]["labels"]
+        named = labels[among["key"]] in among["values"]
+        return named and selector["matchLabels"].items() <= labels.items()
+
+    assert selects(template(manifests)) and selects(one(manifests, "Job")["spec"]["template"])
+    assert not selects(template(chart(release="mail")))
+    assert not selects(template(chart({"nameOverride": "sibling"})))
+
+
+def test_the_manuals_policy_opens_the_http_port_the_servers_and_dns():
+    page = (ROOT / "docs/guides/kubernetes.md").read_text(encoding="utf-8")
+    (values,) = re.findall(r"```yaml\n([^`]*networkPolicy:[^`]*)```", page)
+    wanted = yaml.safe_load(values)["networkPolicy"]
+    policy = one(chart(values, "--set=http.port=9700"), "NetworkPolicy")["spec"]
+    assert policy["policyTypes"] == ["Ingress", "Egress"]
+    http = {"protocol": "TCP", "port": 9700}
+    assert policy["ingress"] == [{"from": wanted["from"], "ports": [http]}]
+    dns = {"ports": [{"protocol": protocol, "port": 53} for protocol in ("UDP", "TCP")]}
+    assert policy["egress"] == [dns, *wanted["egress"]]
 
 
 def test_the_rules_of_a_release_see_only_its_own_series(tmp_path):

@@ -81,6 +81,26 @@ def test_the_chart_runs_a_pipeline_that_is_all_variables(shop):
     relays_events(shop, container)
 
 
+def test_the_tokens_of_the_chart_close_the_metrics_and_leave_the_probes_open(shop):
+    shop.prepare()
+    tokens = {"reader": "the-token-of-the-readers", "admin": "the-token-of-the-admins"}
+    http = {
+        "tokenSecret": {"name": "http", "key": "reader"},
+        "adminTokenSecret": {"name": "http", "key": "admin"},
+    }
+    secrets = [rendered.secret("outrider-db", password=PASSWORD), rendered.secret("http", **tokens)]
+    container, _ = start_pod(shop, [*rendered.chart({"http": http}), *secrets])
+
+    def admitted():
+        tried = [None, *tokens.values(), "the-token-after-a-rotation"]
+        return [bool(container.probe(9640, "/metrics", token=token)) for token in tried]
+
+    assert admitted() == [False, True, True, False]
+    container.write("/run/tokens/token/reader", "the-token-after-a-rotation")
+    assert admitted() == [False, False, True, True]
+    assert "shop" in container.run("outrider", "status")
+
+
 def test_the_pod_of_kustomize_relays(shop):
     shop.prepare(password="replace-me")
     container, _ = start_pod(shop, rendered.kustomization())

@@ -87,10 +87,12 @@ class Container(OwnedProcess):
         assert done.returncode == expect, f"exit code {done.returncode}\n{done.stdout}"
         return done.stdout
 
-    def probe(self, port, path, address="0.0.0.0"):
+    def probe(self, port, path, address="0.0.0.0", token=None):
         """The body of a 200 from the port that the launch listens on at `address`, or None."""
         assert (address, str(port)) in self._listens
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        if token:
+            opener.addheaders.append(("Authorization", f"Bearer {token}"))
         try:
             with opener.open(f"http://127.0.0.1:{self._port}{path}", timeout=10) as answer:
                 return answer.read().decode()

@@ -28,6 +28,24 @@
 {{- .Values.terminationGracePeriodSeconds | default (add 30 (div (add $longest 999) 1000)) | int64 }}
 {{- end }}
 
+{{/* The Secrets of the HTTP tokens, by the name of the relay's option. */}}
+{{- define "outrider.tokens" -}}
+{{- $written := (include "outrider.config" . | fromYaml).http | default dict }}
+{{- $tokens := dict }}
+{{- range $option, $value := dict "token" "tokenSecret" "admin_token" "adminTokenSecret" }}
+{{- with get $.Values.http $value }}
+{{- if get $written $option }}
+{{- fail (printf "set only one of http.%s and the configuration's http.%s" $value $option) }}
+{{- end }}
+{{- $_ := set $tokens $option . }}
+{{- end }}
+{{- end }}
+{{- if and $tokens.admin_token (has $tokens.admin_token (list $tokens.token .Values.serviceMonitor.tokenSecret)) }}
+{{- fail "http.adminTokenSecret names the readers' token: give it a key of its own" }}
+{{- end }}
+{{- toYaml $tokens }}
+{{- end }}
+
 {{- define "outrider.configMapName" -}}
 {{ .Values.existingConfigMap | default (include "outrider.fullname" .) }}
 {{- end }}

@@ -4,6 +4,10 @@
 {{ .Values.nameOverride | default .Chart.Name }}
 {{- end }}
 
+{{- define "outrider.jobPodName" -}}
+{{ printf "%.59s-job" (include "outrider.name" .) }}
+{{- end }}
+
 {{/* Short enough for the service's suffix. */}}
 {{- define "outrider.fullname" -}}
 {{- $name := include "outrider.name" . }}

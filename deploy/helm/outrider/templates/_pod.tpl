@@ -2,6 +2,7 @@
 {{- define "outrider.pod" -}}
 {{- $root := first . }}
 {{- $command := last . }}
+{{- $tokens := include "outrider.tokens" $root | fromYaml }}
 {{- with $root -}}
 serviceAccountName: {{ include "outrider.serviceAccountName" . | quote }}
 automountServiceAccountToken: false
@@ -36,6 +37,10 @@ containers:
       - {name: OUTRIDER_CONTROL__SOCKET, value: /run/outrider/control.sock}
       - name: OUTRIDER_HTTP__LISTEN
         value: {{ printf "%s:%d" .Values.http.address (int64 .Values.http.port) | quote }}
+      {{- range $option, $secret := $tokens }}
+      - name: OUTRIDER_HTTP__{{ upper $option }}
+        value: {{ printf "${file:/run/tokens/%s/%s}" $option $secret.key | quote }}
+      {{- end }}
       {{- with .Values.env }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
@@ -57,6 +62,9 @@ containers:
         mountPath: {{ printf "/run/secrets/%s" $name | quote }}
         readOnly: true
       {{- end }}
+      {{- range $option, $secret := $tokens }}
+      - {name: http-{{ kebabcase $option }}, mountPath: /run/tokens/{{ $option }}, readOnly: true}
+      {{- end }}
       {{- with .Values.extraVolumeMounts }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
@@ -73,6 +81,13 @@ volumes:
     secret:
       secretName: {{ $name | quote }}
       defaultMode: 288  # 0440: libpq refuses a private key that others may read.
+  {{- end }}
+  {{- range $option, $secret := $tokens }}
+  - name: http-{{ kebabcase $option }}
+    secret:
+      secretName: {{ $secret.name | quote }}
+      items: [{key: {{ $secret.key | quote }}, path: {{ $secret.key | quote }}}]
+      defaultMode: 288
   {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}

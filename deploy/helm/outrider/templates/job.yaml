@@ -1,7 +1,7 @@
 {{- with (.Values.job).args }}
 {{- /* Another name in the labels keeps the pod out of the relays' Service and disruption budget. */}}
 {{- $labels := include "outrider.labels" (list $ $.Values.podLabels) | fromYaml }}
-{{- $_ := set $labels "app.kubernetes.io/name" (printf "%.59s-job" (include "outrider.name" $)) }}
+{{- $_ := set $labels "app.kubernetes.io/name" (include "outrider.jobPodName" $) }}
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,6 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- $http := (include "outrider.config" . | fromYaml).http | default dict }}
-{{- if and $http.token (not .Values.serviceMonitor.tokenSecret) }}
+{{- if and $http.token (not (or .Values.serviceMonitor.tokenSecret .Values.http.tokenSecret)) }}
 {{- fail "http.token closes /metrics: name its Secret in serviceMonitor.tokenSecret" }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
@@ -17,7 +17,7 @@ spec:
       interval: {{ .Values.serviceMonitor.interval | quote }}
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ include "outrider.job" . | quote }}}
-      {{- with .Values.serviceMonitor.tokenSecret }}
+      {{- with .Values.serviceMonitor.tokenSecret | default .Values.http.tokenSecret }}
       authorization:
         credentials:
           {{- toYaml . | nindent 10 }}
