@@ -37,4 +37,4 @@ def test_the_quickstart_needs_no_checkout_and_no_root(kafka, consumer, tmp_path)
         (table,) = quickstart_blocks("The table", "sql")
         cluster.psql(f"CREATE SCHEMA shown; SET search_path = shown; {table}", "shop")
         shown, made = (set(cluster.query(COLUMNS, (name,), "shop")) for name in ("shown", "public"))
-        assert len(shown) == 7 and shown <= made
+        assert len(shown) == 8 and shown <= made
