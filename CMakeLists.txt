@@ -69,7 +69,8 @@ list(TRANSFORM sinks REPLACE "/CMakeLists.txt$" "")
 
 include(cmake/modules.cmake)
 foreach(folder base decode route debezium relay loop net aws registry config control observe
-               checkpoint postgres ${sinks} pipeline metrics admin daemon commands cli demo app)
+               checkpoint postgres ${sinks} pipeline metrics admin daemon commands cli demo crash
+               app)
   add_subdirectory(src/${folder})
 endforeach()
 

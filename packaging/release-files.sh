@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # All that a release consists of: release-files.sh BINARY OUTPUT_FOLDER
 #
-# Tarball, .deb and .rpm with the same binary and libraries in each, the SBOM, the third-party
-# notices, the deployment files with the source, and SHA256SUMS over them.
+# Tarball, .deb and .rpm with the same binary and libraries in each, its debug symbols, the SBOM,
+# the third-party notices, the deployment files with the source, and SHA256SUMS over them.
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 [[ $# == 2 ]] || die "usage: release-files.sh BINARY OUTPUT_FOLDER"
 
@@ -19,6 +19,12 @@ make_tarball() {
   mv "$WORK/tarball/etc" "$WORK/tarball/usr/"
   mv "$WORK/tarball/usr" "$WORK/tarball/$name"
   pack "$name-linux-$(uname -m).tar.gz" -C "$WORK/tarball" "$name"
+}
+
+# make_symbols <binary>: what bundle.py strips from it, to resolve a crash report.
+make_symbols() {
+  quietly objcopy --only-keep-debug --compress-debug-sections=zlib "$1" "$WORK/symbols"
+  install -m 0644 "$WORK/symbols" "$OUTPUT/outrider-$VERSION-linux-$(uname -m).debug"
 }
 
 make_rpm() {
@@ -46,6 +52,7 @@ rm -f "$OUTPUT"/outrider* "$OUTPUT"/THIRD-PARTY-NOTICES.txt "$OUTPUT"/SHA256SUMS
 make_deb >/dev/null
 make_rpm
 make_tarball
+make_symbols "$1"
 make_deployment_files
 cp "$WORK/bundle/outrider.spdx.json" "$WORK/bundle/THIRD-PARTY-NOTICES.txt" "$OUTPUT/"
 (cd "$OUTPUT" && sha256sum outrider* THIRD-PARTY-NOTICES.txt >SHA256SUMS)

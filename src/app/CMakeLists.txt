@@ -1,4 +1,4 @@
-outrider_module(app outrider_commands outrider_cli outrider_demo outrider_version)
+outrider_module(app outrider_commands outrider_cli outrider_demo outrider_crash outrider_version)
 target_link_libraries(outrider_app PRIVATE CLI11::CLI11)
 outrider_compile_unit(outrider_app main ${OUTRIDER_CLI11})
 

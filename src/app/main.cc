@@ -19,6 +19,7 @@
 #include "cli/library_versions.h"
 #include "cli/likely_mistake.h"
 #include "cli/man_page.h"
+#include "cli/word_order.h"
 #include "commands/admin_session.h"
 #include "commands/adopt/adopt_command.h"
 #include "commands/change_over.h"
@@ -35,6 +36,7 @@
 #include "commands/trace/tail_command.h"
 #include "commands/trace/trace_command.h"
 #include "commands/verify/command.h"
+#include "crash/crash_report.h"
 #include "daemon/application.h"
 #include "metrics/metrics_docs.h"
 #include "outrider/aws/credentials.h"
@@ -791,6 +793,7 @@ int command_line(int argc, char** argv) {
   add_commands(app, line);
   refuse_empty_values(app);
   std::vector<std::string> words = take_arguments(argc, argv);
+  put_commands_first(command_tree(app), words);
   std::reverse(words.begin(), words.end());  // As CLI11 wants them.
   try {
     app.parse(std::move(words));
@@ -815,6 +818,7 @@ int main(int argc, char** argv) {
   // Best effort. Where huge pages are the default, each touched part of the heap would take 2 MiB.
   (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
   outrider::open_standard_descriptors();
+  outrider::report_crashes(outrider::kVersion);
   outrider::set_library_defaults();
   const int code = outrider::command_line(argc, argv);
   if (outrider::detached_work_running()) {

@@ -5,5 +5,9 @@ if(TARGET outrider_postgres)
   target_link_libraries(dead_letter_driver PRIVATE outrider_postgres)
 endif()
 
+add_executable(crash_driver operations/crash_driver.cc)
+outrider_unoptimised(crash_driver)
+target_link_libraries(crash_driver PRIVATE outrider_crash PkgConfig::rdkafka)
+
 add_subdirectory(harness)
 include(receipts/blind_relay.cmake)

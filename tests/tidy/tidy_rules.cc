@@ -72,7 +72,8 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"commands", {{"pipeline", "metrics", "admin", "daemon"}, {}, true}},
       {"cli", {{}, {}, true}},
       {"demo", {{}, {}, true}},
-      {"app", {{"pipeline", "metrics", "daemon", "commands", "cli", "demo"}, {}, true}},
+      {"crash", {{}, {}, true}},
+      {"app", {{"pipeline", "metrics", "daemon", "commands", "cli", "demo", "crash"}, {}, true}},
   };
   return table;
 }
@@ -122,10 +123,11 @@ const std::vector<Library>& libraries() {
 
 /// Headers of the system that are no library of somebody else.
 bool is_system_header(std::string_view name) {
-  static constexpr std::array<std::string_view, 19> kNames = {
+  static constexpr std::array<std::string_view, 25> kNames = {
       "unistd.h", "fcntl.h",    "signal.h", "poll.h",    "pwd.h",     "grp.h",   "dirent.h",
       "getopt.h", "execinfo.h", "netdb.h",  "ifaddrs.h", "termios.h", "sched.h", "errno.h",
-      "time.h",   "endian.h",   "spawn.h",  "malloc.h",  "dlfcn.h"};
+      "time.h",   "endian.h",   "spawn.h",  "malloc.h",  "dlfcn.h", "link.h",  "cxxabi.h",
+      "unwind.h", "ucontext.h", "pthread.h", "threads.h"};
   static constexpr std::array<std::string_view, 4> kFolders = {"sys/", "netinet/", "arpa/",
                                                                "linux/"};
   if (name.find('.') == std::string_view::npos) return true;  // The standard library.
@@ -335,6 +337,7 @@ Findings check_threads(const SourceFile& file) {
   const std::string room = room_of(file.path);
   if (room.empty() || room == "loop" || !file.is_cpp()) return findings;
   for (const Include& include : includes_of(file)) {
+    if (room == "crash" && include.name == "atomic") continue;  // Any thread may crash.
     if (include.angle && banned.count(include.name) != 0) {
       findings.push_back(at(file, include.line, "<" + include.name + "> outside the loop room"));
     }

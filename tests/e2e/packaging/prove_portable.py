@@ -1,8 +1,8 @@
 """The release runs on a clean host: the tarball over TLS and SCRAM, the .deb as an upgrade.
 
 Makes the release with ./dev package, unless OUTRIDER_RELEASE names a folder that holds one. The
-short form checks its files, and sends to the other sinks. The long form needs root rights and
-debootstrap.
+short form checks its files, resolves a crash, recovers a lost slot, and sends to the other sinks.
+The long form needs root rights and debootstrap.
 """
 
 import hashlib
@@ -20,7 +20,7 @@ from support import audit, cleanup
 from support.clients.workload import Workload
 from support.downloads import released
 from support.downloads.fetch import conda_installer
-from support.packaging import clean_root, packaged_sinks
+from support.packaging import clean_root, packaged_failures, packaged_sinks
 from support.packaging.portable_build import dev_in_turn
 from support.proofs import audit_topics, say, stop_cleanly, wait_caught_up
 from support.rigs.relay import EXIT_CONFIGURATION, ROOT, Relay, pipeline
@@ -115,7 +115,15 @@ def _check_files(release):
     assert (2, 17) <= newest <= GLIBC_MAX
     _check_hardening(prefix, programs)
     _check_libraries(prefix, programs)
+    _check_failures(release, prefix / "bin/outrider")
     packaged_sinks.check_program(prefix / "bin/outrider")
+
+
+def _check_failures(release, program):
+    resolved = packaged_failures.check_crash(program, release)
+    assert re.search(r"src/daemon/application\.cc:[1-9]", resolved), f"no lines:\n{resolved}"
+    with PostgresCluster() as postgres, KafkaBroker() as kafka:
+        packaged_failures.check_lost_slot(program, postgres, kafka)
 
 
 def _check_hardening(prefix, programs):

@@ -16,7 +16,7 @@ import pytest
 
 from support import cleanup
 from support.markdown import dead_links
-from support.packaging import debian_package, deploy_files
+from support.packaging import debian_package, deploy_files, packaged_failures
 from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, ROOT, Relay, binary, pipeline
 
 WATCHDOG_S = 2.0
@@ -359,6 +359,23 @@ def test_the_rpm_and_the_tarball_hold_the_files_of_the_deb(release, package):
     assert {path.removeprefix("/usr") for path in wanted} <= names
     assert {"/include/outrider/client/emit.h", "/share/doc/outrider/outrider.spdx.json",
             "/share/doc/outrider/THIRD-PARTY-NOTICES.txt"} <= names
+
+
+@pytest.fixture(scope="module")
+def installed(release, tmp_path_factory):
+    """The relay of the release's .deb, outside the checkout."""
+    folder = tmp_path_factory.mktemp("installed")
+    (deb,) = glob.glob(os.path.join(release, "outrider_*.deb"))
+    subprocess.run(["dpkg-deb", "--extract", deb, folder], check=True)
+    return folder / "usr/bin/outrider"
+
+
+def test_the_symbols_of_a_release_resolve_a_crash_of_its_relay(release, installed):
+    packaged_failures.check_crash(installed, release)
+
+
+def test_the_packaged_relay_recovers_a_lost_slot(installed, victim_postgres, victim_kafka):
+    packaged_failures.check_lost_slot(installed, victim_postgres, victim_kafka)
 
 
 def test_an_install_elsewhere_leaves_the_system_alone(tmp_path):
