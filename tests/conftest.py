@@ -16,6 +16,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from support import suites  # noqa: E402
 from support.downloads.aws_tools import no_identity  # noqa: E402
 from support.clients.consumer import Consumer  # noqa: E402
+from support.servers import newest_postgres  # noqa: E402
 from support.servers.elasticmq import process_elasticmq  # noqa: E402
 from support.servers.kafka_broker import process_broker  # noqa: E402
 from support.servers.postgres_cluster import PostgresCluster  # noqa: E402
@@ -68,6 +69,8 @@ def pytest_collection_modifyitems(items):
             item.add_marker("proof")
         if mark := suites.mark_of(item):
             item.add_marker(mark)
+        if any(module in item.name for module in newest_postgres.LACKING):
+            item.add_marker(pytest.mark.skip("this PostgreSQL lacks a module that the test needs"))
     late = {item.path for item in items if suites.needs_release(item)}
     rank = {name: number for number, name in enumerate(_LONGEST)}
     items.sort(key=lambda item: (item.path in late, rank.get(item.path.stem, len(rank)),

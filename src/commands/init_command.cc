@@ -25,6 +25,7 @@
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_helpers.h"
@@ -617,9 +618,9 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     warn_of_overlooked_events(*session, pipeline, facts, flags, warnings);
   }
   if (flags.apply) return apply(*session, pipeline, options, facts, flags);
-  if (facts.wal_level != "logical" && pipeline.source.mode != SourceMode::polling) {
+  if (!can_decode(facts) && pipeline.source.mode != SourceMode::polling) {
     std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
-                setting_hint(facts, {"wal_level", "logical"}).text().c_str());
+                check_wal_level(facts).error().hint.c_str());
     std::printf("-- Or %s\n", kPollingOffer);
   }
   options.plugin = plugin_for_script(pipeline, facts);

@@ -69,6 +69,21 @@ std::string invisible_cause(std::string_view text, const YAML::Mark& mark) {
   return no_break ? "; the file has a no-break space (U+00A0), replace it with a space" : "";
 }
 
+/// A no-break space does not indent or separate, but the library stumbles only in a later line.
+YamlFault traced_to_no_break_space(std::string_view text, YamlFault fault) {
+  int number = 0;
+  for (const std::string_view line : split_at(text, '\n')) {
+    if (++number > fault.line) break;
+    const std::size_t at = line.find("\xC2\xA0");
+    if (at >= line.find_first_of("#\"'")) continue;
+    if (at == line.find_first_not_of(" -") || at == line.find(':') + 1) {
+      return {"not valid YAML: a no-break space (U+00A0); replace it with a space", number,
+              static_cast<int>(at) + 1};
+    }
+  }
+  return fault;
+}
+
 /// A lone CR ends a line in YAML, but not for the library. UTF-16, which has zero bytes, stays.
 std::string with_line_feeds(const std::string& text) {
   if (text.find('\0') != std::string::npos) return text;
@@ -211,16 +226,16 @@ tl::expected<Node, YamlFault> parse_yaml(const std::string& written, YamlDocumen
     TreeBuilder rest;
     if (parser.HandleNextDocument(rest)) {
       Node second = rest.take();
-      return tl::unexpected(
-          YamlFault{"a second document begins; only one is allowed", second.line, second.column});
+      return tl::unexpected(traced_to_no_break_space(
+          text, {"a second document begins; only one is allowed", second.line, second.column}));
     }
     return builder.take();
   } catch (const LimitExceeded& fault) {
     return tl::unexpected(YamlFault{fault.msg, fault.mark.line + 1, fault.mark.column + 1});
   } catch (const YAML::Exception& fault) {
-    return tl::unexpected(
-        YamlFault{"not valid YAML: " + fault.msg + invisible_cause(text, fault.mark),
-                  fault.mark.line + 1, fault.mark.column + 1});
+    return tl::unexpected(traced_to_no_break_space(
+        text, {"not valid YAML: " + fault.msg + invisible_cause(text, fault.mark),
+               fault.mark.line + 1, fault.mark.column + 1}));
   } catch (const std::exception& fault) {
     return tl::unexpected(YamlFault{std::string("not valid YAML: ") + fault.what(), 0, 0});
   }

@@ -47,10 +47,10 @@ Result<> EventHeaders::add_cloudevent(const OutboxEvent& event, KafkaRecord& rec
                     ", and a CloudEvent needs one",
                 "write it into the row, or remove outbox.cloudevents.source");
   }
-  // What the event says itself counts more.
+  // What the event says itself counts more, but a NULL says nothing.
   const auto put = [&headers = record.headers](std::string_view name, std::string_view value) {
-    if (std::none_of(headers.begin(), headers.end(),
-                     [name](const RecordHeader& own) { return own.name == name; })) {
+    const auto own = std::ranges::find(headers.rbegin(), headers.rend(), name, &RecordHeader::name);
+    if (own == headers.rend() || !own->value) {
       headers.push_back({name, value});
     }
   };

@@ -8,7 +8,9 @@ import dataclasses
 import math
 import random
 
-PLUGINS = ("pgoutput", "wal2json")
+from support.servers import newest_postgres
+
+PLUGINS = newest_postgres.available("pgoutput", "wal2json")
 POLLING = "polling"  # Takes the place of a plugin in a plan.
 AT_LEAST_ONCE = "at_least_once"
 EXACTLY_ONCE = "exactly_once"

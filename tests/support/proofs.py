@@ -8,8 +8,9 @@ from support import audit as audits
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.clients.workload import Workload
+from support.servers import newest_postgres
 
-PLUGINS = ("wal2json", "pgoutput")
+PLUGINS = newest_postgres.available("wal2json", "pgoutput")
 PROGRESS_INTERVAL_S = 5
 EVENT_TYPES = ("OrderPlaced", "OrderPaid", "OrderShipped")
 

@@ -22,6 +22,7 @@
 #include "postgres/client/sql_session.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/preflight.h"
+#include "postgres/preflight/server_abilities.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/schema/event_trigger.h"
 #include "postgres/snapshot/table_pages.h"
@@ -69,7 +70,7 @@ class Reader {
   void neighbours_elsewhere(const SecretText& dsn, const char* helper);
   void letters(SqlSession* of_source);
   Result<> read_letters(SqlSession* of_source, LetterFacts& facts) const;
-  bool reads_wal() const { return !polls(in_.pipeline) && in_.server.wal_level == "logical"; }
+  bool reads_wal() const { return !polls(in_.pipeline) && can_decode(in_.server); }
 
   DoctorInput& in_;
   const DoctorFlags& flags_;

@@ -11,6 +11,7 @@
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/preflight/platform.h"
+#include "postgres/preflight/server_abilities.h"
 
 namespace outrider {
 namespace {
@@ -148,19 +149,19 @@ Outcome version(const DoctorInput& in) {
     return failed("PostgreSQL " + std::to_string(major) + " is too old",
                   "use PostgreSQL " + std::to_string(oldest) + " or later");
   }
-  if (major > 18) {
-    return warned(
-        "PostgreSQL " + std::to_string(major) + " is newer than what Outrider was tested with",
-        "try it with a database of your own first");
+  if (const std::optional<Error> untested = untested_version_warning(in.server.version_num)) {
+    return warned(untested->message, untested->hint);
   }
   return passed("PostgreSQL " + std::to_string(major));
 }
 
 Outcome wal_level(const DoctorInput& in) {
   const Result<> checked = check_wal_level(in.server);
-  if (checked) return passed("logical");
+  if (checked) return passed(in.server.wal_level);
+  if (checked.error().kind == ErrorKind::transient) return failed(checked.error());
   return {Verdict::fail, checked.error().message,
-          setting_fix(in, {"wal_level", "logical"}, "restart PostgreSQL afterwards")};
+          setting_fix(in, {"wal_level", needed_wal_level(in.server.version_num)},
+                      "restart PostgreSQL afterwards")};
 }
 
 Outcome role(const DoctorInput& in) {
@@ -179,7 +180,7 @@ Outcome role(const DoctorInput& in) {
 
 Outcome walsender(const DoctorInput& in) {
   if (!in.walsender_asked) {
-    return skipped(in.server.may_replicate ? "not checked: wal_level is not logical (check 12)"
+    return skipped(in.server.may_replicate ? "not checked: wal_level is too low (check 12)"
                                            : "not checked: the role may not replicate (check 13)");
   }
   if (!in.walsender_fault) return passed("opened, and closed again");

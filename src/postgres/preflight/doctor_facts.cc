@@ -11,6 +11,7 @@
 namespace outrider {
 
 std::string doctor_server_statement() {
+  // pg_conflict_detection is a slot of PostgreSQL 19 itself, and of no standby.
   return "SELECT pg_catalog.current_setting('server_version') AS version, "
          "(extract(epoch FROM pg_catalog.clock_timestamp()) * 1000)::bigint AS clock_ms, "
          "coalesce((SELECT ssl FROM pg_catalog.pg_stat_ssl WHERE pid = "
@@ -18,7 +19,8 @@ std::string doctor_server_statement() {
          "(SELECT setting FROM pg_catalog.pg_settings WHERE name = 'max_wal_size') "
          "AS max_wal_size_mb, "
          "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots "
-         "WHERE slot_type = 'physical') AS physical_slots, "
+         "WHERE slot_type = 'physical' AND slot_name <> 'pg_conflict_detection') "
+         "AS physical_slots, "
          "pg_catalog.pg_has_role(CURRENT_USER, 'pg_read_all_settings', 'USAGE') "
          "AS sees_all_settings";
 }

@@ -5,6 +5,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/preflight/server_abilities.h"
 #include "postgres/replication/message_encoding.h"
 
 namespace outrider {
@@ -129,12 +130,18 @@ bool has_foreign_plugin(const SlotFacts& slot) {
 }
 
 Result<> check_wal_level(const ServerFacts& facts) {
-  if (facts.wal_level == "logical") {
+  if (can_decode(facts)) {
     return {};
   }
+  if (facts.in_recovery && decodes_on_demand(facts.version_num)) {
+    return fail(ErrorKind::transient,
+                "server is a standby, and logical decoding is off on its primary",
+                kDecodeOnPrimaryHint);
+  }
+  const std::string needed = needed_wal_level(facts.version_num);
   return fail(ErrorKind::configuration,
-              "wal_level is \"" + facts.wal_level + "\", logical decoding needs \"logical\"",
-              setting_hint(facts, {"wal_level", "logical"}));
+              "wal_level is \"" + facts.wal_level + "\", logical decoding needs \"" + needed + "\"",
+              setting_hint(facts, {"wal_level", needed}));
 }
 
 Result<> check_server(const Case& known) {

@@ -6,6 +6,7 @@
 
 #include "outrider/base/check.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"
 
 namespace outrider {
@@ -52,7 +53,7 @@ struct Preflight::Facts {
 void Preflight::Facts::ask_objects(const SourceConfig& source) {
   const bool streams = source.mode != SourceMode::polling;  // Polling also runs on PostgreSQL 12.
   // No logical slot exists at a lower wal_level, where Aurora refuses the WAL functions.
-  if (streams && server.wal_level == "logical") {
+  if (streams && (can_decode(server) || decodes_on_demand(server.version_num))) {
     questions.push_back({slot_statement(server.version_num, source.slot), take_slot});
   }
   if (streams) {

@@ -88,11 +88,17 @@ std::string spare_slot_name(const std::string& slot) {
 
 std::string server_statement(const std::string& own_application_name) {
   const std::string here = "database = pg_catalog.current_database() AND NOT temporary";
+  // A standby of PostgreSQL 19 ignores its own wal_level, and shows the primary's as effective.
+  const std::string wal_level = "coalesce(CASE WHEN pg_catalog.pg_is_in_recovery() THEN " +
+                                setting("effective_wal_level") + " END, " + setting("wal_level") +
+                                ")";
+  // REPACK (CONCURRENTLY) takes its slots from max_repack_replication_slots.
   return std::string(kSettings) +
-         "SELECT pg_catalog.current_setting('server_version_num') AS version_num, " +
-         setting("wal_level") + " AS wal_level, " + setting("max_replication_slots") +
+         "SELECT pg_catalog.current_setting('server_version_num') AS version_num, " + wal_level +
+         " AS wal_level, " + setting("max_replication_slots") +
          " AS slots_max, "
-         "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots) AS slots_used, " +
+         "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots"
+         " WHERE plugin IS DISTINCT FROM 'pgrepack') AS slots_used, " +
          setting("max_wal_senders") +
          " AS senders_max, "
          "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_replication"

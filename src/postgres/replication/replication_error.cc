@@ -10,6 +10,7 @@
 #include "postgres/client/sqlstate.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/preflight/server_abilities.h"
 
 namespace outrider {
 
@@ -92,9 +93,14 @@ Error explain_missing_object(const Refusal& refusal) {
 }
 
 Error explain_state(const Refusal& refusal) {
+  if (refusal.says("wal_level") && refusal.says("on the primary")) {
+    return refusal.error(ErrorKind::configuration, "logical decoding is off", kDecodeOnPrimaryHint);
+  }
   if (refusal.says("wal_level")) {
-    return refusal.error(ErrorKind::configuration, "logical decoding is off",
-                         "run ALTER SYSTEM SET wal_level = 'logical' and restart PostgreSQL");
+    const std::string needed = needed_wal_level(refusal.plan.server_version_num);
+    return refusal.error(
+        ErrorKind::configuration, "logical decoding is off",
+        "run ALTER SYSTEM SET wal_level = '" + needed + "' and restart PostgreSQL");
   }
   if (refusal.says("physical")) {
     return refusal.error(ErrorKind::configuration, refusal.slot() + " is not a logical one",

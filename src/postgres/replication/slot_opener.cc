@@ -10,6 +10,7 @@
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/receipt_registry.h"
@@ -210,7 +211,7 @@ void SlotOpener::wait_for_slot(Now now, const std::string& holder_pid) {
 }
 
 Result<> SlotOpener::poll_holder(Now now) {
-  if (auto request = control_.idle() ? slot_watch_.peer_request() : std::nullopt) {
+  if (auto request = control_.idle() ? slot_watch_.next_request() : std::nullopt) {
     return control_.submit(request->sql, now, kQueryTimeout, std::move(request->then));
   }
   if (control_.idle() && now.mono >= next_poll_) {
@@ -299,6 +300,10 @@ Result<> SlotOpener::prepare(Now now) {
         "publication \"" + source_.publication +
             "\" does not exist, and a dry run makes nothing that stays",
         "set source.plugin: wal2json for the dry run, or run first: " + plan.statements.front());
+  }
+  if (const std::optional<Error> untested = untested_version_warning(plan.server_version_num);
+      untested && !std::exchange(history_.has_warned_of_version, true)) {
+    settings_.note({LogLevel::warn, untested->message, {{"hint", untested->hint}}});
   }
   for (const std::string& warning : plan.warnings) {
     settings_.note({LogLevel::warn, warning, {}});

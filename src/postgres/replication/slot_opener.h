@@ -36,6 +36,7 @@ class SlotOpener {
     /// The walsender that a planned reconnect has left. It may hold the slot a little longer.
     int leaving_pid = 0;
     int last_pid = 0;  ///< The walsender that last streamed to this relay.
+    bool has_warned_of_version = false;
   };
 
   /// The stages of opening the slot. Steps share a phase unless the caller or the error handling

@@ -78,13 +78,23 @@ std::optional<SlotHealth> read_slot_health(const QueryResult& rows, Now asked) {
 std::string SlotWatch::ask(int server_version, Now now) {
   asked_ = now;
   next_ = now.mono + interval_;
-  return slot_health_sql(slot_, server_version, peers != nullptr ? peers->ask() : "");
+  std::string more_columns = peers != nullptr ? peers->ask() : "";
+  if (shutdown != nullptr) more_columns += shutdown->ask();
+  return slot_health_sql(slot_, server_version, more_columns);
+}
+
+std::optional<PeerWatch::Request> SlotWatch::next_request() const {
+  if (auto sql = shutdown != nullptr ? shutdown->next_statement() : std::nullopt) {
+    return PeerWatch::Request{std::move(*sql)};
+  }
+  return peers != nullptr ? peers->next_request() : std::nullopt;
 }
 
 // The server spills while a large transaction is open. After the commit it reads all of that back,
 // and finishes no other transaction meanwhile.
 void SlotWatch::take(const Answer& answer, bool sender_works, bool at_one_commit) {
   if (peers != nullptr) peers->take(answer);
+  if (shutdown != nullptr) shutdown->take(answer, asked_);
   if (!answer.error) {
     trouble_.clear();
     const auto before = std::exchange(health_, read_slot_health(answer.rows, asked_));
@@ -121,6 +131,7 @@ void SlotWatch::tell_delay() {
 }
 
 void SlotWatch::lost() {
+  if (shutdown != nullptr) shutdown->connection_lost();
   if (peers != nullptr) peers->connection_lost();
   health_.reset();
   next_ = MonoTime{};

@@ -16,6 +16,7 @@
 #include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
 #include "postgres/peers/peer_watch.h"
+#include "postgres/replication/shutdown_watch.h"
 
 namespace outrider {
 
@@ -45,11 +46,11 @@ class SlotWatch {
   /// Grows while the server spills a large transaction, of which it may send nothing.
   std::uint64_t decoding_advances() const { return decoding_advances_; }
 
-  /// Adds its own questions to each query; null: there are none.
+  /// These add their own questions to each query, unless they are null.
   PeerWatch* peers = nullptr;
-  std::optional<PeerWatch::Request> peer_request() const {
-    return peers != nullptr ? peers->next_request() : std::nullopt;
-  }
+  ShutdownWatch* shutdown = nullptr;
+  /// A statement that one of them wants to have sent now.
+  std::optional<PeerWatch::Request> next_request() const;
 
  private:
   void tell_delay();

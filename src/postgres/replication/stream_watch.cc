@@ -321,7 +321,7 @@ Result<> StreamWatch::ask(Now now) {
   if (stream_.lookup) {
     return submit(*stream_.lookup, now, std::bind_front(&StreamWatch::on_lookup, this));
   }
-  if (auto request = slot_.peer_request()) {
+  if (auto request = slot_.next_request()) {
     return submit(request->sql, now, std::move(request->then));
   }
   if (const auto wanted = stream_.next_look ? notice() : std::nullopt; wanted != stream_.posted) {

@@ -68,6 +68,8 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
                    std::chrono::microseconds(settings_.source.read_pause_us)),
       claim_(libpq_connector(loop, source_connection(settings_.source, dsn, "outrider_reconnect")),
              settings_.source.slot, settings_.note),
+      shutdown_(libpq_connector(loop, pooled_connection(settings_.source, dsn, "outrider_probe")),
+                settings_.note),
       catalog_(settings_.source, settings_.outbox, settings_.route.sink),
       slot_gaps_(catalog_.gaps(), !settings_.outbox.messages.prefixes.empty()),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
@@ -76,6 +78,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note,
              settings_.route.sink) {
   slot_watch_.peers = &peers_;
+  slot_watch_.shutdown = &shutdown_;
   watch_.near_matches = &near_matches_;
   watch_.on_look = [this] {
     problems_.update(catalog_, settings_);
@@ -195,6 +198,7 @@ Error WalSource::judge_repeated(Error error) {
 Result<> WalSource::drive(Now now) {
   claim_.drive(now);
   if (!opener_ && !stream_) return {};
+  shutdown_.drive(now);
   if (Result<> driven = opener_ ? drive_opening(now) : drive_streaming(now); !driven) {
     return close_with(std::move(driven).error(), now);
   }
@@ -415,10 +419,11 @@ SourceState WalSource::state() const {
 bool WalSource::has_buffered() const { return stream_ && stream_->has_buffered(); }
 
 std::optional<MonoTime> WalSource::deadline() const {
+  const std::optional<MonoTime> others = earliest(claim_.deadline(), shutdown_.deadline());
   if (stream_) {
-    return earliest(stream_->deadline(), claim_.deadline());
+    return earliest(stream_->deadline(), others);
   }
-  return opener_ ? earliest(opener_->deadline(), claim_.deadline()) : std::nullopt;
+  return opener_ ? earliest(opener_->deadline(), others) : std::nullopt;
 }
 
 }  // namespace outrider

@@ -190,6 +190,7 @@ class WalSource final : public SlotSource {
   SqlRunner control_;
   ReplicationStream replication_;
   SlotClaim claim_;
+  ShutdownWatch shutdown_;
   CatalogWatch catalog_;
   SlotGaps slot_gaps_;
   PeerWatch peers_{settings_.source.slot};

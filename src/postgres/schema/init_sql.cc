@@ -533,7 +533,7 @@ Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& 
   } else if (pipeline.source.mode == SourceMode::polling) {
     script += "-- The table is polled: no slot is made, and wal_level does not matter.\n";
   } else {
-    script += "-- wal_level must be 'logical'.\n";
+    script += "-- wal_level must be 'logical'; from PostgreSQL 19 on, 'replica' is enough.\n";
   }
   if (!options.helpers_only && !pipeline.dead_letters.dsn.empty() &&
       pipeline.dead_letters.topic.empty()) {

@@ -146,8 +146,11 @@ bool needs_replica_identity(const OwnRelation& table, const PublicationRule& rul
   const bool polls = pipeline.source.mode == SourceMode::polling;
   const bool deletes = pipeline.cleanup.retention_ms > 0 ||
                        (polls && pipeline.source.polling.on_success == OnPublished::remove);
-  const bool published = rule.takes_in(table.name.schema) || rule.takes_in(table.root_schema) ||
-                         table.listed_in.find(" " + rule.oid + " ") != std::string::npos;
+  const bool listed = table.listed_in.find(" " + rule.oid + " ") != std::string::npos;
+  // A publication of all tables lists only those that it leaves out (PostgreSQL 19).
+  if (rule.all_tables && listed) return false;
+  const bool published =
+      rule.takes_in(table.name.schema) || rule.takes_in(table.root_schema) || listed;
   return table.kind == 'r' && !table.has_identity && published &&
          ((polls && rule.updates) || (deletes && rule.deletes));
 }

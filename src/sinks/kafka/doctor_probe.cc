@@ -164,6 +164,9 @@ void Probe::choose_topics() {
   std::vector<std::string> names = question_.topics;
   for (const std::string& name : existing_) {
     if (std::find(names.begin(), names.end(), name) != names.end()) continue;
+    // The relay's own topics may fit the route, but hold no events.
+    if (name == question_.settings.delivery.position_topic) continue;
+    if (name == question_.dead_letter_topic) continue;
     if (names.size() >= kProbedTopicsMax) {
       ++facts_.topics_left_out;
       continue;

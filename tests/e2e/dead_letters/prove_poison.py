@@ -53,7 +53,7 @@ KINDS = (
 
 def prove(short):
     with PostgresCluster() as cluster, GuardedKafka() as kafka:
-        for plugin in PLUGINS[1:] if short else PLUGINS:
+        for plugin in PLUGINS[-1:] if short else PLUGINS:
             with DamagingProxy(cluster.port, plugin) as proxy:
                 _Case(cluster, kafka, proxy, plugin, 1_000 if short else 10_000).run()
 

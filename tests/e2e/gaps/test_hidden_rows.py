@@ -122,7 +122,7 @@ SIGN_UP_STEPS = {
 }
 
 
-@pytest.mark.parametrize("major", each([*ALL, 19], usual=(INSTALLED, 18)))
+@pytest.mark.parametrize("major", each(ALL, usual=(INSTALLED, 18)))
 def test_a_sign_up_without_the_trigger_has_a_gap_only_after_an_early_insert(kafka, major):
     with (
         MajorCluster(major, dead_letters=False) as cluster,

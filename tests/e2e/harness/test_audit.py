@@ -26,6 +26,7 @@ from audit.verdict import FaultWindow, judge
 from audit.worker import plan_from, run_episode
 from support.audit import Expected
 from support.clients.consumer import Record
+from support.servers import newest_postgres
 
 PREFIX = "p."
 
@@ -235,6 +236,7 @@ def stage():
 
 
 def fake_relay(wrong):
+    newest_postgres.skip_without("wal2json")
     script = os.path.join(TESTS, "audit", "fake_relay.py")
     return f"{shlex.quote(sys.executable)} {shlex.quote(script)} {{config}} --wrong {wrong}"
 

@@ -180,7 +180,7 @@ class Fleet:
             self.kafka.bootstrap_servers,
             name=name,
             slot=own,
-            plugin=PLUGINS[entry.tenant // 2 % 2],
+            plugin=PLUGINS[entry.tenant // 2 % len(PLUGINS)],
             topic=own,
             tables=[f"public.{own}"],
             source={"create_slot": False, "create_publication": False},

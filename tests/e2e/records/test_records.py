@@ -12,6 +12,7 @@ import time
 import pytest
 
 from support.rigs import relay as relays
+from support.servers import newest_postgres
 
 ROOT = relays.ROOT
 PAGE = os.path.join(ROOT, "docs/reference/records.md")
@@ -138,6 +139,7 @@ def seen(kafka, postgres):
     name = f"records_{os.getpid()}"
     postgres.query(f"CREATE DATABASE {name}")
     postgres.install_dead_letters(name)
+    plugins = newest_postgres.available("pgoutput", "wal2json")
     relay = None
     try:
         postgres.psql(DOMAINS + "".join(
@@ -149,14 +151,14 @@ def seen(kafka, postgres):
                             slot=f"{name}_{plugin}", plugin=plugin, topic=f"{name}-{plugin}",
                             tables=[table(kind) for kind, _declared in types(plugin)],
                             outbox=OUTBOX)
-            for plugin in ("pgoutput", "wal2json")])
+            for plugin in plugins])
         relay.start()
         begun = int(time.time() * 1000)
         postgres.psql("".join(
             f"INSERT INTO {table(case.type)} VALUES ('{identity(case)}', {case.sql}, DEFAULT,"
             f" {case.sql}, {case.sql});\n" for case in CASES), name)
         yield Seen({plugin: read(kafka, f"{name}-{plugin}", len(cases(plugin)))
-                    for plugin in ("pgoutput", "wal2json")}, begun, int(time.time() * 1000))
+                    for plugin in plugins}, begun, int(time.time() * 1000))
         assert relay.stop() == 0
     finally:
         if relay:
@@ -196,6 +198,7 @@ def test_each_value_arrives_as_documented(seen, plugin):
 
 
 def test_both_plugins_give_identical_records(seen):
+    newest_postgres.skip_without("wal2json")
     for case in cases("wal2json"):
         one, other = (seen.records[plugin][case.number] for plugin in ("pgoutput", "wal2json"))
         assert (one.key, one.value, one.headers_raw) == (other.key, other.value, other.headers_raw)

@@ -63,7 +63,7 @@ def open_sink(name, stack):
 
 def audit(seed, name, short):
     losses, burst_rows = RUNS[name]
-    plugin = {"source": {"plugin": PLUGINS[seed % 2]}}
+    plugin = {"source": {"plugin": PLUGINS[seed % len(PLUGINS)]}}
     with contextlib.ExitStack() as stack:
         slots = {"max_replication_slots": losses}
         cluster = stack.enter_context(PostgresCluster(dead_letters=False, settings=slots))

@@ -218,7 +218,7 @@ class _Sequence:
         self._done = threading.Event()
         self._stopped_by_us = True
         self._migrations = migrations = _Migrations(chance)
-        plugin = PLUGINS[seed % 2]
+        plugin = PLUGINS[seed % len(PLUGINS)]
         guarantee = chance.choice(["at_least_once", "at_least_once", "exactly_once"])
         self._story = [
             f"seed {seed}: {plugin}, {guarantee}, {migrations.layout}, FOR {migrations.members}"

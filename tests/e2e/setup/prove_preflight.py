@@ -17,6 +17,7 @@ import time
 
 from support import cleanup
 from support.rigs.log_messages import PIPELINE_STOPS
+from support.servers import newest_postgres
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say
@@ -124,6 +125,10 @@ def prove(short):
         shared.query("SELECT pg_create_logical_replication_slot('elsewhere', 'pgoutput')")
         failures = []
         for number, case in enumerate(CASES, 1):
+            if case.source.get("plugin") in newest_postgres.LACKING:
+                continue
+            if case.name == "wal_level" and newest_postgres.IS_CHOSEN:
+                continue
             fault = _run(kafka, shared, number, case)
             if fault:
                 failures.append(f"{case.name}: {fault}")

@@ -8,7 +8,7 @@ import pytest
 from support.cleanup import wait_until
 from support.rigs.relay import EXIT_CONFIGURATION, Relay, binary, environment, pipeline
 from support.servers.postgres_cluster import PostgresCluster
-from support.servers.postgres_majors import MajorCluster
+from support.servers.postgres_majors import INSTALLED, MajorCluster
 
 POLLING = ("--set", "pipelines.0.source.mode=polling")
 OUTBOX = (
@@ -54,7 +54,7 @@ def name(server, unique):
 @pytest.fixture(scope="module")
 def aurora():
     """Without logical replication: the WAL functions raise, and so does pg_stat_wal always."""
-    with PostgresCluster(settings={"wal_level": "replica"}) as cluster:
+    with MajorCluster(min(INSTALLED, 18), settings={"wal_level": "replica"}) as cluster:
         cluster.query("CREATE ROLE rds_replication")
         refuse = (
             "RAISE object_not_in_prerequisite_state USING MESSAGE = 'wal_level must be logical'"

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from support.servers.postgres_cluster import PostgresCluster
+from support.servers.postgres_majors import INSTALLED, MajorCluster
 from support.rigs.relay import binary
 
 
@@ -106,7 +106,7 @@ def test_a_slot_of_another_database_is_not_taken_for_ours(postgres, database, fr
 
 
 def test_nothing_is_done_without_logical_decoding():
-    with PostgresCluster(settings={"wal_level": "replica"}) as cluster:
+    with MajorCluster(min(INSTALLED, 18), settings={"wal_level": "replica"}) as cluster:
         done = init("--dsn", cluster.dsn(), "--apply")
         assert done.returncode == 78
         assert "run ALTER SYSTEM SET wal_level = 'logical' and restart PostgreSQL" in done.stderr

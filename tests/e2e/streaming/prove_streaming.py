@@ -1,4 +1,4 @@
-"""500 workloads of large transactions on PostgreSQL 14 to 18: the same records with streaming.
+"""500 workloads of large transactions on PostgreSQL 14 to 19: the same records with streaming.
 
 Two relays read one database, one with source.streaming and one without. Both must give exactly the
 events that the workload committed, in its order. TEST_SEED chooses other workloads.

@@ -24,7 +24,9 @@ GUARANTEES = ("at_least_once", "exactly_once")
 
 def prove(short):
     runs = (
-        zip(PLUGINS, GUARANTEES, strict=True) if short else itertools.product(PLUGINS, GUARANTEES)
+        zip(itertools.cycle(PLUGINS), GUARANTEES)
+        if short
+        else itertools.product(PLUGINS, GUARANTEES)
     )
     sizes = (20, 10, 2) if short else (200, 100, 20)
     with shared_broker() as kafka, counting_cluster() as cluster:

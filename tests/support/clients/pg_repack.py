@@ -3,9 +3,12 @@
 import os
 import subprocess
 
+from support.servers import newest_postgres
+
 
 def repack(cluster, dbname, *arguments):
     """Rebuilds the tables that the arguments select; without any, all tables of the database."""
+    newest_postgres.skip_without("pg_repack")
     cluster.query("CREATE EXTENSION IF NOT EXISTS pg_repack", dbname=dbname)
     server = ["-h", cluster.host, "-p", str(cluster.port), "-U", cluster.superuser, "-d", dbname]
     done = subprocess.run(

@@ -13,8 +13,10 @@ from support import cleanup
 from support.cleanup import wait_until
 from support.rigs.relay import binary, environment
 
+from support.servers import newest_postgres
 
 def allow_decoderbufs(cluster):
+    newest_postgres.skip_without("decoderbufs")
     if not cluster.knows_plugin_list:
         return
     cluster.query(

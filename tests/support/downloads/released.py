@@ -11,10 +11,12 @@ import re
 import shutil
 import subprocess
 import sys
+import unittest
 from pathlib import Path
 
 from support.file_lock import locked
 from support.paths import BUILD, CHECKOUT
+from support.servers import newest_postgres
 
 FIRST = "4cbaf54"
 SECOND = "3226b44"
@@ -33,6 +35,8 @@ _FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
 
 def binary(revision=LATEST, optimised=False):
     """The path of a released binary, which is built if it is not there."""
+    if newest_postgres.IS_CHOSEN:
+        raise unittest.SkipTest(f"no earlier release supports PostgreSQL {newest_postgres.MAJOR}")
     fast = _FOLDER / f"outrider-{revision}"
     path = fast if optimised or fast.exists() else _FOLDER / f"outrider-{revision}-O0"
     with locked(_FOLDER / f"lock-{revision}"):

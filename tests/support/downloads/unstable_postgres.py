@@ -10,16 +10,21 @@ from pathlib import Path
 
 from support.downloads.fetch import fetched, run
 
-_PACKAGES = {18: ("postgresql-18", "postgresql-18-wal2json"), 19: ("postgresql-19",)}
+_PACKAGES = {
+    18: ("postgresql-18", "postgresql-18-wal2json"),
+    19: ("postgresql-19", "postgresql-client-19"),
+}
 _KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 _STARTER = """#!/bin/sh
-root=$(dirname "$0")/../../../../..
-exec "$root/{loader}" --library-path "$root/{loader.parent}" --argv0 "$0" "$0.real" "$@"
+self=$(/usr/bin/readlink -f "$0")
+root=${{self%/*}}/../../../../..
+exec "$root/{loader}" --library-path "$root/{loader.parent}" --argv0 "$self" "$self.real" "$@"
 """
 
 
 def home(major):
-    return str(fetched(f"postgres/{major}", "experimental", lambda folder: _unpack(folder, major)))
+    packages = " ".join(_PACKAGES[major])
+    return str(fetched(f"postgres/{major}", packages, lambda folder: _unpack(folder, major)))
 
 
 def _own_lists(folder):

@@ -17,6 +17,7 @@ import urllib.request
 from support import cleanup
 from support.process import OwnedProcess, start_server
 from support.paths import CHECKOUT
+from support.servers import newest_postgres
 
 ROOT = str(CHECKOUT)
 
@@ -108,6 +109,9 @@ class Relay(OwnedProcess):
         self.close()
 
     def write_config(self):
+        for plugin in newest_postgres.LACKING:
+            if f'"plugin": "{plugin}"' in json.dumps(self.config):
+                newest_postgres.skip_without(plugin)
         with open(self.config_path, "w", encoding="utf-8") as out:
             json.dump(self.config, out, indent=2)
 

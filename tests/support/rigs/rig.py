@@ -15,6 +15,7 @@ import psycopg2
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.rigs.relay import Relay, pipeline
+from support.servers import newest_postgres
 
 _numbers = itertools.count(1)
 
@@ -44,6 +45,7 @@ class Rig:
     def __init__(self, cluster, kafka, *, plugin="pgoutput", payload="text", partitions=1,
                  table="public.outbox", port=None, create_topic=True, over=None, tell=False,
                  **relay):
+        newest_postgres.skip_without(plugin)
         number = next(_numbers)
         self.cluster = cluster
         self.kafka = kafka

@@ -6,6 +6,7 @@ knows it (since 15.19 and 18.6; older servers do not start with it). Everything 
 """
 
 import contextlib
+import functools
 import glob
 import os
 import pwd
@@ -20,7 +21,9 @@ import unittest
 import psycopg2
 
 from support import cleanup
+from support.downloads import unstable_postgres
 from support.process import start_server
+from support.servers import newest_postgres
 from support.servers.postgres_template import renew_system_identifier
 from support.paths import CHECKOUT
 
@@ -38,8 +41,10 @@ _WRITES_NO_ROWS = re.compile(r"\s*(SELECT|(CREATE|DROP) (DATABASE|ROLE)|ALTER SY
 def find_binaries(major=None):
     """Directory of the newest server >= 14 (or of the asked major version).
 
-    OUTRIDER_PG_BIN overrides the search.
+    OUTRIDER_PG_BIN and TEST_POSTGRES override the search.
     """
+    if newest_postgres.IS_CHOSEN and major is None:
+        return os.path.join(for_the_user(unstable_postgres.home(newest_postgres.MAJOR)), "bin")
     override = os.environ.get("OUTRIDER_PG_BIN")
     if override and major is None:
         return override
@@ -65,6 +70,23 @@ def unprivileged_user():
         except KeyError:
             continue
     raise RuntimeError("no unprivileged user to run PostgreSQL")
+
+
+@functools.cache
+def for_the_user(home):
+    """The folder, or a copy of it where the path to it is closed to the server's user."""
+    user = unprivileged_user()
+    if user is None:
+        return home
+    try:
+        subprocess.run([os.path.join(home, "bin", "postgres"), "--version"], check=True, cwd="/",
+                       capture_output=True, user=user.pw_uid, group=user.pw_gid, extra_groups=[])
+        return home
+    except (OSError, subprocess.CalledProcessError):
+        copy = os.path.join(cleanup.temporary_directory("outrider-pg-bin-",
+                                                        (user.pw_uid, user.pw_gid)), "server")
+        shutil.copytree(home, copy, symlinks=True)
+        return copy
 
 
 class PostgresCluster:
@@ -388,6 +410,8 @@ class PostgresCluster:
             "shared_buffers": "128MB", "max_wal_size": "2GB", "log_min_messages": "warning",
             "log_line_prefix": "%m [%p] %q%a ", "log_replication_commands": "on",
         }
+        if newest_postgres.IS_CHOSEN and self.version == newest_postgres.MAJOR:
+            del settings["wal_level"]
         if self.knows_plugin_list:
             settings["output_plugin_libraries"] = _PLUGINS
         elif extra.get("output_plugin_libraries"):

@@ -18,14 +18,15 @@ import pytest
 from support import cleanup
 from support.downloads import unstable_postgres
 from support.downloads.fetch import fetched, from_conda, from_maven
-from support.servers.postgres_cluster import PostgresCluster, find_binaries, unprivileged_user
+from support.servers import newest_postgres
+from support.servers.postgres_cluster import PostgresCluster, find_binaries, for_the_user
 
 INSTALLED = int(re.search(r"\d+", subprocess.check_output(
     [os.path.join(find_binaries(), "postgres"), "--version"], text=True)).group())
 VERSIONS = {12: "12.22.0", 13: "13.23.0", 14: "14.24.0", 15: "15.19.0", 16: "16.15.0",
             17: "17.11.0", 18: "18.6.0"}
 #: Each that the files in sql/ are for, and those whose log the relay reads.
-WITH_SQL = sorted({INSTALLED, *VERSIONS})
+WITH_SQL = sorted({INSTALLED, *VERSIONS, newest_postgres.MAJOR})
 ALL = [major for major in WITH_SQL if major >= 14]
 #: Those that `./dev check` needs; the others are fetched when they are first used.
 _USUAL = [major for major in (12, 15, 17, 18) if major != INSTALLED]
@@ -51,12 +52,12 @@ def bin_dir(major):
     if major == INSTALLED:
         return find_binaries()
     if major not in _reachable:
-        _reachable[major] = os.path.join(_for_the_user(_home(major)), "bin")
+        _reachable[major] = os.path.join(for_the_user(_home(major)), "bin")
     return _reachable[major]
 
 
 def _home(major):
-    if major == 19:
+    if major == newest_postgres.MAJOR:
         return unstable_postgres.home(major)
     artifact = f"{_ARTIFACT}:{VERSIONS[major]}"
     return str(fetched(f"postgres/{VERSIONS[major]}", artifact,
@@ -70,22 +71,6 @@ def _unpack(path, folder):
         with outer.open(name) as inner, tarfile.open(fileobj=inner, mode="r:xz") as archive:
             archive.extractall(folder)
     os.remove(path)
-
-
-def _for_the_user(home):
-    """The folder, or a copy of it where the path to it is closed to the server's user."""
-    user = unprivileged_user()
-    if user is None:
-        return home
-    try:
-        subprocess.run([os.path.join(home, "bin", "postgres"), "--version"], check=True, cwd="/",
-                       capture_output=True, user=user.pw_uid, group=user.pw_gid, extra_groups=[])
-        return home
-    except (OSError, subprocess.CalledProcessError):
-        copy = os.path.join(cleanup.temporary_directory("outrider-pg-bin-",
-                                                        (user.pw_uid, user.pw_gid)), "server")
-        shutil.copytree(home, copy, symlinks=True)
-        return copy
 
 
 class MajorCluster(PostgresCluster):
@@ -111,7 +96,7 @@ def cluster_with_wal2json(major, **options):
     """Of the installed version, or of the one in Debian's sid."""
     if major == INSTALLED:
         return PostgresCluster(**options)
-    home = _for_the_user(unstable_postgres.home(major))
+    home = for_the_user(unstable_postgres.home(major))
     return PostgresCluster(bin_dir=os.path.join(home, "bin"), **options)
 
 
@@ -119,7 +104,7 @@ def cluster_with_tools(major, **options):
     """From conda-forge, which has pg_upgrade and the programs that it calls."""
     package = f"postgresql={major}"
     home = fetched(f"postgres/conda-{major}", package, lambda to: from_conda(to, package))
-    return PostgresCluster(bin_dir=os.path.join(_for_the_user(str(home)), "bin"),
+    return PostgresCluster(bin_dir=os.path.join(for_the_user(str(home)), "bin"),
                            settings={"output_plugin_libraries": None}, **options)
 
 
@@ -127,13 +112,17 @@ class Standby(MajorCluster):
     """A hot standby of a MajorCluster, which is stopped for the moment of the copy.
 
     It streams from the primary through the physical slot `slot`, with hot_standby_feedback on; its
-    settings are the primary's with `settings` laid over them.
+    settings are the primary's with `settings` laid over them. With `may_decode`, the primary gets
+    wal_level = logical, which only that of PostgreSQL 19 may lack.
     """
 
-    def __init__(self, primary, *, slot="standby", settings=None, dbname="postgres", **options):
+    def __init__(self, primary, *, slot="standby", settings=None, dbname="postgres",
+                 may_decode=True, **options):
         primary.query("SELECT pg_create_physical_replication_slot(%s, true)", (slot,))
         self._primary = primary
         primary.stop()
+        if may_decode:
+            primary.append_settings({"wal_level": "logical"})
         try:
             super().__init__(
                 primary.major, start=False, dead_letters=False,

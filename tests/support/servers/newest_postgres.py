@@ -1,0 +1,24 @@
+"""With TEST_POSTGRES=19, that version takes the installed server's place in all tests.
+
+It runs with its default wal_level. It comes without other makers' modules, and the releases refuse
+it, so the tests that need those are skipped.
+"""
+
+import os
+import unittest
+
+MAJOR = 19
+IS_CHOSEN = os.environ.get("TEST_POSTGRES") == str(MAJOR)
+LACKING = ("wal2json", "decoderbufs", "pg_repack") if IS_CHOSEN else ()
+
+if os.environ.get("TEST_POSTGRES") and not IS_CHOSEN:
+    raise RuntimeError(f"TEST_POSTGRES can only be {MAJOR}")
+
+
+def available(*modules: str) -> tuple[str, ...]:
+    return tuple(module for module in modules if module not in LACKING)
+
+
+def skip_without(module: str | None) -> None:
+    if module in LACKING:
+        raise unittest.SkipTest(f"PostgreSQL {MAJOR} comes without {module}")
