@@ -4,10 +4,13 @@ Every gap here is far smaller than the 16 MiB by which an at-least-once checkpoi
 """
 
 import contextlib
+import time
 
 import pytest
 
 from support.cleanup import wait_until
+from support.proxies.kafka_errors import Error
+from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.proxies.tcp_proxy import TcpProxy
 from support.rigs.control import forget_position
 from support.rigs.failovers import (
@@ -17,12 +20,14 @@ from support.rigs.failovers import (
     refused_start,
     reported_gaps,
 )
-from support.rigs.log_messages import FROZEN
 from support.rigs.matrix_site import KafkaDestination
 from support.rigs.published import CLEANING, plain
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.servers.elasticmq import SqsDestination
 from support.servers.postgres_majors import INSTALLED
+
+#: The relay takes a turn of its loop that is 5 s late for a freeze.
+LONG_FREEZE_S = 8
 
 
 @pytest.fixture
@@ -31,30 +36,63 @@ def pair(victim_kafka):
         yield rig
 
 
-@pytest.mark.parametrize("in_flight", [False, True], ids=["idle", "in_flight"])
-def test_a_slot_remade_after_a_failover_stops_every_start(pair, victim_kafka, in_flight):
-    pair.start_and_clean()
-    replicated = ()
-    if in_flight:
-        victim_kafka.freeze()
-        replicated = pair.commit(1)
-        pair.standby.wait_replayed()
-        pair.cut_off_standby()
-        pair.commit(3)
-        wait_until(lambda: pair.relay.metric("outbox_in_flight_records") == 4, 30, "rows to wait")
-    pair.relay.freeze()
-    if not in_flight:
-        pair.standby.wait_replayed()
+def leave_rows_in_flight(pair):
+    """Returns the one row of four that the standby has too."""
+    replicated = pair.commit(1)
+    pair.standby.wait_replayed()
+    pair.cut_off_standby()
+    pair.commit(3)
+    wait_until(lambda: pair.relay.metric("outbox_in_flight_records") == 4, 30, "rows to wait")
+    return replicated
+
+
+def fail_over_and_skip_rows(pair):
     pair.fail_over()
     skipped = pair.commit(10)
     pair.remake_slot()
-    victim_kafka.thaw()
-    pair.relay.thaw()
+    return skipped
+
+
+def assert_every_start_stops(pair):
     assert pair.stops(), "the relay passed the gap"
-    # After a long freeze the relay sends nothing that it had read, so that may lie in the gap too.
-    dropped = replicated if FROZEN in pair.relay.log_text() else ()
     assert "SLOT_RECREATED" in refused_start(pair.relay)
-    assert pair.audit(pair.accept_gap())[1] - set(dropped) == set(skipped)
+
+
+@pytest.mark.parametrize("in_flight", [False, True], ids=["idle", "in_flight"])
+def test_a_slot_remade_after_a_failover_stops_every_start(pair, victim_kafka, in_flight):
+    """A freeze could drop rows in flight, so a proxy hides the new primary until it has a slot."""
+    with TcpProxy(pair.primary.port) as proxy:
+        pair.connect_by(proxy.port)
+        pair.start_and_clean()
+        if in_flight:
+            victim_kafka.freeze()
+            leave_rows_in_flight(pair)
+        else:
+            pair.relay.freeze()
+            pair.standby.wait_replayed()
+        skipped = fail_over_and_skip_rows(pair)
+        victim_kafka.thaw()
+        proxy.lead_to(pair.standby.port)
+        pair.relay.thaw()
+        assert_every_start_stops(pair)
+        assert pair.audit(pair.accept_gap())[1] == set(skipped)
+
+
+def test_the_gap_of_a_failover_covers_the_rows_that_a_frozen_relay_dropped(pair, victim_kafka):
+    """After a freeze the relay discards its producer, whose rows the broker never got."""
+    refusal = Action(refuse=Error.NOT_ENOUGH_REPLICAS)
+    with KafkaProxy(victim_kafka.bootstrap_servers) as proxy:
+        pair.configure({"kafka": {"bootstrap_servers": proxy.bootstrap_servers}})
+        pair.start_and_clean()
+        proxy.script = lambda request: refusal if request.topic == pair.topic else None
+        dropped = leave_rows_in_flight(pair)
+        pair.relay.freeze()
+        skipped = fail_over_and_skip_rows(pair)
+        time.sleep(LONG_FREEZE_S)
+        pair.relay.thaw()
+        assert_every_start_stops(pair)
+        proxy.script = None
+        assert pair.audit(pair.accept_gap())[1] == {*dropped, *skipped}
 
 
 def test_a_start_after_a_failover_gives_the_range_of_the_phantoms(pair):
