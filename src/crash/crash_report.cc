@@ -94,7 +94,7 @@ void print_heading(const siginfo_t& info) {
     if (each.number != info.si_signo) continue;
     print_line({"outrider: crashed with ", each.name, sent ? " from another process" : "",
                 " in thread ", thread.data(),
-                ". A restart continues from the confirmed position. Please report these lines; "
+                ". A restart continues from the confirmed position. Please report these lines; ",
                 "see docs/operations/crashes.md"});
   }
   print_line({"  version ", program_version});
