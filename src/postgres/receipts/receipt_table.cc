@@ -209,6 +209,8 @@ Result<> ReceiptTable::on_loaded(const QueryResult& rows) {
     const auto timeline = static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0));
     Lsn& position = use_.loaded.position;
     position = std::min(position, slot_->fork_of(timeline).value_or(position));
+    // The position that `init` stores names no server, and a dump can bring it to another.
+    if (!rows.value(0, "system_id") && position > slot_->server_wal_end) position = Lsn();
   }
   // Rows whose receipts were lost may be reported, but must not be sent again.
   use_.anew =

@@ -190,6 +190,8 @@ def test_init_forgets_a_table_that_was_unlisted_and_dropped(installed):
 
 
 def test_a_dump_restored_into_a_younger_cluster_raises_no_alarm(installed, cluster, kafka):
+    for _ in range(3):
+        cluster.query("SELECT pg_logical_emit_message(false, 'age', ''), pg_switch_wal()")
     old = installed()
     burn = "DO $$ BEGIN FOR i IN 1..{} LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$"
     old.sql(burn.format(2_000))
@@ -206,6 +208,8 @@ def test_a_dump_restored_into_a_younger_cluster_raises_no_alarm(installed, clust
         old.start()
         young.query("INSERT INTO outbox (payload) VALUES ('1')")
         old.expect([1])
+        is_its_own = "SELECT position <= pg_current_wal_lsn() FROM outrider.receipt_pipelines"
+        wait_until(lambda: young.query(is_its_own) == [(True,)], 30, "a position of this server")
         young.query(burn.format(last_xid))
         young.query("ALTER TABLE outbox OWNER TO pg_monitor")
         wait_until(
