@@ -40,20 +40,30 @@ def _load():
         rd_kafka_AdminOptions_new rd_kafka_queue_poll rd_kafka_event_CreateTopics_result
         rd_kafka_event_DeleteTopics_result rd_kafka_event_CreatePartitions_result
         rd_kafka_event_AlterConfigs_result rd_kafka_DeleteTopic_new rd_kafka_NewPartitions_new
-        rd_kafka_ConfigResource_new"""
+        rd_kafka_ConfigResource_new rd_kafka_event_DescribeConfigs_result"""
     for name in pointers.split():
         getattr(lib, name).restype = c_void_p
     for name in ("CreateTopics_result_topics", "DeleteTopics_result_topics",
-                 "CreatePartitions_result_topics", "AlterConfigs_result_resources"):
+                 "CreatePartitions_result_topics", "AlterConfigs_result_resources",
+                 "DescribeConfigs_result_resources", "ConfigResource_configs"):
         getattr(lib, "rd_kafka_" + name).restype = ctypes.POINTER(c_void_p)
     for name in ("rd_kafka_err2str", "rd_kafka_topic_result_error_string",
                  "rd_kafka_topic_result_name", "rd_kafka_event_error_string",
-                 "rd_kafka_ConfigResource_error_string"):
+                 "rd_kafka_ConfigResource_error_string", "rd_kafka_ConfigEntry_name",
+                 "rd_kafka_ConfigEntry_value"):
         getattr(lib, name).restype = c_char_p
     return lib
 
 
 _lib = None
+
+
+def _settings_of(resource):
+    count = c_size_t()
+    entries = _lib.rd_kafka_ConfigResource_configs(resource, byref(count))
+    return {_lib.rd_kafka_ConfigEntry_name(entry).decode():
+            (_lib.rd_kafka_ConfigEntry_value(entry) or b"").decode()
+            for entry in map(c_void_p, entries[:count.value])}
 
 
 class KafkaError(RuntimeError):
@@ -143,7 +153,23 @@ class KafkaAdmin:
         self._call("CreatePartitions", 3, made, "NewPartitions", ())
 
     def alter_topic(self, topic, config):
-        """Replace the topic's overrides by these."""
+        """Replace the topic's overrides by these, and return once the broker heeds them.
+
+        The controller answers before the broker knows, and the broker describes a change before
+        its logs have it. It applies changes in turn, so a second one shows the first to be done.
+        """
+        name, almost_never = "flush.ms", str(2**63 - 2)
+        self._set_overrides(topic, {**config, name: almost_never})
+        wait_until(lambda: self.config(topic)[name] == almost_never, 30, "the change", 0.01)
+        self._set_overrides(topic, config)
+        wait_until(lambda: self.config(topic)[name] != almost_never, 30, "the change", 0.01)
+
+    def config(self, topic):
+        """{name: value} of all the topic's settings."""
+        resource = c_void_p(_lib.rd_kafka_ConfigResource_new(2, topic.encode()))
+        return self._call("DescribeConfigs", 5, [resource], "ConfigResource", (), _settings_of)[0]
+
+    def _set_overrides(self, topic, config):
         resource = c_void_p(_lib.rd_kafka_ConfigResource_new(2, topic.encode()))
         for key, value in config.items():
             _lib.rd_kafka_ConfigResource_set_config(resource, key.encode(), str(value).encode())
@@ -199,7 +225,7 @@ class KafkaAdmin:
 
         wait_until(complete, 10, f"topics {names} in the metadata", 0.02)
 
-    def _call(self, what, operation, objects, kind, ignore):
+    def _call(self, what, operation, objects, kind, ignore, read=lambda _item: None):
         options = c_void_p(_lib.rd_kafka_AdminOptions_new(self._handle, operation))
         queue = c_void_p(_lib.rd_kafka_queue_new(self._handle))
         array = (c_void_p * len(objects))(*[item.value for item in objects])
@@ -210,7 +236,7 @@ class KafkaAdmin:
             if not event:
                 raise KafkaError(-185, f"{what}: no answer")
             try:
-                self._check_event(what, event, ignore)
+                return [read(item) for item in self._checked_items(what, event, ignore)]
             finally:
                 _lib.rd_kafka_event_destroy(event)
         finally:
@@ -219,11 +245,11 @@ class KafkaAdmin:
             _lib.rd_kafka_queue_destroy(queue)
             _lib.rd_kafka_AdminOptions_destroy(options)
 
-    def _check_event(self, what, event, ignore):
+    def _checked_items(self, what, event, ignore):
         self._check(_lib.rd_kafka_event_error(event))
         result = c_void_p(getattr(_lib, f"rd_kafka_event_{what}_result")(event))
         count = c_size_t()
-        resource = what == "AlterConfigs"
+        resource = what.endswith("Configs")
         listing = "resources" if resource else "topics"
         item_kind = "ConfigResource" if resource else "topic_result"
         items = getattr(_lib, f"rd_kafka_{what}_result_{listing}")(result, byref(count))
@@ -233,6 +259,7 @@ class KafkaAdmin:
             if code and code not in ignore:
                 text = getattr(_lib, f"rd_kafka_{item_kind}_error_string")(item)
                 raise KafkaError(code, f"{what}: {(text or b'').decode()}")
+            yield item
 
     @staticmethod
     def _check(code):
