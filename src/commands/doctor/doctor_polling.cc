@@ -9,6 +9,7 @@
 #include "commands/doctor/doctor_reader.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
+#include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_claim.h"
 #include "postgres/polling/polling_slot.h"
@@ -21,7 +22,7 @@ constexpr std::size_t kPollingFaultsShown = 20;
 
 /// Fails if the outbox table cannot be polled. Appends non-fatal problems to `warnings`.
 Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
-                              const QualifiedName& name, PollingClaim& claim,
+                              const QualifiedName& name, bool samples_rows, PollingClaim& claim,
                               std::vector<Error>& warnings) {
   const auto query = [&](const std::string& sql) -> Result<QueryResult> {
     Result<QueryResult> answer = session.query(sql);
@@ -34,6 +35,10 @@ Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
   OUTRIDER_TRY(rows, query(polling_facts_sql(table, config.source)));
   if (rows.rows.empty()) return {};  // No rows means that the table has just been dropped.
   const PollingFacts facts = take_polling_facts(rows);
+  if (auto advice =
+          samples_rows ? advise_on_marks(session, name, table.book, config) : std::nullopt) {
+    warnings.insert(warnings.begin(), std::move(*advice));  // Doctor shows only the first.
+  }
   for (Error& warning : polling_warnings(table, facts, config.source)) {
     warnings.push_back(std::move(warning));
   }
@@ -69,10 +74,13 @@ Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
   }
   std::vector<Error> faults;
   PollingClaim claim(config.name, *rule, resolve_conninfo(config.source.dsn).value_or(""));
+  bool saw_match = false;
   for (const ListedTable& table : listing->tables) {
-    Result<> examined =
-        table.fault ? Result<>(fail(*table.fault))
-                    : examine_polled_table(session, config, table.name, claim, in.polling_warnings);
+    const bool samples_rows = rule->lists(table.name) || !std::exchange(saw_match, true);
+    Result<> examined = table.fault
+                            ? Result<>(fail(*table.fault))
+                            : examine_polled_table(session, config, table.name, samples_rows, claim,
+                                                   in.polling_warnings);
     if (!examined) faults.push_back(std::move(examined).error());
   }
   OUTRIDER_TRY(const QueryResult slot, session.query(polling_slot_sql(*rule, config.source)));

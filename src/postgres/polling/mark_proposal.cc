@@ -113,6 +113,25 @@ std::string unset_marks_sql(const std::vector<ColumnTraits>& columns) {
   return tests.empty() ? "true" : join(tests, " AND ");
 }
 
+/// Fails if rows have a mark that looks like a placeholder for "not yet", which polling skips.
+Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
+                               const Bookkeeping& book) {
+  if (book.status || !book.processed) return {};
+  if (!book.marks_with_time() && !book.processed->is_integer()) return {};
+  const std::string column = quote_identifier(book.processed->name);
+  const QueryResult rows = brief_look(
+      session, fmt::format("SELECT v FROM (SELECT {} AS v FROM {} LIMIT {}) s WHERE v IS "
+                           "NOT NULL AND NOT ({}) LIMIT 1",
+                           column, quote_table_name(table), kStatusRowsSampled,
+                           book.marks_with_time() ? is_real_time_sql("v") : "v >= 0"));
+  if (rows.rows.empty()) return {};
+  return fail(
+      ErrorKind::configuration,
+      fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up",
+                  quote_table_name(table), column, rows.text(0, "v")),
+      fmt::format("if that value means that a row waits, write {} instead", book.waiting_value()));
+}
+
 }  // namespace
 
 QueryResult brief_look(SqlSession& session, const std::string& sql) {
@@ -141,24 +160,6 @@ std::string MarkProposal::note_on_others() const {
   if (other_values.empty()) return {};
   return fmt::format("; decide yourself about the rows whose {} is {}", marks.status_column,
                      join(other_values, " or "));
-}
-
-Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
-                               const Bookkeeping& book) {
-  if (book.status || !book.processed) return {};
-  if (!book.marks_with_time() && !book.processed->is_integer()) return {};
-  const std::string column = quote_identifier(book.processed->name);
-  const QueryResult rows = brief_look(
-      session, fmt::format("SELECT v FROM (SELECT {} AS v FROM {} LIMIT {}) s WHERE v IS "
-                           "NOT NULL AND NOT ({}) LIMIT 1",
-                           column, quote_table_name(table), kStatusRowsSampled,
-                           book.marks_with_time() ? is_real_time_sql("v") : "v >= 0"));
-  if (rows.rows.empty()) return {};
-  return fail(
-      ErrorKind::configuration,
-      fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up",
-                  quote_table_name(table), column, rows.text(0, "v")),
-      fmt::format("if that value means that a row waits, write {} instead", book.waiting_value()));
 }
 
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
@@ -191,6 +192,35 @@ MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
     found.waits = unset_marks_sql(columns);
   }
   return found;
+}
+
+std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
+                                     const Bookkeeping& book, const PipelineConfig& pipeline) {
+  const MarkConfig& named = pipeline.source.polling;
+  if (Result<> checked = check_no_placeholders(session, table, book); !checked)
+    return checked.error();
+  const MarkProposal found = propose_marks(session, table, named);
+  const std::string name = quote_table_name(table);
+  if (named.is_named()) {
+    if (found.other_values.empty()) return std::nullopt;
+    return Error{ErrorKind::configuration,
+                 fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up", name,
+                             named.status_column, join(found.other_values, " or ")),
+                 "if such rows wait, add their value to source.polling.waiting_values; if they are "
+                 "sent, check sent_value",
+                 {}};
+  }
+  const auto& used = book.decider();
+  if (found.column().empty() || (used && used->name == found.column())) return std::nullopt;
+  return Error{
+      ErrorKind::configuration,
+      fmt::format("outbox table {} seems to mark its sent rows in column \"{}\", which polling "
+                  "heeds only if it is named, so they may be sent again{}",
+                  name, found.column(), found.note_on_others()),
+      "if that is right, fill in any empty value and put these options in the configuration, or "
+      "run init again with: " +
+          found.flags(pipeline.name.empty() ? "0" : pipeline.name),
+      {}};
 }
 
 }  // namespace outrider

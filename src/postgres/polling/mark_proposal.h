@@ -1,10 +1,11 @@
 // MarkProposal: how an existing outbox seems to tell its sent rows from the waiting ones.
 //
-// It goes by the usual names of columns and status values. `outrider init` only prints it, since a
+// It goes by the usual names of columns and status values. `init` and doctor only print it, since a
 // wrong guess would skip events or send the table's history again. Calls block. What cannot be read
 // within a few seconds is left out of the proposal.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,12 +32,12 @@ struct MarkProposal {
   std::string waits = "true";             ///< The SQL condition that a row may still wait.
 };
 
-/// Fails if rows have a mark that looks like a placeholder for "not yet", which polling skips.
-Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
-                               const Bookkeeping& book);
-
 /// If `named` names columns, they are taken as they are, and only the rest is found out.
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named);
+
+/// Says where the configuration and the marks that the table seems to have differ.
+std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
+                                     const Bookkeeping& book, const PipelineConfig& pipeline);
 
 }  // namespace outrider

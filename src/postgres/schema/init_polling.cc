@@ -111,37 +111,6 @@ Result<PolledTable> take_table_for_init(QueryResult& rows, const QualifiedName& 
   return table;
 }
 
-/// Says where the configuration and the marks that the table seems to have differ.
-std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
-                                     const QueryResult& columns, const PipelineConfig& pipeline) {
-  const MarkConfig& named = pipeline.source.polling;
-  const Bookkeeping book = Bookkeeping::of(take_column_traits(columns), named);
-  if (Result<> checked = check_no_placeholders(session, table, book); !checked)
-    return checked.error();
-  const MarkProposal found = propose_marks(session, table, named);
-  const std::string name = quote_table_name(table);
-  if (named.is_named()) {
-    if (found.other_values.empty()) return std::nullopt;
-    return Error{ErrorKind::configuration,
-                 fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up", name,
-                             named.status_column, join(found.other_values, " or ")),
-                 "if such rows wait, add their value to source.polling.waiting_values; if they are "
-                 "sent, check sent_value",
-                 {}};
-  }
-  const auto& used = book.decider();
-  if (found.column().empty() || (used && used->name == found.column())) return std::nullopt;
-  return Error{
-      ErrorKind::configuration,
-      fmt::format("outbox table {} seems to mark its sent rows in column \"{}\", which polling "
-                  "heeds only if it is named, so they may be sent again{}",
-                  name, found.column(), found.note_on_others()),
-      "if that is right, fill in any empty value and put these options in the configuration, or "
-      "run init again with: " +
-          found.flags(pipeline.name.empty() ? "0" : pipeline.name),
-      {}};
-}
-
 }  // namespace
 
 QualifiedName refused_view(const QualifiedName& table) {
@@ -164,7 +133,8 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
     Result<PolledTable> table = take_table_for_init(rows, each.name, pipeline);
     // The matches of a pattern are alike, so one speaks for all.
     if (!options.helpers_only && (is_listed || !std::exchange(saw_match, true))) {
-      const std::optional<Error> advice = advise_on_marks(session, each.name, rows, pipeline);
+      const auto book = Bookkeeping::of(take_column_traits(rows), pipeline.source.polling);
+      const std::optional<Error> advice = advise_on_marks(session, each.name, book, pipeline);
       if (advice) warnings.push_back(*advice);
     }
     if (!table && is_listed && !options.helpers_only) {

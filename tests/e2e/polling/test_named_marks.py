@@ -76,6 +76,7 @@ def test_a_placeholder_is_named_and_its_row_is_kept(by_init, column, kind, sent,
     )
     assert f"whose {column} is {placeholder}" in r.init().stderr
     r.start().until("SELECT payload FROM outbox", [("waits",)])
+    assert f"whose {column} is {placeholder}" in r.outrider("doctor", "--json").stdout
 
 
 def test_a_status_that_the_column_is_too_short_for_is_refused(by_init):
