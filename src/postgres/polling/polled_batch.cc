@@ -14,13 +14,13 @@ void PolledBatch::load(QueryResult part, bool in_order, WallTime earliest, Now n
   std::ranges::move(part.rows, std::back_inserter(page_.rows));
   const std::size_t found_at = page_.column(kPolledFound);
   const std::size_t queue_at = page_.column(kPolledQueue);
-  const std::size_t locked_at = page_.column(kPolledLocked);
+  const std::size_t version_at = page_.column(kPolledVersion);
   const std::size_t since_at = page_.column(kPolledSince);
   for (std::size_t i = first; i < page_.rows.size() && page_.rows[i][found_at]; ++i) {
     const auto& values = page_.rows[i];
     for (const auto& value : values) bytes_ += value ? std::ssize(*value) : 0;
     const std::string queue = values[queue_at].value_or("");
-    if (!values[locked_at]) {
+    if (!values[version_at]) {
       blocked_.insert(queue);
     } else if (!in_order || !blocked_.contains(queue)) {
       const std::optional<std::int64_t> since = parse_number(values[since_at].value_or(""));
@@ -36,7 +36,7 @@ QueryResult PolledBatch::clear() {
   rows_.clear();
   blocked_.clear();
   bytes_ = 0;
-  next_ = 0;
+  next_ = recorded_ = 0;
   part_ = Part::begin;
   if (std::exchange(held_, false)) ++times_cleared_;
   return std::exchange(page_, {});
@@ -108,11 +108,10 @@ PolledOutcomes PolledBatch::take_outcomes(const RetryDelay& retry_delay_after) {
   outcomes.root = root();
   const std::size_t relation_at = page_.column(kPolledRelationOid);
   const std::size_t tid_at = page_.column(kPolledTid);
-  for (Row& row : rows_) {
-    if (row.position >= flushed_ || row.follows || std::exchange(row.recorded, true)) {
-      continue;
-    }
-    const std::string relation = page_.rows[row.at][relation_at].value_or("");
+  while (has_outcomes(1)) {
+    const Row& row = rows_[recorded_++];
+    if (row.follows) continue;
+    const std::string relation = page_.rows[row.at][relation_at].value_or(outcomes.root);
     const std::string tid = page_.rows[row.at][tid_at].value_or("");
     if (row.refused) {
       outcomes.refused.push_back(

@@ -67,8 +67,9 @@ class PolledBatch {
   std::size_t size() const { return rows_.size(); }
   std::int64_t bytes() const { return bytes_; }
   bool all_flushed() const { return rows_.empty() || flushed_ > rows_.back().position; }
-  bool has_flushed(std::size_t rows) const {
-    return rows > 0 && rows <= rows_.size() && flushed_ > rows_[rows - 1].position;
+  /// Returns whether at least so many rows have finished since take_outcomes().
+  bool has_outcomes(std::size_t rows) const {
+    return recorded_ + rows <= rows_.size() && flushed_ > rows_[recorded_ + rows - 1].position;
   }
   Lsn flushed() const { return flushed_; }
   Lsn next_position() const { return position_; }
@@ -83,7 +84,6 @@ class PolledBatch {
     bool follows = false;
     std::string why = {};
     std::int64_t attempt_min = 0;
-    bool recorded = false;
   };
   enum class Part : std::uint8_t { begin, insert, commit };
 
@@ -98,6 +98,7 @@ class PolledBatch {
   std::deque<Row> rows_;
   std::set<std::string> blocked_;
   std::size_t next_ = 0;  ///< The index in `rows_` of the row that next() reads.
+  std::size_t recorded_ = 0;  ///< So many of the first rows have passed take_outcomes().
   Part part_ = Part::begin;
   std::vector<ColumnValue> values_;
   Lsn position_ = kFirstPosition;  ///< The synthetic LSN for the next row that is loaded.

@@ -33,8 +33,6 @@ constexpr milliseconds kSharedLockPatience{25};
 /// batch.
 constexpr milliseconds kLocateAfter{50};
 constexpr milliseconds kSlotExaminedEvery{1'000};
-/// A smaller batch does not repay the statements and requests of a second part.
-constexpr std::size_t kSplitRowsMin = 1'000;
 
 /// The connection, a read-only server, its resources or its operator: no table is at fault.
 bool concerns_the_server(const std::string& sqlstate) {
@@ -318,7 +316,6 @@ Result<> PollingSource::on_connected(Now now) {
       // The idle timeout does not end a backend that waits for a frozen relay to read its rows.
       fmt::format("; SET LOCAL tcp_user_timeout = {}; ", (2 * hold_max_).count());
   marking_ = false;
-  last_rows_ = 0;
   slot_is_due_ = true;
   if (!tables_.several()) {
     return inspect(now);
@@ -545,17 +542,16 @@ Result<> PollingSource::take(const std::string& before, Now now) {
   TableRotation::Table& table = tables_.current();
   table.schedule.on_take_sent(now, limit_.has_grown());
   // One of several tables can be set aside after an error only while none of its rows is in flight.
-  const bool splits = limit_.has_grown() && last_rows_ >= kSplitRowsMin && !tables_.several();
-  first_part_ = splits ? last_rows_ / 2 : 0;
+  in_parts_ = limit_.has_grown() && !tables_.several();
   const PollingSql::Turn turn{.first_lane = static_cast<std::uint32_t>(random_() % kLanes),
                               .lanes_max = table.schedule.lanes_max(),
                               .heeds_slot = slot_ != PollingSlot::foreign,
                               .rows_max = limit_.rows(),
                               .sweeps = table.schedule.sweeps(),
-                              .first_part = first_part_};
+                              .in_parts = in_parts_};
   return send(fmt::format("{}{}{}; {}", before, begin_, table.sql->reserve_marks(),
                           table.sql->take(turn, table.schedule.blocked())),
-              &PollingSource::on_first_part, now, &PollingSource::on_take_refused);
+              &PollingSource::on_part, now, &PollingSource::on_take_refused);
 }
 
 void PollingSource::load(QueryResult& rows, Now now) {
@@ -563,15 +559,15 @@ void PollingSource::load(QueryResult& rows, Now now) {
               earliest_creation(tables_.current(), now), now);
 }
 
-Result<> PollingSource::on_first_part(QueryResult& rows, Now now) {
-  if (first_part_ == 0 || rows.rows.size() < first_part_) return on_taken(rows, now);
-  OUTRIDER_TRY(send(kTakeRestSql, &PollingSource::on_taken, now));
+Result<> PollingSource::on_part(QueryResult& rows, Now now) {
+  if (!in_parts_ || rows.rows.size() < kPartRows) return on_taken(rows, now);
+  OUTRIDER_TRY(send(next_part_sql(), &PollingSource::on_part, now));
   load(rows, now);
   return {};
 }
 
 Result<> PollingSource::on_taken(QueryResult& rows, Now now) {
-  OUTRIDER_TRY(mark_first_part(now));
+  OUTRIDER_TRY(mark_part(now));
   load(rows, now);
   const QueryResult& page = batch_.page();
   PollSchedule::Taken taken{take_gate(page.text(0, kPolledState))};
@@ -621,7 +617,7 @@ Result<> PollingSource::on_holding(Now now) {
     return release(now);
   }
   if (now.mono < batch_.loaded_at() + hold_max_) {
-    return mark_first_part(now);
+    return mark_part(now);
   }
   give_back_ = true;
   overdue_at_ = now.mono;
@@ -650,10 +646,9 @@ std::string PollingSource::marks_of_flushed(Now now) {
 }
 
 // The transaction stays open, and with it the locks of the rows that are still in flight.
-Result<> PollingSource::mark_first_part(Now now) {
+Result<> PollingSource::mark_part(Now now) {
   const bool is_late = give_back_ || now.mono >= batch_.loaded_at() + BatchLimit::kBrisk;
-  if (is_late || !batch_.has_flushed(first_part_)) return {};
-  first_part_ = 0;
+  if (!in_parts_ || is_late || !batch_.has_outcomes(kPartRows / 2)) return {};
   const std::string marks = marks_of_flushed(now);
   return marks.empty() ? Result<>() : send(marks, nullptr, now);
 }
@@ -667,7 +662,6 @@ Result<> PollingSource::release(Now now) {
     batch_.abandon_unsettled(is_settled_);
   }
   const std::string end = marks_of_flushed(now) + "COMMIT";
-  last_rows_ = batch_.size();
   if (!gave_back_) {
     // The server counts stored bytes, and compressed values are far larger once they are read.
     limit_.acknowledged(std::ssize(batch_), now.mono - batch_.loaded_at(),
@@ -730,7 +724,7 @@ Result<bool> PollingSource::next(Change& change, Now) {
 Result<> PollingSource::send_status(const StandbyStatus& status, Now now) {
   batch_.flush(status.flushed_lsn);
   if (batch_.size() == 0 || !runner_.idle()) return {};
-  return batch_.all_flushed() ? release(now) : mark_first_part(now);
+  return batch_.all_flushed() ? release(now) : mark_part(now);
 }
 
 SourceState PollingSource::state() const {

@@ -134,7 +134,7 @@ class PollingSource final : public ChangeSource {
   Result<> on_idle(Now now);
   Result<> on_surveyed(QueryResult& rows, Now now);
   Result<> on_looked(QueryResult& rows, Now now);
-  Result<> on_first_part(QueryResult& rows, Now now);
+  Result<> on_part(QueryResult& rows, Now now);
   void load(QueryResult& rows, Now now);
   Result<> on_taken(QueryResult& rows, Now now);
   Result<> on_marked(QueryResult& rows, Now now);
@@ -143,7 +143,7 @@ class PollingSource final : public ChangeSource {
   Result<> on_slot(QueryResult& rows, Now now);
   Result<> on_holding(Now now);
   Result<> take(const std::string& before, Now now);
-  Result<> mark_first_part(Now now);
+  Result<> mark_part(Now now);
   std::string marks_of_flushed(Now now);
   Result<> release(Now now);
   /// `on_refusal` gets an error of the server that may concern only some of several tables.
@@ -192,8 +192,7 @@ class PollingSource final : public ChangeSource {
   bool marking_ = false;                ///< The statement in flight begins with marks.
   bool marks_members_ = false;          ///< Some of them are in a partition or child.
   bool marks_failed_ = false;           ///< The last marks were refused.
-  std::size_t last_rows_ = 0;           ///< Of the batch before.
-  std::size_t first_part_ = 0;          ///< Its rows, if this batch has two parts and no marks yet.
+  bool in_parts_ = false;               ///< The present batch comes from a cursor.
   std::string eviction_;                ///< Is sent once it is due, since others held rows.
   MonoTime evict_at_{};
   std::optional<PolledTable> inspected_;  ///< Between the two statements that examine a table.

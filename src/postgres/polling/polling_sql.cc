@@ -289,29 +289,31 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
                                    ? "o.attempts"
                                    : fmt::format("CASE WHEN {} THEN (SELECT x.attempts{}) END",
                                                  kHasNotesSql, refusal_aside());
+  const std::string root = quote_literal(name_) + "::pg_catalog.regclass";
   // As in refused_rows(), the cast keeps the planner from searching the index of all that wait.
   // Both joins can only be nested loops, which keep the order of the chosen rows without a sort.
   const std::string rows = fmt::format(
       "SELECT t.*, {first} pg_catalog.current_setting('outrider.lanes') END AS state, "
       "{first} {root}::text END AS root, {first} {root}::oid END AS root_oid, {first} "
       "pg_catalog.concat_ws(' ', pg_catalog.current_database(), {server}) END AS server FROM "
-      "(SELECT) one LEFT JOIN (SELECT l.*, c.before AS found, c.tid, c.queue, c.relation AS "
-      "relation_oid, nullif(c.relation, {root}::oid)::pg_catalog.regclass AS relation FROM "
-      "({chosen}) c LEFT JOIN LATERAL (SELECT {values}true AS locked, o.xmin AS version, "
+      "(SELECT) one LEFT JOIN (SELECT l.*, c.before AS found, c.tid, c.queue, {member} AS "
+      "relation_oid, {member}::pg_catalog.regclass AS relation FROM "
+      "({chosen}) c LEFT JOIN LATERAL (SELECT {values}o.xmin AS version, "
       "nullif(greatest({attempts}, 0)::bigint, 0) AS attempts_so_far, {since} AS since{from} o "
       "WHERE o.tableoid = c.relation AND o.ctid = c.tid AND ({waits})::integer = 1{lock}) l ON "
       "true WHERE c.before < {bytes}) t ON true",
-      fmt::arg("first", "CASE WHEN coalesce(t.found, 0) = 0 THEN"),
-      fmt::arg("root", quote_literal(name_) + "::pg_catalog.regclass"), fmt::arg("server", server_),
+      fmt::arg("first", "CASE WHEN coalesce(t.found, 0) = 0 THEN"), fmt::arg("root", root),
+      fmt::arg("member", "nullif(c.relation, " + root + "::oid)"), fmt::arg("server", server_),
       fmt::arg("chosen", choose_rows(turn, wanted)), fmt::arg("values", values),
       fmt::arg("attempts", attempts), fmt::arg("since", since), fmt::arg("from", from_),
       fmt::arg("waits", table_.waits("o.")), fmt::arg("lock", row_lock()),
       fmt::arg("bytes", polling_.batch_bytes_max));
-  if (turn.first_part == 0) return gate(turn, wanted) + "; " + rows;
-  return fmt::format(
-      "{}; DECLARE outrider_batch NO SCROLL CURSOR FOR {}; FETCH {} FROM outrider_batch",
-      gate(turn, wanted), rows, turn.first_part);
+  if (!turn.in_parts) return gate(turn, wanted) + "; " + rows;
+  return fmt::format("{}; DECLARE outrider_batch NO SCROLL CURSOR FOR {}; {}", gate(turn, wanted),
+                     rows, next_part_sql());
 }
+
+std::string next_part_sql() { return fmt::format("FETCH {} FROM outrider_batch", kPartRows); }
 
 // PostgreSQL's timeouts do not apply while a backend waits to write. Over TCP the kernel ends such
 // a session (tcp_user_timeout), but over a Unix socket only another session can.

@@ -28,7 +28,10 @@ inline constexpr std::uint32_t kLanesOfOne = 8;
 
 /// Runs once a statement. The side table is usually empty, and then no row is looked up in it.
 inline constexpr char kHasNotesSql[] = "EXISTS (SELECT FROM outrider.polling_refusals)";
-inline constexpr char kTakeRestSql[] = "FETCH ALL FROM outrider_batch";
+/// A large batch is read and marked in parts, so that the server and the sink work at the same
+/// time.
+inline constexpr std::size_t kPartRows = 1'000;
+std::string next_part_sql();
 
 /// The rows of a batch whose outcome is known, by the OID of the table or partition that has them.
 struct PolledOutcomes {
@@ -60,8 +63,7 @@ class PollingSql {
     bool heeds_slot = true;  ///< False if the slot is known to be another table's.
     std::int64_t rows_max = BatchLimit::kUsualRows;
     bool sweeps = false;  ///< Takes every lane that is free, whether or not it has rows.
-    /// If not 0, only so many rows come at first, and kTakeRestSql gives the others.
-    std::size_t first_part = 0;
+    bool in_parts = false;  ///< Only kPartRows come at first; next_part_sql() gives more.
   };
   /// Within a transaction: take lanes, then lock and read the oldest rows of theirs. `held_up`:
   /// values of kPolledQueue whose rows are left out.
@@ -203,11 +205,11 @@ inline constexpr char kPolledServer[] = "server";
 
 /// The stored bytes of the rows before this one. NULL: no row at all.
 inline constexpr char kPolledFound[] = "found";
-inline constexpr char kPolledLocked[] = "locked";  ///< NULL: somebody else holds the row.
 inline constexpr char kPolledRelation[] = "relation";  ///< NULL: the root.
-inline constexpr char kPolledRelationOid[] = "relation_oid";
+inline constexpr char kPolledRelationOid[] = "relation_oid";  ///< NULL: the root.
 inline constexpr char kPolledTid[] = "tid";
-/// With the server, the relation and the tid it names one version of one row.
+/// With the server, the relation and the tid it names one version of one row. NULL: somebody else
+/// holds the row.
 inline constexpr char kPolledVersion[] = "version";
 /// A number that rows of one key share; a row without a key has its own.
 inline constexpr char kPolledQueue[] = "queue";

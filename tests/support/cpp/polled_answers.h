@@ -53,11 +53,11 @@ inline QueryResult polling_fact_rows(int backend_pid) {
 /// The answer to PollingSql::take(). The row with the id n lies at (0,n).
 inline QueryResult taken_rows(const std::string& relation, const std::vector<int>& ids) {
   QueryResult rows{{"c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", kPolledState,
-                    kPolledFound, kPolledLocked, kPolledRelation, kPolledRelationOid,
+                    kPolledFound, kPolledVersion, kPolledRelation, kPolledRelationOid,
                     kPolledRootOid, kPolledTid, kPolledQueue, kPolledAttempts, kPolledSince},
                    {}};
   for (const int id : ids) {
-    rows.rows.push_back({std::to_string(id), "", "", "", "", "", "", "", "", "0/0", "1", "t",
+    rows.rows.push_back({std::to_string(id), "", "", "", "", "", "", "", "", "0/0", "1", "5",
                          relation, "99", "99", "(0," + std::to_string(id) + ")", "7", "0", "0"});
   }
   if (ids.empty()) rows.rows.emplace_back(rows.columns.size());
