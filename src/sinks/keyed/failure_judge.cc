@@ -29,8 +29,12 @@ void FailureJudge::Destination::note_delivery(std::uint64_t ticket, bool had_fai
   failing_share = failing_share < 1e-3 ? 0 : failing_share - failing_share / kShareSmoothing;
   failing_since.reset();
   new_failures = 0;
-  has_blind_verdict = false;
+  blind_verdict = BlindVerdict::none;
   if (ticket > run_ticket) invalid_run = 0;
+}
+
+bool FailureJudge::Destination::allows(BlindVerdict verdict) {
+  return std::exchange(blind_verdict, std::max(blind_verdict, verdict)) < verdict;
 }
 
 /// A record without a key is a lane of its own, and so is a dead letter.
@@ -98,8 +102,8 @@ void FailureJudge::note_new_failure(Destination& destination, std::uint64_t tick
   if (destination.delivered_at) ++whole_.new_failures;
 }
 
-FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, const SendOutcome& outcome,
-                                           MonoTime now) {
+FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, bool has_successor,
+                                           const SendOutcome& outcome, MonoTime now) {
   if (failures_.size() >= sweep_at_) forget_old(now);
   Destination& destination = destination_of(queued.message->record);
   Failure& failure = failures_[lane_of(queued)];
@@ -128,7 +132,7 @@ FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, const Se
   } else if (failure.strikes == 0) {
     failure.since = now;
   }
-  if ((failure.code == code && is_at_fault(queued, failure, destination, now)) ||
+  if ((failure.code == code && is_at_fault(queued, has_successor, failure, destination, now)) ||
       blocks_stream(failure, destination, now)) {
     failure.at_fault = true;
     return is_new ? Verdict::repeated : Verdict::at_fault;
@@ -136,8 +140,9 @@ FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, const Se
   return destination.newest_ticket > outcome.ticket ? Verdict::suspect : Verdict::unknown;
 }
 
-bool FailureJudge::is_at_fault(const QueuedMessage& queued, const Failure& failure,
-                               Destination& destination, MonoTime now) const {
+bool FailureJudge::is_at_fault(const QueuedMessage& queued, bool has_successor,
+                               const Failure& failure, Destination& destination,
+                               MonoTime now) const {
   const bool lately = has_delivered_lately(destination, now);
   if (failure.at_fault) {
     // A key that was given up gets no more patience, or its messages would fill the window.
@@ -150,7 +155,7 @@ bool FailureJudge::is_at_fault(const QueuedMessage& queued, const Failure& failu
   if (failure.follows_delivery || destination.new_failures == 0) return true;
   // Either an outage has begun since the strikes, or every key now waits behind a bad message.
   // Giving up one of them lets the next message of its key tell which.
-  return !std::exchange(destination.has_blind_verdict, true);
+  return destination.allows(has_successor ? BlindVerdict::with_successor : BlindVerdict::alone);
 }
 
 /// No second strike can come, so one suffices. A lone failure without any may be an outage, which
@@ -159,7 +164,7 @@ bool FailureJudge::blocks_stream(const Failure& failure, Destination& destinatio
                                  MonoTime now) const {
   const bool is_due = stream_waits_ && now - destination.failing_since.value_or(now) >= patience_;
   if (!is_due || destination.new_failures > 1) return false;
-  return failure.strikes > 0 || !std::exchange(destination.has_blind_verdict, true);
+  return failure.strikes > 0 || destination.allows(BlindVerdict::with_successor);
 }
 
 bool FailureJudge::believes_invalid(const Record& record) {

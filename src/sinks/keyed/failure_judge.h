@@ -54,7 +54,8 @@ class FailureJudge {
   void sending(const QueuedMessage& queued, std::uint64_t ticket);
   void delivered(const QueuedMessage& queued, std::uint64_t ticket, MonoTime now);
   /// Judges a message that has failed alone. A dead letter's retry is judged by this one attempt.
-  Verdict failed(const QueuedMessage& queued, const SendOutcome& outcome, MonoTime now);
+  Verdict failed(const QueuedMessage& queued, bool has_successor, const SendOutcome& outcome,
+                 MonoTime now);
 
   /// Counts a message that was called invalid. Returns false if that is part of an outage.
   bool believes_invalid(const Record& record);
@@ -71,8 +72,14 @@ class FailureJudge {
     std::uint64_t after_failure = 0;
   };
 
+  /// A message that was given up although an outage may have begun. Only one that has a successor
+  /// brings a further message, which shows whether the destination works.
+  enum class BlindVerdict : std::uint8_t { none, alone, with_successor };
+
   struct Destination {
     void note_delivery(std::uint64_t ticket, bool had_failed, MonoTime now);
+    /// Notes the verdict. False if one that tells as much was given since the last delivery.
+    bool allows(BlindVerdict verdict);
 
     Deliveries deliveries;
     std::uint64_t newest_ticket = 0;  ///< Of the sends that were delivered.
@@ -81,7 +88,7 @@ class FailureJudge {
     // These three describe the time since the last delivery.
     std::optional<MonoTime> failing_since;
     std::uint64_t new_failures = 0;  ///< Further keys that have begun to fail, as in an outage.
-    bool has_blind_verdict = false;
+    BlindVerdict blind_verdict = BlindVerdict::none;
     std::uint32_t invalid_run = 0;
     std::uint64_t run_ticket = 0;  ///< Only the delivery of a later send ends the run.
   };
@@ -105,8 +112,8 @@ class FailureJudge {
   MonoTime::duration memory() const;
   bool has_delivered_lately(const Destination& destination, MonoTime now) const;
   void note_new_failure(Destination& destination, std::uint64_t ticket);
-  bool is_at_fault(const QueuedMessage& queued, const Failure& failure, Destination& destination,
-                   MonoTime now) const;
+  bool is_at_fault(const QueuedMessage& queued, bool has_successor, const Failure& failure,
+                   Destination& destination, MonoTime now) const;
   bool blocks_stream(const Failure& failure, Destination& destination, MonoTime now) const;
   void forget_old(MonoTime now);
 

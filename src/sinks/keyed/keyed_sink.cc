@@ -205,7 +205,8 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
     }
     if (believed) return refuse(Blame::record);
   }
-  const Finding finding = judge_.failed(queued, outcome, now.mono);
+  const Finding finding =
+      judge_.failed(queued, run_.lanes.has_successor(queued), outcome, now.mono);
   const bool at_fault = finding == Finding::at_fault || finding == Finding::repeated;
   // Dead letters are retried one at a time, so one that waited here would hold up all others.
   if (queued.refused_before) return refuse(at_fault ? Blame::record : Blame::unproven);

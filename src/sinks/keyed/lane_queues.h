@@ -64,6 +64,11 @@ class LaneQueues {
   /// Removes the messages of the same aggregate that wait behind a message that was taken.
   std::list<QueuedMessage> take_followers(const QueuedMessage& queued);
 
+  /// Returns whether another message waits behind this one, which was taken.
+  bool has_successor(const QueuedMessage& queued) {
+    const std::list<QueuedMessage>* const lane = lane_of(queued);
+    return lane != nullptr && !lane->empty();
+  }
   /// Returns how many messages would have to be delivered before this record could be sent.
   std::size_t length_before(const Record& record);
   /// Returns the number of messages that are queued, in flight or awaiting a retry.

@@ -112,8 +112,7 @@ def test_bad_events_are_found_although_every_batch_fails(make_site, receiver):
     bad = set(range(50, 2_000, 100))
     receiver.script = lambda request: 500 if bad & set(numbers_of(request)) else 200
     site = make_site(letters=DEFAULTS, batch_events_max=100, patience_ms=300).start()
-    # Each bad event has a successor in its key, which can show that the receiver still works.
-    site.write(*(number % 101 for number in range(2_101)))
+    site.write(*(number % 101 for number in range(2_000)))
     until(lambda: len(site.letters()) >= len(bad) / 2, "dead letters without further events")
     site.beside_others(lambda: site.letters().keys() == bad, "the other dead letters")
     site.assert_all_arrive_in_order(but=bad)

@@ -412,6 +412,29 @@ TEST_F(KeyedSinkTest, ABacklogInWhichEveryKeyMeetsBadMessagesIsWorkedOff) {
   EXPECT_EQ(broker_.log.size(), 4'950U + 30U);
 }
 
+TEST_F(KeyedSinkTest, AVerdictOnAKeysLastMessageDoesNotLeaveTheOtherKeysWaiting) {
+  drops_ = true;
+  broker_.fate = [](const Message& message) {
+    const bool is_bad = message.record.key == "last" || message.record.key == "late" ||
+                        (message.record.key == "held" && message.record.value->ends_with("5"));
+    return is_bad ? Fate::crash : Fate::store;
+  };
+  ASSERT_TRUE(offer("last"));
+  const auto deliver_three_others = [this] {
+    for (int i = 0; i < 3; ++i) {
+      ASSERT_TRUE(offer("good"));
+      run_for(1s);
+    }
+  };
+  deliver_three_others();
+  ASSERT_TRUE(offer("held") && offer("held"));
+  deliver_three_others();
+  run_for(2s);
+  ASSERT_TRUE(offer("late"));
+  run_for(10min);
+  EXPECT_THAT(reports_, ::testing::IsSupersetOf({"dropped 1", "dropped 5", "6"}));
+}
+
 TEST_F(KeyedSinkTest, AVerdictIsReachedOverRestarts) {
   drops_ = true;
   broker_.fate = [](const Message& message) {
