@@ -6,6 +6,7 @@
 #include "admin/letter_jobs.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
+#include "outrider/relay/slot_judge.h"
 
 namespace outrider {
 namespace {
@@ -99,7 +100,7 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
         "{}set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
         "outrider republish --since {} (see \"Lost slot\" in the troubleshooting guide)",
         invalidated ? "drop the slot, " : "", how_to_start(facts),
-        error.since.empty() ? "TIME" : error.since);
+        error.since.empty() ? "TIME" : error.since + kLocalTimeAdvice);
   }
   if (facts.after_stop == FaultFacts::AfterStop::restarts) {
     fault.remedy = "wait for the pipeline to restart by itself, then read the log's warnings";
