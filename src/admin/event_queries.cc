@@ -187,8 +187,9 @@ FoundEvents recent_events(const SupervisedPipeline& supervised, std::string_view
 void explain_rows(const SupervisedPipeline& supervised, bool all_recent,
                   std::vector<EventAnswer>& rows) {
   const Pipeline& pipeline = supervised.current();
-  const bool sees_all =
-      all_recent && !stands_by(pipeline) && !pipeline.config().source.allow_row_filter;
+  const bool sees_all = all_recent && !stands_by(pipeline) &&
+                        !pipeline.config().source.allow_row_filter &&
+                        !pipeline.config().outbox.skip_replicated;
   const std::string since = time_text(pipeline.journal()->complete_since());
   const std::string cause = unready_cause(supervised);
   const std::string_view front = oldest_unsettled_id(pipeline);

@@ -76,7 +76,11 @@ Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
     OUTRIDER_TRY(take_paged_tables(rows, wanted));
   }
   OUTRIDER_TRY(open_dsn(pipeline.source.dsn, {.application_name = kName, .replication = true}));
-  return match_fault_lines(match_faults(pipeline, facts, plan.plugin));
+  std::vector<std::string> lines = match_fault_lines(match_faults(pipeline, facts, plan.plugin));
+  for (const std::string& warning : plan.warnings) {
+    if (warning == kReplicatedRowsSent) lines.push_back(warning);
+  }
+  return lines;
 }
 
 Result<> check_dead_letter_table(const PipelineConfig& config) {

@@ -271,6 +271,12 @@ const std::vector<Option> kOptions = {
      "Send the name of the event's outbox table, as headers `outrider.schema` and "
      "`outrider.table`. Consumers need them where ids are unique only within a table.",
      {}},
+    {PIPELINE_OPTION(outbox.skip_replicated),
+     "Do not stream rows that have a replication origin, such as those that a subscription wrote. "
+     "It needs pgoutput and PostgreSQL 16; otherwise they are sent, with a warning. The table does "
+     "not show a row's origin, so there are no receipts and no clean-up, and a snapshot, `verify` "
+     "and `republish` take such rows as events.",
+     {.advanced = true}},
     {PIPELINE_OPTION(outbox.cloudevents.source),
      "`source` of the events, a URI reference such as `/shop/orders`. Makes each record a "
      "CloudEvent 1.0 in binary mode. Empty: no such headers.",

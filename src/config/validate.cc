@@ -214,6 +214,10 @@ class Validator {
       problem(at_ + ".outbox.messages.prefixes",
               "logical messages exist only in the WAL" + how + "only rows are seen: remove it");
     }
+    if (config.outbox.skip_replicated) {
+      problem(at_ + ".outbox.skip_replicated",
+              "only the WAL shows a row's origin" + how + "all rows are sent: set false");
+    }
     if (config.outbox.position_headers) {
       problem(at_ + ".outbox.position_headers",
               "checkpoints are positions in the WAL" + how + "there are none: set false");
@@ -244,6 +248,11 @@ class Validator {
               std::string("the clean-up would remove rows that the row filter has kept from ") +
                   words_of(config.sink()).name +
                   "; set retention_ms: 0, or leave out source.allow_row_filter");
+    }
+    if (config.outbox.skip_replicated) {
+      problem(at_ + ".cleanup.retention_ms",
+              "the clean-up would remove replicated rows, which were not sent; set retention_ms: "
+              "0, or outbox.skip_replicated: false");
     }
     if (config.outbox.tables.empty()) {
       problem(at_ + ".cleanup.retention_ms",
@@ -344,6 +353,8 @@ class Validator {
     contradicts(!delivery.witness, ".delivery.witness", "needs a checkpoint");
     contradicts(config.source.allow_row_filter, ".source.allow_row_filter",
                 "would send the rows that the publication withholds");
+    contradicts(config.outbox.skip_replicated, ".outbox.skip_replicated",
+                "would send the replicated rows");
     contradicts(config.source.snapshot == SnapshotMode::only, ".source.snapshot",
                 "needs the stream");
   }

@@ -21,10 +21,10 @@ using Time = ColumnSettings::Time;
 constexpr std::int64_t kMillion = 1'000'000;
 constexpr std::int64_t kDayMicros = 86'400 * kMillion;
 /// What the driver's infinite dates and timestamps come to.
-constexpr std::int64_t kInfiniteDay = -2'147'472'692;
+constexpr std::int64_t kInfiniteDay = 2'146'033'979;
 constexpr std::int64_t kMinusInfiniteDay = -2'147'472'691;
-constexpr Instant kInfiniteInstant{9'223'372'036'825, 200'000};
-constexpr Instant kMinusInfiniteInstant{-9'223'372'036'833, 600'000};
+constexpr Instant kInfiniteInstant{9'223'372'036'825'200, 0};
+constexpr Instant kMinusInfiniteInstant{-9'223'372'036'832'400, 0};
 
 ConnectValue null() { return {}; }
 
@@ -136,6 +136,7 @@ std::optional<std::int64_t> nanoseconds(const Instant& instant) {
 std::int64_t microseconds(const Instant& instant) {
   constexpr std::int64_t kMax = std::numeric_limits<std::int64_t>::max();
   if (instant.seconds >= kMax / kMillion) return kMax;
+  if (instant.seconds <= -kMax / kMillion) return std::numeric_limits<std::int64_t>::min();
   return instant.seconds * kMillion + instant.micros;
 }
 
@@ -247,12 +248,6 @@ ConnectValue array(const ColumnKind& kind, std::string_view text, const ColumnSe
     if (auto* parts = std::get_if<ConnectStruct>(&converted.data)) {
       parts->schema = kind.schema.value_schema;
     }
-    // The driver has milliseconds only for a time in an array.
-    if (auto* micros = std::get_if<std::int64_t>(&converted.data);
-        micros != nullptr && kind.element->what == What::time) {
-      const std::int64_t unit = settings.time == Time::nanoseconds ? kMillion : 1'000;
-      *micros -= *micros % unit;
-    }
     const bool lost = element.text && !element.is_array && converted.is_null();
     if (lost || (converted.is_null() && !kind.schema.value_schema->optional)) {
       return null();
@@ -300,6 +295,7 @@ ConnectValue convert_text(const ColumnKind& kind, std::string_view text,
     case What::time:
       return time(kind, text, settings.time);
     case What::time_with_zone: {
+      if (text == "24:00:00+00") return value(std::string("24:00:00Z"));
       const auto micros = read_time_with_zone(text);
       return micros ? value(iso_time(*micros, -1) + "Z") : null();
     }

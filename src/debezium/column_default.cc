@@ -29,14 +29,23 @@ bool is_function(std::string_view expression) {
   return end != std::string_view::npos && expression[end] == ')';
 }
 
-/// From the first quote to the next one, even where that is half of a doubled one.
-std::optional<std::string_view> literal(std::string_view expression) {
+/// The first quoted text, or all of an expression that has none.
+std::optional<std::string> literal(std::string_view expression) {
   const std::size_t begin = expression.find('\'');
   if (begin == std::string_view::npos) {
-    return expression.starts_with("NULL::") ? std::nullopt : std::optional(expression);
+    if (expression.starts_with("NULL::")) return std::nullopt;
+    return std::string(expression);
   }
-  const std::size_t end = expression.find('\'', begin + 1);
-  return expression.substr(begin + 1, end - begin - 1);
+  std::string text;
+  for (std::size_t at = begin + 1; at < expression.size(); ++at) {
+    if (expression.substr(at).starts_with("''")) {
+      ++at;
+    } else if (expression[at] == '\'') {
+      break;
+    }
+    text += expression[at];
+  }
+  return text;
 }
 
 /// An enum's value must be cast to its type, and keeps doubled quotes.
@@ -86,10 +95,14 @@ ConnectValue default_of(const ColumnKind& kind, const TypeFacts& type, std::stri
   if (!kind.has_default) {
     return {};
   }
-  const bool is_enum = type.kind == 'e';
-  std::optional<std::string_view> text = is_enum ? enum_literal(expression, type.name)
-                                         : is_function(expression) ? placeholder(kind, type)
-                                                                   : literal(expression);
+  std::optional<std::string> text;
+  if (type.kind == 'e') {
+    text = enum_literal(expression, type.name);
+  } else if (is_function(expression)) {
+    text = placeholder(kind, type);
+  } else {
+    text = literal(expression);
+  }
   if (!text || !is_plain_value(kind, *text)) {
     return {};
   }

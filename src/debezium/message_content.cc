@@ -11,12 +11,12 @@ Result<ConnectStruct> decode_message_content(std::string_view content, bool with
   JsonRules rules;
   rules.nulls_as_bytes = with_nulls;
   Result<ExpandedJson> decoded = expand_json(content, std::nullopt, rules);
-  if (!decoded || !decoded->value) {
-    const std::string why = decoded ? "its values do not fit one schema" : decoded.error().message;
-    return fail(ErrorKind::poison, "the content of a logical message is no event: " + why,
+  if (!decoded) {
+    return fail(ErrorKind::poison,
+                "the content of a logical message is no event: " + decoded.error().message,
                 "write it as one JSON object with id, aggregatetype, aggregateid and payload");
   }
-  return std::get<ConnectStruct>(std::move(decoded->value->data));
+  return std::get<ConnectStruct>(std::move(decoded->value.data));
 }
 
 }  // namespace outrider

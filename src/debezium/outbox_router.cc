@@ -13,7 +13,7 @@ namespace {
 
 using Target = ColumnPlacement::Where;
 
-/// For a payload whose text stays as it is, as of an array, while its schema is that of the JSON.
+/// For a payload that stays text, while an expanded one has decided the schema of its version.
 constexpr const char* kNotExpanded =
     "a restart meets the same row: set dead_letters.on_poison to dead_letter, or "
     "table.expand.json.payload to false";
@@ -183,19 +183,14 @@ Result<std::optional<std::int64_t>> OutboxRouter::timestamp_of(const OutboxChang
                 "use such a column for table.field.event.timestamp");
 }
 
-// Where the schema is found and the values do not fit it, Debezium goes on with both: the text, and
-// the schema that is not its own.
 Result<> OutboxRouter::expand_payload(ConnectDatum& payload) {
   const auto* text = payload.value->get<std::string>();
   if (text == nullptr) return {};
   Result<ExpandedJson> expanded = expand_json(*text, options_.payload, options_.json);
   if (!expanded && expanded.error().code == kJsonTooLarge) return fail(expanded.error());
   if (!expanded) return {};
-  payload.schema = std::move(expanded->schema);
-  if (expanded->value) {
-    expanded_ = std::move(*expanded->value);
-    payload.value = &expanded_;
-  }
+  expanded_ = std::move(expanded->value);
+  payload = {std::move(expanded->schema), &expanded_};
   return {};
 }
 
@@ -264,10 +259,8 @@ Result<ConnectSchemaPtr> OutboxRouter::envelope_schema(const ConnectStruct& row,
     if (const auto found = by_version_.find(version); found != by_version_.end()) {
       return found->second;
     }
-  } else if (payload != nullptr) {
-    if (const auto found = by_payload_.find(payload); found != by_payload_.end()) {
-      return found->second;
-    }
+  } else if (const auto found = by_payload_.find(payload); found != by_payload_.end()) {
+    return found->second;
   }
   OUTRIDER_TRY(ConnectSchemaPtr schema, make_envelope_schema(row, payload, routed, version));
   remembered_fields_ += count_fields(*schema);
@@ -283,10 +276,6 @@ Result<ConnectSchemaPtr> OutboxRouter::make_envelope_schema(const ConnectStruct&
                                                             const ConnectSchemaPtr& payload,
                                                             const std::string* routed,
                                                             std::optional<std::int32_t> version) {
-  if (payload == nullptr) {
-    return refuse(options_.payload, "is an empty JSON array, which no envelope can hold",
-                  "set table.expand.json.payload to false");
-  }
   ConnectSchema schema;
   schema.type = ConnectType::structure;
   schema.name = envelope_name(*row.schema, routed == nullptr ? "null" : *routed);

@@ -109,6 +109,9 @@ Result<RouterOptions> RouterOptions::from(const DebeziumProperties& properties) 
   OUTRIDER_TRY(read_word(properties, "table.json.payload.null.behavior",
                          Words<bool, 2>{{{"ignore", false}, {"optional_bytes", true}}},
                          options.json.nulls_as_bytes));
+  // Debezium refuses an unknown word here, but release 0.3.0 ran with it.
+  options.json.keeps_empty_arrays =
+      is_word(find_property(properties, kEmptyArraysKey).value_or(""), "optional_string");
   OUTRIDER_TRY(options.expand, read_switch(properties, "table.expand.json.payload", false));
   OUTRIDER_TRY(options.empty_is_tombstone,
                read_switch(properties, "route.tombstone.on.empty.payload", false));

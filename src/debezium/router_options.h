@@ -19,6 +19,7 @@ namespace outrider {
 
 /// A property of Debezium's Java process, by which OpenTelemetry starts there.
 inline constexpr const char* kTelemetryKey = "otel.java.global-autoconfigure.enabled";
+inline constexpr const char* kEmptyArraysKey = "table.json.payload.empty.array.behavior";
 
 struct ColumnPlacement {
   enum class Where : std::uint8_t { header, envelope, partition };

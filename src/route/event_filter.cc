@@ -43,12 +43,13 @@ bool selects(const FilterConfig& filter, std::string_view event_type) {
 }
 
 std::uint32_t filter_digest(const OutboxConfig& outbox) {
-  if (outbox.filter.empty()) return 0;
+  if (outbox.filter.empty() && !outbox.skip_replicated) return 0;
   const RouterColumn* routed = router_type_column(outbox);
   // A sum does not depend on the order of the patterns.
   std::uint32_t digest = murmur2(routed != nullptr ? routed->column : outbox.columns.event_type);
   for (const std::string& pattern : outbox.filter.include) digest += murmur2('+' + pattern);
   for (const std::string& pattern : outbox.filter.exclude) digest += murmur2('-' + pattern);
+  if (outbox.skip_replicated) digest += murmur2("replicated");
   return digest | 1U;
 }
 

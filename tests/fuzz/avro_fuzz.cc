@@ -18,11 +18,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  if (const auto expanded = expand_json(text, "payload", {}); expanded && expanded->value) {
+  if (const auto expanded = expand_json(text, "payload", {})) {
     std::string bytes;
-    const Result<> put = put_avro_datum(expanded->schema.get(), *expanded->value, bytes);
+    const Result<> put = put_avro_datum(*expanded->schema, expanded->value, bytes);
     OUTRIDER_CHECK(put || put.error().kind == ErrorKind::poison, "only the row is at fault");
-    const auto schema = to_avro_schema(expanded->schema.get(), {.scrub_names = size % 2 == 0});
+    const auto schema = to_avro_schema(*expanded->schema, {.scrub_names = size % 2 == 0});
     // The parser's limit on depth is reached by short texts that are nothing but brackets.
     if (schema && size < 12) {
       OUTRIDER_CHECK(JsonDom::parse(schema->text).has_value(), "a schema is JSON");

@@ -27,10 +27,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   Record record;
   record.key = text;
   record.headers = {{text, text}};
-  nats_headers(*make_message(record, "id"), "key", [](const auto& name, const auto& value) {
+  NatsConfig config;
+  if (size % 2 == 0) config.id_header = text;
+  nats_headers(*make_message(record, "id"), config, [&](const auto& name, const auto& value) {
     const std::string line = name + ": " + value;
     OUTRIDER_CHECK(line.find_first_of(std::string("\r\n\0", 3)) == line.npos, "one line");
-    OUTRIDER_CHECK(line == "Nats-Msg-Id: id" || line.find("Nats-") == line.npos, "no command");
+    const bool is_id = name == "Nats-Msg-Id" && (value == "id" || value == config.id_header);
+    OUTRIDER_CHECK(line.find("Nats-", is_id ? 1 : 0) == line.npos, "no command");
   });
   return 0;
 }

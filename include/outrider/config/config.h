@@ -166,6 +166,7 @@ struct OutboxConfig {
   PayloadEncoding payload_encoding = PayloadEncoding::none;
   bool position_headers = false;
   bool source_headers = false;
+  bool skip_replicated = false;  ///< Rows that have a replication origin are no events.
   CloudEventsConfig cloudevents;
   MessageConfig messages;
   /// The section `filter`. It is here because it decides, with the tables, what an event is.

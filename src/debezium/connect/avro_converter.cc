@@ -28,16 +28,17 @@ class AvroConverter final : public Converter {
 
   Result<std::optional<std::string_view>> convert(const ConnectSchemaPtr& schema,
                                                   const ConnectValue& value) override {
-    if (value.is_null() && (schema == nullptr || schema->optional)) {
+    // Only a tombstone has no schema.
+    if (schema == nullptr || (value.is_null() && schema->optional)) {
       return std::optional<std::string_view>();
     }
     if (!avro_ || schema != schema_) {
-      OUTRIDER_TRY(avro_, to_avro_schema(schema.get(), settings_.format));
+      OUTRIDER_TRY(avro_, to_avro_schema(*schema, settings_.format));
       schema_ = schema;
     }
     // Encode before calling the registry, so that no schema is registered for an unencodable row.
     bytes_.assign(kFrameBytes, '\0');
-    OUTRIDER_TRY(put_avro_datum(schema.get(), value, bytes_));
+    OUTRIDER_TRY(put_avro_datum(*schema, value, bytes_));
     OUTRIDER_TRY(make_subject());
     using Kind = SchemaQuestion::Kind;
     OUTRIDER_TRY(const std::uint32_t id,

@@ -32,23 +32,6 @@ constexpr std::array<std::string_view, 12> kAvroTypes = {"int",   "int",    "int
                                                          "float", "double", "boolean", "string",
                                                          "bytes", "array",  "map",     "record"};
 
-AvroSchema anything_schema() {
-  std::string fields;
-  const auto add = [&fields](std::string_view name, const std::string& type) {
-    fields += fmt::format(R"({}{{"name":"{}","type":["null",{}],"default":null}})",
-                          fields.empty() ? "" : ",", name, type);
-  };
-  for (const char* type : {"boolean", "bytes", "double", "float", "int", "long", "string"}) {
-    add(type, fmt::format("\"{}\"", type));
-  }
-  add("array", R"({"type":"array","items":"Anything"})");
-  add("map", R"({"type":"array","items":{"type":"record","name":"MapEntry","fields":[)"
-             R"({"name":"key","type":"Anything"},{"name":"value","type":"Anything"}]}})");
-  return {fmt::format(R"({{"type":"record","name":"Anything","namespace":"{}","fields":[{}]}})",
-                      kConverterSpace, fields),
-          std::string(kConverterSpace) + ".Anything"};
-}
-
 tl::unexpected<Error> no_avro_schema(const std::string& reason, const std::string& hint) {
   return fail(ErrorKind::poison, "there is no Avro schema for the event: " + reason, hint,
               "SCHEMA_INVALID");
@@ -330,9 +313,8 @@ class AvroSchemaWriter {
 
 }  // namespace
 
-Result<AvroSchema> to_avro_schema(const ConnectSchema* schema, const AvroFormat& format) {
-  if (schema == nullptr) return anything_schema();
-  return AvroSchemaWriter(format).write(*schema);
+Result<AvroSchema> to_avro_schema(const ConnectSchema& schema, const AvroFormat& format) {
+  return AvroSchemaWriter(format).write(schema);
 }
 
 }  // namespace outrider

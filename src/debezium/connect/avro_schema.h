@@ -23,8 +23,8 @@ struct AvroSchema {
   std::string record_name;
 };
 
-/// Converts a Connect schema to Avro. A null `schema` gives Confluent's generic record, "Anything".
-Result<AvroSchema> to_avro_schema(const ConnectSchema* schema, const AvroFormat& format);
+/// Converts a Connect schema to Avro.
+Result<AvroSchema> to_avro_schema(const ConnectSchema& schema, const AvroFormat& format);
 
 /// Whether null comes first in an optional schema's Avro union. Avro requires a default value to
 /// have the union's first type.

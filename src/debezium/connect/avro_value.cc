@@ -13,9 +13,7 @@ namespace {
 
 tl::unexpected<Error> misfit() {
   return fail(ErrorKind::poison, "a value does not fit its Avro schema",
-              "with table.expand.json.payload, write objects whose arrays have like members, or "
-              "set it to false",
-              "SCHEMA_MISMATCH");
+              "leave the column out of the record, or give it another type", "SCHEMA_MISMATCH");
 }
 
 class AvroEncoder {
@@ -35,19 +33,6 @@ class AvroEncoder {
       default:
         return put_primitive(schema, value) ? Result<>() : misfit();
     }
-  }
-
-  /// Encodes a schemaless value as Confluent's generic "Anything" record. Only its string field,
-  /// the seventh of nine optional fields, is supported, because the only payload that arrives
-  /// without a schema is the string "[]".
-  Result<> put_anything(const ConnectValue& value) {
-    const auto* text = value.get<std::string>();
-    if (text == nullptr) return misfit();
-    out_.append(6, '\0');
-    put_zigzag(1, out_);
-    put_string(*text);
-    out_.append(2, '\0');
-    return {};
   }
 
  private:
@@ -126,15 +111,13 @@ class AvroEncoder {
 
 }  // namespace
 
-Result<> put_avro_datum(const ConnectSchema* schema, const ConnectValue& value, std::string& out) {
-  if (schema == nullptr) return AvroEncoder(out).put_anything(value);
+Result<> put_avro_datum(const ConnectSchema& schema, const ConnectValue& value, std::string& out) {
   std::string scratch;
-  if (const std::string* bytes =
-          schema->optional ? nullptr : plain_bytes(*schema, value, scratch)) {
+  if (const std::string* bytes = schema.optional ? nullptr : plain_bytes(schema, value, scratch)) {
     out += *bytes;
     return {};
   }
-  return AvroEncoder(out).put(*schema, value);
+  return AvroEncoder(out).put(schema, value);
 }
 
 }  // namespace outrider

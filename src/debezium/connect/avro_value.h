@@ -14,6 +14,6 @@ namespace outrider {
 
 /// Appends a whole key or value. As in Confluent's serializer, top-level bytes that are not
 /// optional get no length prefix.
-Result<> put_avro_datum(const ConnectSchema* schema, const ConnectValue& value, std::string& out);
+Result<> put_avro_datum(const ConnectSchema& schema, const ConnectValue& value, std::string& out);
 
 }  // namespace outrider

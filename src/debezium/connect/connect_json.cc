@@ -24,8 +24,7 @@ std::string_view type_word(ConnectType type) { return kTypeWords[static_cast<std
 tl::unexpected<Error> wrong_type(ConnectType type) {
   return fail(ErrorKind::poison,
               "the value is not of its schema's type, which is " + std::string(type_word(type)),
-              "with table.expand.json.payload such payloads end Debezium's task too: set it to "
-              "false, or keep arrays of unlike members and integers beyond 64 bits out of them");
+              "leave the column out of the record, or give it another type");
 }
 
 void put_unit(std::uint32_t unit, std::string& out) {

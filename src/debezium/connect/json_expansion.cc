@@ -124,9 +124,13 @@ class Inference {
   }
 
   Result<ConnectSchemaPtr> schema_of_array(const Name& name, const JsonNode& node) const {
-    if (node.items.empty()) return ConnectSchemaPtr{};
-    OUTRIDER_TRY(const JsonNode* sample, sample_of(node));
     ConnectSchema schema{.type = ConnectType::array, .optional = true};
+    if (node.items.empty()) {
+      if (!rules_.keeps_empty_arrays) return ConnectSchemaPtr{};
+      schema.value_schema = schema_of_scalar(Kind::string);
+      return std::make_shared<const ConnectSchema>(std::move(schema));
+    }
+    OUTRIDER_TRY(const JsonNode* sample, sample_of(node));
     if (sample->kind == Kind::object) {
       OUTRIDER_TRY(schema.value_schema, schema_of_members(name, node));
     } else {
@@ -252,9 +256,8 @@ Result<ExpandedJson> expand_json(std::string_view text, const std::optional<std:
   OUTRIDER_TRY(const JsonNode document, read_json_document(text));
   ExpandedJson expanded;
   OUTRIDER_TRY(expanded.schema, Inference(rules).schema_of(name, document));
-  ConnectValue value;
-  if (expanded.schema != nullptr && read_struct(document, expanded.schema, value)) {
-    expanded.value = std::move(value);
+  if (expanded.schema == nullptr || !read_struct(document, expanded.schema, expanded.value)) {
+    return no_expansion("its values do not fit one schema");
   }
   return expanded;
 }

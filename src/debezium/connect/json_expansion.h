@@ -1,10 +1,9 @@
 // JsonExpansion: what `table.expand.json.payload` makes of a payload, and what a decoded logical
 // message is: a schema inferred from a JSON text, and the values in it.
 //
-// The rules are Debezium's, defects included: a schema may be inferred that the values then do not
-// fit (`schema` without `value`). Where arrays hold objects of different shapes, Debezium's outcome
-// changes from start to start; here it is always that of the same one. Pure.
-// Errors: `poison`: nothing could be inferred, and Debezium sends the text as it was.
+// The rules are Debezium's, defects included. Where arrays hold objects of different shapes,
+// Debezium's outcome changes from start to start; here it is always that of the same one. Pure.
+// Errors: `poison`: no struct fits the values, and Debezium sends the text as it was.
 #pragma once
 
 #include <optional>
@@ -20,13 +19,14 @@ namespace outrider {
 struct JsonRules {
   using Names = NameAdjustment;
 
-  Names names = Names::none;    ///< field.name.adjustment.mode
-  bool nulls_as_bytes = false;  ///< table.json.payload.null.behavior=optional_bytes
+  Names names = Names::none;        ///< field.name.adjustment.mode
+  bool nulls_as_bytes = false;      ///< table.json.payload.null.behavior=optional_bytes
+  bool keeps_empty_arrays = false;  ///< table.json.payload.empty.array.behavior=optional_string
 };
 
 struct ExpandedJson {
-  ConnectSchemaPtr schema;            ///< Nothing for an empty array.
-  std::optional<ConnectValue> value;  ///< Nothing: the values do not fit the schema.
+  ConnectSchemaPtr schema;
+  ConnectValue value;  ///< A struct.
 };
 
 /// `name` is the root struct's; nothing for a logical message.

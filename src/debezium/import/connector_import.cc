@@ -12,6 +12,7 @@
 #include "debezium/import/import_tables.h"
 #include "debezium/import/import_transforms.h"
 #include "debezium/import/keys_avro.h"
+#include "debezium/import/placed_headers.h"
 #include "debezium/import/syntax/snapshot_override.h"
 #include "debezium/property_word.h"
 #include "outrider/route/outbox_layout.h"
@@ -163,6 +164,14 @@ class Importer {
   }
 
   ImportedKey take(const ConnectorSetting& setting) {
+    ImportedKey key = take_by_rule(setting);
+    if (key.bin != kHonoured) return key;
+    std::string warning = take_placed_headers(draft_, setting.key, setting.value);
+    if (warning.empty()) return key;
+    return {setting.written, kMapped, std::move(warning), true};
+  }
+
+  ImportedKey take_by_rule(const ConnectorSetting& setting) {
     const Found found = find(setting.key);
     const bool is_of_router = setting.key.starts_with(router_prefix());
     if (found.rule == nullptr && is_transform_key(setting.key) && !is_of_router) {

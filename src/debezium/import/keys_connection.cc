@@ -65,9 +65,22 @@ KeyVerdict take_initial_statements(ImportDraft& draft, const std::string& /*valu
   return {kIgnored, "heartbeat.action.query runs without them; use database.options", true};
 }
 
-KeyVerdict take_stream_parameters(ImportDraft& /*draft*/, const std::string& value) {
-  if (value.empty()) return {};
-  return {kIgnored, "the plugin gets none of them, so what they left out is published", true};
+KeyVerdict take_stream_parameters(ImportDraft& draft, const std::string& value) {
+  const std::vector<std::string> parameters = list_items(value, ';');
+  std::vector<std::string> unused;
+  for (const std::string& parameter : parameters) {
+    const std::vector<std::string> parts = list_items(parameter, '=');
+    const bool is_origin = parts.size() == 2 && parts[0] == "origin";
+    if (is_origin && is_word(parts[1], "none")) {
+      draft.yaml.set_plain("outbox.skip_replicated", "true", "slot.stream.params");
+    } else if (!is_origin || !is_word(parts[1], "any")) {
+      unused.push_back(parameter.substr(0, parameter.find('=')));
+    }
+  }
+  if (unused.empty()) return {};
+  return {unused.size() == parameters.size() ? kIgnored : kMapped,
+          "the plugin does not get " + join(unused, ", ") + ", so what that left out is published",
+          true};
 }
 
 KeyVerdict take_autocreate(ImportDraft& draft, const std::string& value) {
@@ -123,6 +136,10 @@ KeyVerdict take_snapshot(ImportDraft& draft, const std::string& value) {
   }
   draft.yaml.set_text("source.snapshot", mode, "snapshot.mode");
   return verdict;
+}
+
+KeyVerdict take_snapshot_query(ImportDraft& /*draft*/, const std::string& value) {
+  return {kIgnored, {}, is_word(value, "custom")};
 }
 
 KeyVerdict take_read_only(ImportDraft& draft, const std::string& value) {
@@ -197,7 +214,9 @@ constexpr KeyRule kSlotKeys[] = {
     ignored_key("slot.max.retries",
                 "the relay waits for a slot in use as a standby, without limit"),
     number_key("slot.retry.delay.ms", kMapped, "source.slot_poll_interval_ms"),
-    custom_key("slot.stream.params", kIgnored, "the relay knows what its plugins need",
+    custom_key("slot.stream.params", kMapped,
+               "origin=none becomes outbox.skip_replicated, which needs PostgreSQL 16; other "
+               "parameters are not passed on, with a warning",
                take_stream_parameters),
     {.key = "publication.name",
      .bin = kHonoured,
@@ -232,10 +251,12 @@ constexpr KeyRule kSlotKeys[] = {
     ignored_key("snapshot.select.statement.overrides*",
                 "a snapshot has all rows, in primary key order; a statement that does more than "
                 "ORDER BY is refused"),
-    ignored_key("snapshot.query.mode", "a snapshot has all columns"),
+    custom_key("snapshot.query.mode", kIgnored, "a snapshot has all rows and columns",
+               take_snapshot_query),
     custom_key("snapshot.include.collection.list", kIgnored, "a snapshot has all outbox tables",
                warn_of_key),
     ignored_key("snapshot.*", "a snapshot paces itself and takes no locks"),
+    ignored_key("legacy.snapshot.max.threads", "a snapshot paces itself"),
     ignored_key("streaming.delay.ms", "streaming begins when it can"),
     custom_key("read.only", kMapped, "source.create_publication: false", take_read_only),
     ignored_key("retriable.restart.connector.wait.ms",

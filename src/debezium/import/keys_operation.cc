@@ -17,6 +17,8 @@ constexpr std::string_view kConfirmed = "positions are confirmed within millisec
 constexpr std::string_view kSlotKnows = "the slot holds the position";
 constexpr std::string_view kByLog = "see the log, /status and /metrics";
 constexpr std::string_view kBuiltIn = "is how the relay always produces";
+constexpr std::string_view kNoSignals =
+    "no signal starts a snapshot; outrider republish sends rows again";
 constexpr std::string_view kLimits =
     "limits.in_flight_bytes_max and in_flight_records_max bound it";
 
@@ -30,6 +32,14 @@ KeyVerdict take_tolerance(ImportDraft& draft, const std::string& value) {
     return {kMapped, "dead_letters.on_poison: stop"};
   }
   return {kMapped, "dead_letters.on_poison: dead_letter; what Debezium skips is kept there"};
+}
+
+KeyVerdict warn_if_fail(ImportDraft& /*draft*/, const std::string& value) {
+  return {kIgnored, {}, is_word(value, "fail")};
+}
+
+KeyVerdict warn_unless_fail(ImportDraft& /*draft*/, const std::string& value) {
+  return {kIgnored, {}, !is_word(value, "fail")};
 }
 
 KeyVerdict take_exactly_once(ImportDraft& draft, const std::string& value) {
@@ -141,8 +151,10 @@ constexpr KeyRule kOperationKeys[] = {
     text_key("errors.deadletterqueue.topic.name", kHonoured, "dead_letters.topic"),
     ignored_key("errors.deadletterqueue.*", "each dead letter records its error"),
     ignored_key("errors.log.*", "a refused row is always logged, its payload never"),
-    ignored_key("event.processing.failure.handling.mode", "errors.tolerance decides"),
-    ignored_key("event.converting.failure.handling.mode", "errors.tolerance decides"),
+    custom_key("event.processing.failure.handling.mode", kIgnored,
+               "errors.tolerance decides whether a bad row stops the relay", warn_unless_fail),
+    custom_key("event.converting.failure.handling.mode", kIgnored,
+               "a value that cannot be converted counts as NULL, as with warn", warn_if_fail),
     {.key = "exactly.once.support",
      .bin = kMapped,
      .note = "delivery.guarantee: exactly_once, if required",
@@ -175,6 +187,8 @@ constexpr KeyRule kOperationKeys[] = {
     ignored_key("topic.heartbeat.*",
                 "nothing is written there; positions are confirmed without it"),
     ignored_key("heartbeat.topics.prefix", "nothing is written there"),
+    custom_key("signal.data.collection", kIgnored, kNoSignals, warn_of_key),
+    custom_key("signal.enabled.channels", kIgnored, kNoSignals, warn_of_key),
     ignored_key("signal.*", "signal tables are not read"),
     ignored_key("incremental.snapshot.*", "no signal asks for one"),
     ignored_key("notification.*", kByLog),

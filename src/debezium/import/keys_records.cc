@@ -4,6 +4,7 @@
 #include "debezium/connect/avro_converter.h"
 #include "debezium/import/connector_keys.h"
 #include "debezium/import/import_transforms.h"
+#include "debezium/property_word.h"
 #include "debezium/router_options.h"
 
 namespace outrider {
@@ -108,6 +109,24 @@ KeyVerdict take_invalid_operation(ImportDraft& draft, const std::string& value) 
   return {};
 }
 
+KeyVerdict take_empty_arrays(ImportDraft& draft, const std::string& value) {
+  if (!is_word(value, "ignore") && !is_word(value, "optional_string")) {
+    return {kIgnored, "is neither ignore nor optional_string, so empty arrays vanish", true};
+  }
+  draft.properties["transforms." + draft.router + "." + kEmptyArraysKey] = value;
+  return {};
+}
+
+KeyVerdict take_time_precision(ImportDraft& draft, const std::string& value) {
+  if (is_word(value, "structured")) {
+    return {kRejected,
+            "structured is not supported; any other mode makes the same records, unless they carry "
+            "a date, time or interval column"};
+  }
+  draft.properties["time.precision.mode"] = value;
+  return {};
+}
+
 constexpr std::string_view kConverter =
     "debezium.properties; StringConverter, JsonConverter, ByteArrayConverter, "
     "BinaryDataConverter or Confluent's AvroConverter. A worker's own default is not in the file: "
@@ -136,6 +155,10 @@ constexpr KeyRule kTableKeys[] = {
     ignored_key("tombstones.on.delete", "the router drops them"),
     ignored_key("skip.messages.without.change", "an insert is a change"),
     ignored_key("schema.refresh.mode", "columns are followed as they change"),
+    ignored_key("database.include.list", "a slot reads one database"),
+    ignored_key("database.exclude.list", "a slot reads one database"),
+    ignored_key("table.ignore.builtin", "a system table is no outbox"),
+    ignored_key("memory.management.*", "the outbox tables are few"),
     ignored_key("guardrail.*", "the outbox tables are few"),
     property_key("include.unknown.datatypes"),
 };
@@ -148,7 +171,8 @@ constexpr KeyRule kRecordKeys[] = {
     property_key("extended.headers.enabled"),
     property_key("message.prefix.include.list"),
     property_key("message.prefix.exclude.list"),
-    property_key("time.precision.mode"),
+    custom_key("time.precision.mode", kHonoured, "debezium.properties; structured is refused",
+               take_time_precision),
     property_key("decimal.handling.mode"),
     property_key("binary.handling.mode"),
     property_key("hstore.handling.mode"),
@@ -179,6 +203,7 @@ constexpr KeyRule kRecordKeys[] = {
     property_key(kTelemetryKey,
                  "add it with true if the Connect process ran OpenTelemetry; see Tracing"),
     ignored_key("sourceinfo.struct.maker", "no record carries it"),
+    ignored_key("transaction.metadata.factory", "no record carries it"),
     ignored_key("unavailable.value.placeholder", "an insert has every value"),
     ignored_key("include.schema.*", "no record carries it"),
     custom_key("topic.naming.strategy", kIgnored, kTopicNames, warn_of_key),
@@ -215,6 +240,7 @@ constexpr KeyRule kRouterKeys[] = {
     property_key("table.field.additional.missing"),
     property_key("table.expand.json.payload"),
     property_key("table.json.payload.null.behavior"),
+    custom_key(kEmptyArraysKey, kHonoured, "debezium.properties", take_empty_arrays),
     property_key("route.by.field"),
     property_key("route.topic.regex"),
     property_key("route.topic.replacement"),
@@ -226,11 +252,9 @@ constexpr KeyRule kRouterKeys[] = {
                "a row without a trace context gets no trace headers either way; see Tracing",
                take_untraced),
     property_key("field.name.adjustment.mode"),
-    // What Debezium 3.6 does not read.
+    // What Debezium 3.7 does not read.
     ignored_key("table.fields.additional.error.on.missing",
                 "Debezium dropped it with 3.6: table.field.additional.missing took its place"),
-    ignored_key("table.json.payload.empty.array.behavior",
-                "is new in Debezium 3.7; empty arrays vanish, as with 3.6"),
     ignored_key("table.field.payload",
                 "Debezium dropped it: table.field.event.payload took its place"),
     custom_key("table.field.event.payload.id", kIgnored,

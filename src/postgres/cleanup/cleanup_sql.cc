@@ -95,7 +95,9 @@ Result<CleanupSql> CleanupSql::create(const PipelineConfig& config) {
   }
   for (const std::string& slot : config.cleanup.other_slots) {
     const PipelineConfig* other = pipeline_of_slot(config.cleanup, slot);
-    if (other == nullptr || other->source.allow_row_filter) continue;
+    if (other == nullptr || other->source.allow_row_filter || other->outbox.skip_replicated) {
+      continue;
+    }
     sql.readers_.push_back({TableRule::create(other->outbox).value_or(TableRule()), other->outbox});
   }
   return sql;

@@ -228,6 +228,10 @@ Result<> plan_stream(const Case& known, const std::vector<OutboxTable>& tables, 
       for (const Column& column : table.used_columns) plan.used_columns.insert(column.name);
     }
   }
+  const bool knows_origins = plan.plugin == Plugin::pgoutput && known.facts.version_num >= 160'000;
+  if (known.outbox.skip_replicated && !knows_origins) {
+    plan.warnings.emplace_back(kReplicatedRowsSent);
+  }
   if (plan.plugin == Plugin::wal2json) {
     return plan_wal2json(known, tables, plan);
   }
@@ -236,6 +240,9 @@ Result<> plan_stream(const Case& known, const std::vector<OutboxTable>& tables, 
       {"publication_names", quote_always(known.source.publication)},
       {"messages", wanted_messages(known.outbox, known.route).any ? "true" : "false"},
   };
+  if (known.outbox.skip_replicated && knows_origins) {
+    plan.plugin_options.emplace_back("origin", "none");
+  }
   return {};
 }
 

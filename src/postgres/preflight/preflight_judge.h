@@ -26,6 +26,10 @@ struct Case {
   const RouteConfig& route;
 };
 
+inline constexpr char kReplicatedRowsSent[] =
+    "outbox.skip_replicated (origin=none) needs pgoutput and PostgreSQL 16, so replicated rows are "
+    "sent too";
+
 /// An outbox table that is there, with the columns a record is made of.
 struct OutboxTable {
   const OutboxFacts* facts = nullptr;

@@ -136,6 +136,10 @@ Trouble receipts_obstacle(const PipelineConfig& config) {
     return no_receipts("the rows that a publication's row filter withholds would seem missing",
                        "use the section filter in place of source.allow_row_filter");
   }
+  if (config.outbox.skip_replicated) {
+    return no_receipts("the replicated rows that the stream leaves out would seem missing",
+                       "use the section filter in place of outbox.skip_replicated");
+  }
   return std::nullopt;
 }
 

@@ -169,7 +169,7 @@ natsStatus connect_nats(natsConnection** connection, NatsShared& link, void* key
 }
 
 natsStatus publish_nats(natsConnection* connection, const Message& message,
-                        const std::string& reply, std::string_view key_header) {
+                        const std::string& reply, const NatsConfig& config) {
   const std::string_view body = message.record.value.value_or("");
   if (std::cmp_greater(body.size(), natsConnection_GetMaxPayload(connection)))
     return NATS_MAX_PAYLOAD;
@@ -178,7 +178,7 @@ natsStatus publish_nats(natsConnection* connection, const Message& message,
                                    body.data(), static_cast<int>(body.size())));
   const NatsHandle<natsMsg> owner(raw, natsMsg_Destroy);
   natsStatus added = NATS_OK;
-  nats_headers(message, key_header, [&](const std::string& name, const std::string& value) {
+  nats_headers(message, config, [&](const std::string& name, const std::string& value) {
     if (added == NATS_OK) added = natsMsgHeader_Add(raw, name.c_str(), value.c_str());
   });
   return added == NATS_OK ? natsConnection_PublishMsg(connection, raw) : added;
@@ -202,7 +202,7 @@ natsStatus serve_nats(natsConnection* connection, NatsShared& link, void* key) {
       for (const auto& [ticket, message] : requests) {
         if (!link.requests.is_open()) return NATS_OK;
         const natsStatus status =
-            publish_nats(connection, *message, inbox + std::to_string(ticket), config.key_header);
+            publish_nats(connection, *message, inbox + std::to_string(ticket), config);
         if (status == NATS_OK) continue;
         if (status != NATS_MAX_PAYLOAD) return status;
         report_nats(key,

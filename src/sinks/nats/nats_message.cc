@@ -29,6 +29,23 @@ std::string nats_header_name(std::string_view name) {
   return sent;
 }
 
+bool is_plain_nats_value(std::string_view value) {
+  return std::ranges::none_of(value, is_nats_control) && trim(value, " ") == value &&
+         value.find(kNatsOwn) == value.npos && is_utf8(value);
+}
+
+std::string_view nats_message_id(const Message& message, std::string_view id_header) {
+  if (id_header.empty()) return message.identity;
+  std::string_view id;
+  for (const RecordHeader& header : message.record.headers) {
+    // With the event's id, a dead letter would make the stream drop its later parts and the event.
+    if (header.name == "outrider.dead_letter.reason") return message.identity;
+    if (header.name == id_header) id = header.value.value_or("");
+  }
+  if (id.empty() || !is_plain_nats_value(id)) return message.identity;
+  return id;
+}
+
 struct NatsAckReader final : JsonHandler {
   bool value(std::string_view key, const JsonValue& value) override {
     if (key == "stream") has_stream = value.kind == JsonKind::string && !value.text.empty();
@@ -75,23 +92,22 @@ bool is_nats_subject(std::string_view subject) {
   return last != '.' && subject.front() != '$';
 }
 
-void nats_headers(const Message& message, std::string_view key_header,
+void nats_headers(const Message& message, const NatsConfig& config,
                   const std::function<void(const std::string&, const std::string&)>& add) {
   const auto add_safely = [&add](std::string_view name, std::string_view value) {
     if (name.empty() || to_lower(name.substr(0, kNatsOwn.size())) == "nats-") return;
-    if (std::ranges::none_of(value, is_nats_control) && trim(value, " ") == value &&
-        value.find(kNatsOwn) == value.npos && is_utf8(value)) {
+    if (is_plain_nats_value(value)) {
       add(nats_header_name(name), std::string(value));
     } else {
       add(nats_header_name(name) + ".base64", base64(value, Base64::standard));
     }
   };
   if (message.identity.empty()) return;  // A request to the server.
-  add("Nats-Msg-Id", message.identity);
+  add("Nats-Msg-Id", std::string(nats_message_id(message, config.id_header)));
   const Record& record = message.record;
-  if (record.key) add_safely(key_header, *record.key);
+  if (record.key) add_safely(config.key_header, *record.key);
   for (const RecordHeader& header : record.headers) {
-    if (header.value && header.name != key_header) add_safely(header.name, *header.value);
+    if (header.value && header.name != config.key_header) add_safely(header.name, *header.value);
   }
 }
 

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "sinks/keyed/transport.h"
+#include "sinks/nats/config/settings.h"
 
 namespace outrider {
 
@@ -19,7 +20,7 @@ inline constexpr char kNatsSubjectHint[] =
 bool is_nats_subject(std::string_view subject);
 
 /// Passes each header to `add`. Neither name nor value has a control character.
-void nats_headers(const Message& message, std::string_view key_header,
+void nats_headers(const Message& message, const NatsConfig& config,
                   const std::function<void(const std::string&, const std::string&)>& add);
 
 /// Returns nothing for an answer that is not a stream's, since any subscriber may answer.

@@ -16,6 +16,7 @@ from support.servers.nats import NatsServer
 
 TIMEOUT_S = 120
 ID = "0de1d000-0000-4000-8000-00000000000{}"
+PLACEMENT = "debezium.transforms.outbox.table.fields.additional.placement"
 TABLE = """CREATE TABLE outbox (id uuid PRIMARY KEY, aggregatetype text NOT NULL,
   aggregateid text NOT NULL, type text NOT NULL, payload jsonb)"""
 
@@ -88,6 +89,49 @@ def test_a_file_for_nats(run_file):
     assert first.headers["id"] == json.dumps(ID.format(0))
     assert "Nats-Msg-Id" in first.headers and "key" not in first.headers
     assert "creates no stream" in relay.log_text()
+
+
+@pytest.fixture
+def through_nats(run_file):
+    """The headers of one event's message, and the relay's log."""
+
+    def run(keys):
+        subject = "outbox.event.order"
+        with NatsServer() as nats:
+            nats.declare(subject)
+            sink = debezium_server.sink("nats-jetstream", {"url": f"nats://{nats.addresses[0]}"})
+            relay = run_file(sink | keys, "{}")
+            wait_until(lambda: nats.count(subject), TIMEOUT_S, "the message")
+            assert relay.stop(timeout_s=TIMEOUT_S) == EXIT_OK
+            (message,) = nats.take(subject)
+        return message.headers, relay.log_text()
+
+    return run
+
+
+def test_a_column_can_be_the_id_for_nats(through_nats):
+    keys = {PLACEMENT: "id:header:Nats-Msg-Id", "debezium.format.schemas.enable": "false"}
+    headers, log = through_nats(keys)
+    assert headers["Nats-Msg-Id"] == json.dumps(ID.format(0))
+    assert PLACEMENT not in log
+
+
+def test_a_header_that_nats_does_not_get_is_warned_of(through_nats):
+    headers, log = through_nats({PLACEMENT: "type:header:Nats-Rollup,type:header:Nats-Msg-Id"})
+    assert "Nats-Rollup" not in headers
+    assert "the header Nats-Rollup is not sent" in log
+    assert "the header Nats-Msg-Id is not the event's id" in log
+
+
+def test_the_class_of_a_format_makes_the_headers(through_nats):
+    keys = {
+        "debezium.format.header": "json",
+        "debezium.format.header.class": "org.apache.kafka.connect.storage.SimpleHeaderConverter",
+        "debezium.format.value.class": "org.example.Converter",
+    }
+    headers, log = through_nats(keys)
+    assert headers["id"] == ID.format(0)
+    assert "debezium.format.value.class: is not a supported converter" in log
 
 
 @pytest.mark.parametrize("name", [name for name in http_cases.CASES if name != "batches"])

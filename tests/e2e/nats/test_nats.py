@@ -86,6 +86,19 @@ def test_no_row_can_set_a_header_of_the_server(relay_to):
         assert str(message.headers).lower().count("nats-") == 1
 
 
+def test_a_header_gives_the_id_unless_it_is_unfit_or_of_a_dead_letter(relay_to):
+    r = relay_to(outbox={"columns": {"headers": "extra"}}, nats={"id_header": "own"})
+    r.sql("ALTER TABLE outbox ADD extra jsonb")
+    start(r)
+    letter = {"own": "a", "outrider.dead_letter.reason": "too_large"}
+    unfit = [{}, {"own": ""}, {"own": "b\r\nNats-Rollup: all"}, letter]
+    for number, extra in enumerate([{"own": "a"}] * 2 + unfit * 2):
+        insert = "INSERT INTO outbox (aggregate_id, payload, extra) VALUES ('k', %s, %s)"
+        r.sql(insert, (str(number), json.dumps(extra)))
+    assert r.values(9) == list("023456789")
+    assert r.records()[0].headers["Nats-Msg-Id"] == "a"
+
+
 def test_an_event_that_can_never_be_stored_is_a_dead_letter_until_it_can(relay_to, nats):
     r = relay_to(create_topic=False, route=BY_TYPE, dead_letters=TO_LETTERS)
     nats.declare(r.topic, max_msg_size=10_000)

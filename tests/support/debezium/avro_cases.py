@@ -193,7 +193,7 @@ CASES = [
         },
     ),
     _json("bad_field_name", '{"a-b":1}', fails="SCHEMA_INVALID"),
-    _json("top_level_array", "[1]", fails="SCHEMA_MISMATCH"),
+    _json("top_level_array", "[1]"),
     _json(
         "optional_record", '{"a":1}', options=_strategy("RecordNameStrategy"), fails="NO_SUBJECT"
     ),

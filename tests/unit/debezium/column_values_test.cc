@@ -107,13 +107,13 @@ TEST(ColumnValues, TimesFollowTheirPrecision) {
             text("2019-03-24T18:52:59Z"));
   EXPECT_EQ(OneColumn(column("timetz"))("20:52:59.5+02"), text("18:52:59.5Z"));
   EXPECT_EQ(OneColumn(column("timestamp"))("infinity"),
-            value(std::int64_t{9'223'372'036'825'200'000}));
+            value(std::numeric_limits<std::int64_t>::max()));
   const Properties nanos = {{"time.precision.mode", "nanoseconds"}};
   EXPECT_TRUE(OneColumn(column("timestamp"), nanos)("0001-01-01 00:00:00").is_null());
   const Properties connect = {{"time.precision.mode", " Connect "}};
   EXPECT_EQ(OneColumn(column("date"), connect)("1970-01-02"), value(ConnectMoment{86'400'000}));
   const Properties iso = {{"time.precision.mode", "isostring"}};
-  EXPECT_EQ(OneColumn(column("date"), iso)("infinity"), text("-5877611-06-21Z"));
+  EXPECT_EQ(OneColumn(column("date"), iso)("infinity"), text("+5877611-06-21Z"));
   EXPECT_EQ(OneColumn(column("time"), iso)("24:00:00"), text("00:00:00Z"));
 }
 
@@ -141,7 +141,7 @@ TEST(ColumnValues, ArraysLoseWhatTheConnectorLoses) {
             value(ConnectList{value(std::int32_t{1}), {}}));
   EXPECT_EQ(OneColumn(array_of(column("int4")))("{{1,2},{3,4}}"), value(ConnectList{{}, {}}));
   EXPECT_EQ(OneColumn(array_of(column("time")))("{20:52:59.123456}"),
-            value(ConnectList{value(std::int64_t{75'179'123'000})}));
+            value(ConnectList{value(std::int64_t{75'179'123'456})}));
   ColumnFacts of_enum;
   of_enum.type = type("_kind");
   of_enum.element = type("kind", 'e', "red,green");
@@ -170,7 +170,7 @@ TEST(ColumnValues, DefaultsAreLiteralsOrNonsense) {
   };
   EXPECT_EQ(default_of(column("text"), "'dt'::text"), text("dt"));
   EXPECT_EQ(default_of(column("text"), "upper('x'::text)"), text(""));
-  EXPECT_EQ(default_of(column("text"), "'it''s'::text"), text("it"));
+  EXPECT_EQ(default_of(column("text"), "'it''s'::text"), text("it's"));
   EXPECT_EQ(default_of(column("int4"), "'-5'::integer"), value(std::int32_t{-5}));
   EXPECT_TRUE(default_of(column("int4"), "(1 + 2)").is_null());
   EXPECT_EQ(default_of(column("int8"), "nextval('s'::regclass)"), value(std::int64_t{0}));

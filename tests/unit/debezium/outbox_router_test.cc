@@ -76,17 +76,16 @@ TEST(OutboxRouter, ExpandsNoPayloadOfMillionsOfValues) {
   EXPECT_FALSE(router->route({'c', &larger, {}, {}}, record));
 }
 
-TEST(OutboxRouter, SaysWhatHelpsAgainstAnArrayThatTheEnvelopeCannotHold) {
+TEST(OutboxRouter, PutsAnArrayIntoTheEnvelopeAsText) {
   auto router =
       OutboxRouter::create({{"table.expand.json.payload", "true"},
                             {"table.fields.additional.placement", "type:envelope:eventType"}});
   ASSERT_TRUE(router);
-  const ConnectStruct row = event("User", "[{\"a\":1}]");
+  const std::string payload = "[{\"a\":1}]";
+  const ConnectStruct row = event("User", payload);
   RoutedRecord record;
-  const Result<bool> routed = router->route({'c', &row, {}, {}}, record);
-  ASSERT_FALSE(routed);
-  EXPECT_NE(routed.error().message.find("does not fit"), std::string::npos);
-  EXPECT_NE(routed.error().hint.find("dead_letters.on_poison"), std::string::npos);
+  ASSERT_TRUE(router->route({'c', &row, {}, {}}, record));
+  EXPECT_EQ(record.value.value->get<ConnectStruct>()->values.front(), ConnectValue{payload});
 }
 
 TEST(OutboxRouter, DropsUpdatesAndDeletesOrFails) {

@@ -1,5 +1,6 @@
-// Inputs of Debezium's outbox event router and what the real one made of them (3.6.1.Final, Kafka
-// Connect 4.3.1, Java 17), from router_vectors.json.
+// Inputs of Debezium's outbox event router and what the real one made of them (3.7.1.Final, Kafka
+// Connect 4.3.1, Java 17), from router_vectors.json. Those with "decode" or "raw" are of 3.6.1, and
+// so is S92, whose unknown word 3.7 refuses.
 //
 // A vector is a configuration and changes that go through one router in order. An outcome has the
 // topic, partition, timestamp, schemas (as JsonConverter prints them) and the bytes of each

@@ -44,6 +44,10 @@ const Option kNatsOptions[] = {
     {PIPELINE_OPTION(nats.key_header),
      "Header that carries the record's key. Empty: the key is not sent.",
      {.may_be_empty = true}},
+    {PIPELINE_OPTION(nats.id_header),
+     "Header whose value is sent as `Nats-Msg-Id`. The stream drops an event that repeats a value "
+     "within its duplicate window. Empty: the relay makes an id that only a replay repeats.",
+     {.may_be_empty = true}},
     {PIPELINE_OPTION(nats.tombstones), "Send a record without a value as an empty message.", {}},
     {PIPELINE_OPTION(nats.in_flight_max),
      "Most messages that may await an acknowledgement at once. Each key has at most one.",

@@ -29,6 +29,7 @@ struct NatsConfig {
   std::string domain;  ///< The streams' JetStream domain; if empty, that of the server.
   std::string inbox_prefix = "_INBOX";
   std::string key_header = "key";  ///< If empty, the key is not sent.
+  std::string id_header;           ///< If empty, Nats-Msg-Id is always our own id.
   bool tombstones = true;
   std::int64_t in_flight_max = 1'024;
   std::int64_t timeout_ms = 5'000;

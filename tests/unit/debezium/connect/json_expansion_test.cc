@@ -12,13 +12,12 @@
 namespace outrider {
 namespace {
 
-/// The payload as JsonConverter writes it: "text" if it stays text, "poison" if nothing fits.
+/// The payload as JsonConverter writes it: "text" if it stays text.
 std::string expanded(const std::string& text, const JsonRules& rules = {}) {
   const auto made = expand_json(text, "payload", rules);
   if (!made) return "text";
-  if (!made->value) return made->schema == nullptr ? "no schema" : "poison";
   std::string json;
-  EXPECT_TRUE(put_json_value(made->schema.get(), *made->value, {}, json));
+  EXPECT_TRUE(put_json_value(made->schema.get(), made->value, {}, json));
   return json;
 }
 
@@ -36,13 +35,13 @@ TEST(JsonExpansion, ReadsAsJacksonDoes) {
 }
 
 TEST(JsonExpansion, HasDebeziumsDefects) {
-  EXPECT_EQ(expanded("[]"), "no schema");
-  EXPECT_EQ(expanded("[1]"), "poison");
+  EXPECT_EQ(expanded("[]"), "text");
+  EXPECT_EQ(expanded("[1]"), "text");
   EXPECT_EQ(expanded("[[]]"), "text");
   EXPECT_EQ(expanded(R"({"n":9223372036854775807})"), R"({"n":9223372036854775807})");
-  EXPECT_EQ(expanded(R"({"n":9223372036854775808})"), "poison");
+  EXPECT_EQ(expanded(R"({"n":9223372036854775808})"), "text");
   EXPECT_EQ(expanded(R"({"a":[{"x":1},{"y":2}]})"), R"({"a":[{"x":1,"y":null},{"x":null,"y":2}]})");
-  EXPECT_EQ(expanded(R"({"a":[{"x":1},{"y":2},null]})"), "poison");
+  EXPECT_EQ(expanded(R"({"a":[{"x":1},{"y":2},null]})"), "text");
   EXPECT_EQ(expanded(R"({"a":[{"x":null},{"x":2}]})", {JsonRules::Names::none, true}),
             R"({"a":[{"x":null},{"x":2}]})");
   EXPECT_EQ(expanded(R"({"é1":1,"a":2})", {JsonRules::Names::avro, false}), R"({"_1":null,"a":2})");
@@ -61,8 +60,8 @@ TEST(JsonExpansion, HasJacksonsLimits) {
   EXPECT_EQ(expanded(nested(1000)).size(), nested(1000).size());
   EXPECT_EQ(expanded(nested(1001)), "text");
   EXPECT_EQ(expanded(repeated("[", 1'000'000)), "text");
-  EXPECT_EQ(expanded("{\"n\":" + std::string(1000, '1') + "}"), "poison");
-  EXPECT_EQ(expanded("{\"n\":" + std::string(1001, '1') + "}"), "text");
+  EXPECT_TRUE(read_json_document("{\"n\":" + std::string(1000, '1') + "}"));
+  EXPECT_FALSE(read_json_document("{\"n\":" + std::string(1001, '1') + "}"));
   EXPECT_EQ(expanded("{\"n\":0." + std::string(1000, '1') + "}"), "text");
   EXPECT_EQ(expanded("{\"" + std::string(50'001, 'n') + "\":1}"), "text");
 }
@@ -121,7 +120,6 @@ TEST(JsonExpansion, TakesShapesWithinShapesInTime) {
   };
   const auto made = expand_in_time(within(400), within(1));
   ASSERT_TRUE(made);
-  EXPECT_TRUE(made->value);
 }
 
 // Whatever a text column holds: cut, changed and spliced documents, bytes that are no UTF-8.
@@ -143,12 +141,12 @@ TEST(JsonExpansion, SurvivesAnyBytes) {
     }
     const JsonRules rules{static_cast<JsonRules::Names>(random() % 3), random() % 2 == 0};
     const auto made = expand_json(text, "payload", rules);
-    if (!made || !made->value) continue;
+    if (!made) continue;
     std::string out;
-    EXPECT_TRUE(put_json_value(made->schema.get(), *made->value, {}, out)) << text;
+    EXPECT_TRUE(put_json_value(made->schema.get(), made->value, {}, out)) << text;
     EXPECT_TRUE(put_json_schema(*made->schema, {}, out));
-    put_java_text(*made->value, out);
-    put_header_text(*made->value, out);
+    put_java_text(made->value, out);
+    put_header_text(made->value, out);
   }
 }
 

@@ -46,7 +46,7 @@ constexpr SampleColumn kSample[] = {
     {"aggregatetype", kTextOid, "text", "Order"},
     {"aggregateid", kTextOid, "text", "k1"},
     {"type", kTextOid, "text", "Placed"},
-    {"payload", kJsonbOid, "jsonb", R"({"a-b": 1, "c": 2, "gone": null})"},
+    {"payload", kJsonbOid, "jsonb", R"({"a-b": 1, "c": 2, "gone": null, "none": []})"},
     {"other", kTextOid, "text", "another"},
     {"blank", kTextOid, "text", " "},
     {"unset", kTextOid, "text", nullptr, "'standard'::text"},
