@@ -4,6 +4,7 @@ Every gap here is far smaller than the 16 MiB by which an at-least-once checkpoi
 """
 
 import contextlib
+import re
 import time
 
 import pytest
@@ -100,7 +101,8 @@ def test_a_start_after_a_failover_gives_the_range_of_the_phantoms(pair):
     pair.cut_off_standby()
     pair.commit(3)
     pair.stop()
-    relayed = pair.slot_state()["confirmed_flush_lsn"]
+    # PostgreSQL 19 pads a position with zeros, and the log does not.
+    relayed = re.sub(r"/0+\B", "/", pair.slot_state()["confirmed_flush_lsn"])
     pair.fail_over()
     pair.accept_gap()
     assert f"relayed at least up to {relayed}: " in pair.relay.log_text()

@@ -175,11 +175,12 @@ def test_a_letter_is_reported_once_it_is_durable(postgres, prepared, table):
                 message="larger than the topic allows", h0n="id", h0v="e1", partition=3)
     table.stored(1)
     row = postgres.query(
-        "SELECT system_id, slot, commit_lsn::text, index_in_transaction, xid, topic, key, payload,"
+        "SELECT system_id, slot, commit_lsn - '0/0', index_in_transaction, xid, topic, key,"
+        " payload,"
         " header_names, header_values, timestamp_ms, reason, code, attempts, partition,"
         " commit_time, bytes, retry_after - last_failure FROM outrider.dead_letters",
         dbname=prepared)[0]
-    assert row[:5] == ("7001", "outrider", "0/16B3748", 1, 4711)
+    assert row[:5] == ("7001", "outrider", 0x16B3748, 1, 4711)
     assert (bytes(row[5]), bytes(row[6]), bytes(row[7])) == (b"orders", b"k", b"{}")
     assert row[10:15] == (1700000000123, "refused", "MSG_SIZE_TOO_LARGE", 1, 3)
     assert row[15].timestamp() == pytest.approx(1700000000.000001, abs=1e-6)

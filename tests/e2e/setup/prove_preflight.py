@@ -43,6 +43,7 @@ class Case:
     settings: dict = dataclasses.field(default_factory=dict)  # Not empty: a cluster of its own.
     user: str | None = None
     encoding: str | None = None
+    right_since: int | None = None  # The major version from which the set-up works.
     outbox: dict = dataclasses.field(default_factory=dict)
 
 
@@ -53,7 +54,7 @@ PGOUTPUT = {"plugin": "pgoutput", "create_publication": False}
 
 CASES = (
     Case("wal_level", ("wal_level", "ALTER SYSTEM SET wal_level = 'logical'"),
-         settings={"wal_level": "replica"}),
+         settings={"wal_level": "replica"}, right_since=19),
     Case("no slots allowed", ("allows no replication slots", "max_replication_slots"),
          settings={"max_replication_slots": "0"}),
     Case("plugin not in output_plugin_libraries",
@@ -109,7 +110,8 @@ CASES = (
          source=PGOUTPUT),
     Case("generated column under pgoutput", ("generated",),
          sql=OUTBOX.format(kind="", generated=" GENERATED ALWAYS AS ('x') STORED"),
-         source={"plugin": "pgoutput"}),
+         source={"plugin": "pgoutput"},
+         right_since=18),
     Case("float column under wal2json", ("float or numeric", "source.plugin: pgoutput"),
          sql=PLAIN + "ALTER TABLE outbox ADD COLUMN weight float8;",
          source={"plugin": "wal2json"}, outbox={"headers": ["weight"]}),
@@ -127,7 +129,7 @@ def prove(short):
         for number, case in enumerate(CASES, 1):
             if case.source.get("plugin") in newest_postgres.LACKING:
                 continue
-            if case.name == "wal_level" and newest_postgres.IS_CHOSEN:
+            if case.right_since and shared.version >= case.right_since:
                 continue
             fault = _run(kafka, shared, number, case)
             if fault:
