@@ -12,8 +12,8 @@ import psycopg2.extras
 from support import cleanup
 from support.cleanup import wait_until
 from support.rigs.relay import binary, environment
-
 from support.servers import newest_postgres
+
 
 def allow_decoderbufs(cluster):
     newest_postgres.skip_without("decoderbufs")
