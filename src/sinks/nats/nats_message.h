@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "outrider/config/config.h"
 #include "sinks/keyed/transport.h"
-#include "sinks/nats/config/settings.h"
 
 namespace outrider {
 
