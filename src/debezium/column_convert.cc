@@ -295,7 +295,6 @@ ConnectValue convert_text(const ColumnKind& kind, std::string_view text,
     case What::time:
       return time(kind, text, settings.time);
     case What::time_with_zone: {
-      if (text == "24:00:00+00") return value(std::string("24:00:00Z"));
       const auto micros = read_time_with_zone(text);
       return micros ? value(iso_time(*micros, -1) + "Z") : null();
     }
