@@ -372,6 +372,10 @@ BEGIN
   LOOP
     BEGIN
       EXECUTE format('GRANT %s TO %I', lacking, rule ->> 'role');
+      -- This row has the xmin of the schema's row, and so tells the GRANT from a later rename.
+      INSERT INTO outrider_ddl.added SELECT oid, prrelid, NULL FROM pg_publication_rel
+      WHERE lacking LIKE 'USAGE%' AND prrelid = ANY (tables)
+        AND (SELECT pubname FROM pg_publication WHERE oid = prpubid) = w.publication;
     EXCEPTION WHEN OTHERS THEN
       RAISE WARNING 'outrider: cannot grant %: %', lacking, SQLERRM;
     END;

@@ -340,7 +340,8 @@ Findings new_traces(const Look& look, const Traces& old) {
   if (!stays_logged && (is_new(TraceKind::rewrite) || is_new(TraceKind::file))) {
     add(Evidence::trace, look.title() + " was rewritten, and may have been unlogged");
   }
-  if (is_new(TraceKind::schema)) {
+  const bool altered_at_birth = table.schema_is_newer && table.joined_before_inserts;
+  if (is_new(TraceKind::schema) && !altered_at_birth) {
     add(Evidence::trace,
         "the schema of " + look.title() + " was altered, and may have had another name");
   }

@@ -54,6 +54,7 @@ constexpr int kUntestedVersion = 200000;
 constexpr char kNamedByCommand[] = R"(CASE WHEN ty.xmin = birth.xmin AND ty.xmax = 0 THEN CASE
   WHEN age(n.xmin) > age(birth.xmin) THEN ty.cmin::text::int8
   WHEN n.xmin = birth.xmin AND n.xmax = 0 THEN greatest(ty.cmin::text::int8, n.cmin::text::int8)
+  WHEN pr.xmax = 0 AND {} THEN greatest(ty.cmin::text::int8, pr.cmin::text::int8)
   END END)";
 
 constexpr char kPublishedByCommand[] =
@@ -62,6 +63,11 @@ constexpr char kPublishedByCommand[] =
 // The event trigger publishes in a subtransaction, and notes the transaction that it belongs to.
 constexpr char kPublishedByTrigger[] =
     "birth.xmin IN (SELECT xid(a.xid) FROM outrider_ddl.added a WHERE membership = pr.oid)";
+
+// The last change of the schema was the trigger's GRANT, in the call that published the table.
+constexpr char kGrantedByTrigger[] =
+    "birth.xmin IN (SELECT xid(a.xid) FROM outrider_ddl.added a WHERE membership = pr.oid AND "
+    "a.xmin = n.xmin)";
 
 // A rename writes the table's row type. ATTACH, DETACH, INHERIT and NO INHERIT write its columns.
 constexpr char kStoodAlone[] = R"(SET LOCAL search_path = pg_catalog;
@@ -87,9 +93,11 @@ WHERE c.oid = {oid} AND c.relkind = 'p' AND ty.xmin <> birth.xmin
 
 std::string suspect_facts_sql(const CatalogQuestion& question) {
   if (question.suspects.empty()) return "NULL AS written_members, NULL AS joined_before_inserts";
-  const char* by_trigger = question.log == TriggerLog::current ? kPublishedByTrigger : "false";
+  const bool has_trigger = question.log == TriggerLog::current;
   const std::string joined =
-      question.wal2json ? kNamedByCommand : fmt::format(kPublishedByCommand, by_trigger);
+      question.wal2json
+          ? fmt::format(kNamedByCommand, has_trigger ? kGrantedByTrigger : "false")
+          : fmt::format(kPublishedByCommand, has_trigger ? kPublishedByTrigger : "false");
   return fmt::format(
       "CASE WHEN c.oid = ANY ({0}) THEN {1} END AS written_members, "
       "CASE WHEN c.oid = ANY ({0}) THEN {2} END AS joined_before_inserts",

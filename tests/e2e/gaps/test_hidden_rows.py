@@ -142,3 +142,24 @@ def test_a_sign_up_without_the_trigger_has_a_gap_only_after_an_early_insert(kafk
                 harmed.add(f"t{number}.outbox")
         assert {gap["table"] for gap in wait_gaps(r.start().relay)} == harmed
         r.expect(["first"] + ["sent"] * 2 * len(SIGN_UP_STEPS))
+
+
+def test_the_triggers_grant_on_a_new_schema_is_not_taken_for_a_rename(kafka):
+    tenants = {"tables": ["public.outbox", "t*.outbox"], "plugin": "wal2json"}
+    with (
+        MajorCluster(INSTALLED, dead_letters=False) as cluster,
+        contextlib.closing(WatchedOutbox(cluster, kafka, over=CLEANING, **tenants)) as r,
+    ):
+        assert r.begin().relay.stop() == EXIT_OK
+        create = (
+            f"CREATE SCHEMA {{0}}; SET LOCAL search_path = {{0}}; CREATE TABLE outbox {COLUMNS}"
+        )
+        r.sql(f"{create.format('t1')}; INSERT INTO outbox (payload) VALUES ('sent')")
+        r.sql(f"{create.format('aside')}; {HIDDEN}; ALTER SCHEMA aside RENAME TO t2")
+        r.sql(
+            f"{create.format('t3')}; ALTER SCHEMA t3 RENAME TO away; SET LOCAL search_path = away;"
+            f" {HIDDEN}; ALTER SCHEMA away RENAME TO t3"
+        )
+        r.sql("SELECT nextval('outrider_ddl.unrecorded')")  # As after overlapping migrations.
+        assert {gap["table"] for gap in wait_gaps(r.start().relay)} == {"t2.outbox", "t3.outbox"}
+        r.expect(["first", "sent"])

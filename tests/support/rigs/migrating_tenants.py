@@ -35,7 +35,7 @@ CHANGES = {
     "grant": ["GRANT USAGE ON SCHEMA {schema} TO pg_monitor"],
     "owner": ["ALTER TABLE {table} OWNER TO pg_monitor", "ALTER TABLE {table} OWNER TO postgres"],
     "vacuum full": ["VACUUM FULL {table}"],
-    "publish again": [_UNPUBLISH + "; {publish}"],
+    "publish again": [_UNPUBLISH + "; {add}"],
     "rename and back": [
         "ALTER TABLE {table} RENAME TO away; ALTER TABLE {schema}.away RENAME TO outbox"
     ],
@@ -120,6 +120,8 @@ class MigratingTenants(Tenants):
             "slot": self.slot,
             "number": self._migrations,
             "publish": "SELECT" if self._has_trigger else self.publishing(name),
+            # A repeated GRANT on the schema is the migration "grant".
+            "add": "SELECT" if self._has_trigger else self.publishing(name).split(";")[0],
         }
         with contextlib.closing(self.cluster.connect(self.dbname)) as session:
             for statement in kinds[kind]:
