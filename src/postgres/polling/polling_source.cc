@@ -9,6 +9,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/event_warnings.h"
+#include "postgres/preflight/server_abilities.h"
 
 namespace outrider {
 namespace {
@@ -393,6 +394,9 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
 Result<> PollingSource::listen(int backend_pid, Now now) {
   const bool pooled = backend_pid != runner_.connection().backend_pid();
   if (!std::exchange(told_, true)) {
+    if (const auto untested = untested_version_warning(runner_.connection().server_version())) {
+      note(LogLevel::warn, untested->message, untested->hint);
+    }
     if (pooled) {
       note(LogLevel::warn,
            "the connection goes through a pooler, so no notification wakes this relay: it looks "

@@ -64,7 +64,7 @@ class OutboxModel {
         statement.sql == "ROLLBACK") {
       unlock(statement.session);
     }
-    if (statement.has(kTakeRestSql)) return fetch(statement.session, cursor_.size());
+    if (statement.sql == next_part_sql()) return fetch(statement.session, kPartRows);
     return statement.has("AS found") ? take(statement) : Answer{};
   }
 
@@ -76,7 +76,7 @@ class OutboxModel {
 
   Answer take(const FakeStatement& statement) {
     // As if batch_bytes_max ended a batch there.
-    const auto limit = std::min<std::size_t>(number_behind(statement.sql, "LIMIT"), 1'000);
+    const auto limit = std::min<std::size_t>(number_behind(statement.sql, "LIMIT"), 2'500);
     cursor_.clear();
     for (const Row& each : rows) {
       if (waits(each) && cursor_.size() < limit) cursor_.push_back(each.number);
@@ -249,20 +249,21 @@ TEST(PollingSourceCutConnection, AllRowsArriveInOrderAndAreMarkedOnlyWhenAcknowl
   }
 }
 
-TEST(PollingSourceCutConnection, TheSameWhenBatchesComeInTwoParts) {
+TEST(PollingSourceCutConnection, TheSameWhenBatchesComeInParts) {
   const auto statements = for_each_cut([](FakePostgres& server) {
     PollingRig rig(server, OnPublished::mark, kAutomatic);
-    rig.model.add(3'000);
+    rig.model.add(3'600);
     rig.poison = 2'100;
     rig.rows_a_turn = 100;
     rig.acknowledgements_left = 10'000;
     ASSERT_TRUE(rig.drains());
-    EXPECT_EQ(rig.arrived.size(), 2'999U);
+    EXPECT_EQ(rig.arrived.size(), 3'599U);
     EXPECT_TRUE(std::ranges::is_sorted(rig.arrived));
     EXPECT_EQ(rig.model.row(2'100).attempts, 1);
   });
   const auto marks_a_part = [](auto& each) { return each.has("AS marked") && !each.has("COMMIT"); };
-  EXPECT_EQ(std::ranges::count_if(statements, marks_a_part), 1);
+  EXPECT_GE(std::ranges::count_if(statements, marks_a_part), 2);
+  EXPECT_EQ(std::ranges::count(statements, next_part_sql(), &FakeStatement::sql), 2);
 }
 
 TEST(PollingSourceCutConnection, TheSameWhenDeletingBehindAPooler) {
