@@ -39,6 +39,8 @@
 namespace outrider {
 namespace {
 
+constexpr char kChangeOverFirst[] = "\nBefore the first start: outrider change-over --to wal\n";
+
 constexpr char kName[] = "outrider_init";
 /// Just below kStatementTimeout, so that the server's refusal is heard.
 constexpr char kSlotPatience[] = "SET LOCAL lock_timeout = '55s'; ";
@@ -557,6 +559,19 @@ Result<bool> has_subscribers(SqlSession& session, const PipelineConfig& pipeline
   return !carriers.rows.empty();
 }
 
+void warn_of_slots(const InitTarget& target, ServerFacts& facts) {
+  const PipelineConfig& pipeline = target.pipeline;
+  if (facts.slot && facts.slot->database == facts.database && has_foreign_plugin(*facts.slot)) {
+    warn_from_init(fmt::format("the relay cannot read slot \"{}\" ({})", pipeline.source.slot,
+                               facts.slot->plugin),
+                   kTakeOverHint);
+  }
+  for (const auto& each : target.siblings) std::erase(facts.idle_slots, each.source.slot);
+  if (const auto idle = idle_slots_warning(facts, pipeline.source)) {
+    warn_from_init(idle->message, idle->hint);
+  }
+}
+
 /// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
 Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
                             std::vector<Error>& warnings) {
@@ -596,15 +611,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     OUTRIDER_TRY(check_no_take_over(facts, pipeline.source));
     OUTRIDER_TRY(check_existing_tables(pipeline, facts, flags));
   }
-  if (facts.slot && facts.slot->database == facts.database && has_foreign_plugin(*facts.slot)) {
-    warn_from_init(fmt::format("the relay cannot read slot \"{}\" ({})", pipeline.source.slot,
-                               facts.slot->plugin),
-                   kTakeOverHint);
-  }
-  for (const auto& each : target.siblings) std::erase(facts.idle_slots, each.source.slot);
-  if (const auto idle = idle_slots_warning(facts, pipeline.source)) {
-    warn_from_init(idle->message, idle->hint);
-  }
+  warn_of_slots(target, facts);
   OUTRIDER_TRY(check_failover_wish(pipeline.source, facts));
   OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
   OUTRIDER_TRY(options.receipts, plan_receipts(*session, facts, pipeline, options));
@@ -617,7 +624,10 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   } else {
     warn_of_overlooked_events(*session, pipeline, facts, flags, warnings);
   }
-  if (flags.apply) return apply(*session, pipeline, options, facts, flags);
+  if (flags.apply) {
+    OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));
+    return polled && !facts.slot ? advice + kChangeOverFirst : advice;
+  }
   if (!can_decode(facts) && pipeline.source.mode != SourceMode::polling) {
     std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
                 check_wal_level(facts).error().hint.c_str());

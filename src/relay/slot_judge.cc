@@ -111,7 +111,8 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
   if (!policy.create && (!policy.witness || !used)) {
     return fail(ErrorKind::configuration, "replication " + named(identity) + " does not exist",
                 "set source.create_slot: true, or run \"outrider init --apply\"; a new slot sees "
-                "only what is committed after it was made");
+                "only what is committed after it was made, so after polling run \"outrider "
+                "change-over --to wal\" instead");
   }
   if (!policy.witness) {
     return fail(ErrorKind::fatal,

@@ -297,7 +297,8 @@ Result<> check_slot(const Case& known) {
                     "pg_create_logical_replication_slot(" +
                     quote_literal(known.source.slot) + ", '" + plugin +
                     "'); a new slot sees only what is committed after it was made, so after an "
-                    "upgrade or a restore see outrider adopt first");
+                    "upgrade or a restore see outrider adopt first, and after polling "
+                    "run outrider change-over --to wal instead");
   }
   return {};
 }
@@ -331,7 +332,7 @@ void add_warnings(const Case& known, StartPlan& plan) {
   const bool has_named_marks = known.source.polling.is_named();
   if (!facts.slot && known.source.snapshot == SnapshotMode::never &&
       (has_named_marks || may_be_polled(known))) {
-    plan.warnings.push_back(
+    plan.first_slot_warning = plan.warnings.emplace_back(
         "the outbox table has the columns of one that is polled, and a new slot does not see rows "
         "that polling has left: make the slot with outrider change-over --to wal, or send them "
         "with outrider republish --where " +

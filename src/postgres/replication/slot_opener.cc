@@ -305,6 +305,7 @@ Result<> SlotOpener::prepare(Now now) {
       untested && !std::exchange(history_.has_warned_of_version, true)) {
     settings_.note({LogLevel::warn, untested->message, {{"hint", untested->hint}}});
   }
+  if (lost_ || resume_from_) std::erase(plan.warnings, plan.first_slot_warning);
   for (const std::string& warning : plan.warnings) {
     settings_.note({LogLevel::warn, warning, {}});
   }

@@ -105,6 +105,7 @@ def test_recovered_rows_pass_the_filter_and_follow_a_parked_key(sending, guarant
     for payload in ("a2", "b1", "b2" + TOO_LARGE, "b3", "c1"):
         r.insert(payload, key=payload[0])
     assert r.start().read_all() == ["before", "missed", "b1", "c1"]
+    assert "one that is polled" not in r.relay.log_text()
     r.kafka.admin.alter_topic(r.topic, {"max.message.bytes": 1_000_000})
     r.wait_confirmed(PATIENCE_S)
     r.stop()
