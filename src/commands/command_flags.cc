@@ -75,6 +75,8 @@ void refuse_empty_values(CLI::App& command) {
 
 LoadRequest request_of(ConfigFlags& flags) {
   LoadRequest request;
+  request.environment = environment_of(environ);
+  request.sets = flags.sets;
   if (!flags.connector.path.empty()) {
     flags.source.emplace(flags.connector);
     flags.source->add_to(request);
@@ -82,8 +84,6 @@ LoadRequest request_of(ConfigFlags& flags) {
   if (!flags.path.empty()) {
     request.path = flags.path;
   }
-  request.environment = environment_of(environ);
-  request.sets = flags.sets;
   return request;
 }
 

@@ -15,6 +15,7 @@
 #include "config/yaml_json.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/json.h"
+#include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/column_values.h"
 #include "outrider/route/outbox_layout.h"
@@ -85,6 +86,25 @@ Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   return tables;
 }
 
+/// The table does not show a row's origin, so beside a clean-up or polling all rows are sent.
+/// Only the overrides of `request` can turn those on.
+void keep_replicated_rows_if_needed(ConnectorImport& made, LoadRequest request) {
+  constexpr char kSkipping[] = "skip_replicated: true";
+  if (made.yaml.find(kSkipping) == std::string::npos) return;
+  // The connector's file may be a pipe, which can be read only once.
+  request.path = "/dev/null";
+  request.may_wait = true;
+  request.translate = [&made](const std::string&) { return Result<std::string>(made.yaml); };
+  const Result<ConfigReport> report = report_config(request);
+  if (!report || report->loaded.config.pipelines.empty()) return;
+  const PipelineConfig& pipeline = report->loaded.config.pipelines.front();
+  if (pipeline.cleanup.retention_ms == 0 && pipeline.source.mode == SourceMode::wal) return;
+  made.yaml = replace_all(made.yaml, kSkipping, "skip_replicated: false");
+  made.notices.emplace_back(
+      "slot.stream.params=origin=none is not honoured with a clean-up or polling, so replicated "
+      "rows are sent too; turn those off to leave such rows out");
+}
+
 }  // namespace
 
 ConnectorSource::ConnectorSource(const ConnectorFlags& flags) : path_(flags.path) {
@@ -131,7 +151,7 @@ void ConnectorSource::do_without_dead_letter_table(LoadRequest& request) {
 
 void ConnectorSource::add_to(LoadRequest& request) {
   request.path = path_;
-  request.translate = [this](const std::string& text) { return translate(text); };
+  request.translate = [this, request](const std::string& text) { return translate(text, request); };
 }
 
 void ConnectorSource::copy_to(LoadRequest& request) const {
@@ -139,8 +159,9 @@ void ConnectorSource::copy_to(LoadRequest& request) const {
   copy.find_tables = [found = found_tables_](const TableSearch& search) {
     return found ? *found : find_tables(search);
   };
-  request.translate = [copy](const std::string& text) -> Result<std::string> {
+  request.translate = [copy, request](const std::string& text) -> Result<std::string> {
     OUTRIDER_TRY(ConnectorImport made, import_connector(text, copy));
+    keep_replicated_rows_if_needed(made, request);
     OUTRIDER_TRY(made.check());
     return std::move(made.yaml);
   };
@@ -154,8 +175,10 @@ std::vector<std::string> ConnectorSource::warnings() const {
   return warnings;
 }
 
-Result<std::string> ConnectorSource::translate(const std::string& text) {
+Result<std::string> ConnectorSource::translate(const std::string& text,
+                                               const LoadRequest& request) {
   OUTRIDER_TRY(last_, import_connector(text, import_));
+  keep_replicated_rows_if_needed(last_, request);
   last_.notices.insert(last_.notices.end(), own_notices_.begin(), own_notices_.end());
   OUTRIDER_TRY(last_.check());
   return last_.yaml;

@@ -46,7 +46,7 @@ class ConnectorSource {
   const ConnectorImport& last() const { return last_; }
 
  private:
-  Result<std::string> translate(const std::string& text);
+  Result<std::string> translate(const std::string& text, const LoadRequest& request);
 
   std::string path_;
   ImportRequest import_;

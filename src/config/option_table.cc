@@ -242,7 +242,7 @@ const std::vector<Option> kOptions = {
      "combined with an envelope.",
      {.words = {"none", "base64"}, .native_router = true}},
     {PIPELINE_OPTION(outbox.headers),
-     "Further columns sent as record headers, each `column` or `column:header`.",
+     "Further columns sent as record headers, each `column` or `column:name`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.messages.prefixes),
      "Prefixes of the messages that are events, from a-z, A-Z, 0-9 and `_-.:/`. "

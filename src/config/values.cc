@@ -331,7 +331,7 @@ std::string allowed_text(const Option& option) {
     return "one of " + join(rule.words, ", ");
   }
   if (std::holds_alternative<std::vector<HeaderColumn>*>(field)) {
-    return "a list of `column` or `column:header`";
+    return "a list of `column` or `column:name`";
   }
   if (is_list(field)) {
     return rule.may_be_empty ? "a list of texts" : "a list of at least one text";

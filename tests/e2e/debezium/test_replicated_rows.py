@@ -60,8 +60,16 @@ def test_replicated_rows_are_left_out_or_warned_of(
 def test_nothing_deletes_or_recovers_the_rows_that_were_left_out(option, settings, relay_factory):
     more = {"slot.stream.params": "origin=none", "bootstrap.servers": "127.0.0.1:1"}
     relay = relay_factory(connector=settings | more | {"database.port": "1"})
-    done = check_config(relay, "--set", option)
+    done = check_config(relay, "--set", option, "--set", "outbox.skip_replicated=true")
     assert done.returncode == EXIT_CONFIGURATION and "replicated rows" in done.stderr, done.stderr
+
+
+def test_a_connector_with_a_clean_up_keeps_sending_them_and_says_so(settings, relay_factory):
+    more = {"slot.stream.params": "origin=none", "bootstrap.servers": "127.0.0.1:1"}
+    relay = relay_factory(connector=settings | more | {"database.port": "1"})
+    done = check_config(relay, "--set", "cleanup.retention_ms=60000")
+    assert "origin=none is not honoured" in done.stdout + done.stderr
+    assert done.returncode != EXIT_CONFIGURATION, done.stderr
 
 
 @pytest.mark.full
