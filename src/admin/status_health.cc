@@ -90,6 +90,7 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
   if (const PollingSource* polling = pipeline.polling()) {
     view.state = polling->caught_up() ? CatchUp::State::caught_up : CatchUp::State::catching_up;
     verdict = {Concern::good, polling->caught_up() ? "caught up" : "publishing the waiting rows"};
+    if (polling->stands_by()) verdict = {Concern::good, "standing by while the slot exists"};
   }
   if (pipeline.relay().paused_by_operator() && verdict.concern == Concern::good) {
     verdict = {Concern::watch, "paused: new events wait in PostgreSQL"};

@@ -236,7 +236,7 @@ Outcome database(const DoctorInput& in) {
                     "target_session_attrs=read-write");
     }
     return warned("the server is a standby: the slot is lost when it conflicts with recovery",
-                  "set hot_standby_feedback = on and primary_slot_name there");
+                  "unless you have, set hot_standby_feedback = on and primary_slot_name there");
   }
   return passed("encoding " + in.server.encoding + ", a primary");
 }

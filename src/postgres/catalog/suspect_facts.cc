@@ -89,6 +89,18 @@ JOIN pg_replication_slots s ON s.slot_name = {slot}
 WHERE c.oid = {oid} AND c.relkind = 'p' AND ty.xmin <> birth.xmin
   AND age(ty.xmin) BETWEEN 0 AND age(s.catalog_xmin))";
 
+// A table that is new since the checkpoint is asked about too. Otherwise a series of sign-ups would
+// use up the repeats of a check, and leave its last table in doubt.
+std::string is_suspect_sql(const CatalogQuestion& question) {
+  const auto array_of = [](const auto& items) {
+    return quote_literal("{" + join(items, ",") + "}");
+  };
+  std::string sql = fmt::format("c.oid = ANY ({})", array_of(question.suspects));
+  if (!question.checkpoint) return sql;
+  return fmt::format("{} OR '{}' || c.oid <> ALL ({})", sql, static_cast<char>(TraceKind::table),
+                     array_of(question.checkpoint->traces));
+}
+
 }  // namespace
 
 std::string suspect_facts_sql(const CatalogQuestion& question) {
@@ -99,9 +111,9 @@ std::string suspect_facts_sql(const CatalogQuestion& question) {
           ? fmt::format(kNamedByCommand, has_trigger ? kGrantedByTrigger : "false")
           : fmt::format(kPublishedByCommand, has_trigger ? kPublishedByTrigger : "false");
   return fmt::format(
-      "CASE WHEN c.oid = ANY ({0}) THEN {1} END AS written_members, "
-      "CASE WHEN c.oid = ANY ({0}) THEN {2} END AS joined_before_inserts",
-      quote_literal("{" + join(question.suspects, ",") + "}"),
+      "CASE WHEN {0} THEN {1} END AS written_members, "
+      "CASE WHEN {0} THEN {2} END AS joined_before_inserts",
+      is_suspect_sql(question),
       fmt::format(kWrittenMembers, fmt::arg("tree", table_tree_sql("c.oid"))),
       question.version_num < kUntestedVersion
           ? fmt::format(kJoinedBeforeInserts, fmt::arg("joined", joined))

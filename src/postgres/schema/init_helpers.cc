@@ -79,9 +79,15 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
                     {"payload_column", columns.payload},
                     {"headers_column", columns.headers},
                     {"redirect", "off"}});
-  return script_statement(
+  InitStatement statement = script_statement(
       "emit", "function outrider.emit(), which writes to " + quote_table_name(tables.front()),
       std::move(variables), "emit");
+  // The other overloads only call this one, and outlive it.
+  statement.installed =
+      "SELECT 1 FROM pg_catalog.pg_proc WHERE proname = 'emit' AND pronamespace = "
+      "pg_catalog.to_regnamespace('outrider') AND pg_catalog.oidvectortypes(proargtypes) = 'text, "
+      "text, jsonb, jsonb, text, uuid'";
+  return statement;
 }
 
 InitStatement uuidv7_default(const QualifiedName& table, const std::string& id_column) {

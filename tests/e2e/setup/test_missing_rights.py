@@ -82,3 +82,17 @@ def test_the_statements_of_all_pipelines_are_printed_at_once(server, run_init, u
     server.psql("\n".join(administrators_script(run_init(*flags, code=78).stdout)), name)
     assert "init adds to" in run_init(*flags).stdout
     assert server.slot(f"{name}_0") and server.slot(f"{name}_1")
+
+
+def test_a_dropped_emit_is_not_reported_as_kept(server, kafka, unique):
+    name = f"dropped_{unique}"
+    server.query(f"CREATE DATABASE {name}")
+    init = ("init", "--apply", "--with", "emit", "--slot", name, "--role", name, "--dsn")
+    with contextlib.closing(Starter(server, name, kafka, name)) as starter:
+        starter.run(*init, server.dsn(name))
+        assert "may not replace it" in starter.run(*init, server.dsn(name, name)).stdout
+        starter.sql("DROP FUNCTION outrider.emit(text, text, jsonb, jsonb, text, uuid)")
+        (script,) = administrators_script(
+            starter.run(*init, server.dsn(name, name), code=78).stdout
+        )
+        assert "emit" in script
