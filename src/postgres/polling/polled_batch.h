@@ -97,7 +97,7 @@ class PolledBatch {
   std::int64_t bytes_ = 0;  ///< Of the values in `page_`.
   std::deque<Row> rows_;
   std::set<std::string> blocked_;
-  std::size_t next_ = 0;  ///< The index in `rows_` of the row that next() reads.
+  std::size_t next_ = 0;      ///< The index in `rows_` of the row that next() reads.
   std::size_t recorded_ = 0;  ///< So many of the first rows have passed take_outcomes().
   Part part_ = Part::begin;
   std::vector<ColumnValue> values_;
