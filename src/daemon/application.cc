@@ -221,7 +221,7 @@ ExitCode Application::run() {
   commands_.reset();
   control_.reset();
   if (pipelines_.over()) {
-    pipelines_.close();
+    pipelines_.close(code);
   }
   return code;
 }

@@ -9,9 +9,10 @@
 namespace outrider {
 namespace {
 
-/// How long an exit waits for the sinks. A closing Kafka client makes one last write, which must
-/// not hold up the exit if the brokers are down.
-constexpr std::chrono::milliseconds kCloseTimeout{600};
+/// How long an exit waits for the sinks. A closing Kafka client records that the relay has stopped.
+constexpr std::chrono::milliseconds kCloseTimeout{5'000};
+/// A stop that gave up on acknowledgements has waited for the brokers already.
+constexpr std::chrono::milliseconds kUnconfirmedCloseTimeout{600};
 
 Result<> check_until(const PipelineConfig& pipeline, const RunUntil& until) {
   if (polls(pipeline) && (until.bound.lsn || until.bound.time)) {
@@ -218,8 +219,9 @@ bool PipelineSet::over() const {
 }
 
 /// Starts closing every pipeline before waiting for any, so that the waits overlap.
-void PipelineSet::close() {
-  const MonoTime end = clock_.now().mono + kCloseTimeout;
+void PipelineSet::close(ExitCode code) {
+  const MonoTime end =
+      clock_.now().mono + (code == kExitUnconfirmed ? kUnconfirmedCloseTimeout : kCloseTimeout);
   for (Member& member : members_) {
     if (member.pipeline.release_due()) {
       member.pipeline.release(clock_.now());

@@ -16,6 +16,7 @@
 #include "admin/http_routes.h"
 #include "daemon/run_end.h"
 #include "metrics/pipeline_metrics.h"
+#include "outrider/base/exit_code.h"
 #include "outrider/relay/recent_events.h"
 #include "pipeline/supervised_pipeline.h"
 
@@ -82,8 +83,8 @@ class PipelineSet {
   /// stopping, a pipeline that failed to start in a reload keeps it alive, so that an operator can
   /// fix that.
   bool over() const;
-  /// Closes the stopped pipelines before the process exits, waiting briefly for their sinks.
-  void close();
+  /// Closes the stopped pipelines before the process exits with `code`, and waits for their sinks.
+  void close(ExitCode code);
 
  private:
   Result<PipelineConfig> load_for_restart(const std::string& name);

@@ -8,6 +8,7 @@ import pytest
 from support.clients.consumer import Consumer
 from support.clients.open_transactions import abort_open_transactions
 from support.downloads import released
+from support.proxies.kafka_proxy import Action
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
 from support.rigs.positions import doctor_checks, run_command, save_slot, wait_slot_free
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, Relay
@@ -84,6 +85,18 @@ def test_a_planned_move_needs_no_force(rig, twin, delivery):
     done = run_command(moved, "forget-position")
     assert done.returncode == EXIT_OK, done.stderr
     assert "adopted" in moved.start().log_text()
+
+
+@GUARANTEES
+def test_a_move_needs_no_force_where_connecting_to_kafka_is_slow(behind_proxy, twin, delivery):
+    r = behind_proxy(over=delivery).start()
+    r.insert("1")
+    r.wait_confirmed()
+    r.proxy.script = lambda request: Action(delay=0.6) if request.api == "ApiVersions" else None
+    assert r.relay.stop() == EXIT_OK
+    r.proxy.script = None
+    done = run_command(twin(r), "forget-position")
+    assert done.returncode == EXIT_OK, done.stderr
 
 
 def test_the_position_of_a_killed_relay_is_forgotten_by_force(rig, twin):

@@ -14,8 +14,9 @@ namespace outrider {
 namespace {
 
 /// How long shutdown waits to delete the session marker, the record that shows the checkpoint is in
-/// use. If the marker remains, `outrider forget-position` may need --force.
-constexpr std::chrono::milliseconds kUnmarkTimeout{500};
+/// use. If the marker remains, `outrider adopt` and `forget-position` need --force. The wait covers
+/// a new connection, with its handshake and login.
+constexpr std::chrono::milliseconds kUnmarkTimeout{5'000};
 
 }  // namespace
 
@@ -37,11 +38,12 @@ void KafkaCheckpointStore::leave_loop() {
 // own the marker.
 void KafkaCheckpointStore::begin_unmarking() {
   if (unmarking_ != nullptr || !session_.marked() || !client_.usable()) return;
-  if (!client_.link().connected()) return;
+  const MonoTime now = std::chrono::steady_clock::now();
+  if (client_.link().trouble(now)) return;
   const ProducerSettings& settings = client_.settings();
   const std::string key =
       encode_position_key(marker_identity(session_.identity()), settings.source_name);
-  unmark_until_ = std::chrono::steady_clock::now() + kUnmarkTimeout;
+  unmark_until_ = now + kUnmarkTimeout;
   if (auto writer = PositionWriter::create(nullptr, settings, key, std::nullopt)) {
     unmarking_ = std::move(*writer);
   }
