@@ -258,7 +258,8 @@ def test_invalidated_slot_is_not_a_passing_network_fault(rig, victim_postgres, s
     else:
         r.relay.start(wait_ready=False)
     assert r.relay.wait(30) == EXIT_FATAL, r.relay.log_text()[-3000:]
-    assert "(wal_status lost); rows committed between " in r.relay.log_text()
+    reason = "wal_removed" if r.cluster.version >= 17 else "wal_status lost"
+    assert f"({reason}); rows committed between " in r.relay.log_text()
 
 
 @GUARANTEES

@@ -169,6 +169,10 @@ def test_the_pages_of_one_member_are_not_read_for_another(counted, layout):
     # The server may count the rows only after a round has seen them, which causes one more look.
     r.wait_rounds(2)
     touched = r.touched() - 2 * rows
+    if r.cluster.version >= 19:
+        # A scan marks each new page all-visible there, and the DELETE undoes that. Each of the two
+        # touches one of the table's maps.
+        touched -= 2 * pages
     a_round = r.touched_a_round() if layout == "1000 partitions" else 0
     print(f"{pages} pages, {touched} scanned, then {a_round} and {r.touched_by_facts()} a round")
     # The rest is the catalog: each statement checks that its members are still attached.

@@ -31,7 +31,7 @@ def test_the_long_form_has_every_possible_kind_in_every_mode():
     for episode in command._plans(asked("--cluster-faults 200 --guarantee both")):
         mode = (episode.plugin, episode.guarantee)
         kinds.setdefault(mode, []).extend(step.kind for step in episode.steps)
-    assert len(kinds) == 5
+    assert len(kinds) == 2 * len(plan.PLUGINS) + 1  # Polling has only one guarantee.
     for mode, names in kinds.items():
         possible = {name for name, kind in plan.CLUSTER_KINDS.items() if kind.not_with not in mode}
         assert set(names) == possible <= set(vars(cluster_faults))

@@ -140,6 +140,10 @@ def test_a_change_that_hid_rows_and_is_over_opens_a_gap(rig, plugin, statement, 
     r = rig(plugin=plugin, over=FAST).start()
     looked(r)
     r.relay.freeze()
+    # A check in flight could run between two commits, and find the change still in force.
+    busy = ("SELECT 1 FROM pg_stat_activity WHERE datname = current_database()"
+            " AND state = 'active' AND backend_type = 'client backend' AND pid <> pg_backend_pid()")
+    wait_until(lambda: not r.sql(busy), 30, "the relay's last check to end")
     r.sql("BEGIN; " + statement.format(slot=r.slot) + "; COMMIT")
     r.relay.thaw()
     doubted(r.relay, words, "may never arrive")
