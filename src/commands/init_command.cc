@@ -405,6 +405,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     if (step.is_there || part != InitPart::slot) continue;
     if (facts.slot) {
       std::printf("%s ... failed\n", step.statement.purpose.c_str());
+      OUTRIDER_TRY(check_slot_created(*facts.slot, pipeline.source.slot));
       return fail(ErrorKind::configuration,
                   "replication slot \"" + pipeline.source.slot + "\" already exists",
                   "it is physical, or belongs to another database of the server: choose another "

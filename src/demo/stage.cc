@@ -113,9 +113,10 @@ Result<> Stage::wait_for_relay() {
   const auto end = std::chrono::steady_clock::now() + 20s;
   for (;;) {
     OUTRIDER_TRY(check_running());
+    // A slot is active while it is being created, but sees commits only once it has a position.
     OUTRIDER_TRY(std::string active,
                  database_->value("SELECT active FROM pg_replication_slots WHERE slot_name = '" +
-                                  slot() + "' AND active"));
+                                  slot() + "' AND active AND confirmed_flush_lsn IS NOT NULL"));
     if (!active.empty()) return {};
     if (std::chrono::steady_clock::now() > end) {
       return fail(ErrorKind::fatal, "the relay does not stream after 20 s; the end of its log:\n" +

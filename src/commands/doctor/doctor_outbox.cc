@@ -88,6 +88,9 @@ Outcome slot_fits(const DoctorInput& in) {
 Outcome slot_free(const DoctorInput& in) {
   const SlotFacts& slot = *in.server.slot;
   if (!slot.active) return passed("nobody reads it at the moment");
+  if (auto created = check_slot_created(slot, in.pipeline.source.slot); !created) {
+    return failed(created.error());
+  }
   const std::string holder = "process " + std::to_string(slot.active_pid);
   if (in.more.holder_application == walsender_application_name(in.pipeline.source.slot)) {
     return passed("held by a relay (" + holder + "); another one waits as its standby");

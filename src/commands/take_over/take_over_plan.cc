@@ -170,10 +170,7 @@ Result<TakeOverPlan> plan_take_over(const PipelineConfig& pipeline, const TakeOv
   plan.afterwards.spare_slots.clear();
   const Case known{plan.afterwards, source, pipeline.outbox, pipeline.route};
   OUTRIDER_TRY(check_server(known));
-  if (origin->active && !origin->confirmed_flush_lsn.is_valid() && origin->type == "logical") {
-    return fail(ErrorKind::transient, slot_called(source.slot) + " is still being created",
-                "run the command again when the connector streams");
-  }
+  OUTRIDER_TRY(check_slot_created(*origin, source.slot));
   OUTRIDER_TRY(check_slot(known));
   if (!facts.new_slot_name.empty()) {
     OUTRIDER_TRY(check_new_slot(source, facts, *origin, plan.plugin));

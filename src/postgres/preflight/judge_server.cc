@@ -67,7 +67,7 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
         ErrorKind::fatal, name + " was never completed",
         "remove it and let it be made again: " + Advice::sql(drop_slot_sql(known.source.slot)));
   }
-  return {};
+  return check_slot_created(slot, known.source.slot);
 }
 
 /// A limit of 0 is a setting to change; any other can pass when somebody else is done.
@@ -236,6 +236,16 @@ std::optional<Error> idle_slots_warning(const ServerFacts& facts, const SourceCo
   if (facts.slot || facts.idle_slots.empty() || source.mode != SourceMode::wal) return std::nullopt;
   return transient("new slot \"" + source.slot + "\" sees nothing that was committed before it",
                    other_slots_hint(facts.idle_slots) + "nothing is to be done");
+}
+
+Result<> check_slot_created(const SlotFacts& slot, const std::string& name) {
+  if (slot.type != "logical" || !slot.active || slot.confirmed_flush_lsn.is_valid()) return {};
+  const std::string pid = std::to_string(slot.active_pid);
+  return fail(
+      ErrorKind::transient,
+      "replication slot \"" + name + "\" is still being created by process " + pid +
+          ", and does not see events that are committed before that is done",
+      "wait, or end the transactions that hold it up: SELECT pg_blocking_pids(" + pid + ")");
 }
 
 Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {

@@ -58,6 +58,8 @@ Result<> check_no_take_over(const ServerFacts& facts, const SourceConfig& source
 std::string other_slots_hint(const std::vector<std::string>& slots);
 /// For a slot that is about to be created beside one that nobody reads.
 std::optional<Error> idle_slots_warning(const ServerFacts& facts, const SourceConfig& source);
+/// The server lists a slot from the start of its creation, which waits for open transactions.
+Result<> check_slot_created(const SlotFacts& slot, const std::string& name);
 Result<> check_slot_fit(const SlotFacts& slot, const Case& known);
 Result<> check_slot(const Case& known);
 Result<> check_capacity(const Case& known);

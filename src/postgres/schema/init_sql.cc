@@ -414,8 +414,10 @@ InitStatement create_slot(const SourceConfig& source, const InitOptions& options
     plugin = source.plugin == PluginChoice::wal2json ? Plugin::wal2json : Plugin::pgoutput;
   }
   const std::string name = quote_literal(source.slot);
-  // A slot of that name in another database is no slot of ours: the server then refuses (42710).
+  // A slot of that name does not count if it is in another database, or still being created. The
+  // server then refuses (42710).
   const std::string there = "FROM pg_catalog.pg_replication_slots WHERE slot_name = " + name +
+                            " AND confirmed_flush_lsn IS NOT NULL"
                             " AND database = pg_catalog.current_database()";
   return {InitPart::slot,
           "slot " + source.slot + ": from here on the server keeps WAL until the relay confirms it",

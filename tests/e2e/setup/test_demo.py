@@ -198,6 +198,18 @@ def test_own_database_with_the_in_process_kafka(postgres, database):
     demo.assert_nothing_left()
 
 
+def test_no_order_is_placed_while_the_slot_is_being_created(postgres, database):
+    holder = postgres.connect(database)
+    holder.cursor().execute("BEGIN; SELECT txid_current()")
+    demo = Demo("--dsn", postgres.dsn(database))
+    held_up = "SELECT 1 FROM pg_locks WHERE waitstart < clock_timestamp() - interval '0.5 s'"
+    cleanup.wait_until(lambda: postgres.query(held_up), RUN_LIMIT_S, "the slot's creation to wait")
+    holder.close()
+    demo.wait_for("2. Transactions rolled back")
+    demo.process.send_signal(signal.SIGINT)
+    assert demo.wait() == 130 and "WRONG" not in demo.text(), demo.text()
+
+
 def test_a_second_demo_on_a_database_is_refused_and_leaves_the_first_alone(postgres, database):
     first = Demo("--dsn", postgres.dsn(database))
     first.wait_for("What runs where")

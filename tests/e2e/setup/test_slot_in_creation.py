@@ -1,0 +1,47 @@
+"""A slot whose creation waits for a transaction sees no commit yet, so nothing calls it ready."""
+
+import contextlib
+import subprocess
+
+import pytest
+
+from support.cleanup import wait_until
+from support.rigs.positions import run_command
+from support.rigs.relay import EXIT_OK, Relay
+
+UNFINISHED = "is still being created"
+
+
+@contextlib.contextmanager
+def slot_in_creation(r):
+    with contextlib.closing(r.cluster.connect(r.dbname)) as holder:
+        holder.cursor().execute("BEGIN; SELECT txid_current()")
+        r.relay.start(wait_ready=False)
+        wait_until(lambda: r.cluster.slot(r.slot), 60, "the slot's creation to begin")
+        yield
+    r.relay.wait_ready(60)
+
+
+def test_a_second_relay_is_ready_only_once_the_slot_sees_commits(rig):
+    r = rig()
+    with Relay(r.pipeline) as second:
+        with slot_in_creation(r):
+            second.start(wait_ready=False).wait_for_log(UNFINISHED)
+            assert not second.ready()
+        second.wait_ready(60)
+        r.insert("1")
+        r.expect([1])
+
+
+def test_init_its_script_and_doctor_fail_until_the_slot_sees_commits(rig):
+    r = rig()
+    init = ("init", "--role", r.dbname)
+    with slot_in_creation(r):
+        for words in ((*init, "--apply"), ("doctor", "--json")):
+            done = run_command(r.relay, *words)
+            assert done.returncode != EXIT_OK and UNFINISHED in done.stdout + done.stderr, done
+        with pytest.raises(subprocess.CalledProcessError) as refused:
+            r.cluster.psql(run_command(r.relay, *init).stdout, r.dbname)
+        assert f'slot "{r.slot}" already exists' in refused.value.stderr
+    done = run_command(r.relay, *init, "--apply")
+    assert done.returncode == EXIT_OK, done.stderr
