@@ -19,7 +19,8 @@ from support.servers.pgbouncer import POOL_SIZE, PgBouncer
 # Older PgBouncers refuse the replication connection that check 14 opens.
 APPLY = ("--apply", "--ignore-check", "14")
 SESSION_STATE = """
-SELECT name || ' = ' || setting FROM pg_settings WHERE name NOT LIKE 'plpgsql.%'
+SELECT name || ' = ' || setting FROM pg_settings
+  WHERE name NOT LIKE 'plpgsql.%' AND name <> 'effective_wal_level'
 UNION SELECT 'prepared ' || name FROM pg_prepared_statements
 UNION SELECT 'cursor ' || name FROM pg_cursors
 UNION SELECT 'listens to ' || pg_listening_channels()

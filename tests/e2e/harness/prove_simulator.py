@@ -4,7 +4,7 @@ The same simulator is linked with mutants of the core (tests/sim/CMakeLists.txt)
 catches fails the proof.
 """
 
-import glob
+import json
 import os
 import subprocess
 import time
@@ -22,13 +22,13 @@ def prove(short):
     _run([os.path.join(folder, "sim"), "--seeds", str(seeds)], f"{seeds:,} seeds hold")
     control = os.path.join(folder, "sim_unchanged_relay")
     _run([control, "--seeds", "300"], "an unchanged core survives")
-    mutants = sorted(path for path in glob.glob(os.path.join(folder, "sim_*"))
-                     if path != control and os.path.isfile(path) and os.access(path, os.X_OK))
+    listed = subprocess.check_output(["ctest", "--show-only=json-v1", "-R", "^sim_catches_"],
+                                     cwd=folder)
+    mutants = json.loads(listed)["tests"]
     assert mutants, "no broken core was built"
-    for path in mutants:
-        name = os.path.basename(path)[len("sim_"):].replace("_", " ")
-        sink = ["--keyed"] if name.startswith("keyed") else []
-        _run([path, *sink, "--seeds", "3000", "--expect-breach"], f"caught: {name}")
+    for mutant in mutants:
+        name = mutant["name"].removeprefix("sim_catches_").replace("_", " ")
+        _run(mutant["command"], f"caught: {name}")
     say(f"{len(mutants)} broken cores, all caught")
 
 

@@ -12,6 +12,7 @@ from audit import __main__ as command
 from audit.sinks import plan, tables, verdict, webhook
 from audit.sinks.amqp_tap import Conversation, Wire
 from support.audit import Expected
+from support.servers import newest_postgres
 
 A1, A2, A3, B1 = (
     (f"id-{key}{number}", key, f"body {key}{number}".encode())
@@ -60,6 +61,7 @@ def test_a_relay_that_exits_or_stalls_fails():
 
 @pytest.mark.parametrize("sink", plan.KINDS)
 def test_a_seed_fixes_the_plan_and_each_episode_has_every_kind(sink):
+    newest_postgres.skip_without("wal2json")
     plans = plan.make(sink, 1, 200)
     assert plans == plan.make(sink, 1, 200) != plan.make(sink, 2, 200)
     assert sum(len(one.steps) for one in plans) >= 200

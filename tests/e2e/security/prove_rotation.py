@@ -34,12 +34,12 @@ def prove(short):
         try:
             stage.rig.start()
             stage.load.start(10_000_000, writers=2, rate=rate)
+            # The first certificate expires within seconds, which would spoil any step before this.
+            stage.kafka_certificate()
             for number in range(1, rounds + 1):
                 say(f"round {number} of {rounds}")
                 stage.database_password(number)
                 stage.database_certificate()
-                if number == 1:
-                    stage.kafka_certificate()
                 stage.kafka_password(number)
             stage.finish(rounds)
         finally:

@@ -18,7 +18,7 @@ SHORT = (12, 18)
 #: After the table, in the order in which a user needs them.
 FILES = {"least_privilege_role.sql": {}, "uuidv7.sql": {}, "emit.sql": {"app": "outrider_relay"},
          "messages.sql": {"app": "outrider_relay"}, "inbox.sql": {"app": "outrider_relay"},
-         "dead_letters.sql": {}, "checkpoints.sql": {},
+         "dead_letters.sql": {}, "checkpoints.sql": {}, "receipts.sql": {}, "relays.sql": {},
          "publication.sql": {}, "outbox_notify.sql": {},
          "polling_refusals.sql": {}, "event_trigger.sql": {}}
 ALL_OF_IT = {"drop_table": "on", "drop_inbox": "on", "drop_dead_letters": "on"}

@@ -129,7 +129,10 @@ def test_init_for_polling_needs_no_superuser(server, name):
 def test_init_tries_and_a_refusal_leaves_no_slot_behind(server, name):
     """A11."""
     flags = ("init", "--dsn", server.dsn(name, "admin"), "--apply", "--role", name, "--slot", name)
+    if server.version >= 16:  # A role that may replicate can pass that right on there.
+        server.query("ALTER ROLE admin NOREPLICATION")
     refused = outrider(*flags)
+    server.query("ALTER ROLE admin REPLICATION")
     assert refused.returncode == EXIT_CONFIGURATION
     assert "(42501)" in refused.stderr and f"ALTER ROLE {name} REPLICATION" in refused.stdout
     server.query(f"CREATE ROLE {name} LOGIN REPLICATION")
@@ -225,8 +228,9 @@ def test_a_star_in_synchronous_standby_names_is_waited_out(rig):
         standby.wait_ready()
 
 
-def test_failover_slots_are_created_on_request(server, kafka, name):
-    early = outrider("init", "--dsn", server.dsn(name), "--apply", "--failover")
+def test_failover_slots_are_created_on_request(kafka, name):
+    with MajorCluster(15) as older:
+        early = outrider("init", "--dsn", older.dsn(), "--apply", "--failover")
     assert early.returncode == EXIT_CONFIGURATION and "came with 17" in early.stderr
     assert early.stdout == ""
     with MajorCluster(17) as cluster:

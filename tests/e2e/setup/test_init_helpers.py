@@ -74,7 +74,9 @@ def test_odd_names_and_configured_columns_reach_kafka(
     postgres, make_database, run_init, kafka, consumer, topic, unique, relay_factory, tmp_path, how
 ):
     database = make_database(f"odd_{unique}")
-    postgres.query(f"CREATE ROLE {identifier('app' + ODD)} LOGIN")
+    # PostgreSQL 19 allows no line break in the name of a role.
+    app = "app" + (ODD.rstrip() if postgres.version >= 19 else ODD)
+    postgres.query(f"CREATE ROLE {identifier(app)} LOGIN")
     roles = ("id", "event_type", "aggregate_id", "aggregate_type", "payload")
     options = pipeline(
         postgres.dsn(database, user="odd_relay"),
@@ -86,7 +88,7 @@ def test_odd_names_and_configured_columns_reach_kafka(
         outbox={"columns": {role: role + ODD for role in roles}, "headers": ["tenant"]},
     )
     flags = ["-c", config_file(tmp_path, **options), "--dsn", postgres.dsn(database)]
-    flags += ["--role", "odd_relay", "--app-role", "app" + ODD]
+    flags += ["--role", "odd_relay", "--app-role", app]
     flags += ["--with", "emit,uuidv7,inbox,outbox-table-partitioned"]
     for _again in range(2):
         if how == "applied":
@@ -96,7 +98,7 @@ def test_odd_names_and_configured_columns_reach_kafka(
 
     relay = relay_factory(options).start(timeout_s=90)
     event = postgres.scalar(
-        f"SET ROLE {identifier('app' + ODD)};"
+        f"SET ROLE {identifier(app)};"
         " INSERT INTO outrider.processed_events VALUES ('1', 'emails');"
         """ SELECT outrider.emit('Placed', '17', '{"a": 1}', '{"tenant": "t"}')::text""",
         dbname=database,

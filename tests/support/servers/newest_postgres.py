@@ -1,7 +1,7 @@
 """With TEST_POSTGRES=19, that version takes the installed server's place in all tests.
 
-It runs with its default wal_level. It comes without other makers' modules, and the releases refuse
-it, so the tests that need those are skipped.
+It runs with its default wal_level and output_plugin_libraries. It comes without other makers'
+modules, and the releases refuse it, so the tests that need those are skipped.
 """
 
 import os

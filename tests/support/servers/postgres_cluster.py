@@ -412,7 +412,7 @@ class PostgresCluster:
         }
         if newest_postgres.IS_CHOSEN and self.version == newest_postgres.MAJOR:
             del settings["wal_level"]
-        if self.knows_plugin_list:
+        elif self.knows_plugin_list:
             settings["output_plugin_libraries"] = _PLUGINS
         elif extra.get("output_plugin_libraries"):
             raise unittest.SkipTest("this PostgreSQL minor release has no output_plugin_libraries")
