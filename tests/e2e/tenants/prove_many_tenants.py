@@ -37,7 +37,7 @@ def prove(short):
                 _rig(cluster, kafka, plugin, 1) as one,
                 _rig(cluster, kafka, plugin, tenants) as many,
             ):
-                idle = [idle_buffers(r) for r in (one, many)]
+                idle = [_idle_alone(one, many), _idle_alone(many, one)]
                 say(f"{plugin}: idle buffers a turn: {idle[0]:.1f} for one, {idle[1]:.1f} for all")
                 assert idle[1] <= 3 * idle[0]
                 rounds = [(_drain(one, 1, rows), _drain(many, tenants, rows)) for _ in range(5)]
@@ -62,6 +62,14 @@ def _rig(cluster, kafka, plugin, tenants):
         r.sql(_TENANTS.format(last=tenants - 1, columns=COLUMNS))
         socket_in(r.relay)
         yield r.start(timeout_s=120)
+
+
+def _idle_alone(r, other):
+    """A relay reconciles while anything writes on its server, and another relay does that."""
+    assert other.relay.stop() == 0
+    buffers = idle_buffers(r)
+    other.relay.start(timeout_s=120)
+    return buffers
 
 
 def _drain(r, tenants, rows):

@@ -17,6 +17,8 @@ from support.clients.kafka_admin import KafkaAdmin
 # Ends a record's headers; three control characters that no test writes in this order.
 _END = b"\x1e\x1d\n"
 _FORMAT = r"%t %p %o %T %K %S\n%k%s%h\x1e\x1d\n"
+# kcat would wait for ever for a broker that has gone.
+_READ_TIMEOUT_S = 900
 
 
 @dataclasses.dataclass(slots=True)
@@ -77,7 +79,8 @@ class Consumer:
             known = admin.topics()
         for topic in names:
             if topic in known:
-                yield from self._run(topic, ["-e"], partition)
+                # Without -E, kcat ends when the broker closes a connection that has been idle.
+                yield from self._run(topic, ["-e", "-E"], partition)
 
     def read(self, topics):
         """All records up to the current end as a list."""
@@ -117,12 +120,16 @@ class Consumer:
                                    stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                    stderr=subprocess.PIPE, bufsize=1 << 20)
         cancel = cleanup.at_exit(process.kill)
+        watchdog = threading.Timer(_READ_TIMEOUT_S, process.kill)
+        watchdog.daemon = True
+        watchdog.start()
         try:
             yield from parse(process.stdout)
             error = process.stderr.read()
             if process.wait() != 0:
                 raise RuntimeError(f"kcat failed: {error.decode(errors='replace')}")
         finally:
+            watchdog.cancel()
             process.kill()
             process.wait()
             process.stdout.close()
