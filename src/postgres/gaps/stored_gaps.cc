@@ -7,6 +7,7 @@
 #include "outrider/base/json.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {
@@ -26,6 +27,8 @@ std::optional<Gap> take_stored_gap(const JsonDom& json) {
   const std::optional<WallTime> until = take_gap_time(json["until"]);
   const std::optional<WallTime> found_at = take_gap_time(json["found"]);
   if (!from || !until || !found_at) return std::nullopt;
+  // The writer emits only UTF-8, so other bytes show that the record is damaged.
+  if (!is_utf8(json["table"].text()) || !is_utf8(json["cause"].text())) return std::nullopt;
   return Gap{.number = parse_number(json["number"].text()).value_or(0),
              .kind = json["kind"].text() == "missing" ? Gap::Kind::missing : Gap::Kind::possible,
              .table = json["table"].text(),
