@@ -35,7 +35,8 @@ Result<> PositionSearch::take(std::string_view key, std::optional<std::string_vi
   if (!needed && newest_.size() >= kSourceNamesMax) return {};
   Newest& newest = newest_[name];
   if (offset == newest.offset) return {};
-  Newest other{offset, std::optional<std::string>(value)};
+  Newest other{offset, std::nullopt};
+  if (value) other.value = std::string(*value);
   if (offset > newest.offset) std::swap(other, newest);
   if (name == source_name_ && other.offset > previous_.offset) previous_ = std::move(other);
   return {};
