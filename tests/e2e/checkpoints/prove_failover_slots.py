@@ -85,8 +85,7 @@ class _Case:
 
     def _seen(self, count):
         """Payloads, after at least so many records are there."""
-        self._consumer.wait_for(self._topic, count, 60)
-        return [int(record.value) for record in self._consumer.read(self._topic)]
+        return [int(record.value) for record in self._consumer.read_until(self._topic, count, 60)]
 
     def _slot_on_standby(self):
         rows = self._standby.query("SELECT synced, temporary, confirmed_flush_lsn::text"

@@ -39,8 +39,7 @@ def read(kafka, topic):
     consumer = Consumer(kafka.bootstrap_servers)
 
     def records(count):
-        consumer.wait_for(topic, count)
-        return list(consumer.read(topic))
+        return consumer.read_until(topic, count)
 
     return records
 

@@ -49,8 +49,8 @@ def test_replicated_rows_are_left_out_or_warned_of(
         )
         relay = relay_factory(connector=file).start(timeout_s=TIMEOUT_S)
         cluster.psql(ROWS)
-        consumer.wait_for(topic, len(expected), TIMEOUT_S)
-        assert [one.header("id") for one in consumer.read(topic)] == expected
+        records = consumer.read_until(topic, len(expected), TIMEOUT_S)
+        assert [one.header("id") for one in records] == expected
         relay.stop(timeout_s=TIMEOUT_S)
         assert (WARNING in relay.log_text()) == is_too_old
         assert (WARNING in check_config(relay).stderr) == is_too_old

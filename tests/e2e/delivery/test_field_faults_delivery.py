@@ -98,8 +98,7 @@ def of_type(r, event_type, payload):
 
 def payloads(r, event_type, count):
     topic = f"{r.topic}-{event_type}"
-    r.consumer.wait_for(topic, count, 30)
-    return [record.value.decode() for record in r.consumer.read(topic)]
+    return [record.value.decode() for record in r.consumer.read_until(topic, count, 30)]
 
 
 def test_one_bad_route_does_not_halt_the_others_where_that_is_the_policy(rig):

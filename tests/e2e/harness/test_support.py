@@ -132,6 +132,14 @@ def test_consumer_waits_for_records_and_reads_no_missing_topic(kafka, consumer, 
         assert [record.value for record, _at in tail.arrivals()] == [b"a"]
 
 
+def test_consumer_does_not_take_a_transaction_marker_for_a_record(kafka, consumer, topic):
+    kafka.create_topics(topic)
+    produce(kafka, topic, b"a\n", "-X", f"transactional.id={topic}")
+    assert consumer.wait_for(topic, 2) == 2
+    with pytest.raises(TimeoutError, match="1 of 2 records"):
+        consumer.read_until(topic, 2, timeout_s=0.3)
+
+
 # Load ------------------------------------------------------------------------------------------
 
 

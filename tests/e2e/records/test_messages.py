@@ -82,8 +82,7 @@ def test_messages_need_no_table(postgres, kafka, database, unique, topic, plugin
         postgres.psql("CREATE TABLE other (n int); INSERT INTO other VALUES (1);"
                       "SELECT outrider.emit_message('made', 'k', '2')", database)
         reader = Consumer(kafka.bootstrap_servers)
-        reader.wait_for(topic, 2, 30)
-        assert [record.value for record in reader.read(topic)] == [b"1", b"2"]
+        assert [record.value for record in reader.read_until(topic, 2, 30)] == [b"1", b"2"]
         assert relay.stop() == EXIT_OK
         gone = outrider("teardown", "--yes", "--tables")
         assert gone.returncode == 0, gone.stderr

@@ -144,8 +144,7 @@ def test_several_tables_a_partitioned_one_and_a_row_at_fault(rig):
     topic = "outbox.event." + r.topic
     r.consumer.wait_for(topic, 31)
     r.sql("INSERT INTO empty (event_type, payload) VALUES (%s, 'b')", (r.topic,))
-    r.consumer.wait_for(topic, 32)
-    values = [record.value.decode() for record in r.consumer.read(topic)]
+    values = [record.value.decode() for record in r.consumer.read_until(topic, 32)]
     assert values[0] == "a" and values[-1] == "b"
     assert values[1:31] == [str(i) for i in range(1, 31)]
     assert r.sql("SELECT count(*) FROM outrider.dead_letters WHERE slot = %s", (r.slot,)) == [(1,)]

@@ -123,8 +123,7 @@ def test_the_first_snapshot_has_every_match(postgres, database, prepared, consum
         insert = f"INSERT INTO tenant_{tenant}.outbox (payload) VALUES ('{tenant}')"
         postgres.psql(tenant_sql(tenant) + insert, database)
     prepared(TENANTS, snapshot_mode="initial").start()
-    consumer.wait_for(topic, 2)
-    assert sorted(record.value for record in consumer.read(topic)) == [b"a", b"b"]
+    assert sorted(record.value for record in consumer.read_until(topic, 2)) == [b"a", b"b"]
 
 
 def test_check_config_warns_of_faulty_matches(postgres, database, prepared):

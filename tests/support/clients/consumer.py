@@ -87,7 +87,10 @@ class Consumer:
         return list(self.stream(topics))
 
     def wait_for(self, topics, count, timeout_s=60, progress=None):
-        """Wait until the topics hold at least count records together; returns how many they do."""
+        """Wait until the topics have used at least count offsets together; returns how many.
+
+        A transaction's marker takes an offset too. read_until counts only records.
+        """
         names = [topics] if isinstance(topics, str) else list(topics)
         deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         with KafkaAdmin(self._bootstrap_servers) as admin:
@@ -103,8 +106,13 @@ class Consumer:
 
     def read_until(self, topics, count, timeout_s=60):
         """Wait for count records, then read all there are."""
+        deadline = time.monotonic() + timeout_s * cleanup.TIME_SCALE
         self.wait_for(topics, count, timeout_s)
-        return self.read(topics)
+        while len(records := self.read(topics)) < count:
+            if time.monotonic() > deadline:
+                raise TimeoutError(f"{len(records)} of {count} records after {timeout_s} s")
+            time.sleep(0.1)
+        return records
 
     def _command(self, topic, extra, partition):
         command = ["kcat", "-C", "-q", "-b", self._bootstrap_servers, "-t", topic, "-o",

@@ -176,7 +176,7 @@ class Rig:
         """All records there are, after at least `count` are."""
         if count is not None:
             try:
-                self.consumer.wait_for(self.topic, count, timeout_s)
+                return self.consumer.read_until(self.topic, count, timeout_s)
             except TimeoutError as error:
                 raise TimeoutError(f"{error}\n{self.relay.log_text()[-3000:]}") from None
         return self.consumer.read(self.topic)

@@ -55,8 +55,7 @@ class SharedOutbox(InitRig):
 
     def sent_by(self, name, count):
         topic = f"{self.topic}-{name}"
-        self.consumer.wait_for(topic, count, 60)
-        return [record.value.decode() for record in self.consumer.read(topic)]
+        return [record.value.decode() for record in self.consumer.read_until(topic, count, 60)]
 
     def wait_cleaned(self, table="outbox", **columns):
         super().wait_cleaned(table, **{"event_type": "'OrderMarker'", **columns})
