@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
+#include "outrider/ports/close_timeout.h"
+
 namespace outrider {
 namespace {
 
-/// How long an exit waits for the sinks. A closing Kafka client records that the relay has stopped.
-constexpr std::chrono::milliseconds kCloseTimeout{5'000};
 /// A stop that gave up on acknowledgements has waited for the brokers already.
 constexpr std::chrono::milliseconds kUnconfirmedCloseTimeout{600};
 
@@ -221,7 +221,7 @@ bool PipelineSet::over() const {
 /// Starts closing every pipeline before waiting for any, so that the waits overlap.
 void PipelineSet::close(ExitCode code) {
   const MonoTime end =
-      clock_.now().mono + (code == kExitUnconfirmed ? kUnconfirmedCloseTimeout : kCloseTimeout);
+      clock_.now().mono + (code == kExitUnconfirmed ? kUnconfirmedCloseTimeout : kSinkCloseTimeout);
   for (Member& member : members_) {
     if (member.pipeline.release_due()) {
       member.pipeline.release(clock_.now());

@@ -62,11 +62,6 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
                     std::to_string(slot.active_pid) + ")",
                 "wait until that session ends, or choose another source.slot");
   }
-  if (!slot.confirmed_flush_lsn.is_valid() && !slot.active) {
-    return fail(
-        ErrorKind::fatal, name + " was never completed",
-        "remove it and let it be made again: " + Advice::sql(drop_slot_sql(known.source.slot)));
-  }
   return check_slot_created(slot, known.source.slot);
 }
 
@@ -239,13 +234,17 @@ std::optional<Error> idle_slots_warning(const ServerFacts& facts, const SourceCo
 }
 
 Result<> check_slot_created(const SlotFacts& slot, const std::string& name) {
-  if (slot.type != "logical" || !slot.active || slot.confirmed_flush_lsn.is_valid()) return {};
+  if (slot.type != "logical" || slot.confirmed_flush_lsn.is_valid()) return {};
+  if (!slot.active) {
+    return fail(ErrorKind::fatal, "replication slot \"" + name + "\" was never completed",
+                "remove it and let it be made again: " + Advice::sql(drop_slot_sql(name)));
+  }
   const std::string pid = std::to_string(slot.active_pid);
-  return fail(
-      ErrorKind::transient,
-      "replication slot \"" + name + "\" is still being created by process " + pid +
-          ", and does not see events that are committed before that is done",
-      "wait, or end the transactions that hold it up: SELECT pg_blocking_pids(" + pid + ")");
+  return fail(ErrorKind::transient,
+              "replication slot \"" + name + "\" is still being created by process " + pid +
+                  ", and does not see events that are committed before that is done",
+              "wait, or end the transactions that hold it up: SELECT pg_blocking_pids(" + pid +
+                  "); a relay then continues by itself, and any other command must be run again");
 }
 
 Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {

@@ -229,10 +229,10 @@ Result<> SlotOpener::poll_holder(Now now) {
   return {};
 }
 
-// Once the slot is free or dropped, the preflight checks run again, since a standby relay may have
-// waited for days and their results may be stale.
+// Once the slot is free, dropped or being created anew, the preflight checks run again, since a
+// standby relay may have waited for days and their results may be stale.
 Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
-  if (rows.rows.empty() || rows.text(0, "active") != "t") {
+  if (rows.rows.empty() || rows.text(0, "active") != "t" || rows.text(0, "unfinished") == "t") {
     holder_ = {};
     return slot_.waited ? on_slot_free(now) : begin_preflight(now);
   }

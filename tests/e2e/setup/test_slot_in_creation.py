@@ -33,6 +33,24 @@ def test_a_second_relay_is_ready_only_once_the_slot_sees_commits(rig):
         r.expect([1])
 
 
+def test_a_waiting_standby_is_not_ready_while_its_slot_is_created_anew(rig):
+    r = rig(over={"delivery": {"on_slot_lost": "recreate"}}).start()
+    with Relay(r.pipeline) as standby:
+        standby.start()
+        # The standby must miss the moment in which there is no slot.
+        standby.freeze()
+        assert r.relay.stop() == EXIT_OK
+        r.drop_slot()
+        with slot_in_creation(r):
+            creator = r.slot_state()["active_pid"]
+            standby.thaw()
+            standby.wait_for_log(f"{UNFINISHED} by process {creator},")
+            wait_until(lambda: not standby.ready(), 30, "the standby to be not ready")
+        standby.wait_ready(60)
+        r.insert("1")
+        r.expect([1])
+
+
 def test_init_its_script_and_doctor_fail_until_the_slot_sees_commits(rig):
     r = rig()
     init = ("init", "--role", r.dbname)

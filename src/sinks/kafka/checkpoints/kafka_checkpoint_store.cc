@@ -5,20 +5,13 @@
 
 #include "outrider/base/hex.h"
 #include "outrider/checkpoint/position_record.h"
+#include "outrider/ports/close_timeout.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/hand_over.h"
 #include "sinks/kafka/record_time.h"
 #include "sinks/kafka/transactions/transaction_step.h"
 
 namespace outrider {
-namespace {
-
-/// How long shutdown waits to delete the session marker, the record that shows the checkpoint is in
-/// use. If the marker remains, `outrider adopt` and `forget-position` need --force. The wait covers
-/// a new connection, with its handshake and login.
-constexpr std::chrono::milliseconds kUnmarkTimeout{5'000};
-
-}  // namespace
 
 KafkaCheckpointStore::KafkaCheckpointStore(EventLoop& loop, KafkaClient& client, LogFunction log)
     : client_(client), writer_(random_hex(8)), session_(loop, writer_, std::move(log)) {}
@@ -43,7 +36,7 @@ void KafkaCheckpointStore::begin_unmarking() {
   const ProducerSettings& settings = client_.settings();
   const std::string key =
       encode_position_key(marker_identity(session_.identity()), settings.source_name);
-  unmark_until_ = now + kUnmarkTimeout;
+  unmark_until_ = now + kSinkCloseTimeout;
   if (auto writer = PositionWriter::create(nullptr, settings, key, std::nullopt)) {
     unmarking_ = std::move(*writer);
   }

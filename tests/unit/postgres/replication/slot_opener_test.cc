@@ -131,8 +131,9 @@ class OpenerRig {
     if (statement.sql.starts_with("SELECT s.active")) {
       held_for_polls = std::max(held_for_polls - 1, 0);
       return rows_answer(
-          {"active", "active_pid", "application_name", "usename", "reply_time", "client_addr"},
-          {{held_for_polls > 0 ? "t" : "f", "4711", "Debezium Streaming", "cdc", "", ""}});
+          {"active", "active_pid", "application_name", "usename", "reply_time", "client_addr",
+           "unfinished"},
+          {{held_for_polls > 0 ? "t" : "f", "4711", "Debezium Streaming", "cdc", "", "", "f"}});
     }
     if (statement.has("AS claimed")) {
       return rows_answer({"claimed"}, {{claimed_for_polls-- > 0 ? "t" : "f"}});
