@@ -248,6 +248,9 @@ class _StillTemporary(_Case):
 
     def _prepare(self):
         """The slot's position is older than what a standby made now can keep."""
+        # An open transaction keeps it so, or the copy could become permanent once the relay reads.
+        self._holder = self._primary.connect(autocommit=False)
+        self._holder.cursor().execute("SELECT pg_logical_emit_message(true, 'holder', '')")
         self._insert(self._primary, 1, self._rows)
         self._primary.query("CHECKPOINT")
         super()._prepare()

@@ -2,6 +2,7 @@
 
 from support.rigs.control import forget_position
 from support.rigs.field_faults import GUARANTEES, arrive, relayed
+from support.rigs.positions import wait_slot_free
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 
 
@@ -14,6 +15,7 @@ def test_an_advanced_slot_is_adopted_once_its_position_is_forgotten(rig, deliver
     r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_insert_lsn())", (r.slot,))
     r.relay.start(wait_ready=False)
     assert r.relay.wait() == EXIT_FATAL
+    wait_slot_free(r)
     done = forget_position(r.relay)
     assert done.returncode == EXIT_OK and "is forgotten" in done.stdout, done.stderr
     r.relay.start()

@@ -22,6 +22,7 @@ from support.rigs.failovers import (
     reported_gaps,
 )
 from support.rigs.matrix_site import KafkaDestination
+from support.rigs.positions import wait_slot_free
 from support.rigs.published import CLEANING, plain
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.servers.elasticmq import SqsDestination
@@ -194,6 +195,12 @@ def test_a_gap_that_the_active_relay_saw_stops_its_standby(rig):
         assert reported_gaps(standby.log_text())
 
 
+def is_lost_at_a_checkpoint(r):
+    r.sql("CHECKPOINT")
+    status = "SELECT wal_status FROM pg_replication_slots WHERE slot_name = %s"
+    return r.sql(status, (r.slot,)) == [("lost",)]
+
+
 @pytest.mark.parametrize("how", ["dropped", "invalidated"])
 def test_a_gap_that_a_start_after_a_crash_saw_stops_the_next_start(rig, how):
     r = rig()
@@ -209,7 +216,7 @@ def test_a_gap_that_a_start_after_a_crash_saw_stops_the_next_start(rig, how):
         r.cluster.set("max_slot_wal_keep_size", "0")
         r.sql("SELECT pg_switch_wal()")
         r.insert("skipped")
-        r.sql("CHECKPOINT")
+        wait_until(lambda: is_lost_at_a_checkpoint(r), 30, "the slot to be invalidated")
     assert reported_gaps(refused_start(r.relay))
     r.drop_slot()
     remake_slot(r)
@@ -265,6 +272,7 @@ def test_the_clean_up_keeps_the_rows_of_an_accepted_gap(init_rig, way):
     with unseen(r):
         skip_a_row(r, "remade")
     assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
+    wait_slot_free(r)
     if way == "forget":
         assert forget_position(r.relay).returncode == EXIT_OK
     else:

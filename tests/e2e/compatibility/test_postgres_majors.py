@@ -181,10 +181,16 @@ def test_slot_on_a_standby_that_conflicts_with_recovery_is_a_loud_stop(rig, pair
     r.numbers(10)
     r.records(10)
     standby.set("hot_standby_feedback", "off")
-    time.sleep(0.3)
-    r.sql("CREATE TABLE gone (x int)")
-    r.sql("DROP TABLE gone")
-    r.sql("VACUUM pg_class")
+
+    def conflicts():
+        # VACUUM removes nothing until the primary has heard that the feedback is off.
+        r.sql("CREATE TABLE gone (x int)")
+        r.sql("DROP TABLE gone")
+        r.sql("VACUUM pg_class")
+        return standby.scalar("SELECT conflicting FROM pg_replication_slots WHERE slot_name = %s",
+                              (r.slot,))
+
+    wait_until(conflicts, 30, "the slot to be invalidated", 0.3)
     assert r.relay.wait(20) == EXIT_FATAL, r.relay.log_text()[-3000:]
     stop = [line for line in r.relay.log_text().splitlines() if PIPELINE_STOPS in line][-1]
     assert "was invalidated by the server" in stop and "hot_standby_feedback = on" in stop

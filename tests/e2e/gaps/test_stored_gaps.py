@@ -11,7 +11,7 @@ from support.rigs.field_faults import GUARANTEES
 from support.rigs.footprint import COLUMNS
 from support.rigs.incident import ADMIN
 from support.rigs.open_gaps import open_gaps, wait_gaps
-from support.rigs.positions import doctor_checks, run_command, stored_position
+from support.rigs.positions import doctor_checks, run_command, stored_position, wait_slot_free
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.rigs.status_page import click, enter
 from support.servers.elasticmq import SqsDestination
@@ -46,6 +46,7 @@ def test_a_possible_loss_reaches_the_monitoring_and_stays_until_accepted(watched
 
     r.wait_confirmed(60)
     r.relay.kill()
+    wait_slot_free(r)  # A standby shows the gap too, but cannot accept it.
     assert doctor_checks(r.relay)[GAPS_CHECK]["verdict"] == "warn"
     assert wait_gaps(r.start().relay) == [gap]
     for wrong in ([], ["--number", "7"], ["--number", "x"], ["--number", "1", "--all"]):
@@ -121,6 +122,7 @@ def test_the_checkpoint_table_keeps_a_gap_and_its_end(sink_rig, elasticmq):
     r.start().insert("second")
     r.wait_confirmed(60)
     r.relay.kill()
+    wait_slot_free(r)
     wait_gaps(r.start().relay)
     obeyed(r.relay, "gaps", "accept", "--all")
     r.relay.kill()

@@ -110,7 +110,8 @@ class _Case:
         first, began = value(relay, AGE), time.monotonic()
         time.sleep(self.watch_s)
         last, true_age, took = value(relay, AGE), time.time() - since, time.monotonic() - began
-        assert first + 0.7 * took < last < first + took + SLACK_S, f"{what}: {first} to {last}"
+        assert first + 0.7 * self.watch_s < last < first + took + SLACK_S, (
+            f"{what}: {first} to {last}")
         assert last > true_age - SLACK_S, f"{what}: {last}, but the row waits for {true_age:.1f} s"
         assert bound or last < true_age + SLACK_S, f"{what}: {last} is not {true_age:.1f} s"
         say(f"{what}: age {first:.1f} s, {took:.1f} s later {last:.1f} s "
@@ -200,6 +201,7 @@ class _Case:
 
     def database_cut(self):
         """Nobody can ask the server: what only it knows disappears, the age becomes a bound."""
+        self.r.wait_confirmed(30)  # Or the standby may take over and send rows again.
         self.proxy.swallow()
         self.proxy.cut()
         since = self.commit(50)

@@ -61,7 +61,9 @@ def test_status_says_what_the_relay_does(controlled, plugin):
     assert found["guarantee"] == "at_least_once"
     assert found["slot"] == r.slot and found["plugin"] == plugin
     assert found["in_flight_records"] == 0 and found["stop_error"] is None
-    assert found["confirmed_lsn"] == found["flushed_lsn"]
+    # The server's own WAL moves the flushed position ahead for a moment.
+    wait_until(lambda: (now := status(r.relay))["confirmed_lsn"] == now["flushed_lsn"], 10,
+               "the flushed position to be confirmed")
     text = command(r.relay, "status").stdout
     assert "pipeline test: ready, streaming" in text and "2 of 2 produced" in text
 

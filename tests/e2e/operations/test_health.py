@@ -258,7 +258,7 @@ def test_watch_shows_the_status_again_and_waits_for_a_relay_that_comes_back(rig)
 
     def lines(file):
         with open(file, encoding="utf-8") as text:
-            return text.read().splitlines()
+            return text.read().split("\n")[:-1]  # The last line may be half written.
 
     def answers():
         return [json.loads(line) for line in lines(path)]

@@ -89,6 +89,7 @@ def test_a_failed_pipeline_shows_and_restarts_with_its_mended_settings(pair):
     found = wait_status(relay, lambda now: now["counters"]["events_published"], "an ack", "bad")
     assert found["restarts"] == 1 and not found["failed"]
     assert any(error["side"] == "row" for error in found["recent_errors"])
+    bad.wait_confirmed()
     metrics = relay.metrics()
     assert metrics['outbox_events_published_total{pipeline="bad"}'] == 2, "one of each run"
     assert metrics['outbox_commit_to_ack_seconds_count{pipeline="bad"}'] >= 2

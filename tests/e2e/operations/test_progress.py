@@ -15,7 +15,7 @@ import psycopg2
 import psycopg2.extras
 import pytest
 
-from support.cleanup import wait_until
+from support.cleanup import TIME_SCALE, wait_until
 from support.process import freeze
 from support.proxies.tcp_proxy import TcpProxy
 from support.rigs.log_messages import DELAYED, STALL_BEGAN
@@ -84,7 +84,7 @@ def flowing(rig):
 
 def assert_stopped(rig, cause, timeout_s=TIMEOUT_S, lasting_s=0.5):
     """Call it as the flow stops. /readyz must name the cause in time, and then stay at 503."""
-    deadline = time.monotonic() + timeout_s + MARGIN_S
+    deadline = time.monotonic() + timeout_s + MARGIN_S * TIME_SCALE
     while True:
         code, body = rig.relay.get("/readyz")
         if code == 503 and re.search(cause, body):
@@ -420,7 +420,8 @@ def test_a_standby_behind_another_outrider_is_ready_and_names_it(site):
 
 
 def test_a_bulk_job_under_wal2json_is_logged_as_a_delay(site):
-    rig = flowing(site(plugin="wal2json"))
+    # The source has three watch intervals in any case, so only the broker gains time by this.
+    rig = flowing(site({"limits": {"stall_timeout_ms": 3_000}}, plugin="wal2json"))
     with ready_throughout(rig.relay, 0):
         # Only a delay of a second is logged, for which a fast machine needs a larger job.
         for event, rows in enumerate([1_000_000, 2_000_000, 4_000_000], 2):
@@ -429,7 +430,7 @@ def test_a_bulk_job_under_wal2json_is_logged_as_a_delay(site):
             rig.expect(range(1, event + 1), 120)
             if DELAYED in rig.relay.log_text():
                 break
-    assert DELAYED in rig.relay.log_text()
+    rig.relay.wait_for_log(DELAYED)
 
 
 @full

@@ -116,9 +116,13 @@ def test_all_that_reports_follows_the_pipelines(rig, relay_of, tmp_path):
         code, text = end(begin(relay, "reload"))
         assert code == 0 and "pipeline gone: removed" in text and "new: added, ready" in text, text
         assert f"pg_drop_replication_slot('{gone.slot}')" in text
-        while "new: streaming" not in (told := manager.recv(4096).decode()):
-            pass
-        assert "gone" not in told
+
+        def follows():
+            # The new pipeline may stream before the removed one has drained.
+            told = manager.recv(4096).decode()
+            return "new: streaming" in told and "gone" not in told
+
+        wait_until(follows, 30, "the service manager to be told", 0)
     assert sender(kept) == before and sender(gone) is None
     assert relay.get("/readyz") == (200, "kept: ready: streaming\nnew: ready: streaming\n")
     metrics = relay.metrics()

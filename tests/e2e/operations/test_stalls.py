@@ -86,7 +86,9 @@ def test_a_checkpoint_that_cannot_be_written_is_a_stall(rig, proxy):
         for _ in range(2):  # Past what the last checkpoint allows to be confirmed.
             r.cluster.query("SELECT pg_logical_emit_message(true, 'x', ''), pg_switch_wal()")
         found = wait_status(
-            r.relay, lambda now: "outrider.positions" in now["reason"], "the position topic"
+            r.relay,
+            lambda now: now["stall"] and "outrider.positions" in now["reason"],
+            "the position topic",
         )
         assert not found["ready"] and found["pending_records"] == 0
         assert found["stall"]["side"] == "kafka"
@@ -114,11 +116,13 @@ def test_an_operators_pause_is_no_stall(rig):
     r = rig(over=SOON)
     socket_in(r.relay)
     r.start()
+    r.wait_confirmed()  # On a busy machine the first checkpoint takes long enough for a stall.
     obeyed(r.relay, "pause")
+    logged = len(r.relay.log_text())
     r.insert("waits")
     found = wait_status(r.relay, lambda now: now["unpublished_age"]["ms"] > 0, "a row that waits")
     assert found["reason"].startswith("paused: paused by an operator") and not found["stall"]
-    assert "stalled" not in r.relay.log_text()
+    assert "stalled" not in r.relay.log_text()[logged:]
 
 
 def test_show_prints_the_columns_of_a_row_that_has_no_record(rig):

@@ -113,7 +113,8 @@ def test_the_page_takes_a_token_once_and_keeps_it_for_the_tab(rig, browser):
     assert browser.script("document.cookie + JSON.stringify(localStorage)") == "{}"
     assert TOKEN not in browser.script("document.documentElement.outerHTML")
     assert not [each for each in browser.requests if TOKEN in each], "never in an address"
-    browser.ask("Page.reload")
+    browser.open("about:blank")  # Page.reload returns while the old page can still be read.
+    browser.open(url(r))
     browser.wait_text(field("state"), "✓ ready")
     assert browser.text("#ask") is None, "kept for the tab"
     browser.script("document.getElementById('forget').click()")

@@ -20,7 +20,7 @@ def test_wal_is_written_after_a_walsender_that_is_slow_to_end(rig):
     r.insert("1")
     r.expect([1])
     r.sql("SELECT pg_create_logical_replication_slot('observer', 'test_decoding')")
-    (walsender,) = r.cluster.walsender_pids()
+    walsender = r.slot_state()["active_pid"]
     freeze(walsender)
     try:
         r.cluster.set("synchronous_standby_names", "*")

@@ -124,6 +124,7 @@ def test_a_correction_goes_before_its_key_is_freed(pair):
     assert r.read() == ["0", "corrected-1"]
     obeyed(r.first, "dead-letters", "discard", "--number", bad)
     obeyed(r.first, "dead-letters", "release", "k")
+    wait_until(lambda: "3" in r.read(), PATIENCE_S, "the released events", 0.1)
     assert r.read() == ["0", "corrected-1", "2", "3"]
 
 
