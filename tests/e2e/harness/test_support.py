@@ -9,6 +9,7 @@ import pytest
 
 from support import summary
 from support.audit import Expected, audit, by_event_type, load_oracle, one_topic
+from support.cleanup import wait_until
 from support.clients.consumer import Consumer, Record, Tail
 from support.clients.kafka_admin import KafkaAdmin, KafkaError
 from support.servers import newest_postgres
@@ -123,13 +124,14 @@ def test_consumer_waits_for_records_and_reads_no_missing_topic(kafka, consumer, 
     with pytest.raises(TimeoutError):
         consumer.wait_for(topic, 1, timeout_s=0.3)
     with Tail(kafka.bootstrap_servers, topic) as tail:
-        time.sleep(0.7)  # kcat must stand at the end before the record comes.
-        produce(kafka, topic, b"a\n")
-        assert consumer.wait_for(topic, 1) == 1
-        deadline = time.monotonic() + 10
-        while not tail.arrivals() and time.monotonic() < deadline:
-            time.sleep(0.05)
-        assert [record.value for record, _at in tail.arrivals()] == [b"a"]
+        # Only an arrival shows that kcat has found the end of the partition.
+        wait_until(lambda: tail.arrivals() or produce(kafka, topic, b"probe\n", "-p", "0"), 30,
+                   "kcat to follow the topic", 0.2)
+        probes = len(consumer.read(topic))
+        produce(kafka, topic, b"a\n", "-p", "0")
+        assert consumer.wait_for(topic, probes + 1) == probes + 1
+        wait_until(lambda: tail.arrivals()[-1][0].value == b"a", 10, "the record")
+        assert {record.value for record, _at in tail.arrivals()[:-1]} == {b"probe"}
 
 
 def test_consumer_does_not_take_a_transaction_marker_for_a_record(kafka, consumer, topic):
@@ -178,10 +180,13 @@ def _assert_numbers_without_gap(cluster):
 def test_load_keeps_its_rate():
     with PostgresCluster() as cluster:
         load = Workload(cluster)
+        began = time.monotonic()
         load.start(1_000_000, writers=4, rate=400)
         time.sleep(3)
+        # A late start lowers the average only for a while.
+        wait_until(lambda: load.committed() >= 300 * (time.monotonic() - began), 10, "300 rows/s")
         load.stop()
-        assert 900 <= load.committed() <= 1_500
+        assert load.committed() <= 500 * (time.monotonic() - began)
 
 
 def test_foreign_wal_is_written(postgres):

@@ -64,7 +64,7 @@ def test_a_killed_relay_loses_nothing(rig, guarantee):
     r.start(timeout_s=TIMEOUT_S).wait_confirmed(TIMEOUT_S)
     assert r.relay.stop() == EXIT_OK
     reader = Consumer(r.kafka.bootstrap_servers, read_committed=True)
-    seen = [int(record.value) for record in reader.read(r.topic)]
+    seen = [int(record.value) for record in reader.read_until(r.topic, 1000)]
     assert (seen if guarantee == "exactly_once" else first_appearances(seen)) == [*range(1, 1001)]
 
 

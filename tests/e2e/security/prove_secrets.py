@@ -275,6 +275,8 @@ class _Cases:
         with concurrent.futures.ThreadPoolExecutor(len(words)) as pool:
             runs = [pool.submit(self.search.run, *each, env=environ) for each in words]
             time.sleep(1)
+            # A process shows its --dsn until main() runs; test_process_list.py checks the masking.
+            runs[[each[0] for each in words].index("init")].result()
             self.search.look_at_processes()
             codes = sorted({each.result()[0] for each in runs})
         lost.close()

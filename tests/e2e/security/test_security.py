@@ -61,9 +61,14 @@ def test_postgres_over_tls_with_scram(rig, guarded_postgres, victim_kafka, more)
     r.start()
     r.insert("1")
     r.expect([1])
-    rows = r.sql("SELECT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)"
-                 " WHERE usename = %s", (role,))
-    assert len(rows) >= 2 and all(ssl for (ssl,) in rows), rows
+
+    def sessions():
+        rows = r.sql("SELECT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid)"
+                     " WHERE usename = %s", (role,))
+        return len(rows) >= 2 and rows
+
+    rows = wait_until(sessions, 30, "a session beside the stream")
+    assert all(ssl for (ssl,) in rows), rows
 
 
 WRONG_POSTGRES = {
@@ -171,6 +176,7 @@ def test_verify_logs_in_as_the_relay_does(rig, secure_kafka, tmp_path, way):
                 "oauth": {"token_file": str(tmp_path / "token")}}
     r = rig(kafka=secure_kafka, over={"kafka": {**ways(secure_kafka), "token": by_token}[way]})
     r.start().insert("1")
+    r.wait_confirmed(60)
     assert Verification(r.relay, 0).summary["delivered"] == 1
 
 
@@ -259,6 +265,8 @@ def refused(secure_kafka, _victim_postgres):
     end = time.monotonic() + 30
     while time.monotonic() < end and any(
             watched[case].rig.relay.exit_code() is None for case in MUST_END):
+        for each in watched.values():
+            each.look()
         time.sleep(0.2)
     for each in watched.values():
         each.close()
@@ -295,8 +303,9 @@ def token_rig(rig, broker, path, **over):
 
 def test_token_from_a_file_is_read_again_before_it_ends(rig, secure_kafka, tmp_path):
     token = tmp_path / "token"
+    r = token_rig(rig, secure_kafka, token, extensions={"traceId": "one"})
     token.write_text(unsigned_token(seconds=8) + "\n")
-    r = token_rig(rig, secure_kafka, token, extensions={"traceId": "one"}).start()
+    r.start()
     r.insert("1")
     r.expect([1])
     fresh = tmp_path / "fresh"

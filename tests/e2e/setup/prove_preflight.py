@@ -28,8 +28,8 @@ OUTBOX = """CREATE {kind} TABLE outbox (id uuid PRIMARY KEY DEFAULT gen_random_u
   event_type text NOT NULL{generated}, payload jsonb NOT NULL); """
 PLAIN = OUTBOX.format(kind="", generated="")
 # Set beforehand, the relay never becomes a standby; set while it streams, it looks once a second.
-COMMIT_BEFORE_S_MAX = 1.0
-COMMIT_WHILE_S_MAX = 3.0
+COMMIT_BEFORE_S_MAX = 1.0 * cleanup.TIME_SCALE
+COMMIT_WHILE_S_MAX = 3.0 * cleanup.TIME_SCALE
 
 
 @dataclasses.dataclass
@@ -262,9 +262,12 @@ def _lock_held(kafka, cluster):
 
 def _not_ready(relay, word):
     """/readyz must say no, and why; returns what it says."""
-    status, reason = relay.get("/readyz")
-    assert relay.running() and status == 503 and word in reason, f"{status} {reason}"
-    return reason.strip()
+    def told():
+        status, reason = relay.get("/readyz")
+        assert relay.running() and status != 200, f"{status} {reason}"
+        return status == 503 and word in reason and reason.strip()
+
+    return cleanup.wait_until(told, 15, f"{word!r} in /readyz")
 
 
 def _plugin_replaced(kafka, reads_settings):

@@ -142,7 +142,9 @@ def test_a_reader_that_goes_away_ends_the_demo():
 def test_keep_can_be_read_and_written_by_others():
     demo = Demo("--keep")
     demo.wait_for("Everything keeps running")
-    time.sleep(0.2)
+    cleanup.wait_until(
+        lambda: "-U postgres" in demo.text().rpartition("Everything keeps running")[2], 10,
+        "the commands for reading and writing")
     kept = demo.text().rpartition("Everything keeps running")[2]
     servers, topic = re.search(r"kcat -b (\S+) -C -t (\S+)", kept).groups()
     socket = re.search(r"psql -h (\S+) -U postgres", kept).group(1)

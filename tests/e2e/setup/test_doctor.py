@@ -9,6 +9,7 @@ import pytest
 
 from support.servers import postgres_majors
 from support.cleanup import wait_until
+from support.clients.open_transactions import abort_open_transactions
 from support.servers.guarded_kafka import GuardedKafka
 from support.proxies.kafka_errors import Error
 from support.proxies.kafka_proxy import Action, KafkaProxy
@@ -64,6 +65,8 @@ def everything(postgres, kafka, database):
 
 def test_nothing_fails_where_all_is_right_and_nothing_is_changed(postgres, kafka, database, setup):
     _name, relay = setup
+    # An earlier test's transaction would add its marker to a topic when it times out.
+    abort_open_transactions(kafka)
     before = everything(postgres, kafka, database)
     code, checks = checks_of(relay.config_path)
     wrong = {n: one for n, one in checks.items() if one["verdict"] == "fail"}
@@ -88,6 +91,7 @@ def test_everything_that_is_wrong_is_told_in_one_run(postgres, kafka, database, 
     postgres.query(f"REVOKE INSERT ON outrider.dead_letters FROM {name}", None, database)
     postgres.query("DROP VIEW outrider.outbox_dead_letters", None, database)
     kafka.delete_topics(name)
+    wait_until(lambda: name not in kafka.topics(), 30, "the topic to be gone")
     relay.config["pipelines"][0]["kafka"]["topics"]["create"] = False
     relay.write_config()
     code, checks = checks_of(relay.config_path)
@@ -178,6 +182,7 @@ def test_a_topic_that_may_not_be_written_is_named_and_stays_empty(postgres, data
         _code, checks = checks_of(relay.config_path)
         assert checks[63]["verdict"] == "pass", checks[63]
         kafka.forbid(name)
+        wait_until(lambda: doctor(relay.config_path).returncode, 30, "the broker to apply the ACL")
         code, checks = checks_of(relay.config_path)
         assert code == 1
         fault = next(one for one in (checks[62], checks[63]) if one["verdict"] == "fail")

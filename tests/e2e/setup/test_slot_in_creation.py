@@ -10,6 +10,8 @@ from support.rigs.positions import run_command
 from support.rigs.relay import EXIT_OK, Relay
 
 UNFINISHED = "is still being created"
+# At the lock timeout the unfinished slot goes, and another process creates it anew.
+PATIENT = {"source": {"lock_timeout_ms": 600_000}}
 
 
 @contextlib.contextmanager
@@ -23,7 +25,7 @@ def slot_in_creation(r):
 
 
 def test_a_second_relay_is_ready_only_once_the_slot_sees_commits(rig):
-    r = rig()
+    r = rig(over=PATIENT)
     with Relay(r.pipeline) as second:
         with slot_in_creation(r):
             second.start(wait_ready=False).wait_for_log(UNFINISHED)
@@ -34,7 +36,7 @@ def test_a_second_relay_is_ready_only_once_the_slot_sees_commits(rig):
 
 
 def test_a_waiting_standby_is_not_ready_while_its_slot_is_created_anew(rig):
-    r = rig(over={"delivery": {"on_slot_lost": "recreate"}}).start()
+    r = rig(over={**PATIENT, "delivery": {"on_slot_lost": "recreate"}}).start()
     with Relay(r.pipeline) as standby:
         standby.start()
         # The standby must miss the moment in which there is no slot.
@@ -52,7 +54,7 @@ def test_a_waiting_standby_is_not_ready_while_its_slot_is_created_anew(rig):
 
 
 def test_init_its_script_and_doctor_fail_until_the_slot_sees_commits(rig):
-    r = rig()
+    r = rig(over=PATIENT)
     init = ("init", "--role", r.dbname)
     with slot_in_creation(r):
         for words in ((*init, "--apply"), ("doctor", "--json")):
