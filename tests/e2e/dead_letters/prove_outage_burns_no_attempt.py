@@ -69,10 +69,12 @@ def _letters_are_made(r):
 
 
 def _outage(r, load, seconds, rate, first_ms):
-    """The causes are fixed and the broker goes, before the first retry is due if that is near."""
+    """The causes are fixed and the broker goes, with no retry in between."""
+    r.relay.freeze()
     r.kafka.admin.alter_topic(SMALL, {"max.message.bytes": 1_000_000})
     r.kafka.admin.alter_topic(LEDGER, {"cleanup.policy": "delete"})
     r.kafka.stop()
+    r.relay.thaw()
     began = time.monotonic()
     # The relay trusts a limit that it has just read, and a refusal by it is a real attempt.
     time.sleep(LIMITS_TRUSTED_S + 0.5)

@@ -162,6 +162,13 @@ def table(postgres, prepared, make):
     return make(postgres.dsn(prepared, user=ROLE))
 
 
+@contextlib.contextmanager
+def inserts_held(postgres, database):
+    with contextlib.closing(postgres.connect(database)) as holder:
+        holder.cursor().execute("BEGIN; LOCK outrider.dead_letters IN SHARE MODE")
+        yield
+
+
 def count(postgres, database, where="true"):
     return postgres.scalar(f"SELECT count(*) FROM outrider.dead_letters WHERE {where}",
                            dbname=database)
@@ -243,20 +250,22 @@ def test_many_letters_share_a_statement_and_keep_their_order(postgres, prepared,
                           " FROM outrider.dead_letters) AS l", dbname=prepared)[0] == (True, 15)
 
 
-def test_what_waits_is_bounded_and_one_letter_is_always_taken(table):
+def test_what_waits_is_bounded_and_one_letter_is_always_taken(postgres, prepared, table):
     table.store(0, repeat=2000, topic="t")
     assert table.wait("busy")["sequence"] == b"1000"
     table.stored(999)
-    table.store(5000, topic="t", payload_size=9_000_000)
-    table.store(5001, topic="t")
-    table.wait("busy", sequence=5001)
+    with inserts_held(postgres, prepared):
+        table.store(5000, topic="t", payload_size=9_000_000)
+        table.store(5001, topic="t")
+        table.wait("busy", sequence=5001)
     table.stored(5000)
 
 
-def test_forty_megabytes_come_back_whole(table):
-    table.store(1, topic="t", payload_size=40_000_000)
-    table.store(2, topic="t", payload="small")
-    table.wait("busy", sequence=2)
+def test_forty_megabytes_come_back_whole(postgres, prepared, table):
+    with inserts_held(postgres, prepared):
+        table.store(1, topic="t", payload_size=40_000_000)
+        table.store(2, topic="t", payload="small")
+        table.wait("busy", sequence=2)
     table.stored(1, seconds=60)
     table.store(3, topic="t", payload="small")
     table.stored(3)
@@ -310,7 +319,11 @@ def test_killed_sessions_lose_and_repeat_nothing(postgres, prepared, table):
     ends = threading.Event()
 
     def kill():
-        while not ends.wait(0.4):
+        pause_s, stored = 0.4, 0
+        while not ends.wait(pause_s):
+            # On a slow machine a fixed pause would end every attempt at a batch.
+            before, stored = stored, len(table.sequences())
+            pause_s = 0.4 if stored > before else 2 * pause_s
             postgres.query("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE"
                            " application_name = 'outrider_dead_letters'")
 

@@ -148,5 +148,6 @@ def test_a_letter_whose_topic_is_missing_does_not_hold_up_those_of_other_keys(pa
     letters(r, 3)
     repair(r)
     arrive(r, [1])
+    wait_until(lambda: len(r.sql(LETTERS)) < 3, 30, "the sent letter to be removed")
     letters(r, 2)
     assert r.sql("SELECT max(attempts) FROM outrider.dead_letters") == [(0,)]

@@ -218,6 +218,7 @@ def test_a_row_whose_letter_outlived_a_crash_is_not_sent_beside_it(rig, victim_k
     arrive(r, [1, 2, 4, 2, 4, 5, 3])
     assert letters(r) == []
     assert r.relay.stop() == 0
+    wait_until(lambda: not r.cluster.slot("after_the_crash")["active"], 30, "the slot to be free")
     r.sql("SELECT pg_drop_replication_slot('after_the_crash')")
 
 

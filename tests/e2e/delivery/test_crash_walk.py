@@ -42,13 +42,17 @@ class Walk:
             return cursor.fetchone()[0]
 
     def delay_what_follows_the_record(self):
-        """The relay has a record acknowledged for seconds before it confirms or marks that."""
+        """The relay gets a record acknowledged, but does not get to confirm or mark it."""
         if self.mode == "wal":
-            self.r.pipeline["source"]["confirm_interval_ms"] = 5_000
+            self.r.pipeline["source"].update(
+                confirm_interval_ms=600_000, status_interval_ms=600_000,
+                wal_sender_timeout_ms=1_800_000)
             self.r.relay.write_config()
         else:
+            self.r.sql("SELECT pg_advisory_lock(1)")
             self.r.sql("CREATE FUNCTION wait() RETURNS trigger LANGUAGE plpgsql AS"
-                       " $$ BEGIN PERFORM pg_sleep(2); RETURN NEW; END $$; CREATE TRIGGER wait"
+                       " $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END $$;"
+                       " CREATE TRIGGER wait"
                        " BEFORE UPDATE ON outbox FOR EACH ROW EXECUTE FUNCTION wait()")
 
     def effects(self):
@@ -113,7 +117,13 @@ def test_relay_dies_after_the_record_is_in_kafka_before_it_is_noted(walk):
     w.r.start()
     event = w.emit(1)
     w.r.records(1)
+    marking = "FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
+    if w.mode == "polling":
+        wait_until(lambda: w.r.sql("SELECT pid " + marking), 20, "the mark to wait")
     w.r.relay.kill()
+    # The dead relay's session would still commit the mark if it got the lock.
+    w.r.sql("SELECT pg_terminate_backend(pid, 10000) " + marking)
+    w.r.sql("SELECT pg_advisory_unlock_all()")
     w.r.relay.start()
     w.expect(1)
     ids = [record.header("id").decode() for record in w.r.records()]

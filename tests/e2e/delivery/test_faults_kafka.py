@@ -172,8 +172,11 @@ def test_topic_deleted_and_made_again_while_producing(rig, victim_kafka, create)
     r = rig(over={"kafka": {"topics": {"create": create, "partitions": 1}}}).start()
     r.numbers(500)
     r.records(500)
+    r.wait_confirmed()
     victim_kafka.delete_topics(r.topic)
     r.singles(200, start=501)
+    # The broker applies changes in turn, so a later topic shows that the deletion is done.
+    victim_kafka.create_topics(f"{r.topic}-later", partitions=1)
     if not create:
         wait_until(lambda: r.topic not in victim_kafka.topics(), 10, "the end of the topic")
         victim_kafka.create_topics(r.topic, partitions=1)

@@ -118,9 +118,9 @@ def test_long_silence_of_a_huge_foreign_transaction_is_not_called_dead(rig, plug
 @wal2json_in_full
 def test_stall_watchdog_leaves_a_healthy_idle_stream_alone(rig, plugin):
     """No writes for five watchdog periods: a probe each, no reconnect."""
-    r = rig(plugin=plugin, over={"source": {"silence_probe_ms": 400,
+    r = rig(plugin=plugin, over={"source": {"silence_probe_ms": round(400 * cleanup.TIME_SCALE),
                                             "status_interval_ms": 60_000}}).start()
-    settled(lambda: numbers_of(r.relay) == 0, 4, "no loss while idle")
+    settled(lambda: numbers_of(r.relay) == 0, 4 * cleanup.TIME_SCALE, "no loss while idle")
     assert r.relay.log_text().count(STREAM_RESUMED) == 0
 
 
@@ -220,6 +220,7 @@ def test_quick_restart_waits_for_the_slot_of_a_frozen_relay(rig):
     r = rig().start()
     r.insert("1")
     r.records(1)
+    r.wait_confirmed()
     holder = r.slot_state()["active_pid"]
     r.relay.freeze()
     with r.another_relay() as standby:
@@ -237,15 +238,16 @@ def test_quick_restart_waits_for_the_slot_of_a_frozen_relay(rig):
 
 def test_standby_evicts_a_frozen_relay_when_told_to(rig):
     """Long before the server itself gives the silent one up; a healthy one is left alone."""
-    over = {"source": {"status_interval_ms": 200, "evict_holder_after_ms": 1_000}}
+    over = {"source": {"status_interval_ms": 200, "evict_holder_after_ms": 2_000}}
     r = rig(over=over).start()
     r.insert("1")
     r.records(1)
+    r.wait_confirmed()
     holder = r.slot_state()["active_pid"]
     with r.another_relay() as standby:
         standby.start()
         standby.wait_for_log(SLOT_HELD)
-        settled(lambda: r.slot_state()["active_pid"] == holder, 2, "a healthy holder stays")
+        settled(lambda: r.slot_state()["active_pid"] == holder, 4, "a healthy holder stays")
         r.relay.freeze()
         began = time.monotonic()
         r.insert("2")
@@ -297,9 +299,11 @@ def test_slot_recreated_ahead_of_the_relay_is_a_gap_not_progress(rig):
     r.records(1)
     r.wait_confirmed()
     (pid,) = [r.slot_state()["active_pid"]]
+    r.relay.freeze()  # It must not be back before the slot has moved.
     r.cluster.query("SELECT pg_terminate_backend(%s, 5000)", (pid,))
     r.insert("2")
     r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))
+    r.relay.thaw()
     assert r.relay.wait(15) == 69
     assert "code=SLOT_ADVANCED" in r.relay.log_text()
 

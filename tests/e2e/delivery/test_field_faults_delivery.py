@@ -119,8 +119,8 @@ def test_one_bad_route_is_not_waited_for_with_green_probes(rig):
     of_type(r, "b", "1")
     of_type(r, "a", "2")
     of_type(r, "b", "3")
-    wait_until(lambda: r.relay.get("/readyz")[0] == 503, 20, "not ready")
-    assert r.topic + "-a" in r.relay.get("/readyz")[1]
+    wait_until(lambda: r.topic + "-a" in r.relay.get("/readyz")[1], 20, "the topic's name")
+    assert r.relay.get("/readyz")[0] == 503
     assert r.relay.get("/livez")[0] == 200
     assert payloads(r, "b", 1) == ["1"]
     assert r.sql(LETTERS) == []
@@ -154,7 +154,7 @@ def test_missing_dead_letter_topic_halts_and_drops_nothing(rig, victim_kafka, de
     assert r.values() == ["1"]
     victim_kafka.create_topics(place, partitions=1)
     arrive(r, [1, 3])
-    (letter,) = Consumer(victim_kafka.bootstrap_servers, read_committed=True).read(place)
+    (letter,) = Consumer(victim_kafka.bootstrap_servers, read_committed=True).read_until(place, 1)
     assert letter.header("outrider.dead_letter.reason") == b"unroutable"
     r.wait_confirmed()
     assert r.relay.stop() == EXIT_OK
@@ -220,8 +220,14 @@ def test_relay_that_was_frozen_does_not_fight_the_one_that_took_over(rig):
         r.relay.thaw()
         r.numbers(100, start=201)
         arrive(r, range(1, 301))
-        wait_until(lambda: r.relay.exit_code() == EXIT_FENCED
-                   or r.relay.role() == "standby", 30, "the first to give up")
+
+        def gave_up():
+            try:
+                return r.relay.role() == "standby"
+            except RuntimeError:  # It stops answering before it has an exit code.
+                return r.relay.exit_code() == EXIT_FENCED
+
+        wait_until(gave_up, 30, "the first to give up")
         assert second.running() and second.ready()
         r.numbers(10, start=301)
         arrive(r, range(1, 311))
@@ -331,7 +337,8 @@ def test_poison_does_not_abort_its_transaction_each_time(rig, victim_kafka, plac
         assert letters(r, 1)[0][0] == "topic_missing"
     r.wait_confirmed()
     if place == "topic":
-        (letter,) = Consumer(victim_kafka.bootstrap_servers, read_committed=True).read(dead)
+        reader = Consumer(victim_kafka.bootstrap_servers, read_committed=True)
+        (letter,) = reader.read_until(dead, 1)
         assert letter.value == b"50"
     assert r.relay.stop() == EXIT_OK
 
@@ -371,7 +378,7 @@ def acl(broker, action, *resource, operation="Write"):
         broker._java("org.apache.kafka.tools.AclCommand", "--bootstrap-server",
                      broker.bootstrap_servers, action, "--deny-principal", "User:relay",
                      "--operation", operation, "--force", *resource),
-        capture_output=True, text=True, timeout=60, check=False)
+        capture_output=True, text=True, timeout=60 * cleanup.TIME_SCALE, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

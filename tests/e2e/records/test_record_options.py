@@ -50,7 +50,10 @@ def test_a_record_with_all_options(kafka, postgres, database, consumer, relay_fa
                   + row(2, "NULL", "NULL", "4", f"'#x\ntraceparent={TRACE}\ntracestate=a\\=1\n'")
                   # The topic has six partitions: this row alone is at fault.
                   + row(3, "'{}'", "NULL", "99") + "COMMIT;", database)
-    wait_until(lambda: any(r.key == b"heartbeat" for r in consumer.read(topic)), 20, "a heartbeat")
+    wait_until(lambda: {r.key for r in consumer.read(topic)} >= {b"heartbeat", b"k1", b"k2"}, 20,
+               "a heartbeat and both records")
+    wait_until(lambda: postgres.query("SELECT 1 FROM outrider.dead_letters", dbname=database), 20,
+               "the dead letter")
     first, second = (next(r for r in consumer.read(topic) if r.key == key)
                      for key in (b"k1", b"k2"))
     assert (first.partition, second.partition) == (3, 4)

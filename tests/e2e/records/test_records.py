@@ -11,6 +11,7 @@ import time
 
 import pytest
 
+from support.cleanup import wait_until
 from support.rigs import relay as relays
 from support.servers import newest_postgres
 
@@ -163,9 +164,9 @@ def seen(kafka, postgres):
     finally:
         if relay:
             relay.close()
-        postgres.query("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots"
-                       " WHERE database = %s AND active", (name,))
-        time.sleep(0.3)
+        end_holders = ("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots"
+                       " WHERE database = %s AND active")
+        wait_until(lambda: not postgres.query(end_holders, (name,)), 30, "the slots to be free")
         postgres.query("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots"
                        " WHERE database = %s", (name,))
         postgres.query(f"DROP DATABASE {name} WITH (FORCE)")

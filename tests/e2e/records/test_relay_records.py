@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
@@ -209,10 +210,12 @@ def test_keys_find_the_partition_that_java_clients_find(rig, plugin, victim_kafk
     keys = ["", "a", "order-17", "ключ", "0", "x" * 300]
     for key in keys:
         r.insert(*[key] * 3, key=key)
-    for _ in range(40):
+    for number in range(40):
         # The client keeps to one partition for 10 ms (sticky.partitioning.linger.ms).
         r.sql("SELECT pg_sleep(0.015)")
         r.insert("n", key=None)
+        if number % 4 == 0:  # A relay that lags would send all of them within that time.
+            r.consumer.wait_for(r.topic, len(keys) * 3 + number + 1)
     records = r.records(len(keys) * 3 + 40)
     reference = f"{r.topic}-reference"
     victim_kafka.create_topics(reference, partitions=6)
@@ -303,11 +306,13 @@ def test_record_carries_the_commit_time_and_the_id(rig, plugin):
     """The timestamp is the transaction's commit, the same for all its rows."""
     r = rig(plugin=plugin).start()
     r.sql("BEGIN; INSERT INTO outbox (payload) VALUES ('1'); SELECT pg_sleep(0.3);"
-          "INSERT INTO outbox (payload) VALUES ('2'); COMMIT")
+          "INSERT INTO outbox (payload) VALUES ('2')")
+    before = r.sql("SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)")[0][0]
+    r.sql("COMMIT")
     after = r.sql("SELECT extract(epoch FROM clock_timestamp()) * 1000")[0][0]
     one, two = r.records(2)
     assert one.timestamp_ms == two.timestamp_ms
-    assert 0 <= after - one.timestamp_ms < 250
+    assert before <= one.timestamp_ms <= after
     ids = [row[0] for row in r.sql("SELECT id::text FROM outbox ORDER BY payload")]
     assert [one.header("id").decode(), two.header("id").decode()] == ids
 
@@ -380,4 +385,4 @@ def test_several_pipelines_in_one_process(rig):
     second.sql("ALTER TABLE outbox RENAME payload TO body")
     second.sql("INSERT INTO outbox (body) VALUES ('x')")
     assert both.wait(20) == 65
-    assert first.cluster.slot(first.slot)["active"] is False
+    wait_until(lambda: not first.slot_state()["active"], 10, "the slot to be free")

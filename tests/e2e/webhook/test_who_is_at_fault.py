@@ -175,7 +175,7 @@ def test_a_skipped_row_is_not_polled_again(make_site, receiver):
     polling = ["source.mode=polling", "source.polling.hold_max_ms=120000"]
     site = make_site(sets=polling).start()
     site.write("a")
-    until(lambda: len(receiver.requests) > 1, "a failure")
+    until(lambda: site.status()["stuck_event"], "the event to be named")
     assert "is now a dead letter" in site.command("skip")
     site.write("b")
     site.assert_all_arrive_in_order(but=[1])
@@ -206,6 +206,7 @@ def test_the_status_does_not_call_one_hanging_event_an_outage(make_site, receive
     site = make_site(letters=DEFAULTS, timeout_ms=500, over=over).start()
     site.write("bad")
     site.beside_others(lambda: len(site.attempts_at(1)) > 5, "several timeouts")
+    site.beside_others(lambda: "while others arrived" in site.status()["reason"], "the stall")
     status = site.status()
     assert "unreachable" not in json.dumps(status)
     assert "while others arrived" in status["reason"] and site.id_of(1) in status["message"]
