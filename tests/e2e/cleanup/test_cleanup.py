@@ -227,6 +227,7 @@ def test_a_missing_right_is_told_once_and_the_relay_goes_on(cleaned):
         r.start()
         r.insert("one")
         r.expect(["one"])
+        r.relay.wait_for_log("no rows are cleaned up")
         time.sleep(SEVERAL_ROUNDS_S)
         log = r.relay.log_text()
         assert log.count("no rows are cleaned up") == 1

@@ -106,11 +106,14 @@ def test_rows_in_reused_pages_are_found_without_reading_the_table(counted):
     r.start().wait_first_round()
     r.reset()
     removed = 0
+    snapshots = "SELECT 1 FROM pg_stat_activity WHERE usename = %s AND backend_xmin IS NOT NULL"
     for _ in range(2):  # The second time into pages that the clean-up has emptied itself.
         r.load(3_000, age="1 minute")
         removed += 3_000
         assert r.pages() == pages
         wait_until(lambda: r.rows() == staying, 30, "the new rows to be removed", 0.2)
+        # A query that began before the DELETE would keep VACUUM from freeing the pages.
+        wait_until(lambda: not r.sql(snapshots, (ROLE,)), 30, "the relay's queries to end")
         r.sql("VACUUM outbox")
     assert r.touched() - 2 * removed < pages
 

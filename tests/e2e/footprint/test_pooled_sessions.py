@@ -177,6 +177,8 @@ def test_take_over_excludes_a_second_one_and_leaves_no_lock(rig, pooler):
     finally:
         first.kill()
     pool.check("a killed take-over")
+    locks = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory'"
+    wait_until(lambda: not r.sql(locks), 30, "the killed take-over's session to end")
     TakeOver(r.relay, *APPLY).ends()
     assert r.cluster.slot(r.slot)["plugin"] == "wal2json"
     pool.check("take-over")

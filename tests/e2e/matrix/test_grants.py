@@ -154,5 +154,5 @@ def test_uninstall_removes_a_role_with_grants_on_tenants(site):
     s = site(Setup.having(listing="pattern", schema="other_schema", **BY_DAY))
     s.install()
     run_file(s.cluster, s.dbname, "uninstall.sql", slot=s.slot, publication=s.slot, role=s.role)
-    assert s.sql("SELECT FROM pg_roles WHERE rolname = %s", (s.role,)) == []
+    assert s.sql("SELECT 1 FROM pg_roles WHERE rolname = %s", (s.role,)) == []
     s.write(1)

@@ -119,7 +119,9 @@ def operate(s):
     s.write(8)
     s.run("resume")
     s.expect_arrival()
-    (event,) = s.json("tail", "--no-follow", "--last", "1", "--state", "delivered")
+    # The consumer may have the events before the relay has their acknowledgements.
+    tail = ("tail", "--no-follow", "--last", "1", "--state", "delivered")
+    (event,) = wait_until(lambda: s.json(*tail), PATIENCE_S, "a delivered event")
     assert "delivered" in {answer["state"] for answer in s.json("trace", event["id"])}
     (answer,) = s.json("trace", "999999999", code=EXIT_INCOMPLETE)
     assert answer["reason"] == "not_found", answer
@@ -249,7 +251,7 @@ def tear_down(s):
     s.run("forget-position")
     s.run("teardown", "--dsn", s.dsn(), "--tables", "--yes")
     assert s.slot_state() is None
-    assert s.sql("SELECT FROM pg_publication") == []
+    assert s.sql("SELECT 1 FROM pg_publication") == []
     left = s.sql("SELECT to_regclass(%s) IS NOT NULL", (str(s.tables[0]),))
     assert left == [(s.setup.listing == "pattern",)]
 
@@ -284,7 +286,7 @@ def test_what_init_sets_up_works(site, setup):
 def test_what_cannot_work_is_refused_by_name(site, setup):
     s = site(setup)
     by_init = s.init(code=EXIT_CONFIGURATION).stderr
-    assert s.sql("SELECT FROM pg_roles WHERE rolname = %s", (s.role,)) == []
+    assert s.sql("SELECT 1 FROM pg_roles WHERE rolname = %s", (s.role,)) == []
     flags = []
     if setup.ends_partitions:
         # Only the database knows a table's shape, so the relay's role has to be there.

@@ -8,7 +8,7 @@ later rows of its key wait for it, with none they pass. An outage uses up no att
 
 import time
 
-from support.cleanup import wait_until
+from support.cleanup import TIME_SCALE, wait_until
 from support.rigs.control import command, socket_in
 from support.servers.kafka_broker import shared_broker
 from support.rigs.polled import PolledRig
@@ -40,9 +40,10 @@ class _Case:
                              "retry_max_ms": MAX_MS}})
         socket_in(self.r.relay)
         kafka.create_topics(self.r.topic, partitions=4, config={"max.message.bytes": LIMIT})
+        # The trigger runs after the pause has begun, so it notes when its statement began.
         self.r.sql("CREATE TABLE tries (id uuid, at timestamptz);"
                    "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
-                   " INSERT INTO tries VALUES (NEW.id, clock_timestamp()); RETURN NULL; END $$;"
+                   " INSERT INTO tries VALUES (NEW.id, statement_timestamp()); RETURN NULL; END $$;"
                    "CREATE TRIGGER note AFTER UPDATE ON outbox FOR EACH ROW"
                    " WHEN (NEW.attempts > OLD.attempts) EXECUTE FUNCTION note()")
 
@@ -52,7 +53,7 @@ class _Case:
         mixed = self._publish(self.bad)
         say(f"{self.ordering}: {self.rows:,} good rows in {clean:.1f} s, with {self.bad} bad ones "
             f"among them in {mixed:.1f} s")
-        assert mixed < 2 * clean + 3, "the bad rows held up the good ones"
+        assert mixed < 2 * clean + 3 * TIME_SCALE, "the bad rows held up the good ones"
         wait_until(lambda: self._dead() == self.bad, 60, f"{self.bad} dead rows")
         self._pauses()
         assert r.sql("SELECT DISTINCT attempts FROM outbox WHERE attempts > 0") == [(ATTEMPTS,)]

@@ -2,10 +2,12 @@
 
 import signal
 import subprocess
+import threading
 
 import pytest
 
 from support.cleanup import wait_until
+from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.field_faults import relayed
 from support.rigs.polled import PolledRig
 from support.rigs.relay import binary, environment
@@ -28,10 +30,20 @@ def change_over(rig, to, *more):
 
 
 def interrupted(rig, to, number):
-    process = change_over(rig, to)
-    wait_until(lambda: rig.kafka.count(rig.topic) > 0, 60, "some records", 0.002)
-    process.send_signal(number)
-    output = process.communicate(timeout=60)[0]
+    signalled = threading.Event()
+
+    def hold_acknowledgements(request):
+        """The command cannot get past its first window of records before the signal."""
+        return Action(hold=signalled) if request.topic == rig.topic else None
+
+    with KafkaProxy(rig.kafka.bootstrap_servers, hold_acknowledgements) as proxy:
+        process = change_over(
+            rig, to, "--set", f"pipelines.0.kafka.bootstrap_servers={proxy.bootstrap_servers}",
+            "--set", "pipelines.0.limits.in_flight_records_max=2000")
+        wait_until(lambda: rig.kafka.count(rig.topic) > 0, 60, "some records")
+        process.send_signal(number)
+        signalled.set()
+        output = process.communicate(timeout=60)[0]
     assert len(set(rig.values())) < ROWS, "the signal came too late to tell anything"
     assert process.returncode == 75 and "done:" not in output, output
 

@@ -182,7 +182,11 @@ def test_nothing_is_published_while_the_grant_for_marks_is_revoked(by_init):
     r.start()
     r.insert("before")
     r.drained()
-    r.sql(f"REVOKE UPDATE ON outbox FROM {ROLE}; GRANT UPDATE (attempts) ON outbox TO {ROLE}")
+    # The lock waits for a poll that has checked the grant and has yet to read its rows.
+    r.sql(
+        f"LOCK outbox; REVOKE UPDATE ON outbox FROM {ROLE};"
+        f" GRANT UPDATE (attempts) ON outbox TO {ROLE}"
+    )
     r.insert("after")
     wait_until(lambda: "may not mark" in r.relay.get("/readyz")[1], PATIENCE_S, "the reason")
     assert r.values() == ["before"]

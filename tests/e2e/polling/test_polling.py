@@ -129,7 +129,7 @@ def test_a_backlog_after_quiet_times_is_not_read_whole_for_each_batch(polled, si
     r.start()
     r.consumer.wait_for(r.topic, rows, 120)
     assert r.relay.stop() == 0
-    wait_until(lambda: not r.sql("SELECT FROM pg_stat_activity WHERE datname = current_database()"
+    wait_until(lambda: not r.sql("SELECT 1 FROM pg_stat_activity WHERE datname = current_database()"
                                  " AND application_name LIKE 'outrider%'"), 10, "its statistics")
     ((read,),) = r.sql("SELECT idx_tup_fetch + seq_tup_read FROM pg_stat_user_tables"
                        " WHERE relname = 'outbox'")
@@ -197,10 +197,12 @@ def test_rows_are_given_back_when_the_broker_does_not_answer(polled):
     r = polled(over={"source": {"polling": {"hold_max_ms": 500}}})
     r.start()
     r.insert("before")
-    r.expect(["before"])
+    # A busy broker may overrun the short hold with this row too, which then comes twice.
+    wait_until(lambda: r.pending() == 0, 30, "the first row to be marked")
     r.kafka.freeze()
+    logged = len(r.relay.log_text())
     r.numbers(100)
-    r.relay.wait_for_log("code=HELD_TOO_LONG", 10)
+    r.relay.wait_for_log("code=HELD_TOO_LONG", 10, after=logged)
     r.kafka.thaw()
     r.consumer.wait_for(r.topic, 101, 60)
     wait_until(lambda: r.pending() == 0, 30, "all rows to be marked")

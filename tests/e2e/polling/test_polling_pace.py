@@ -116,9 +116,10 @@ def test_a_receiver_that_answers_within_its_timeout_gets_a_row_once(polled_site)
 
 def test_a_row_that_is_given_back_blames_no_broker_and_no_database(polled_site):
     site, receiver = polled_site, polled_site.receiver
-    site.pipeline["source"]["polling"]["hold_max_ms"] = 300
-    site.pipeline["limits"] = {"stall_timeout_ms": 1_000}
-    receiver.script = lambda _request: Answer(delay_s=2)
+    # The server ends the session at twice the hold, so the relay may be late by one hold.
+    site.pipeline["source"]["polling"]["hold_max_ms"] = 1_500
+    site.pipeline["limits"] = {"stall_timeout_ms": 2_000}
+    receiver.script = lambda _request: Answer(delay_s=6)
     site.start().write("slow")
     until(lambda: len(receiver.requests) > 2, "repeats")
     assert site.relay.metric("outbox_source_losses_total") == 0

@@ -228,7 +228,8 @@ def test_a_renamed_tenant_keeps_its_receipts(receipts, plugin):
 
 
 def test_a_locked_table_holds_up_no_other(receipts):
-    layout = f"{PLAIN}; {plain(table='another')}"
+    # Without an index the reconciliation rests a hundred times as long as its queries took.
+    layout = f"{PLAIN}; {plain(table='another')}; CREATE INDEX ON another (created_at)"
     over = {"outbox": {"tables": ["public.outbox", "public.another"]}, **ACCEPTING}
     r = receipts(layout, over=over).start()
     r.write("corrected")

@@ -209,10 +209,13 @@ def test_drift_while_the_stream_was_away_is_found_at_the_reconnect(rig):
     r = rig(over={"source": {"watch_interval_ms": 50, "reconnect_first_ms": 1_000,
                              "reconnect_max_ms": 1_000}}).start()
     looked(r)
-    r.cluster.query("SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
+    r.relay.freeze()  # Otherwise it could look or reconnect while the change is in force.
+    r.sql("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity"
+          " WHERE datname = current_database() AND application_name LIKE 'outrider%'")
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     r.insert("lost")
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox")
+    r.relay.thaw()
     doubted(r.relay, "taken out of publication")
 
 
@@ -399,6 +402,9 @@ def test_lower_bound_holds_while_the_change_waits_for_a_standby(rig):
     r = rig(over=FAST).start()
     looked(r)
     r.cluster.set("synchronous_standby_names", "nobody")
+    wait_until(lambda: r.cluster.scalar("SHOW synchronous_standby_names", dbname=r.dbname), 30,
+               "the reload")
+    r.sql("CHECKPOINT")  # Commits wait only once the checkpointer has read the setting.
     r.sql("SET synchronous_commit = local")
     drop = threading.Thread(target=r.cluster.query, daemon=True, args=(
         f"ALTER PUBLICATION {r.slot} DROP TABLE outbox",), kwargs={"dbname": r.dbname})

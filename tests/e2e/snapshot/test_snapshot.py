@@ -300,6 +300,7 @@ def test_a_copy_of_the_slot_sends_again_from_where_it_stood(rig):
     again.start(wait_ready=False)
     assert again.wait(60) == EXIT_OK, again.log_text()[-3000:]
     assert r.values() == ["1", "2", "3", "4", "5", "6", "7", "4", "5", "6"]
+    wait_until(lambda: not r.cluster.slot(r.slot + "_again")["active"], 30, "the copy to be free")
     r.sql("SELECT pg_drop_replication_slot(%s)", (r.slot + "_again",))
 
 

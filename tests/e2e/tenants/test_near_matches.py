@@ -29,9 +29,11 @@ def test_a_table_that_differs_only_by_case_is_named(cluster, kafka, mode):
     over = {"source": {**FAST, "mode": mode}}
     with contextlib.closing(Tenants(cluster, kafka, over=over)) as r:
         r.start()
+        # One transaction, or a search in between would find only the first table.
         cluster.psql(
-            'CREATE SCHEMA "Tenant_B"; CREATE SCHEMA tenant_c; CREATE SCHEMA other;'
-            + "".join(f"CREATE TABLE {name} {COLUMNS};" for name in [*near, "other.outbox"]),
+            'BEGIN; CREATE SCHEMA "Tenant_B"; CREATE SCHEMA tenant_c; CREATE SCHEMA other;'
+            + "".join(f"CREATE TABLE {name} {COLUMNS};" for name in [*near, "other.outbox"])
+            + "COMMIT",
             r.dbname,
         )
         found = wait_until(lambda: problems(r), 30, "the status to name the tables")

@@ -278,7 +278,7 @@ def test_a_notification_wakes_its_table_alone(tenants):
 
 def test_two_relays_behind_a_pooler_keep_the_order_over_a_kill(tenants, victim_postgres):
     names = [f"tenant_{number}" for number in range(6)]
-    rows, keys = 600, 7
+    rows, keys = 0, 7
     with PgBouncer(victim_postgres) as pooler:
         r = tenants(*names, over={"source": {"polling": {"batch_rows_max": 20}}})
         dsn = r.cluster.dsn(r.dbname).replace(f"port={r.cluster.port}", f"port={pooler.port}")
@@ -287,15 +287,18 @@ def test_two_relays_behind_a_pooler_keep_the_order_over_a_kill(tenants, victim_p
             other.write_config()
             r.start()
             other.start()
-            for tenant in names:
-                r.write(tenant, rows, keys=keys)
-            wait_until(
-                lambda: min(
-                    one.metric("outbox_events_published_total") for one in (r.relay, other)
-                ),
-                60,
-                "both relays to publish",
-            )
+
+            def both_have_published():
+                """Writes another backlog whenever one relay has drained the last one alone."""
+                nonlocal rows
+                shares = [one.metric("outbox_events_published_total") for one in (r.relay, other)]
+                if sum(shares) >= rows * len(names):
+                    for tenant in names:
+                        r.write(tenant, 600, start=rows + 1, keys=keys)
+                    rows += 600
+                return min(shares)
+
+            wait_until(both_have_published, 60, "both relays to publish")
             r.relay.kill()
             r.drain(*names)
     values = first_appearances(r.values())

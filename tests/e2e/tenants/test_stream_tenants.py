@@ -83,7 +83,7 @@ def test_another_sessions_alter_publication_neither_locks_nor_unpublishes_a_tena
     r.sql(f"{r.creation('a')}; CREATE PUBLICATION other")
     with contextlib.closing(r.cluster.connect(r.dbname)) as other:
         other.cursor().execute("BEGIN; ALTER PUBLICATION other SET (publish = 'insert')")
-        assert r.sql("SELECT FROM pg_locks WHERE relation = 'tenant_a.outbox'::regclass") == []
+        assert r.sql("SELECT 1 FROM pg_locks WHERE relation = 'tenant_a.outbox'::regclass") == []
 
 
 def test_a_tenant_whose_schema_is_newer_than_the_snapshot_is_published(tenants):

@@ -175,6 +175,9 @@ def test_a_tenant_that_cannot_be_cleaned_up_holds_up_no_other(tenants):
         " EXECUTE FUNCTION no()"
     )
     layout = [table("timeless", timeless), table("guarded"), guard, table("locked"), table("good")]
+    # Without an index the reconciliation rests a hundred times as long as its queries took.
+    for name in ("guarded", "locked", "good"):
+        layout.append(f"CREATE INDEX ON tenant_{name}.outbox (created_at)")
     r = tenants(CLEANUP, *layout).start()
     wait_for_cutoff(r)
     r.sql(f"{row('guarded', 1)}; {row('locked', 2)}; {row('good', 3)}")
