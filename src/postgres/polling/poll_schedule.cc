@@ -40,6 +40,20 @@ void PollSchedule::retry_in(Now now, milliseconds delay) {
   next_retry_ = std::min(next_retry_.value_or(MonoTime::max()), now.mono + delay);
 }
 
+void PollSchedule::on_check_sent(Now now) {
+  sent_at_ = now.mono;
+  check_at_once();  // The check stays due if the server refuses it.
+}
+
+// A NOTIFY that came while the query ran may be for a row that its snapshot did not see.
+void PollSchedule::on_empty(Now now) {
+  const bool notified = expects_rows_;
+  empty_at_ = sent_at_;
+  rows_left_ = false;
+  pause(now, interval_);
+  expects_rows_ = notified;
+}
+
 void PollSchedule::on_checked(const PollingLook& check, Now now) {
   check_ = check;
   refused_since_check_ = false;
@@ -49,10 +63,12 @@ void PollSchedule::on_checked(const PollingLook& check, Now now) {
   if (check.next_retry) {
     next_retry_ = now.mono + std::max(*check.next_retry, milliseconds(1));
   }
-  expects_rows_ = check.work && !check.by_log;
-  if (!expects_rows_) {
-    empty_at_ = check.by_log ? empty_at_ : sent_at_;
+  if (check.by_log) {
     pause(now, interval_);
+  } else if (check.work) {
+    expects_rows_ = true;
+  } else {
+    on_empty(now);
   }
 }
 
@@ -91,11 +107,7 @@ void PollSchedule::on_taken(const Taken& taken, Now now) {
     blocked_.clear();
     pause(now, contention_.next());  // Back off, since other sessions have locked all pending rows.
   } else {
-    const bool notified = expects_rows_;
-    empty_at_ = sent_at_;
-    rows_left_ = false;
-    pause(now, interval_);
-    expects_rows_ = notified;
+    on_empty(now);
   }
 }
 

@@ -34,6 +34,7 @@ class PollSchedule {
   PollSchedule(std::chrono::milliseconds interval, std::uint64_t seed);
 
   void expect_rows() { expects_rows_ = true; }
+  bool expects_rows() const { return expects_rows_; }
   /// Schedules an immediate check for pending rows.
   void check_at_once() {
     expects_rows_ = false;
@@ -42,7 +43,7 @@ class PollSchedule {
   void pause(Now now, std::chrono::milliseconds delay);
   /// Schedules a poll for a rejected row that may be retried after `delay`.
   void retry_in(Now now, std::chrono::milliseconds delay);
-  void on_check_sent(Now now) { sent_at_ = now.mono; }
+  void on_check_sent(Now now);
   void on_checked(const PollingLook& check, Now now);
   /// `is_brisk`: the sink takes a backlog as fast as the server can give it.
   void on_take_sent(Now now, bool is_brisk = false);
@@ -73,6 +74,8 @@ class PollSchedule {
   bool caught_up() const { return empty_at_ != MonoTime{} && empty_at_ == sent_at_; }
 
  private:
+  void on_empty(Now now);
+
   std::chrono::milliseconds interval_;
   /// Delays polls while other relays have locked all lanes (groups of keys) that have rows.
   Backoff contention_;

@@ -210,6 +210,7 @@ void TableRotation::on_looked(const PollingLook& look, Now now) {
   count_dead_rows();
   if (look.work && !look.by_log) return;
   on_success();
+  if (table.schedule.expects_rows()) return;
   if (several_ && (look.by_log || (look.dead == 0 && !look.next_retry))) {
     table.stage = TableStage::quiet;
     table.survey_due = false;

@@ -42,5 +42,18 @@ TEST(PollSchedule, ChecksAgainIfATakeAfterANotificationMissesTheRetry) {
   EXPECT_EQ(schedule.due_at(), now.mono + std::chrono::hours(1));
 }
 
+TEST(PollSchedule, AnEmptyCheckAnswersOnlyTheNotificationsBeforeIt) {
+  PollSchedule schedule(std::chrono::hours(1), 1);
+  const Now now{};
+  schedule.on_check_sent(now);
+  schedule.expect_rows();
+  schedule.on_checked({}, now);
+  EXPECT_TRUE(schedule.may_take(now));
+
+  schedule.on_check_sent(now);
+  schedule.on_checked({}, now);
+  EXPECT_EQ(schedule.due_at(), now.mono + std::chrono::hours(1));
+}
+
 }  // namespace
 }  // namespace outrider

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <map>
 
 #include "outrider/base/text.h"
@@ -42,6 +43,7 @@ class TenantsModel {
     std::string marks_error = {};  ///< That of its marks.
   };
   std::map<std::string, Tenant> tenants;
+  std::function<void(const std::string& schema)> after_look;
 
   Tenant& add(const std::string& schema, int rows) {
     Tenant& tenant = tenants.try_emplace(schema, Tenant{++oids_}).first->second;
@@ -68,7 +70,11 @@ class TenantsModel {
     Tenant& tenant = tenants[schemas.front()];
     if (statement.has("AS may_mark")) return {polling_fact_rows(0), {}};
     if (statement.has("key_position")) return columns(tenant);
-    if (statement.has("AS by_log")) return look(tenant);
+    if (statement.has("AS by_log")) {
+      Answer answer = look(tenant);
+      if (after_look) after_look(schemas.front());
+      return answer;
+    }
     if (statement.has("AS found")) return take(schemas.front(), tenant);
     if (statement.has("AS last_error")) return dead_rows(statement, tenant);
     return statement.has("WITH marked") ? mark(statement, tenant) : command(statement, tenant);
@@ -394,6 +400,24 @@ TEST(PollingTables, IdleTablesShareAStatementAndANotificationWakesOne) {
   ASSERT_TRUE(rig.drains("t_50"));
   EXPECT_EQ(sent_since(notified, "AS pending"), 0);
   EXPECT_EQ(sent_since(notified, "AS found"), 1);
+}
+
+TEST(PollingTables, ANotificationThatComesWithAnEmptyCheckWakesItsTable) {
+  FakePostgres server;
+  TenantsRig rig(server);
+  rig.model.add("t_a", 0);
+  ASSERT_TRUE(rig.rests());
+  rig.model.add("t_b", 0);
+  rig.model.after_look = [&](const std::string& schema) {
+    if (schema == "t_b" && rig.model.tenants[schema].rows.empty()) {
+      server.notify(std::to_string(rig.model.add(schema, 1).oid));
+    }
+  };
+  ASSERT_TRUE(rig.loop.run_until([&] { return !rig.model.tenants["t_b"].rows.empty(); }));
+  const auto notified = std::ssize(server.statements());
+  ASSERT_TRUE(rig.drains("t_b"));
+  EXPECT_TRUE(std::none_of(server.statements().begin() + notified, server.statements().end(),
+                           [](auto& each) { return each.has("AS pending") && each.has("t_b"); }));
 }
 
 TEST(PollingTables, ManyProblemsMakeFewWarnings) {
