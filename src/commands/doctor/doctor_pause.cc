@@ -2,6 +2,7 @@
 #include <array>
 
 #include "commands/doctor/doctor_input.h"
+#include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
 

@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "commands/doctor/doctor_input.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/schema/init_receipts.h"

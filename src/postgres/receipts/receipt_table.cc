@@ -6,6 +6,7 @@
 #include <random>
 #include <utility>
 
+#include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/replication/slot_notice.h"
 
