@@ -253,8 +253,10 @@ def test_standby_evicts_a_frozen_relay_when_told_to(rig):
         r.insert("2")
         assert first_appearances(r.values(2, timeout_s=10)) == ["1", "2"]
         assert time.monotonic() - began < 5 * cleanup.TIME_SCALE
-        assert standby.log_text().count("ended the server process") == 1
-        assert str(holder) in standby.log_text()
+        # A walsender that is slow to end is signalled again, but no other process is.
+        ended = [line for line in standby.log_text().splitlines()
+                 if "ended the server process" in line]
+        assert ended and all(f"holder_pid={holder} " in line for line in ended), ended
         r.relay.thaw()
         r.relay.wait_for_log(SLOT_HELD)
         assert standby.stop() == 0

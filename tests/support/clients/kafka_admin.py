@@ -9,9 +9,13 @@ import threading
 import time
 from ctypes import byref, c_char_p, c_int, c_int32, c_int64, c_size_t, c_void_p
 
-from support.cleanup import wait_until
+from support.cleanup import TIME_SCALE, wait_until
 
 _ERR_SIZE = 512
+# The broker may close an idle connection just as a request is sent.
+_TRANSPORT = -195
+# What a repeated request is told if the first one was carried out.
+_DONE_ALREADY = {"CreateTopics": 36, "DeleteTopics": 3, "CreatePartitions": 37}
 
 
 class _MetadataBroker(ctypes.Structure):
@@ -83,7 +87,7 @@ class KafkaAdmin:
     # A topic made a moment ago, or a broker that was frozen and is still fenced: the partition has
     # no leader (3, 5, 6; from the client itself -190, -188, -187), its leader does not know its end
     # yet (78), or the connection was closed under the question (-195).
-    _NO_LEADER_YET = (3, 5, 6, -190, -188, -187, 78, -195)
+    _NO_LEADER_YET = (3, 5, 6, -190, -188, -187, 78, _TRANSPORT)
 
     def __init__(self, bootstrap_servers, timeout_s=15):
         global _lib
@@ -178,8 +182,11 @@ class KafkaAdmin:
     def topics(self):
         """{topic: number of partitions}, without the internal ones."""
         pointer = ctypes.POINTER(_Metadata)()
-        code = _lib.rd_kafka_metadata(self._handle, 1, None, byref(pointer),
-                                      c_int(self._timeout_ms))
+        deadline = time.monotonic() + self._timeout_ms / 1000
+        code = _TRANSPORT
+        while code == _TRANSPORT and (left_s := deadline - time.monotonic()) > 0:
+            code = _lib.rd_kafka_metadata(self._handle, 1, None, byref(pointer),
+                                          c_int(int(left_s * 1000)))
         self._check(code)
         try:
             metadata = pointer.contents
@@ -206,7 +213,7 @@ class KafkaAdmin:
                 for topic in topics for partition in range(known.get(topic, 0))]
 
     def _watermarks(self, topic, partition):
-        deadline = time.monotonic() + self._timeout_ms / 1000
+        deadline = time.monotonic() + TIME_SCALE * self._timeout_ms / 1000
         while True:
             low, high = c_int64(), c_int64()
             code = _lib.rd_kafka_query_watermark_offsets(
@@ -229,7 +236,8 @@ class KafkaAdmin:
         options = c_void_p(_lib.rd_kafka_AdminOptions_new(self._handle, operation))
         queue = c_void_p(_lib.rd_kafka_queue_new(self._handle))
         array = (c_void_p * len(objects))(*[item.value for item in objects])
-        try:
+
+        def ask(ignore):
             getattr(_lib, "rd_kafka_" + what)(self._handle, array, c_size_t(len(objects)), options,
                                               queue)
             event = c_void_p(_lib.rd_kafka_queue_poll(queue, c_int(self._timeout_ms)))
@@ -239,6 +247,13 @@ class KafkaAdmin:
                 return [read(item) for item in self._checked_items(what, event, ignore)]
             finally:
                 _lib.rd_kafka_event_destroy(event)
+
+        try:
+            return ask(ignore)
+        except KafkaError as error:
+            if error.code != _TRANSPORT:
+                raise
+            return ask((*ignore, _DONE_ALREADY.get(what)))
         finally:
             for item in objects:
                 getattr(_lib, f"rd_kafka_{kind}_destroy")(item)

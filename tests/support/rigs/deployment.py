@@ -14,6 +14,7 @@ from dataclasses import dataclass
 import psycopg2
 
 from support import cleanup
+from support.clients.sql_rows import rows_of
 from support.proxies.tcp_proxy import TcpProxy
 from support.rigs.changing_outbox import CREATE_PUBLICATION
 from support.rigs.relay import Relay, pipeline
@@ -108,7 +109,7 @@ class Deployment(contextlib.ExitStack):
         with contextlib.closing(self._connect()) as connection, connection.cursor() as cursor:
             for statement in statements:
                 cursor.execute(statement)
-            return cursor.fetchall() if cursor.description else []
+            return rows_of(cursor)
 
     def create_login(self):
         """A new role, which the relays use from their next connection on."""

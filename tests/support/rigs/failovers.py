@@ -33,7 +33,13 @@ def refused_start(relay):
     """A start that has to end with 69; returns what it logged."""
     logged = len(relay.log_text())
     relay.start(wait_ready=False)
-    wait_until(lambda: not relay.running() or relay.ready(), PATIENCE_S, "an outcome")
+
+    def decided():
+        # Until the last run's walsender has ended, the relay is ready as a standby.
+        code, body = relay.get("/readyz")
+        return not relay.running() or (code == 200 and "standby" not in body)
+
+    wait_until(decided, PATIENCE_S, "an outcome")
     log = relay.log_text()[logged:]
     assert relay.exit_code() == EXIT_FATAL, f"a start passed the gap:\n{log[-2000:]}"
     return log

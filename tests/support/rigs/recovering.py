@@ -15,6 +15,7 @@ import time
 import psycopg2
 
 from support.cleanup import wait_until
+from support.clients.sql_rows import rows_of
 from support.rigs.control import socket_in
 from support.rigs.neighbours import outrider
 from support.rigs.receipts import status_of
@@ -125,7 +126,7 @@ class Bank:
             connection.autocommit = True
             cursor = connection.cursor()
             cursor.execute(text)
-            return cursor.fetchall() if cursor.description else []
+            return rows_of(cursor)
 
     def run(self, *words, code=0):
         return outrider(*words, "-c", self.relays[0].config_path, code=code)

@@ -14,6 +14,7 @@ import psycopg2
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
+from support.clients.sql_rows import rows_of
 from support.rigs.relay import Relay, pipeline
 from support.servers import newest_postgres
 
@@ -112,7 +113,7 @@ class Rig:
         """One statement (or several) in its own transaction; rows if there are any."""
         with self.connection.cursor() as cursor:
             cursor.execute(text, parameters)
-            return cursor.fetchall() if cursor.description else []
+            return rows_of(cursor)
 
     def reconnect(self):
         """After the server was away."""

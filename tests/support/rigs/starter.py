@@ -6,6 +6,7 @@ import pathlib
 import subprocess
 
 from support import cleanup
+from support.clients.sql_rows import rows_of
 from support.rigs.relay import binary, environment
 
 TRACEPARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -30,7 +31,7 @@ class Starter:
         session = self.cluster.connect(self.database, user=self.app)
         with contextlib.closing(session), session.cursor() as cursor:
             cursor.execute(text, values or None)
-            return cursor.fetchall() if cursor.description else []
+            return rows_of(cursor)
 
     def run(self, *words, code=0, program=None):
         """`code` is the exit code to insist on, or None for any."""

@@ -14,6 +14,7 @@ from pathlib import Path
 import yaml
 
 from support.cleanup import wait_until
+from support.clients.sql_rows import rows_of
 from support.rigs.relay import Relay, binary, environment
 from support.rigs.rig import first_appearances, merged
 from support.servers.webhook_receiver import SECRET
@@ -91,7 +92,7 @@ class WebhookSite:
     def sql(self, text, *values):
         with self._session.cursor() as cursor:
             cursor.execute(text, values or None)
-            return cursor.fetchall() if cursor.description else []
+            return rows_of(cursor)
 
     def write(self, *keys, topic="sound"):
         """One transaction with an event for each key; returns their numbers."""

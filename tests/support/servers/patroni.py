@@ -19,6 +19,7 @@ import psycopg2
 
 from support import cleanup
 from support.cleanup import wait_until
+from support.clients.sql_rows import rows_of
 from support.downloads.fetch import fetched, from_debian, python_with, run
 from support.paths import BUILD, SUPPORT
 from support.process import start_server
@@ -112,7 +113,7 @@ class Node:
             connection.autocommit = True
             cursor = connection.cursor()
             cursor.execute(sql, parameters)
-            return cursor.fetchall() if cursor.description else []
+            return rows_of(cursor)
 
     def catalog_xmins(self):
         """{slot: catalog_xmin} of the slots that have one; empty while the server is down."""

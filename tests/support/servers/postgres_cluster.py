@@ -21,6 +21,7 @@ import unittest
 import psycopg2
 
 from support import cleanup
+from support.clients.sql_rows import rows_of
 from support.downloads import unstable_postgres
 from support.process import start_server
 from support.servers import newest_postgres
@@ -257,10 +258,7 @@ class PostgresCluster:
         try:
             with connection.cursor() as cursor:
                 cursor.execute(sql, parameters)
-                rows = [] if cursor.description is None else cursor.fetchall()
-                # psycopg2 describes no result for "SELECT FROM", although it has rows.
-                if cursor.description is None and re.match(r"\s*SELECT\s+FROM\b", sql):
-                    rows = [()] * cursor.rowcount
+                rows = rows_of(cursor)
         except BaseException:
             connection.close()
             raise
