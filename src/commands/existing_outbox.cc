@@ -53,18 +53,30 @@ Error maybe_sent_warning(const std::string& table) {
           {}};
 }
 
-}  // namespace
+/// A connector's file has chosen its tables and its snapshot already.
+bool may_overlook_events(const PipelineConfig& pipeline, const ServerFacts& facts) {
+  return pipeline.route.router != RouterKind::debezium && !facts.rule.empty();
+}
 
-void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeline,
-                               const ServerFacts& facts, const InitFlags& flags,
-                               std::vector<Error>& warnings) {
-  // A connector's file has made both choices already.
-  if (pipeline.route.router == RouterKind::debezium || facts.rule.empty()) return;
-  const auto warn = [&warnings](const std::string& message, const std::string& hint) {
+std::string pipeline_flag_of(const PipelineConfig& pipeline, const InitFlags& flags) {
+  const bool named = flags.write_config.empty() && !pipeline.name.empty();
+  return named ? " --pipeline " + shell_word(pipeline.name) : "";
+}
+
+auto warner_of(std::vector<Error>& warnings) {
+  return [&warnings](const std::string& message, const std::string& hint) {
     warnings.push_back({ErrorKind::configuration, message, hint, {}});
   };
-  const bool named = flags.write_config.empty() && !pipeline.name.empty();
-  const std::string which = named ? " --pipeline " + shell_word(pipeline.name) : "";
+}
+
+}  // namespace
+
+void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
+                            const ServerFacts& facts, const InitFlags& flags,
+                            std::vector<Error>& warnings) {
+  if (!may_overlook_events(pipeline, facts)) return;
+  const auto warn = warner_of(warnings);
+  const std::string which = pipeline_flag_of(pipeline, flags);
   const std::string oids = "ARRAY[" + join(facts.tables, ", ", &OutboxFacts::oid) + "]::oid[]";
   const QueryResult others =
       brief_look(session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids)));
@@ -75,14 +87,22 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
     std::string hint = way_to_other_table(flags) + which + " --table " + shell_word(name);
     for (const std::string_view setting : split_at(settings, ' ')) {
       if (setting.empty()) continue;
-      hint += " --set " +
-              shell_word(fmt::format("pipelines.{}.{}", named ? pipeline.name : "0", setting));
+      hint += " --set " + shell_word(fmt::format("pipelines.{}.{}",
+                                                 which.empty() ? "0" : pipeline.name, setting));
     }
     warn(fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
                      "has {}, which is new or empty",
                      name, join(pipeline.outbox.tables, ", ")),
          hint);
   }
+}
+
+void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
+                        const ServerFacts& facts, const InitFlags& flags,
+                        std::vector<Error>& warnings) {
+  if (!may_overlook_events(pipeline, facts)) return;
+  const auto warn = warner_of(warnings);
+  const std::string which = pipeline_flag_of(pipeline, flags);
   const SourceConfig& source = pipeline.source;
   const bool snapshots = source.snapshot != SnapshotMode::never;
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
@@ -93,10 +113,10 @@ void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeli
     const MarkProposal found = propose_marks(session, facts.tables[i].name, source.polling);
     const std::string& waits = found.waits;
     const QueryResult rows = brief_look(
-        session,
-        fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits), fmt::arg("table", name),
-                    fmt::arg("oid", oid), fmt::arg("slot", quote_literal(source.slot)),
-                    fmt::arg("publication", quote_literal(source.publication))));
+        session, fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits),
+                             fmt::arg("table", name), fmt::arg("oid", oid),
+                             fmt::arg("slot", facts.slot ? quote_literal(source.slot) : "NULL"),
+                             fmt::arg("publication", quote_literal(source.publication))));
     if (rows.rows.empty()) continue;
     const bool marked = rows.text(0, "marked") != "0";
     // After a move to another server, every delivered row is older than the slot.

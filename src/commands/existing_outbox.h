@@ -13,9 +13,13 @@
 
 namespace outrider {
 
-/// Adds to `warnings`. Each hint ends with the flags or the command to use.
-void warn_of_overlooked_events(SqlSession& session, const PipelineConfig& pipeline,
-                               const ServerFacts& facts, const InitFlags& flags,
-                               std::vector<Error>& warnings);
+// Both add to `warnings`. Each hint ends with the flags or the command to use.
+void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
+                            const ServerFacts& facts, const InitFlags& flags,
+                            std::vector<Error>& warnings);
+/// If `facts` has no slot, every row counts as older than the slot.
+void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
+                        const ServerFacts& facts, const InitFlags& flags,
+                        std::vector<Error>& warnings);
 
 }  // namespace outrider

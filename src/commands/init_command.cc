@@ -455,6 +455,19 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
          (options.helpers_only ? "" : slot_advice("", pipeline, facts, plan.plugin));
 }
 
+/// A new slot also misses the rows that commit during its creation, so they are counted afterwards.
+Result<std::string> apply_and_count_older_rows(SqlSession& session, const PipelineConfig& pipeline,
+                                               const InitOptions& options, const ServerFacts& facts,
+                                               const InitFlags& flags,
+                                               std::vector<Error>& warnings) {
+  Result<std::string> advice = apply(session, pipeline, options, facts, flags);
+  ServerFacts after;
+  if (!read_catalogue(session, pipeline, after)) after = facts;
+  after.slot.reset();
+  warn_of_older_rows(session, pipeline, after, flags, warnings);
+  return advice;
+}
+
 /// A slot ends polling, and does not see what polling has left.
 Result<bool> comes_from_polling(SqlSession& session, const PipelineConfig& pipeline,
                                 const TableRule& rule) {
@@ -623,7 +636,11 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   } else {
-    warn_of_overlooked_events(*session, pipeline, facts, flags, warnings);
+    warn_of_other_outboxes(*session, pipeline, facts, flags, warnings);
+    if (flags.apply && !facts.slot) {
+      return apply_and_count_older_rows(*session, pipeline, options, facts, flags, warnings);
+    }
+    warn_of_older_rows(*session, pipeline, facts, flags, warnings);
   }
   if (flags.apply) {
     OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));

@@ -160,7 +160,8 @@ Result<> Reader::source_facts(SqlSession& session) {
   }
   OUTRIDER_TRY(const QueryResult columns, session.query(numeric_columns_statement(in_)));
   in_.numbered = numbered_outboxes(in_, columns);
-  warn_of_overlooked_events(session, in_.pipeline, server, {}, in_.overlooked);
+  warn_of_other_outboxes(session, in_.pipeline, server, {}, in_.overlooked);
+  warn_of_older_rows(session, in_.pipeline, server, {}, in_.overlooked);
   return {};
 }
 

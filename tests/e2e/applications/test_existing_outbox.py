@@ -4,6 +4,7 @@ import contextlib
 import re
 import shlex
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -55,6 +56,24 @@ def test_an_outbox_of_another_name_is_offered_and_its_waiting_rows_are_sent(star
     republish(starter, told)
     starter.sql(ROWS.format(table, 6, 6, "NULL"))
     assert values(consumer, starter.name, 3) == [4, 5, 6]
+
+
+def test_rows_that_commit_while_init_creates_the_slot_are_warned_of(starter, consumer):
+    starter.sql(TABLE.format("outbox"))
+    writer = starter.cluster.connect(starter.database, autocommit=False)
+    with ThreadPoolExecutor() as pool, contextlib.closing(writer):
+        writer.cursor().execute("SELECT txid_current()")
+        init = pool.submit(starter.init)
+        blocked = "SELECT 1 FROM pg_replication_slots WHERE %s = ANY (pg_blocking_pids(active_pid))"
+        wait_until(lambda: starter.sql(blocked, writer.get_backend_pid()), 60, "init to wait")
+        starter.sql(ROWS.format("outbox", 1, 1, "NULL"))
+        writer.cursor().execute(ROWS.format("outbox", 2, 3, "NULL"))
+        writer.commit()
+    told = init.result().stderr
+    assert "has 3 row(s) from before the slot" in told
+    starter.start()
+    republish(starter, told)
+    assert values(consumer, starter.name, 3) == [1, 2, 3]
 
 
 def test_doctor_names_waiting_rows_until_the_relay_has_run(starter, consumer):
