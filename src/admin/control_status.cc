@@ -165,7 +165,7 @@ void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
 }
 
 void PipelineTarget::append_links(JsonWriter& json) const {
-  json.name("database_trouble").text(describe(current().observer().source_trouble()));
+  json.name("database_trouble").text(describe(current().source_trouble()));
   const std::string broker = describe(current().broker_trouble());
   json.name("sink_trouble").text(broker);
   json.name("kafka_trouble").text(current().config().sink() == SinkKind::kafka ? broker : "");

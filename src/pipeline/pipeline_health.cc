@@ -243,6 +243,9 @@ Error Pipeline::sink_stall() const {
 
 // After a reconnect the last error stays set until rows flow.
 Trouble Pipeline::source_trouble() const {
+  if (const Trouble wait = source_ ? source_->creation_wait() : std::nullopt) {
+    return on_side(ErrorSide::database, *wait);
+  }
   const Trouble& last = observer_->source_trouble();
   const bool own = last && last->side != ErrorSide::sink && std::string_view(role()) == "none";
   return own ? last : std::nullopt;

@@ -151,6 +151,9 @@ Result<> SlotOpener::continue_preflight(Now now) {
     return run_statement(0, now);
   }
   OUTRIDER_TRY(slot_.plan, std::move(plan));
+  if (lost_ && !lost_->kind.empty() && source_.plugin == PluginChoice::automatic) {
+    slot_.plan.plugin_reason = "the lost slot had it";
+  }
   if (slot_.plan.slot_active && !settings_.dry_run) {
     wait_for_slot(now, std::to_string(slot_.plan.slot_active_pid));
     return {};

@@ -68,6 +68,18 @@ def test_a_failover_slot_is_replaced_by_one():
         assert bank.catch_up().sql("SELECT failover FROM pg_replication_slots") == [(True,)]
 
 
+def test_the_status_names_the_transaction_that_holds_up_the_new_slot(sending):
+    r = sending({"source": {"lock_timeout_ms": 600_000}})
+    with contextlib.closing(r.cluster.connect(r.dbname, autocommit=False)) as writer:
+        writer.cursor().execute("INSERT INTO outbox (payload) VALUES ('open')")
+        r.lose_under_relay("SELECT 1")
+        named = f"waits for the open transaction of process {writer.get_backend_pid()}"
+        wait_until(lambda: named in status_of(r.relay)["message"], PATIENCE_S, "the status")
+        assert named in status_of(r.relay)["database_trouble"]
+        writer.commit()
+    assert r.read_all() == ["before", "open"]
+
+
 def test_an_open_writer_is_named_and_awaited(sending):
     r = sending()
     r.stop()

@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
+from support.rigs.control import obeyed, socket_in
 from support.rigs.positions import run_command
 from support.rigs.relay import EXIT_OK, Relay
 
@@ -27,10 +28,12 @@ def slot_in_creation(r):
 def test_a_second_relay_is_ready_only_once_the_slot_sees_commits(rig):
     r = rig(over=PATIENT)
     with Relay(r.pipeline) as second:
+        socket_in(second)
         with slot_in_creation(r):
             second.start(wait_ready=False).wait_for_log(UNFINISHED)
             assert not second.ready()
         second.wait_ready(60)
+        assert obeyed(second, "status")["pipelines"][0]["database_trouble"] == ""
         r.insert("1")
         r.expect([1])
 
