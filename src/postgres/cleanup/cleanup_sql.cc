@@ -405,20 +405,22 @@ std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& 
     published = fmt::format("CASE WHEN {} THEN {} ELSE {} END", due, receipted_sql(table, inferred),
                             published);
   }
-  // OFFSET keeps the planner from repeating the test for each aggregate.
+  // OFFSET keeps the planner from repeating the test for each aggregate. The snapshot is younger
+  // than now(), by which a row that was just written would seem to be dated in the future.
   return fmt::format(
       "SELECT range, pg_catalog.count(*) FILTER (WHERE goes) AS rows, {oldest} AS oldest_ms, "
       "pg_catalog.count(*) FILTER (WHERE undated AND selected) AS undated, pg_catalog.count(at) "
       "FILTER (WHERE selected AND NOT goes AND NOT undated) AS unknown, pg_catalog.count(*) FILTER "
-      "(WHERE NOT selected) AS unselected, pg_catalog.max(at) FILTER (WHERE at <= "
-      "pg_catalog.now()) AS latest, pg_catalog.min(at) FILTER (WHERE {ahead}) AS ahead_from, "
+      "(WHERE NOT selected) AS unselected, pg_catalog.max(at) FILTER (WHERE NOT "
+      "is_ahead) AS latest, pg_catalog.min(at) FILTER (WHERE {ahead}) AS ahead_from, "
       "pg_catalog.max(at) FILTER (WHERE {ahead}) AS ahead_to FROM (SELECT {range} AS range, (NOT "
       "{undated} AND {published} AND {selected}) IS TRUE AS goes, {undated} AS undated, {selected} "
-      "AS selected, {at} AS at FROM {from} OFFSET 0) r GROUP BY 1",
+      "AS selected, {at} AS at, {at} > (SELECT pg_catalog.clock_timestamp()) AS is_ahead "
+      "FROM {from} OFFSET 0) r GROUP BY 1",
       fmt::arg("selected", table.selected),
       fmt::arg("oldest", epoch_ms_sql("least(greatest(pg_catalog.min(at) FILTER (WHERE goes), "
                                       "'epoch'), '9999-01-01')")),
-      fmt::arg("ahead", "at > pg_catalog.now() AND NOT undated"),
+      fmt::arg("ahead", "is_ahead AND NOT undated"),
       fmt::arg("range", page_range_sql(step.range_pages)), fmt::arg("undated", undated(table)),
       fmt::arg("published", published),
       fmt::arg("at", aged_by(table)), fmt::arg("from", from));

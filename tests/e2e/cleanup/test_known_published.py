@@ -2,12 +2,13 @@
 
 import contextlib
 import functools
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from support.cleanup import wait_until
 from support.rigs.neighbours import outrider
-from support.rigs.published import CLEANING, InitRig, partitioned, pass_transactions, plain
+from support.rigs.published import CLEANING, MARKER, InitRig, partitioned, pass_transactions, plain
 from support.servers.postgres_cluster import PostgresCluster
 
 FULL = pytest.mark.full
@@ -135,6 +136,21 @@ def test_an_upgrade_goes_on_with_what_a_release_has_noted(init_rig, release, con
         r.sql(f"{WEST}; ALTER TABLE outbox ALTER created_at TYPE timestamptz")
     r.start().wait_cleaned(created_at="clock_timestamp()")
     assert r.left() == ["at-the-upgrade"] * converted + ["pre-slot"]
+
+
+def test_a_row_that_is_written_during_the_first_survey_is_not_dated_ahead(init_rig):
+    """All rows between the first and the last that are dated ahead would be kept."""
+    r = init_rig(plain(), over=CLEANING)
+    r.write("ahead", created_at="now() + interval '8 hours'")
+    r.init().sql("SET synchronous_commit = off")
+    with ThreadPoolExecutor() as pool:
+        r.start(wait_ready=False)
+        surveyed = pool.submit(r.wait_first_round)
+        while not surveyed.done():
+            r.write(MARKER)
+        surveyed.result()
+    r.wait_cleaned()
+    assert r.left() == ["ahead"]
 
 
 def test_rows_of_a_snapshot_stay_and_are_reported(init_rig):
