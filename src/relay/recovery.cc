@@ -345,7 +345,11 @@ Result<SlotVerdict> Recovery::judge_or_recover(const std::optional<StoredPositio
 }
 
 Result<> Recovery::validate_slot(const std::optional<StoredPosition>& stored, Now now) {
-  OUTRIDER_TRY(SlotVerdict verdict, judge_or_recover(stored, now));
+  Result<SlotVerdict> judged = judge_or_recover(stored, now);
+  // The loaded checkpoint shows the gap, but a later one of this relay may still be in flight, and
+  // its margin would hide the gap from the next start.
+  if (!judged && ever_streamed_) source_failed(judged.error(), now);
+  OUTRIDER_TRY(SlotVerdict verdict, std::move(judged));
   if (auto warning = replaced_server()) {
     verdict = {false, {gap_warning(std::move(*warning))}};
   }

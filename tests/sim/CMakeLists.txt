@@ -30,9 +30,11 @@ set_tests_properties(sim_receipts_seeds sim_keyed_receipts_seeds sim_pair_seeds
 # These seeds reach rare states after a restore (dead letters that share a row position, a slot
 # ahead of the relay, an idle server that lacks a transaction in flight, a skipped message) and
 # beside a clone. The second line has a slot that is replaced before a process has signed the
-# checkpoint, and a failover that loses a transaction whose first event waits for room.
+# checkpoint, and a failover that loses a transaction whose first event waits for room. In the
+# third, a checkpoint is still in flight when the relay finds its slot replaced.
 foreach(seed 1065929 1066259 1223745 1025700 1003960 1011417 1147957
-             1122019 1167911 1106416 1159655)
+             1122019 1167911 1106416 1159655
+             1113591 1113595 1129334)
   add_test(NAME sim_seed_${seed} COMMAND sim --seed ${seed})
   set_tests_properties(sim_seed_${seed} PROPERTIES LABELS sim TIMEOUT 60)
 endforeach()
