@@ -405,7 +405,9 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     if (step.is_there || part != InitPart::slot) continue;
     if (facts.slot) {
       std::printf("%s ... failed\n", step.statement.purpose.c_str());
-      OUTRIDER_TRY(check_slot_created(*facts.slot, pipeline.source.slot));
+      if (facts.slot->database == facts.database) {
+        OUTRIDER_TRY(check_slot_created(*facts.slot, pipeline.source.slot));
+      }
       return fail(ErrorKind::configuration,
                   "replication slot \"" + pipeline.source.slot + "\" already exists",
                   "it is physical, or belongs to another database of the server: choose another "
@@ -637,7 +639,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   } else {
     warn_of_other_outboxes(*session, pipeline, facts, flags, warnings);
-    if (flags.apply && !facts.slot) {
+    if (flags.apply && !facts.slot && pipeline.source.mode == SourceMode::wal) {
       return apply_and_count_older_rows(*session, pipeline, options, facts, flags, warnings);
     }
     warn_of_older_rows(*session, pipeline, facts, flags, warnings);

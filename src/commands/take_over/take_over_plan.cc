@@ -170,6 +170,7 @@ Result<TakeOverPlan> plan_take_over(const PipelineConfig& pipeline, const TakeOv
   plan.afterwards.spare_slots.clear();
   const Case known{plan.afterwards, source, pipeline.outbox, pipeline.route};
   OUTRIDER_TRY(check_server(known));
+  OUTRIDER_TRY(check_slot_fit(slot, known));
   OUTRIDER_TRY(check_slot_created(*origin, source.slot));
   OUTRIDER_TRY(check_slot(known));
   if (!facts.new_slot_name.empty()) {

@@ -68,3 +68,13 @@ def test_init_its_script_and_doctor_fail_until_the_slot_sees_commits(rig):
         assert f'slot "{r.slot}" already exists' in refused.value.stderr
     done = run_command(r.relay, *init, "--apply")
     assert done.returncode == EXIT_OK, done.stderr
+
+
+def test_nobody_is_told_to_wait_for_the_slot_of_another_database(rig):
+    theirs = rig(over=PATIENT)
+    ours = rig(over={"source": {"slot": theirs.slot}})
+    with slot_in_creation(theirs):
+        done = run_command(ours.relay, "init", "--role", ours.dbname, "--apply")
+        assert done.returncode != EXIT_OK and "belongs to another database" in done.stderr, done
+        done = run_command(ours.relay, "take-over")
+        assert done.returncode != EXIT_OK and "belongs to database" in done.stderr, done
