@@ -63,10 +63,8 @@ std::string pipeline_flag_of(const PipelineConfig& pipeline, const InitFlags& fl
   return named ? " --pipeline " + shell_word(pipeline.name) : "";
 }
 
-auto warner_of(std::vector<Error>& warnings) {
-  return [&warnings](const std::string& message, const std::string& hint) {
-    warnings.push_back({ErrorKind::configuration, message, hint, {}});
-  };
+void warn(std::vector<Error>& warnings, const std::string& message, const std::string& hint) {
+  warnings.push_back({ErrorKind::configuration, message, hint, {}});
 }
 
 }  // namespace
@@ -75,7 +73,6 @@ void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
                             const ServerFacts& facts, const InitFlags& flags,
                             std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
-  const auto warn = warner_of(warnings);
   const std::string which = pipeline_flag_of(pipeline, flags);
   const std::string oids = "ARRAY[" + join(facts.tables, ", ", &OutboxFacts::oid) + "]::oid[]";
   const QueryResult others =
@@ -90,7 +87,8 @@ void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
       hint += " --set " + shell_word(fmt::format("pipelines.{}.{}",
                                                  which.empty() ? "0" : pipeline.name, setting));
     }
-    warn(fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
+    warn(warnings,
+         fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
                      "has {}, which is new or empty",
                      name, join(pipeline.outbox.tables, ", ")),
          hint);
@@ -101,7 +99,6 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
                         const ServerFacts& facts, const InitFlags& flags,
                         std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
-  const auto warn = warner_of(warnings);
   const std::string which = pipeline_flag_of(pipeline, flags);
   const SourceConfig& source = pipeline.source;
   const bool snapshots = source.snapshot != SnapshotMode::never;
@@ -129,12 +126,14 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
     const bool has_more = rows.text(0, "has_more") == "t";
     if (snapshots && !facts.slot) {
       if (!marked) continue;
-      warn("the snapshot sends every row of " + name + ", also those that are marked as sent",
+      warn(warnings,
+           "the snapshot sends every row of " + name + ", also those that are marked as sent",
            "to send only the others, set source.snapshot: never, and run init again");
     } else if (rows.text(0, "waiting") != "0" ||
                (marked && (has_more || !found.other_values.empty()))) {
       const std::string count = has_more ? "rows" : rows.text(0, "waiting") + " row(s)";
-      warn(fmt::format("{} has {} from before the slot that may still wait, and the relay does NOT "
+      warn(warnings,
+           fmt::format("{} has {} from before the slot that may still wait, and the relay does NOT "
                        "send those{}{}",
                        name, count, snapshots ? ": only a new slot gets a snapshot" : "",
                        found.note_on_others()),

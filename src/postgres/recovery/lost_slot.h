@@ -20,9 +20,13 @@ struct LostSlot {
     return LostSlot{rows.text(0, "system_id"), rows.text(0, "slot_kind")};
   }
 
+  bool chooses_plugin(const SourceConfig& source) const {
+    return source.plugin == PluginChoice::automatic && !kind.empty();
+  }
+
   /// Sets what the user has left open, so that a new slot is of the same kind.
   void imitate(SourceConfig& source) const {
-    if (source.plugin == PluginChoice::automatic && !kind.empty()) {
+    if (chooses_plugin(source)) {
       source.plugin =
           kind.starts_with("wal2json") ? PluginChoice::wal2json : PluginChoice::pgoutput;
     }

@@ -151,7 +151,7 @@ Result<> SlotOpener::continue_preflight(Now now) {
     return run_statement(0, now);
   }
   OUTRIDER_TRY(slot_.plan, std::move(plan));
-  if (lost_ && !lost_->kind.empty() && source_.plugin == PluginChoice::automatic) {
+  if (lost_ && lost_->chooses_plugin(source_)) {
     slot_.plan.plugin_reason = "the lost slot had it";
   }
   if (slot_.plan.slot_active && !settings_.dry_run) {

@@ -14,8 +14,6 @@ from support.cleanup import TIME_SCALE, wait_until
 _ERR_SIZE = 512
 # The broker may close an idle connection just as a request is sent.
 _TRANSPORT = -195
-# What a repeated request is told if the first one was carried out.
-_DONE_ALREADY = {"CreateTopics": 36, "DeleteTopics": 3, "CreatePartitions": 37}
 
 
 class _MetadataBroker(ctypes.Structure):
@@ -84,6 +82,13 @@ class KafkaAdmin:
     TOPIC_EXISTS = 36
     INVALID_REPLICATION_FACTOR = 38
     UNKNOWN_TOPIC = 3
+    INVALID_PARTITIONS = 37
+    # What a repeated request is told if the first one was carried out.
+    _DONE_ALREADY = {
+        "CreateTopics": TOPIC_EXISTS,
+        "DeleteTopics": UNKNOWN_TOPIC,
+        "CreatePartitions": INVALID_PARTITIONS,
+    }
     # A topic made a moment ago, or a broker that was frozen and is still fenced: the partition has
     # no leader (3, 5, 6; from the client itself -190, -188, -187), its leader does not know its end
     # yet (78), or the connection was closed under the question (-195).
@@ -253,7 +258,7 @@ class KafkaAdmin:
         except KafkaError as error:
             if error.code != _TRANSPORT:
                 raise
-            return ask((*ignore, _DONE_ALREADY.get(what)))
+            return ask((*ignore, self._DONE_ALREADY.get(what)))
         finally:
             for item in objects:
                 getattr(_lib, f"rd_kafka_{kind}_destroy")(item)
