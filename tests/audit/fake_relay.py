@@ -21,6 +21,8 @@ import psycopg2
 MODES = ("none", "drop", "repeat", "reverse", "corrupt", "phantom", "key", "early")
 _TOPIC, _VALUE, _KEY, _FLAGS, _HEADER, _END = 1, 4, 5, 7, 9, 0
 _COPY = 0x2
+# A kill repeats one pass, so its size must not grow with the backlog of a slow machine.
+_PASS_ROWS = 200
 _PEEK = ("SELECT lsn::text, data FROM pg_logical_slot_peek_changes(%s, NULL, 1000,"
          " 'format-version', '2', 'add-tables', %s)")
 
@@ -57,7 +59,7 @@ class Producer:
 
 
 class FakeRelay:
-    """One pass takes up to 1,000 changes, whole transactions."""
+    """One pass takes whole transactions, until it has _PASS_ROWS rows."""
 
     def __init__(self, settings, wrong, at):
         self._settings = settings
@@ -81,6 +83,8 @@ class FakeRelay:
                 rows.append({c["name"]: c["value"] for c in change["columns"]})
             elif change["action"] == "C":
                 end = lsn
+                if len(rows) >= _PASS_ROWS:
+                    break
         if self._wrong == "early" and end:
             self._advance(end)
             for at, row in enumerate(rows):

@@ -241,7 +241,7 @@ def fake_relay(wrong):
     return f"{shlex.quote(sys.executable)} {shlex.quote(script)} {{config}} --wrong {wrong}"
 
 
-def audited(stage, relay_command, kills=2, walsender=False, rate=300, per_kill=300):
+def audited(stage, relay_command, kills=2, walsender=False, rate=300):
     """(result, exit code, report) of one small episode."""
     options = Options(relay_command=relay_command, rate=rate, walsender=walsender, settle_s=20)
     # Long enough between the blows for a process to come to the row it gets wrong.
@@ -249,7 +249,7 @@ def audited(stage, relay_command, kills=2, walsender=False, rate=300, per_kill=3
     result, _good = run_episode(
         stage, EpisodePlan(0, "wal2json", plan.AT_LEAST_ONCE, steps), options)
     assert "faults" in result, result.get("stuck") or result.get("error")
-    state = State(None, {**vars(command.parser().parse_args([])), "duplicates_per_kill": per_kill})
+    state = State(None, {**vars(command.parser().parse_args([])), "duplicates_per_kill": 300})
     state.add(result)
     return result, command.finish([state], write=False)
 
@@ -257,8 +257,7 @@ def audited(stage, relay_command, kills=2, walsender=False, rate=300, per_kill=3
 @pytest.mark.slow
 @pytest.mark.full
 def test_a_right_relay_of_another_kind_holds(stage, capsys):
-    # A kill makes the fake relay repeat one pass, which a backlog fills with 1,000 changes.
-    result, code = audited(stage, fake_relay("none"), per_kill=1000)
+    result, code = audited(stage, fake_relay("none"))
     assert code == command.HOLDS, capsys.readouterr().out
     assert result["committed"] > 300
     assert len(result["faults"]) == 2
