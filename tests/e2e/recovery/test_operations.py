@@ -3,7 +3,6 @@
 Two relays and the clean-up run throughout, and the writers never wait for them.
 """
 
-import contextlib
 import re
 
 import pytest
@@ -32,17 +31,15 @@ def address(cluster):
         yield proxy
 
 
-@contextlib.contextmanager
-def running(server, destination):
-    with Bank(server, destination) as bank:
-        bank.start().start_writers().wait_booked(20)
-        yield bank.catch_up()
-
-
 @pytest.fixture
-def bank(address, destination):
-    with running(f"host=127.0.0.1 port={address.port}", destination) as made:
-        yield made
+def bank(request, address, destination):
+    failed_before = request.session.testsfailed
+    with Bank(f"host=127.0.0.1 port={address.port}", destination) as made:
+        made.start().start_writers().wait_booked(20)
+        yield made.catch_up()
+        # A test's exception does not reach its fixtures.
+        if request.session.testsfailed > failed_before:
+            made.print_logs()
 
 
 def finish(bank):

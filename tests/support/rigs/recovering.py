@@ -111,12 +111,16 @@ class Bank:
 
     def __exit__(self, failure, *_unused):
         self.stop_writers()
+        if failure:
+            self.print_logs()
         for relay in self.relays:
-            with contextlib.suppress(FileNotFoundError):
-                if failure:
-                    print(f"--- a relay of {self.name}\n{relay.log_text()[-12_000:]}")
             relay.close()
         self.destination.delete(self.name)
+
+    def print_logs(self):
+        for relay in self.relays:
+            with contextlib.suppress(FileNotFoundError):
+                print(f"--- a relay of {self.name}\n{relay.log_text()[-12_000:]}")
 
     def dsn(self, user="postgres", dbname=None):
         return f"{self.server} dbname={dbname or self.name} user={user}"
