@@ -22,7 +22,7 @@ CREATE TABLE IF NOT EXISTS outrider.receipt_pipelines (
   slot      text    PRIMARY KEY,
   format    integer NOT NULL DEFAULT 1,
   selection bigint,                        -- a digest of its tables and filter
-  writers   text[]  NOT NULL DEFAULT '{}', -- the last relay processes, the present one first
+  writers   text[]  NOT NULL DEFAULT '{}', -- the first is the relay that may store the position
   system_id text,
   timeline  bigint,
   position  pg_lsn,                        -- NULL: the receipts begin anew at the next start

@@ -128,6 +128,7 @@ std::string signature(const StoredPosition& position) {
   const HistoryMark& mark = position.point.history;
   std::string holder = position.writer;
   if (position.tenure > 0) holder += "." + std::to_string(position.tenure);
+  if (position.receipts_from != Lsn::max()) holder += "@" + position.receipts_from.to_string();
   if (mark.kind == HistoryMark::Kind::none) return holder;
   return holder + ";" + std::string(kMarkKinds.at(static_cast<std::size_t>(mark.kind))) + ";" +
          mark.lsn.to_string() + ";" + std::to_string(mark.xid) + ";" +
@@ -135,6 +136,10 @@ std::string signature(const StoredPosition& position) {
 }
 
 void read_holder(std::string_view text, StoredPosition& position) {
+  if (const std::size_t at = text.find('@'); at != text.npos) {
+    position.receipts_from = Lsn::parse(text.substr(at + 1)).value_or(Lsn::max());
+    text = text.substr(0, at);
+  }
   const std::size_t dot = text.rfind('.');
   const std::int64_t tenure = dot == text.npos ? 0 : parse_number(text.substr(dot + 1)).value_or(0);
   position.writer = tenure > 0 ? text.substr(0, dot) : text;

@@ -41,6 +41,7 @@ GapRecorder::Step GapRecorder::rewrite(const StoredPosition& stored, Now now) {
   if (same_timeline) gap_begins_ = std::max(gap_begins_, stored.flushed);
   store_.note_snapshot(stored.point.snapshot, now);
   store_.note_catalog(stored.catalog, now);
+  store_.note_receipts_from(stored.receipts_from);
   store_.save(gap_begins_, SaveMode::exact, now);
   return Step::writing;
 }

@@ -11,33 +11,32 @@ void ReceiptLedger::stream_started(const SlotIdentity& identity, Now now) {
   if (store_ != nullptr) store_->open(identity, now);
 }
 
-bool ReceiptLedger::poll_claimed(const CheckpointStore& checkpoints, const SlotIdentity& identity,
-                                 Lsn slot, bool is_rolled_back) {
+bool ReceiptLedger::poll_claimed(CheckpointStore& checkpoints, const SlotIdentity& identity,
+                                 Lsn slot) {
   using State = ReceiptStore::State;
-  if (store_ == nullptr) return true;
-  if (store_->state() == State::loaded) claim(checkpoints, identity, slot, is_rolled_back);
-  if (store_->state() != State::open && store_->state() != State::unused) return false;
-  in_use_ = store_->state() == State::open;
-  has_run_without_ = !in_use_;
+  if (store_ != nullptr) {
+    if (store_->state() == State::loaded) claim(checkpoints, identity, slot);
+    if (store_->state() != State::open && store_->state() != State::unused) return false;
+    in_use_ = store_->state() == State::open;
+    has_run_without_ = !in_use_;
+  }
+  checkpoints.note_receipts_from(in_use_ ? receipts_from_ : Lsn::max());
   return true;
 }
 
 void ReceiptLedger::claim(const CheckpointStore& checkpoints, const SlotIdentity& identity,
-                          Lsn slot, bool is_rolled_back) {
+                          Lsn slot) {
   const StoredReceipts& stored = store_->loaded();
-  const StoredPosition checkpoint = checkpoints.loaded().value_or(StoredPosition());
-  // A restored server cannot know the relays that ran after its backup.
-  const bool wrote_receipts = std::ranges::count(stored.writers, checkpoint.writer) > 0 ||
-                              (is_rolled_back && checkpoint.tenure > 0);
+  const std::optional<StoredPosition> checkpoint = checkpoints.loaded();
   // A relay without receipts, such as an older release, may have confirmed up to its checkpoint.
-  const bool passed_without = !wrote_receipts &&
-                              checkpoint.identity.system_id == identity.system_id &&
-                              std::min(slot, checkpoint.point.lsn) > stored.position;
-  const bool anew = stored.is_interrupted || has_run_without_ || passed_without;
+  receipts_from_ = checkpoint && checkpoint->identity.system_id == identity.system_id
+                       ? std::min({checkpoint->receipts_from, checkpoint->point.lsn, slot})
+                       : Lsn();
+  const bool anew = stored.is_interrupted || has_run_without_ || receipts_from_ > stored.position;
   if (!anew && stored.position.is_valid() && !stored.predates_promotion) exact_ = stored.position;
   if (!anew) loaded_position_ = stored.position;
   selection_differed_ |= stored.selection_differs;
-  store_->claim(checkpoints.writer(), wrote_receipts ? checkpoint.writer : "", anew);
+  store_->claim(checkpoints.writer(), anew);
 }
 
 void ReceiptLedger::stream_joined(Lsn begins_at) {

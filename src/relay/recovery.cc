@@ -225,15 +225,8 @@ bool Recovery::poll_loaded(Now now) {
     state_ = State::loading;
   }
   return state_ == State::loading && ports_.checkpoints.is_open() && poll_holding() &&
-         receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.slot_confirmed_lsn,
-                                is_rolled_back()) &&
+         receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.slot_confirmed_lsn) &&
          (ports_.letter_writer == nullptr || ports_.letter_writer->ready());
-}
-
-bool Recovery::is_rolled_back() const {
-  const std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
-  return tables_ != nullptr && stored &&
-         stored->flushed > slot_->fork_of(stored->identity.timeline).value_or(Lsn::max());
 }
 
 /// A relay that lost the slot while it loaded the checkpoint would judge its outdated view of the
@@ -496,8 +489,8 @@ void Recovery::remove_retried(Now now) {
 void Recovery::save(SaveMode mode, Now now) {
   OUTRIDER_CHECK(state_ == State::open && joined_, "a checkpoint follows the slot's validation");
   Lsn lsn = note_position(now);
-  // Another process may rewrite this checkpoint to record a gap. If that were beyond the receipts,
-  // it would look like the work of a relay that keeps none.
+  // An older release may rewrite this checkpoint to record a gap. If that were beyond the receipts,
+  // it would look as if that release had sent rows.
   if (mode == SaveMode::lazy && ports_.sink.transactional() == nullptr) {
     lsn = std::min(lsn, std::max(receipts_.durable(), slot_at_start_));
   }

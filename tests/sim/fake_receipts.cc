@@ -54,15 +54,15 @@ void FakeReceipts::open(const SlotIdentity& /*identity*/, Now /*now*/) {
   state_ = State::busy;
 }
 
-void FakeReceipts::claim(std::string_view writer, std::string_view /*predecessor*/, bool anew) {
-  claimant_ = writer;
+void FakeReceipts::claim(std::string_view /*writer*/, bool anew) {
+  is_claimed_ = true;
   anew_ = anew;
   state_ = State::busy;
 }
 
 void FakeReceipts::withdraw() {
   state_ = State::closed;
-  claimant_.reset();
+  is_claimed_ = false;
   wanted_ = durable_ = Lsn();
 }
 
@@ -90,13 +90,12 @@ Result<> FakeReceipts::drive(Now now) {
     return fail(ErrorKind::transient, "the receipts belong to another server");
   }
   ReceiptTables::Pipeline& stored = tables.pipeline;
-  if (state_ == State::busy && !claimant_) {
-    loaded_ = {!stored.position.is_valid(), stored.position, stored.timeline != db_.timeline, false,
-               stored.writers};
+  if (state_ == State::busy && !is_claimed_) {
+    loaded_ = {!stored.position.is_valid(), stored.position, stored.timeline != db_.timeline,
+               false};
     state_ = State::loaded;
   } else if (state_ == State::busy) {
     tables.writes.push_back({db_.wal_end, stored, {}});
-    stored.writers.push_back(*claimant_);
     if (anew_) {
       stored.position = Lsn();
       for (const auto& [id, commit_lsn] : tables.outbox) tables.earlier.insert(id);

@@ -24,7 +24,6 @@ struct ReceiptTables {
   struct Pipeline {
     Lsn position;
     std::uint32_t timeline = 1;
-    std::vector<std::string> writers = {};
   };
   struct Write {
     Lsn at;  ///< The end of the WAL then.
@@ -56,7 +55,7 @@ class FakeReceipts final : public ReceiptStore {
 
   void open(const SlotIdentity& identity, Now now) override;
   const StoredReceipts& loaded() const override { return loaded_; }
-  void claim(std::string_view writer, std::string_view predecessor, bool anew) override;
+  void claim(std::string_view writer, bool anew) override;
   void withdraw() override;
   State state() const override { return state_; }
   bool identify(const Insert& insert, std::string& row) override;
@@ -82,7 +81,7 @@ class FakeReceipts final : public ReceiptStore {
   Invariants& invariants_;
   State state_ = State::closed;
   StoredReceipts loaded_;
-  std::optional<std::string> claimant_;
+  bool is_claimed_ = false;
   bool anew_ = false;
   bool is_superseded_ = false;
   std::vector<std::string> pending_;

@@ -220,6 +220,7 @@ void FakeSink::withdraw() {
 
 StoredPosition FakeSink::position(const ResumePoint& point, Lsn flushed) const {
   StoredPosition position{identity_, point, flushed, odds_.transactional, writer_};
+  position.receipts_from = receipts_from_;
   position.written_at = std::chrono::floor<std::chrono::seconds>(now_.wall);
   return position;
 }

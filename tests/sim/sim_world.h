@@ -287,6 +287,7 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   }
   void note_history(const HistoryMark& mark) override { history_ = mark; }
   void note_catalog(std::string_view, Now) override {}
+  void note_receipts_from(Lsn lsn) override { receipts_from_ = lsn; }
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override { return odds_.transactional ? limit_ : book_.limit(); }
   bool settled_at(Lsn lsn) const override {
@@ -340,6 +341,7 @@ class FakeSink final : public EventSink, public Transactional, public Checkpoint
   SlotIdentity identity_;
   std::optional<StoredPosition> stored_;
   const std::string writer_ = std::to_string(++broker_.writers);
+  Lsn receipts_from_ = Lsn::max();
   WitnessBook book_;
   std::optional<StoredPosition> writing_;
   std::string snapshot_;  ///< Stored beside the position.

@@ -52,6 +52,8 @@ class CheckpointStore {
   /// Has the next save() write that metadata even if the position stands still. Returns true once
   /// it is durable, or if the store keeps nothing.
   virtual bool persist_catalog() { return true; }
+  /// Sets StoredPosition::receipts_from of every later checkpoint.
+  virtual void note_receipts_from(Lsn /*lsn*/) {}
 
   /// Requests a checkpoint at `lsn`, up to which all records are acknowledged. The call is cheap.
   virtual void save(Lsn lsn, SaveMode mode, Now now) = 0;

@@ -82,6 +82,9 @@ struct StoredPosition {
   std::optional<WallTime> written_at = {};
   /// The number under which its writer held the slot; 0 if a release up to 0.3.0 wrote it.
   std::uint64_t tenure = 0;
+  /// Only relays that keep receipts have confirmed the slot beyond this position. Lsn::max() if the
+  /// writer keeps none.
+  Lsn receipts_from = Lsn::max();
 };
 
 }  // namespace outrider

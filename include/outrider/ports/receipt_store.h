@@ -10,7 +10,6 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "outrider/model/change.h"
 #include "outrider/ports/checkpoint_store.h"
@@ -25,8 +24,6 @@ struct StoredReceipts {
   bool predates_promotion = false;
   /// The receipts were written with other tables or another filter.
   bool selection_differs = false;
-  /// The checkpoint ids of the last relays that wrote receipts.
-  std::vector<std::string> writers;
 };
 
 class ReceiptStore : public Pollable {
@@ -42,9 +39,9 @@ class ReceiptStore : public Pollable {
   /// Called at the start of each stream.
   virtual void open(const SlotIdentity& identity, Now now) = 0;
   virtual const StoredReceipts& loaded() const = 0;
-  /// Makes `writer` the only relay that may store a position. `predecessor`, unless empty, stays
-  /// among the writers. With `anew`, the rows that lack a receipt now are no longer owed.
-  virtual void claim(std::string_view writer, std::string_view predecessor, bool anew) = 0;
+  /// Makes `writer` the only relay that may store a position. With `anew`, the rows that lack a
+  /// receipt now are no longer owed.
+  virtual void claim(std::string_view writer, bool anew) = 0;
   virtual void withdraw() = 0;
   virtual State state() const = 0;
 

@@ -32,9 +32,8 @@ class ReceiptLedger {
 
   void stream_started(const SlotIdentity& identity, Now now);
   /// Returns true once the store is claimed or known to be unused. `checkpoints` must be open.
-  /// `is_rolled_back`: the server has lost the time in which the checkpoint was written.
-  bool poll_claimed(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot,
-                    bool is_rolled_back = false);
+  /// Its later checkpoints then say from where on the receipts are kept.
+  bool poll_claimed(CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot);
   /// No relay has confirmed the slot beyond this position; nothing if the receipts cannot tell.
   std::optional<Lsn> exact_position() const { return exact_; }
   /// Every row that was streamed before it has its receipt; invalid if the receipts begin anew.
@@ -71,8 +70,7 @@ class ReceiptLedger {
     Reason reason = Reason::sent;
   };
 
-  void claim(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot,
-             bool is_rolled_back);
+  void claim(const CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot);
   Lsn completed(Lsn flushed) const;
   bool is_settled(const Entry& entry) const;
   void pop(bool gets_receipt);
@@ -86,6 +84,7 @@ class ReceiptLedger {
   bool selection_differed_ = false;
   std::optional<Lsn> exact_;
   Lsn loaded_position_;
+  Lsn receipts_from_;
   Lsn begins_at_;
   std::uint64_t events_ = 0;
 

@@ -124,7 +124,6 @@ class Recovery {
   Result<> validate_slot(const std::optional<StoredPosition>& stored, Now now);
   Result<SlotVerdict> judge_or_recover(const std::optional<StoredPosition>& stored, Now now);
   Result<> replace_slot(Now now);
-  bool is_rolled_back() const;
   bool record_missing_slot(Now now);
   Result<> start_tracker(Now now);
   Result<> apply(const StoredPosition& stored, Joined& joined);

@@ -43,9 +43,9 @@ Result<std::string> read_position(SqlSession& session, const PipelineConfig& pip
   found.position = stored->position;
   if (stored->is_interrupted) return "they were to begin anew";
   if (stored->selection_differs) return "outbox.tables or the filter has changed since";
-  const bool older_release =
-      checkpoint && checkpoint->tenure == 0 && checkpoint->flushed > stored->position;
-  return older_release ? "a release that writes none has run since" : "";
+  const bool passed_without =
+      checkpoint && std::min(checkpoint->receipts_from, checkpoint->flushed) > stored->position;
+  return passed_without ? "a relay that writes none has run since" : "";
 }
 
 std::string doubt_about_tables(const ReceiptState& state,

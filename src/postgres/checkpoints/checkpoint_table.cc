@@ -46,6 +46,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_catalog(std::string_view catalog, Now now) override;
   bool persist_catalog() override { return durable().is_valid() && !use_.book.is_held(); }
+  void note_receipts_from(Lsn lsn) override { receipts_from_ = lsn; }
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override { return use_.book.limit(); }
   bool settled_at(Lsn lsn) const override { return use_.book.settled_at(lsn); }
@@ -96,6 +97,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   std::uint32_t timeline_ = 0;  ///< The source's timeline at the last open().
   std::string snapshot_;
   std::string catalog_;
+  Lsn receipts_from_ = Lsn::max();
   Use use_;
 };
 
@@ -181,6 +183,7 @@ Result<> CheckpointTable::write(Lsn lsn, Now now) {
   StoredPosition position{
       use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};
   position.tenure = tenure();
+  position.receipts_from = receipts_from_;
   use_.book.written(lsn, now.mono);
   use_.flushed_written = flushed;
   use_.pending_since = use_.pending_since.value_or(now.mono);

@@ -9,8 +9,6 @@ namespace outrider {
 namespace {
 
 constexpr int kReceiptFormat = 1;
-/// A former holder's checkpoint can land after those of its successors, so several are remembered.
-constexpr int kWritersMax = 16;
 
 }  // namespace
 
@@ -18,8 +16,7 @@ std::string load_position_sql(const std::string& slot, bool registers) {
   const std::string insert = "INSERT INTO outrider.receipt_pipelines (slot) VALUES (" +
                              quote_literal(slot) + ") ON CONFLICT DO NOTHING; ";
   return (registers ? insert : "") +
-         "SELECT format, selection, pg_catalog.array_to_string(writers, ' ') AS writers, "
-         "system_id, timeline, position, slot_kind, " +
+         "SELECT format, selection, system_id, timeline, position, slot_kind, " +
          has_marker_sql(slot) +
          " AS has_marker FROM outrider.receipt_pipelines WHERE slot = " + quote_literal(slot);
 }
@@ -42,33 +39,22 @@ Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& ro
   stored.predates_promotion =
       rows.number(0, "timeline").value_or(identity.timeline) != identity.timeline;
   stored.selection_differs = rows.number(0, "selection").value_or(selection) != selection;
-  const std::string writers = rows.text(0, "writers");
-  for (const std::string_view writer : split_at(writers, ' ')) {
-    if (!writer.empty()) stored.writers.emplace_back(writer);
-  }
   return stored;
 }
 
 // After a dump and restore the stored OIDs name other tables, and would look like renames.
-std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer,
-                               std::string_view predecessor, bool anew) {
-  const bool has_predecessor = !predecessor.empty() && predecessor != writer;
+std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, bool anew) {
   return fmt::format(
       "UPDATE outrider.receipt_tables SET table_oid = NULL WHERE slot = (SELECT slot FROM "
       "outrider.receipt_pipelines WHERE slot = {slot} AND system_id <> {system}); "
-      "UPDATE outrider.receipt_pipelines SET writers = (ARRAY[{writer}{second}] || "
-      "pg_catalog.array_remove(pg_catalog.array_remove(writers, {writer}), "
-      "{predecessor}))[1:{max}], slot_kind = {kind}{reset} WHERE slot = {slot} AND {server} AND "
-      "{pid} = (SELECT "
-      "active_pid FROM pg_catalog.pg_replication_slots WHERE slot_name = {slot}) RETURNING 1",
+      "UPDATE outrider.receipt_pipelines SET writers = ARRAY[{writer}], slot_kind = {kind}{reset} "
+      "WHERE slot = {slot} AND {server} AND {pid} = (SELECT active_pid FROM "
+      "pg_catalog.pg_replication_slots WHERE slot_name = {slot}) RETURNING 1",
       fmt::arg("slot", quote_literal(slot.identity.slot)),
       fmt::arg("kind", slot_kind_sql(slot.identity.slot)),
       fmt::arg("system", quote_literal(slot.identity.system_id)),
-      fmt::arg("writer", quote_literal(writer)),
-      fmt::arg("second", has_predecessor ? ", " + quote_literal(predecessor) : ""),
-      fmt::arg("predecessor", quote_literal(predecessor)), fmt::arg("max", kWritersMax),
-      fmt::arg("reset", anew ? ", position = NULL" : ""), fmt::arg("server", same_server_sql(slot)),
-      fmt::arg("pid", slot.walsender_pid));
+      fmt::arg("writer", quote_literal(writer)), fmt::arg("reset", anew ? ", position = NULL" : ""),
+      fmt::arg("server", same_server_sql(slot)), fmt::arg("pid", slot.walsender_pid));
 }
 
 // A write from a connection that was given up can arrive late, so the position only grows.

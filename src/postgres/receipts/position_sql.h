@@ -23,8 +23,7 @@ Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& ro
                                                            std::uint32_t selection);
 
 /// The claim and the write each return a row if they took effect.
-std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer,
-                               std::string_view predecessor, bool anew);
+std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, bool anew);
 std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, Lsn position);
 
 /// For a stream that has ended, and so without a claim. It takes no effect if a failover has lost

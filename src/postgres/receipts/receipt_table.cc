@@ -80,10 +80,10 @@ void ReceiptTable::open(const SlotIdentity& /*identity*/, Now now) {
   if (slot_ != nullptr && !slot_->has_receipts) (void)go_without();
 }
 
-void ReceiptTable::claim(std::string_view writer, std::string_view predecessor, bool anew) {
+void ReceiptTable::claim(std::string_view writer, bool anew) {
   use_.step = Step::claim;
   use_.writer = writer;
-  use_.claim_sql = claim_position_sql(*slot_, writer, predecessor, anew);
+  use_.claim_sql = claim_position_sql(*slot_, writer, anew);
   use_.identity = slot_->identity;
   use_.anew |= anew || use_.loaded.selection_differs;
   use_.durable = anew ? Lsn() : use_.loaded.position;

@@ -32,7 +32,7 @@ class ReceiptTable final : public ReceiptStore {
 
   void open(const SlotIdentity& identity, Now now) override;
   const StoredReceipts& loaded() const override { return use_.loaded; }
-  void claim(std::string_view writer, std::string_view predecessor, bool anew) override;
+  void claim(std::string_view writer, bool anew) override;
   void withdraw() override;
   State state() const override;
   bool identify(const Insert& insert, std::string& row) override;

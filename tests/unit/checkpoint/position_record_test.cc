@@ -69,6 +69,23 @@ TEST(PositionRecord, TheHistoryMarkNeedsNoNewMember) {
   EXPECT_THAT(refused(text).message, HasSubstr("malformed"));
 }
 
+TEST(PositionRecord, TheWritersNameSaysFromWhereOnReceiptsAreKept) {
+  StoredPosition position = split_position();
+  position.writer = "5eed";
+  position.tenure = 42;
+  for (const auto& [from, name] :
+       {std::pair(Lsn::max(), R"("5eed.42")"), std::pair(Lsn(), R"("5eed.42@0/0")"),
+        std::pair(Lsn::from_wire(0x1600000001), R"("5eed.42@16/1")")}) {
+    position.receipts_from = from;
+    const std::string text = encode_position(position, kTime);
+    EXPECT_THAT(text, HasSubstr(name));
+    const StoredPosition decoded = decode_position(text, kIdentity).value();
+    EXPECT_EQ(decoded.receipts_from, from);
+    EXPECT_EQ(decoded.writer, "5eed");
+    EXPECT_EQ(decoded.tenure, 42U);
+  }
+}
+
 TEST(PositionRecord, KeyTellsOursFromOthersAndStrangers) {
   const auto judge = [](std::string_view key) {
     return judge_position_key(key, kIdentity).value();

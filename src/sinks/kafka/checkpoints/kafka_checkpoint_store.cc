@@ -204,6 +204,7 @@ Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) 
   StoredPosition position{session_.identity(),    point,   flushed,
                           client_.exactly_once(), writer_, catalog_};
   position.tenure = tenure();
+  position.receipts_from = receipts_from_;
   const std::string value = encode_position(position, client_.now().wall);
   const auto put = [&](const SlotIdentity& slot) {
     return produce(encode_position_key(slot, client_.settings().source_name), value);

@@ -36,6 +36,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_catalog(std::string_view catalog, Now now) override;
   bool persist_catalog() override;
+  void note_receipts_from(Lsn lsn) override { receipts_from_ = lsn; }
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override;
   bool settled_at(Lsn lsn) const override;
@@ -78,6 +79,7 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
   WitnessBook schedule_;  ///< Schedules checkpoint writes under at-least-once delivery.
   std::string snapshot_;
   std::string catalog_;
+  Lsn receipts_from_ = Lsn::max();
   ProducerUse use_;
   /// A configuration error that drive() returns until the producer is replaced.
   std::optional<Error> failure_;

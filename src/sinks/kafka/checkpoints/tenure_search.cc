@@ -56,6 +56,8 @@ StoredPosition TenureSearch::choose(StoredPosition newest,
   // The former holder has delivered more than its successor could confirm, so its position holds.
   newest.writer = latest.writer;
   newest.tenure = latest.tenure;
+  newest.receipts_from =
+      std::max(newest.receipts_from, std::min(latest.receipts_from, latest.point.lsn));
   return newest;
 }
 

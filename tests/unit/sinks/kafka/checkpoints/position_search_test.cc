@@ -44,9 +44,10 @@ TEST_F(PositionSearchTest, TheHighestOffsetCountsInAnyOrder) {
 class LateCheckpointTest : public PositionSearchTest {
  protected:
   /// The record's writer is named after its tenure.
-  void write(const SlotIdentity& key, std::uint64_t tenure, std::uint64_t lsn,
-             std::int64_t offset) {
+  void write(const SlotIdentity& key, std::uint64_t tenure, std::uint64_t lsn, std::int64_t offset,
+             Lsn receipts_from = Lsn::max()) {
     StoredPosition position;
+    position.receipts_from = receipts_from;
     position.identity = slot_;
     position.point.lsn = position.flushed = Lsn::from_wire(lsn);
     position.writer = std::to_string(tenure);
@@ -73,6 +74,13 @@ TEST_F(LateCheckpointTest, KeepsItsPositionWhereTheSuccessorIsBehind) {
   const StoredPosition found = search_.checkpoint().value().value_or(StoredPosition{});
   EXPECT_EQ(found.tenure, 20U);
   EXPECT_EQ(found.flushed, Lsn::from_wire(300));
+}
+
+TEST_F(LateCheckpointTest, DoesNotHideASuccessorWithoutReceipts) {
+  write(slot_, 10, 300, 30, Lsn::from_wire(50));
+  write(copy_identity(slot_, 20), 20, 200, 21);
+  const StoredPosition found = search_.checkpoint().value().value_or(StoredPosition{});
+  EXPECT_EQ(found.receipts_from, Lsn::from_wire(200));
 }
 
 TEST_F(LateCheckpointTest, GivesWayToAReleaseWithoutNumbersThatCameAfterItsTenureBegan) {
