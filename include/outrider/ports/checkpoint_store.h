@@ -43,6 +43,7 @@ class CheckpointStore {
   virtual bool is_open() const = 0;
 
   /// The checkpoint that open() loaded, or nullopt if this slot name and database never had one.
+  /// It outlasts withdraw(), since the error about a lost slot takes its time from there.
   virtual std::optional<StoredPosition> loaded() const = 0;
 
   /// These set the initial snapshot's progress and the outbox tables' last checked catalog

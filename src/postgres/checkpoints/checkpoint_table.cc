@@ -42,7 +42,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   void open(const SlotIdentity& identity, Now now) override;
   void withdraw() override;
   bool is_open() const override { return use_.state == State::open; }
-  std::optional<StoredPosition> loaded() const override { return use_.loaded.stored; }
+  std::optional<StoredPosition> loaded() const override { return loaded_.stored; }
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_catalog(std::string_view catalog, Now now) override;
   bool persist_catalog() override { return durable().is_valid() && !use_.book.is_held(); }
@@ -67,7 +67,6 @@ class CheckpointTable final : public DrivenCheckpointStore {
   struct Use {
     State state = State::closed;
     SlotIdentity identity;
-    LoadedCheckpoint loaded;
     WitnessBook book;
     Lsn flushed_written;
     bool is_signed = false;
@@ -98,6 +97,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   std::string snapshot_;
   std::string catalog_;
   Lsn receipts_from_ = Lsn::max();
+  LoadedCheckpoint loaded_;
   Use use_;
 };
 
@@ -106,6 +106,7 @@ void CheckpointTable::open(const SlotIdentity& identity, Now now) {
   // After a failover the old connection may lead to a server that is frozen or cut off.
   if (std::exchange(timeline_, identity.timeline) != identity.timeline) runner_.close();
   runner_.retry_at(now.mono);
+  loaded_ = {};
   use_.state = State::loading;
   use_.identity = identity;
 }
@@ -189,7 +190,7 @@ Result<> CheckpointTable::write(Lsn lsn, Now now) {
   use_.pending_since = use_.pending_since.value_or(now.mono);
   ++revision_.number;
   return send(write_checkpoint_sql(use_.identity, source_name_, encode_position(position, now.wall),
-                                   revision_, use_.loaded.revision),
+                                   revision_, loaded_.revision),
               &CheckpointTable::on_written, now);
 }
 
@@ -207,11 +208,11 @@ Result<> CheckpointTable::on_created(const QueryResult& /*rows*/, Now /*now*/) {
 }
 
 Result<> CheckpointTable::on_loaded(const QueryResult& rows, Now /*now*/) {
-  OUTRIDER_TRY(use_.loaded, take_loaded_checkpoint(rows, use_.identity, source_name_));
-  std::optional<StoredPosition>& stored = use_.loaded.stored;
+  OUTRIDER_TRY(loaded_, take_loaded_checkpoint(rows, use_.identity, source_name_));
+  std::optional<StoredPosition>& stored = loaded_.stored;
   // The revision tells the checkpoints of a release without tenures apart.
   if (stored && stored->tenure == 0) {
-    stored->tenure = static_cast<std::uint64_t>(use_.loaded.revision.number);
+    stored->tenure = static_cast<std::uint64_t>(loaded_.revision.number);
   }
   tenures_.loaded(stored);
   use_.is_signed = !stored || stored->writer == writer();

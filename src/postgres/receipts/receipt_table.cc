@@ -201,11 +201,11 @@ Result<> ReceiptTable::send(const std::string& sql, OnRows on_rows, Now now) {
 }
 
 Result<> ReceiptTable::on_loaded(const QueryResult& rows) {
-  OUTRIDER_TRY(std::optional<StoredReceipts> stored,
+  OUTRIDER_TRY(const std::optional<StoredReceipts> stored,
                take_stored_receipts(rows, slot_ != nullptr ? slot_->identity : SlotIdentity(),
                                     selection_digest(config_.outbox)));
   if (!stored) return go_without();
-  use_.loaded = std::move(*stored);
+  use_.loaded = *stored;
   if (slot_ != nullptr) {
     const auto timeline = static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0));
     Lsn& position = use_.loaded.position;

@@ -5,12 +5,16 @@ import re
 
 import pytest
 
+from support.cleanup import wait_until
 from support.rigs.control import command, obeyed
 from support.rigs.failovers import refused_start
 from support.rigs.neighbours import outrider
 from support.rigs.pair import PARKING
 from support.rigs.receipts import ACCEPTING, PARTITIONED, PLAIN, payloads, rows_sql
+from support.rigs.recovering import Bank, EveryRequest, advance_sql, drop_sql
+from support.rigs.sending import REPORTING
 from support.servers import successors
+from support.servers.webhook_receiver import WebhookReceiver
 
 BACKWARDS = "now() - n * interval '1 ms'"
 WITHOUT_NUMBER = f"{PLAIN}; ALTER TABLE outbox DROP number"
@@ -36,6 +40,26 @@ def test_the_time_in_the_error_covers_the_gap(init_rig, end):
     assert f"--since {since[1]}" in gap["hint"]
     obeyed(r.relay, "republish", "--since", since[1])
     assert r.arrived() == ["old", "slow", "missed"]
+
+
+@pytest.mark.parametrize("lose_sql", [drop_sql, advance_sql])
+def test_the_time_is_named_from_the_checkpoint_table_too(victim_postgres, lose_sql):
+    server = f"host=127.0.0.1 port={victim_postgres.port}"
+    with WebhookReceiver() as receiver, Bank(server, EveryRequest(receiver), REPORTING) as bank:
+        relay = bank.relays[0].start()
+
+        def has_a_time():
+            # On an idle server, a new time alone writes no checkpoint.
+            bank.sql("SELECT pg_switch_wal(), txid_current()")
+            return "all rows before" in bank.run("adopt").stdout
+
+        wait_until(has_a_time, 60, "a time in the checkpoint", 0.5)
+        assert relay.stop() == 0
+        bank.sql(bank.burst(10))
+        bank.sql(lose_sql(bank.name))
+        since = re.search(r"republish --since (\d[\w:.-]+)", refused_start(relay))
+        assert since, relay.log_text()
+        assert bank.sql(f"SELECT count(*) FROM outbox WHERE created_at >= '{since[1]}'") == [(10,)]
 
 
 @pytest.mark.parametrize(
