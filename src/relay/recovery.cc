@@ -144,8 +144,9 @@ void Recovery::add_gap_time(Error& error) const {
   }
   if (known) error.since = safe_since(slot_->delivered_until(*known));
   if (error.since.empty()) return;
-  error.hint += "; without receipts, this covers the gap: outrider republish --since " +
-                error.since + kLocalTimeAdvice;
+  error.hint +=
+      "; without receipts from before the gap, this covers it: outrider republish --since " +
+      error.since + kLocalTimeAdvice;
 }
 
 bool Recovery::recovers_rows() const { return tables_ != nullptr && tables_->is_running(); }

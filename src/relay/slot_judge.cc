@@ -29,7 +29,7 @@ constexpr const char* kRepublishHint =
     "order; otherwise start once with --set delivery.on_slot_lost=recreate, which creates a new "
     "slot if there is "
     "none; wait until the relay streams, then resend the rows of the gap (\"outrider republish\", "
-    "with --missing if there are receipts; "
+    "with --missing only if there are receipts from before the gap; "
     "docs/operations/troubleshooting.md, \"Lost slot\"); to start afresh after a teardown, run "
     "\"outrider forget-position\" instead; Patroni drops a slot that is not listed under "
     "\"slots:\" (\"outrider doctor\" prints the setting)";
