@@ -17,6 +17,7 @@ import random
 from support.proofs import say
 from support.rigs.failovers import PATIENCE_S, failover_rig, refused_start, reported_gaps
 from support.rigs.matrix_site import KafkaDestination
+from support.rigs.pair import EXIT_FENCED
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.servers.kafka_broker import KafkaBroker, shared_broker
 from support.servers.rabbitmq import RabbitNode
@@ -99,7 +100,7 @@ def _fail_over(case, broker, receipts, beside):
         rig.commit(chance.randint(0, 20))
         broker.thaw()
         if case.relay == "frozen":
-            rig.relay.thaw()
+            _thaw(rig)
         elif case.relay != "runs":
             rig.relay.start(wait_ready=False)
         gaps = _answer_a_stop(rig) if rig.stops() else []
@@ -142,6 +143,14 @@ def _lose_the_primary(rig, case, broker, chance):
     if case.standby == "level":
         rig.standby.wait_replayed(PATIENCE_S)
     rig.fail_over()
+
+
+def _thaw(rig):
+    """Another relay may have fenced the frozen one, which a supervisor then starts again."""
+    rig.relay.thaw()
+    if rig.other_relays and rig.stops() and rig.relay.exit_code() == EXIT_FENCED:
+        say("the frozen relay was fenced")
+        rig.relay.start(wait_ready=False)
 
 
 def _answer_a_stop(rig):
