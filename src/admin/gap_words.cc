@@ -49,11 +49,14 @@ std::string gap_remedy(const Gap& gap, bool is_reconciled) {
            "events again, then run " +
            accept;
   }
+  const std::string by_time =
+      "outrider republish" +
+      (has_known_start(gap) ? " --since " + safe_since(gap.from) + kLocalTimeAdvice : "");
   const std::string send =
       is_reconciled
-          ? "outrider republish --missing"
-          : "outrider verify --republish-missing (Kafka) or outrider republish" +
-                (has_known_start(gap) ? " --since " + safe_since(gap.from) + kLocalTimeAdvice : "");
+          ? "outrider republish --missing if there are receipts from before the gap, or else " +
+                by_time
+          : "outrider verify --republish-missing (Kafka) or " + by_time;
   return fmt::format("send the rows that are still in the outbox with {}{}; then run {}", send,
                      gap.rows_may_be_gone
                          ? "; other events may be in no outbox table, and have to be written again"
@@ -76,6 +79,8 @@ void append_gaps(JsonWriter& json, std::span<const Gap> gaps, bool is_reconciled
     json.open_object().name("number").number(gap.number).name("kind").text(to_string(gap.kind));
     json.name("table").text(gap.table).name("from");
     has_known_start(gap) ? json.text(time_text(gap.from)) : json.null();
+    json.name("republish_since");
+    has_known_start(gap) ? json.text(safe_since(gap.from)) : json.null();
     json.name("until").text(time_text(gap.until)).name("found_at").text(time_text(gap.found_at));
     json.name("rows").number(gap.rows).name("rows_found").number(gap.rows_found);
     json.name("cause").text(gap.cause).name("rows_may_be_gone").boolean(gap.rows_may_be_gone);

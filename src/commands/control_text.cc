@@ -381,6 +381,12 @@ int ControlText::republish_result(const JsonDom& tree) const {
     std::printf("%s\n", known ? (rows + " would be sent (--dry-run)").c_str()
                               : "too many rows to be counted in a few seconds (--dry-run)");
   }
+  if (flags_.republish.missing) {
+    std::fputs(
+        "outrider: --missing leaves out rows from before the receipts began; if \"outrider "
+        "gaps list\" keeps showing a gap, follow its advice before you accept it\n",
+        stderr);
+  }
   if (flags_.letters.dry_run) return kExitOk;
   const std::string refused = tree["refused"].text();
   if (!flags_.json) {

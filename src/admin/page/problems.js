@@ -95,8 +95,8 @@ function tableProblems({ table_problems: { count, first } }, run) {
     text: `${whole(count)} outbox tables have a problem.`, steps }];
 }
 function gapProblems(p, run) {
-  return p.gaps.map(({ number, kind, from, message, hint, accepted }) => {
-    const rows = from ? ["--since", from] : ["--where", "true"];
+  return p.gaps.map(({ number, kind, republish_since: since, message, hint, accepted }) => {
+    const rows = since ? ["--since", since] : ["--where", "true"];
     const repair = kind === "missing" ? ["Send them", run.control("republish", "--missing")]
       : p.sink === "kafka" ? ["Compare the outbox with Kafka", run.offline("verify")]
       : ["Count the rows to send again",

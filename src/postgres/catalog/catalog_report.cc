@@ -74,8 +74,8 @@ std::string sending_hint(std::span<const TableDoubt> doubts, const DoubtSpan& sp
         tables, fmt::format("age(xmin) <= age('{}'::xid){}", span.from_xid, in_force ? "" : until));
   }
   return hint +
-         " (docs/operations/troubleshooting.md, \"Missing rows\"); with receipts, "
-         "republish --missing sends exactly the missed rows instead";
+         " (docs/operations/troubleshooting.md, \"Missing rows\"); with receipts from before the "
+         "gap, republish --missing sends exactly the missed rows instead";
 }
 
 }  // namespace

@@ -2,11 +2,13 @@
 
 import pytest
 
+from support.rigs.control import command, obeyed
 from support.rigs.published import COLUMNS, NOW
 from support.rigs.receipts import ACCEPTING, PARTITIONED, PLAIN, rows_sql
 from support.rigs.recovering import PATIENCE_S, SENDING
 from support.rigs.relay import EXIT_CONFIGURATION, check_config, pipeline
 from support.rigs.rig import merged
+from support.rigs.sending import REPORTING
 
 NOTHING = "nothing is sent from the table"
 DELETES = "somebody deletes rows of public.outbox"
@@ -43,6 +45,20 @@ def test_logical_messages_stop_at_a_gap(sending):
     r = sending({"outbox": {"messages": {"prefixes": ["outrider"]}}}).lose()
     r.assert_stops(NOTHING, "logical messages")
     assert r.slot_state() is None
+
+
+def test_the_advice_for_a_gap_from_before_the_receipts_fills_it(sending):
+    messages = {"outbox": {"messages": {"prefixes": ["outrider"]}}}
+    r = sending(messages, REPORTING).lose()
+    r.sql("ALTER TABLE outbox ALTER created_at TYPE timestamptz(0)")
+    r.configure(ACCEPTING).start().wait_confirmed(PATIENCE_S)
+    _code, lines, warning = command(r.relay, "republish", "--missing")
+    assert lines[-1]["delivered"] == 0
+    (gap,) = [each for each in r.gaps() if each["rows_may_be_gone"]]
+    assert f"republish --since {gap['republish_since']}" in gap["hint"]
+    obeyed(r.relay, "republish", "--since", gap["republish_since"])
+    assert "missed" in r.read_all()
+    assert "leaves out rows from before the receipts" in warning
 
 
 def test_a_purge_of_rows_below_the_floor_stops_nothing(sending):
