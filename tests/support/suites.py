@@ -143,7 +143,8 @@ REPETITIONS = {
 #: The expression for pytest's -m of each command. Together they select each test once.
 SELECTIONS = {
     "./dev test": "suite and not full",
-    "./dev check": "not suite and not lint and not full",
+    "./dev check": "not suite and not lint and not full and not alone",
+    "./dev check, alone": "alone and not full",
     "./dev lint": "lint and not full",
     "./dev test full": "full",
 }

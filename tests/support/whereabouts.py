@@ -52,7 +52,7 @@ def main(revision=released.LATEST):
     places = _places()
     now = {one: places.get(one) or places.get(one.partition("[")[0], _GONE) for one in earlier}
     for test, place in sorted(now.items(), key=lambda pair: pair[1]):
-        print(f"{place:<16} {test}")
+        print(f"{place:<18} {test}")
     print(f"\n{len(now)} tests of {revision}:")
     for place, count in sorted(collections.Counter(now.values()).items()):
         print(f"{count:>6} {place}")

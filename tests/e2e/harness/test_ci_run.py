@@ -22,6 +22,7 @@ setup_first() { true; }
 fetch_brokers() { true; }
 fetch_test_tools() { true; }
 lint_proofs() { true; }
+test_alone() { true; }
 released() { true; }
 lint_new() { true; }
 """

@@ -12,6 +12,8 @@ import time
 from pathlib import Path
 from unittest import mock
 
+import pytest
+
 from support.cleanup import wait_until
 from support.proofs import say
 from support.rigs.hidden_rows import INDEPENDENT, KNOWN, run_steps
@@ -24,6 +26,8 @@ from support.servers.postgres_cluster import PostgresCluster
 _SHORT = ("upsert over a delivered id", "recycled a microsecond later")
 
 
+# Only an audit finds the upserted row, and each millisecond of one delays the next by a second.
+@pytest.mark.alone
 def prove(short):
     ways = {name: way for name, way in (KNOWN | INDEPENDENT).items() if not short or name in _SHORT}
     over = {**CLEANING, "source": {"watch_interval_ms": 100 if short else 1_000}}
