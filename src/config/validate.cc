@@ -142,6 +142,8 @@ class Validator {
     cleanup(config);
     other_slots(config);
     config.source.names_confirm_interval = is_written(at_ + ".source.confirm_interval_ms");
+    config.source.names_failover_slot = is_written(at_ + ".source.failover_slot");
+    config.delivery.names_on_slot_lost = is_written(at_ + ".delivery.on_slot_lost");
     if (config.source.snapshot == SnapshotMode::only && config.outbox.tables.empty()) {
       problem(at_ + ".source.snapshot",
               "the value \"only\" has nothing to publish without outbox.tables");

@@ -61,6 +61,7 @@ struct SourceConfig {
   std::string slot = "outrider";
   bool create_slot = false;
   bool failover_slot = false;
+  bool names_failover_slot = false;  ///< No option: whether that one is written.
   SnapshotMode snapshot = SnapshotMode::never;
   /// Set by `outrider change-over`: the SQL condition of the waiting rows, by quoted table name.
   /// The snapshot then has only those rows, in polling's order.
@@ -250,6 +251,7 @@ struct DeliveryConfig {
   std::string position_topic = "outrider.positions";
   SecretText checkpoint_dsn;  ///< Where the checkpoint table is; empty: source.dsn.
   OnSlotLost on_slot_lost = OnSlotLost::stop;
+  bool names_on_slot_lost = false;  ///< No option: whether that one is written.
   OnMissedRows on_missed_rows = OnMissedRows::report;
   std::string order_by;  ///< Sorts the rows that are sent from a table; empty: it is recognised.
   OnExpired on_expired = OnExpired::warn;  ///< An event older than its topic's retention.
