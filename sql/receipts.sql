@@ -22,7 +22,8 @@ CREATE TABLE IF NOT EXISTS outrider.receipt_pipelines (
   slot      text    PRIMARY KEY,
   format    integer NOT NULL DEFAULT 1,
   selection bigint,                        -- a digest of its tables and filter
-  writers   text[]  NOT NULL DEFAULT '{}', -- the first is the relay that may store the position
+  writers   text[]  NOT NULL DEFAULT '{}', -- the first is the relay that may store the position;
+                                           -- "lost" or "replaced" tells of a lost slot
   system_id text,
   timeline  bigint,
   position  pg_lsn,                        -- NULL: the receipts begin anew at the next start

@@ -95,12 +95,10 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
     set_unknown(fault);
   }
   if (error.cause == ErrorCause::slot_lost) {
-    const bool invalidated = error.code == "55000";
     fault.remedy = fmt::format(
-        "{}set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
+        "set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
         "outrider republish --since {} (see \"Lost slot\" in the troubleshooting guide)",
-        invalidated ? "drop the slot, " : "", how_to_start(facts),
-        error.since.empty() ? "TIME" : error.since + kLocalTimeAdvice);
+        how_to_start(facts), error.since.empty() ? "TIME" : error.since + kLocalTimeAdvice);
   }
   if (facts.after_stop == FaultFacts::AfterStop::restarts) {
     fault.remedy = "wait for the pipeline to restart by itself, then read the log's warnings";

@@ -71,12 +71,20 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
   } else {
     json.null();
   }
+  const WalOnlyRisk risk =
+      pipeline.wal() != nullptr ? pipeline.wal()->wal_only_risk() : WalOnlyRisk();
+  json.name("only_in_wal").open_object().name("messages").boolean(risk.has_messages);
+  json.name("table").text(risk.deleting_table).close_object();
   json.name("slot_verdicts").open_array();
-  const std::vector<HealthVerdict> verdicts =
+  std::vector<HealthVerdict> verdicts =
       pipeline.wal() != nullptr
           ? slot_verdicts(health)
           : std::vector<HealthVerdict>{
                 {Concern::good, "this relay polls the table and reads no slot"}};
+  if (health && risk.applies()) {
+    verdicts.push_back({risk.is_unprotected() ? Concern::watch : Concern::good, risk.words()});
+    std::ranges::stable_sort(verdicts, std::greater(), &HealthVerdict::concern);
+  }
   for (const HealthVerdict& verdict : verdicts) {
     json.open_object().name("concern").text(to_string(verdict.concern));
     json.name("text").text(verdict.text).close_object();

@@ -16,6 +16,9 @@ namespace outrider {
 /// Returns a handle to the pipeline's checkpoint store. Resolves secrets, but does not connect.
 Result<std::unique_ptr<CheckpointPlace>> checkpoint_place_of(const PipelineConfig& config);
 
+/// Removes the slot's kind from its checkpoint, so that no relay makes the slot again unasked.
+Result<> forbid_slot_replacement(const PipelineConfig& config, const SlotIdentity& identity);
+
 /// Checks the checkpoint table as the relay does at start-up. Succeeds if the pipeline uses no such
 /// table.
 Result<> check_checkpoint_table_of(const PipelineConfig& config);

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "commands/admin_session.h"
+#include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_input.h"
+#include "commands/forget_command.h"
 #include "commands/init_targets.h"
 #include "commands/sharing/other_users.h"
 #include "commands/sharing/pipeline_traces.h"
@@ -374,6 +376,25 @@ Result<> run(SqlSession& session, const std::vector<Step>& steps) {
   return {};
 }
 
+/// A relay learns of the teardown from the end of its receipts, or else from its checkpoint.
+Result<> run_and_note(SqlSession& session, const std::vector<Step>& steps, const Found& found,
+                      const PipelineConfig& pipeline) {
+  OUTRIDER_TRY(run(session, steps));
+  if ((found.receipts.is_registered && found.receipts.is_writable) || pipeline.source.dsn.empty() ||
+      pipeline.source.mode != SourceMode::wal || !pipeline.delivery.witness) {
+    return {};
+  }
+  const SlotIdentity slot{system_identifier_of(session), found.server.database,
+                          pipeline.source.slot};
+  if (const Result<> noted = forbid_slot_replacement(pipeline, slot); !noted) {
+    std::printf(
+        "The checkpoint could not be told of the teardown, so a relay that is started again may "
+        "make a new slot; outrider forget-position prevents that. The cause: %s\n",
+        noted.error().message.c_str());
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags) {
@@ -408,7 +429,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
     return {};
   }
   tell(found, steps, pipeline.sink(), flags.tables);
-  if (flags.yes) return run(*session, steps);
+  if (flags.yes) return run_and_note(*session, steps, found, pipeline);
   OUTRIDER_TRY(confirm(pipeline));
   // The answer may have taken long enough for another pipeline to start.
   OUTRIDER_TRY(const Found now, survey());
@@ -416,7 +437,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
     return left_behind(pipeline, "nothing was dropped: the database has changed meanwhile",
                        "run the command again");
   }
-  return run(*session, steps);
+  return run_and_note(*session, steps, found, pipeline);
 }
 
 }  // namespace outrider

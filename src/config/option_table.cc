@@ -68,7 +68,8 @@ const std::vector<Option> kOptions = {
      {}},
     {PIPELINE_OPTION(source.failover_slot),
      "Create the slot as a failover slot, which PostgreSQL 17 and later copy to standbys. Never "
-     "list such a slot under Patroni's `slots`.",
+     "list such a slot under Patroni's `slots`. If this is not set, `init` makes one where it "
+     "can, except under Patroni or for a connector's file.",
      {}},
     {PIPELINE_OPTION(source.snapshot),
      "Whether rows older than the slot are published. initial: create the slot, publish them, "
@@ -397,7 +398,9 @@ const std::vector<Option> kOptions = {
      {.may_be_empty = true}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
      "The slot is missing or does not fit its checkpoint, and its rows are not recovered. stop: "
-     "exit. recreate: log the gap and go on, with a new slot if needed.",
+     "exit. recreate: log the gap and go on, with a new slot if it is missing or invalidated. "
+     "If this is not set, the relay exits too, but after a promotion or under a WAL limit it first "
+     "makes a new slot, which keeps later events.",
      {.words = {"stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),
      "Kafka only: what to do with an event that is older than its topic's retention, which Kafka "

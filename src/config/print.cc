@@ -88,6 +88,8 @@ class Printer {
       // Written out it would contradict the option that leaves it without effect.
       if (option.is_excluded(scope) || is_replaced_by_recovery(option, pipeline)) {
         shown.insert(shown.find_first_not_of(' '), "# unused: ");
+      } else if (means_more_if_written(option, pipeline)) {
+        shown.insert(shown.find_first_not_of(' '), "# not set: ");
       }
       out += shown;
       section = std::move(now);
@@ -99,6 +101,12 @@ class Printer {
     return pipeline != nullptr && option.key() == "on_slot_lost" &&
            pipeline->delivery.on_slot_lost == OnSlotLost::stop &&
            pipeline->delivery.on_missed_rows == OnMissedRows::send;
+  }
+
+  static bool means_more_if_written(const Option& option, const PipelineConfig* pipeline) {
+    return pipeline != nullptr &&
+           ((option.key() == "on_slot_lost" && !pipeline->delivery.names_on_slot_lost) ||
+            (option.key() == "failover_slot" && !pipeline->source.names_failover_slot));
   }
 
   static void headings(const Texts& before, const Texts& now, std::size_t indent,

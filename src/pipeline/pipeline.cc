@@ -12,6 +12,7 @@
 #include "pipeline/recent_timestamps.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/receipts/reconciler.h"
+#include "postgres/recovery/slot_replacer.h"
 #include "registry/framing_mapper.h"
 
 namespace outrider {
@@ -90,7 +91,8 @@ SlotPolicy slot_policy(const PipelineConfig& config) {
           config.sink(),
           uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty(),
           config.delivery.on_missed_rows == OnMissedRows::send && wants_receipts(config),
-          milliseconds(config.source.reconnect_max_ms) + std::chrono::seconds(1)};
+          milliseconds(config.source.reconnect_max_ms) + std::chrono::seconds(1),
+          config.source.snapshot != SnapshotMode::never};
 }
 
 bool needs_dead_letter_table(const PipelineConfig& config) {
@@ -162,10 +164,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
                    *pipeline->mapper_, *pipeline->meter_};
   ports.journal = pipeline->journal_ = start.journal;
   pipeline->address_ = std::move(start.address);
-  if (dry_run_out == nullptr && pipeline->source_) {
-    pipeline->source_->peers().set_address(pipeline->address_);
-    ports.peers = &pipeline->source_->peers();
-  }
+  if (dry_run_out == nullptr && pipeline->source_) pipeline->attach_slot(ports);
   if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
     pipeline->letters_ = make_dead_letter_table(loop, config, *pipeline->source_, observer);
     pipeline->desk_ = std::make_unique<LetterDesk>(*pipeline->letters_);
@@ -205,6 +204,18 @@ Result<ChangeSource*> Pipeline::add_receipts(ChangeSource& source) {
       std::make_shared<Reconciler>(loop_, config_.source, source_dsn(), note, *receipts_, *source_,
                                    recovery_ ? &recovery_->late_rows() : nullptr);
   return recovery_ ? recovery_.get() : &source;
+}
+
+void Pipeline::attach_slot(RelayPorts& ports) {
+  source_->peers().set_address(address_);
+  ports.peers = &source_->peers();
+  if (config_.delivery.on_slot_lost == OnSlotLost::recreate) source_->recreate_invalidated_slots();
+  if (!replaces_before_stop(config_)) return;
+  ConnectionOptions options = walsender_options(config_.source, source_dsn());
+  options.on_lock_wait = noted_lock_waits("the new slot", observer_->source_notes());
+  replacement_ = std::make_unique<SlotReplacer>(libpq_connector(loop_, std::move(options)), config_,
+                                                observer_->source_notes());
+  ports.replacement = replacement_.get();
 }
 
 void Pipeline::attach_polling(RelayPorts& ports) {

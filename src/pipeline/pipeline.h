@@ -18,6 +18,7 @@
 #include "outrider/loop/event_loop.h"
 #include "outrider/loop/polled_call.h"
 #include "outrider/observe/log.h"
+#include "outrider/ports/slot_replacement.h"
 #include "outrider/relay/relay.h"
 #include "outrider/route/record_mapper.h"
 #include "pipeline/letter_desk.h"
@@ -227,6 +228,7 @@ class Pipeline {
   std::string snapshot_words() const;
 
   Result<ChangeSource*> make_source(bool dry_run);
+  void attach_slot(RelayPorts& ports);
   void attach_polling(RelayPorts& ports);
   Result<ChangeSource*> add_receipts(ChangeSource& source);
   void observe_letters(Now now);
@@ -255,6 +257,7 @@ class Pipeline {
   std::shared_ptr<ReceiptTable> receipts_;
   std::unique_ptr<RecoverySource> recovery_;
   std::shared_ptr<Reconciler> reconciler_;
+  std::unique_ptr<SlotReplacement> replacement_;
   std::unique_ptr<Relay> relay_;
   std::unique_ptr<OutboxCleaner> cleaner_;
   MonoTime work_noted_at_{};

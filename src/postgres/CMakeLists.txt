@@ -4,7 +4,7 @@ outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decod
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
 set(cold checkpoints/ preflight/ catalog/ tenants/ gaps/ peers/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
-         "replication/(replication_error|replication_sql|slot_opener)")
+         "replication/(replication_error|replication_sql|slot_opener|wal_only_watch)")
 list(JOIN cold "|" cold)
 outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})
 outrider_unity_group(outrider_postgres main "/catalog/(partition_map|catalog_gate)\\.cc$")

@@ -2,12 +2,28 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 namespace outrider {
 
 void GapRecorder::begin(const SlotIdentity& identity, Lsn delivered, Now now) {
   identity_ = identity;
   gap_begins_ = delivered;
+  catalog_.clear();
+  step_ = Step::loading;
+  drive(now);
+}
+
+void GapRecorder::store_catalog(std::string catalog, Now now) {
+  catalog_ = std::move(catalog);
+  // The store signs with the timeline for which it was opened, and a position has to keep its own.
+  const std::optional<StoredPosition> stored = store_.loaded();
+  if (stored && stored->identity.timeline != identity_.timeline &&
+      (!gap_begins_.is_valid() || stored->identity.timeline > identity_.timeline)) {
+    identity_.timeline = stored->identity.timeline;
+    gap_begins_ = Lsn();
+    return reload(now);
+  }
   step_ = Step::loading;
   drive(now);
 }
@@ -37,10 +53,11 @@ GapRecorder::Step GapRecorder::rewrite(const StoredPosition& stored, Now now) {
   // still be in flight.
   const bool same_timeline = theirs.timeline == identity_.timeline;
   const bool has_margin = same_timeline && stored.point.lsn > stored.flushed;
-  if (!has_margin && !gap_begins_.is_valid()) return Step::done;
+  if (!has_margin && !gap_begins_.is_valid() && catalog_.empty()) return Step::done;
   if (same_timeline) gap_begins_ = std::max(gap_begins_, stored.flushed);
   store_.note_snapshot(stored.point.snapshot, now);
-  store_.note_catalog(stored.catalog, now);
+  store_.note_catalog(catalog_.empty() ? stored.catalog : catalog_, now);
+  if (!catalog_.empty()) store_.persist_catalog();
   store_.note_receipts_from(stored.receipts_from);
   store_.save(gap_begins_, SaveMode::exact, now);
   return Step::writing;

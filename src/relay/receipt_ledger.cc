@@ -7,6 +7,7 @@ namespace outrider {
 
 void ReceiptLedger::stream_started(const SlotIdentity& identity, Now now) {
   exact_.reset();
+  slot_was_lost_ = false;
   loaded_position_ = Lsn();
   if (store_ != nullptr) store_->open(identity, now);
 }
@@ -34,6 +35,8 @@ void ReceiptLedger::claim(const CheckpointStore& checkpoints, const SlotIdentity
                        : Lsn();
   const bool anew = stored.is_interrupted || has_run_without_ || receipts_from_ > stored.position;
   if (!anew && stored.position.is_valid() && !stored.predates_promotion) exact_ = stored.position;
+  slot_was_lost_ = stored.slot_was_lost;
+  if (slot_was_lost_) exact_ = stored.position;
   if (!anew) loaded_position_ = stored.position;
   selection_differed_ |= stored.selection_differs;
   store_->claim(checkpoints.writer(), anew);

@@ -48,9 +48,7 @@ Result<> Recovery::create_slot(Now now) {
     return {};
   }
   const auto stored = checkpoint_in_this_history();
-  auto verdict =
-      stored ? judge_missing_slot(ports_.source.identity(), slot_->wal_end(), *stored, policy_)
-             : Result<SlotVerdict>(fail(stored.error()));
+  auto verdict = stored ? judge_creation(*stored) : Result<SlotVerdict>(fail(stored.error()));
   if (!verdict) {
     // A checkpoint without a slot suggests that the slot was lost. But another relay may have
     // created both since we looked for the slot, so look once more before failing.
@@ -65,6 +63,9 @@ Result<> Recovery::create_slot(Now now) {
     }
     if (stored && !*stored) verdict.error().hint.insert(0, slot_->other_slots_hint());
     return fail(std::move(verdict).error());
+  }
+  if (*stored && slot_->plan_slot_like(**stored)) {
+    return fail(transient("connecting again, to make a slot of the same kind as the lost one"));
   }
   // Checkpoint the pending snapshot before creating the slot. Otherwise a crash in between would
   // leave a slot that looks externally created, and the snapshot would be skipped.
@@ -86,6 +87,23 @@ Result<> Recovery::create_slot(Now now) {
   slot_->allow_creation();
   // Let the source create the slot now, because no socket event or timer would wake it.
   return ports_.source.drive(now);
+}
+
+/// An invalidated slot proves its gap even without a checkpoint.
+Result<SlotVerdict> Recovery::judge_creation(const std::optional<StoredPosition>& stored) const {
+  const Trouble invalidation = slot_->invalidation();
+  SlotPolicy policy = policy_;
+  policy.create |= invalidation.has_value();
+  auto verdict = judge_missing_slot(ports_.source.identity(), slot_->wal_end(), stored, policy);
+  if (!verdict || !invalidation) return verdict;
+  OUTRIDER_TRY(Error warning, tolerate_loss(*invalidation, policy.on_slot_lost));
+  return SlotVerdict{false, {std::move(warning)}};
+}
+
+bool Recovery::awaits_checkpoint_of_missing_slot() const {
+  return state_ == State::slot_missing && !ports_.checkpoints.is_open() &&
+         ports_.source.state() == SourceState::asking &&
+         (tables_ == nullptr || !tables_->obstacle().empty());
 }
 
 /// The gap is judged when the new slot streams, by whichever relay holds it then.
@@ -116,7 +134,8 @@ Result<> Recovery::replace_slot(Now now) {
 /// Returns true once the checkpoint shows the gap. A standby server proves no gap, since the
 /// primary may still have the slot.
 bool Recovery::record_missing_slot(Now now) {
-  if (policy_.witness && !slot_->on_standby_server() && !gap_.pending() && !gap_.done()) {
+  const bool is_lost = !slot_->on_standby_server() || slot_->invalidation();
+  if (policy_.witness && is_lost && !gap_.pending() && !gap_.done()) {
     gap_.begin(ports_.source.identity(), Lsn{}, now);
   }
   return !gap_.pending();
@@ -131,17 +150,30 @@ void Recovery::source_failed(const Error& error, Now now) {
   if (!slot_gone || exact || !policy_.witness || identity.slot.empty() || gap_.pending()) {
     return;
   }
+  record_gap(now);
+}
+
+void Recovery::record_gap(Now now) {
+  SlotIdentity identity = ever_streamed_ ? joined_identity_ : ports_.source.identity();
+  // A source that was closed while it asked for a slot no longer knows its server.
+  if (const auto stored = ports_.checkpoints.loaded(); stored && identity.slot.empty()) {
+    identity = stored->identity;
+  }
+  const bool knows_more = ever_streamed_ && ports_.sink.transactional() == nullptr;
   ports_.checkpoints.open(identity, now);
-  gap_.begin(identity, ever_streamed_ ? position() : Lsn{}, now);
+  gap_.begin(identity, knows_more ? position() : Lsn{}, now);
+}
+
+std::optional<StoredPosition> Recovery::known_position() const {
+  if (!ever_streamed_) return ports_.checkpoints.loaded();
+  StoredPosition own{joined_identity_, flushed_point(), position(), false, ""};
+  own.catalog = slot_->catalog();
+  return own;
 }
 
 void Recovery::add_gap_time(Error& error) const {
   if (error.cause != ErrorCause::slot_lost || !error.since.empty() || slot_ == nullptr) return;
-  std::optional<StoredPosition> known = ports_.checkpoints.loaded();
-  if (ever_streamed_) {
-    known = {
-        joined_identity_, flushed_point(), position(), false, "", std::string(slot_->catalog())};
-  }
+  const std::optional<StoredPosition> known = known_position();
   if (known) error.since = safe_since(slot_->delivered_until(*known));
   if (error.since.empty()) return;
   error.hint +=
@@ -318,7 +350,12 @@ Result<SlotVerdict> Recovery::judge_or_recover(const std::optional<StoredPositio
                                                Now now) {
   const SlotIdentity& identity = ports_.source.identity();
   const Lsn fork = stored ? fork_of(stored->identity.timeline).value_or(Lsn()) : Lsn();
-  const auto exact = without_margin(stored, receipts_.exact_position());
+  auto exact = without_margin(stored, receipts_.exact_position());
+  // Without a checkpoint the slot would be adopted, although it replaces a lost one.
+  if (!exact && receipts_.slot_was_lost()) {
+    exact.emplace().identity = identity;
+    exact->flushed = exact->point.lsn = receipts_.exact_position().value_or(Lsn());
+  }
   RecoveryRule::Decision decision;
   if (tables_ != nullptr && !ever_streamed_ && !has_new_slot_) {
     OUTRIDER_TRY(decision, rule_.decide({identity, start_, exact, fork, receipts_.loaded_position(),
@@ -338,14 +375,24 @@ Result<SlotVerdict> Recovery::judge_or_recover(const std::optional<StoredPositio
   return SlotVerdict();
 }
 
-Result<> Recovery::validate_slot(const std::optional<StoredPosition>& stored, Now now) {
+Result<> Recovery::validate_slot(std::optional<StoredPosition>& stored, Now now) {
   Result<SlotVerdict> judged = judge_or_recover(stored, now);
   // The loaded checkpoint shows the gap, but a later one of this relay may still be in flight, and
   // its margin would hide the gap from the next start.
   if (!judged && ever_streamed_) source_failed(judged.error(), now);
+  // A slot that was replaced while the broker was down has its gap only in the receipts so far.
+  if (!judged && judged.error().cause == ErrorCause::slot_lost && receipts_.slot_was_lost()) {
+    record_missing_slot(now);
+  }
   OUTRIDER_TRY(SlotVerdict verdict, std::move(judged));
   if (auto warning = replaced_server()) {
     verdict = {false, {gap_warning(std::move(*warning))}};
+  }
+  // `recreate` takes the snapshot that it would have taken if it had made the slot itself.
+  if (policy_.takes_snapshot && stored && !ever_streamed_ && !has_new_slot_ &&
+      (receipts_.slot_was_lost() || slot_->notes_lost_slot(*stored)) &&
+      std::ranges::any_of(verdict.warnings, &Error::events_may_be_missing)) {
+    stored->point.snapshot = kSnapshotPending;
   }
   // Only the clamp to a promotion lowers the stored position.
   if (const auto loaded = ports_.checkpoints.loaded();

@@ -22,6 +22,8 @@ constexpr std::chrono::milliseconds kReportPatience{2};
 constexpr std::chrono::milliseconds kFitnessInterval{100};
 /// A record that is not acknowledged so long after the slot's loss is sent again by the recovery.
 constexpr std::chrono::seconds kWindUpPatience{10};
+/// A promoted server may lack the slot, and then misses every event until the relay is back.
+constexpr std::chrono::milliseconds kPromotionPollInterval{500};
 
 bool may_follow(Phase from, Phase to) {
   switch (from) {
@@ -114,6 +116,7 @@ void Relay::turn(Now now) {
   pull_changes(now);
   tenure_->recovery.save_receipts(SaveMode::lazy);
   serve_recovery(now);
+  serve_replacement(now);
   advance_stop(now);
   send_status_if_due(now);
   update_reading();
@@ -305,7 +308,7 @@ void Relay::drive_source(Now now) {
   if (!driven) {
     tenure_->recovery.source_failed(driven.error(), now);
   } else if (source_.state() == SourceState::asking) {
-    driven = tenure_->recovery.create_slot(now);
+    if (!replacement_.pending()) driven = tenure_->recovery.create_slot(now);
   } else {
     if (source_.state() == SourceState::waiting) tenure_->recovery.stood_by();
     tenure_->recovery.note_catalog(now);
@@ -540,7 +543,8 @@ void Relay::advance_stop(Now now) {
   if (phase_ != Phase::draining && phase_ != Phase::finishing) {
     enter(Phase::draining);
   }
-  if (awaits_gap_record(now)) {
+  if (shutdown_.requested() && shutdown_.timed_out(now.mono)) replacement_.cancel();
+  if (awaits_gap_record(now) || replacement_.pending()) {
     return;
   }
   // The checkpoint of an invalidated slot is loaded only to record the gap.
@@ -552,6 +556,19 @@ void Relay::advance_stop(Now now) {
   }
   if (phase_ == Phase::draining) {
     finish_or_stop(now);
+  }
+}
+
+void Relay::serve_replacement(Now now) {
+  if (phase_ == Phase::stopped) return replacement_.cancel();
+  if (Error* const error = shutdown_.amend_error()) {
+    const AckTracker& tracker = tenure_->tracker;
+    const bool may_commit = transactional_ && tracker.in_flight(AckTracker::Place::sink) > 0 &&
+                            shutdown_.drains() && !shutdown_.timed_out(now.mono) &&
+                            !(tracker.unfinished() && shutdown_.commits_timed_out(now.mono));
+    replacement_.drive_stop(tenure_->recovery, *error, !may_commit, now);
+  } else if (replacement_.drive_start(tenure_->recovery, now)) {
+    rewind(now.mono);
   }
 }
 
@@ -573,6 +590,7 @@ void Relay::give_up_gap_record() {
   if (stopping() && tenure_->recovery.gap().pending()) {
     warn_of_unrecorded_gap("the checkpoint cannot be written");
     tenure_->recovery.gap().cancel();
+    replacement_.checkpoint_failed();
   }
 }
 
@@ -735,8 +753,9 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
       source_.has_buffered()) {
     return now.mono;
   }
-  std::optional<MonoTime> due = sink_.deadline();
-  if (!tenure_->recovery.gap().pending() || !shutdown_.timed_out(now.mono)) {
+  std::optional<MonoTime> due = earliest(sink_.deadline(), replacement_.deadline());
+  const bool outlasts_timeout = tenure_->recovery.gap().pending() || replacement_.pending();
+  if (!outlasts_timeout || !shutdown_.timed_out(now.mono)) {
     due = earliest(due, shutdown_.deadline());
   }
   if (receipt_store_ != nullptr) {
@@ -876,6 +895,10 @@ void Relay::lose_source(Error error, Now now) {
   if (error.kind == ErrorKind::configuration) {
     source_relapses_.add(now.mono);
     delay = std::max(delay, source_relapses_.next_delay());
+  } else if (ports_.replacement != nullptr && ports_.table_recovery == nullptr &&
+             tenure_->recovery.ever_streamed() &&
+             (error.cause == ErrorCause::unreachable || error.code.empty())) {
+    delay = std::min(delay, std::max(kPromotionPollInterval, options_.reconnect_first));
   }
   retry_at_ = now.mono + delay;
   observer_.on_source_lost(error, delay);

@@ -41,9 +41,7 @@ bool StopRule::restart_recovers(const Error& error) const {
   if (error.code == "SERVER_PROMOTED") {
     return checkpointed_;
   }
-  // An invalidated slot (SQLSTATE 55000) stays in the way until somebody drops it.
-  const bool slot_replaced = (error.cause == ErrorCause::slot_lost && error.code != "55000") ||
-                             error.code == "OTHER_CLUSTER";
+  const bool slot_replaced = error.cause == ErrorCause::slot_lost || error.code == "OTHER_CLUSTER";
   // A slot that was made again with another plugin needs a new decoder.
   if (slot_.recovers && error.code == "SLOT_RECREATED" && !error.stops) return true;
   return slot_replaced && slot_.on_slot_lost == OnSlotLost::recreate;

@@ -24,6 +24,8 @@ struct StoredReceipts {
   bool predates_promotion = false;
   /// The receipts were written with other tables or another filter.
   bool selection_differs = false;
+  /// A relay has found the slot lost since the position was stored, and may have replaced it.
+  bool slot_was_lost = false;
 };
 
 class ReceiptStore : public Pollable {

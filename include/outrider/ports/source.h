@@ -77,6 +77,13 @@ class SlotRecovery {
   virtual Lsn wal_end() const = 0;
   /// Whether the server is a standby, which lacks the primary's slots. Valid in state `asking`.
   virtual bool on_standby_server() const { return false; }
+  /// Set if the slot is not missing but invalidated; its creation drops it. Valid in `asking`.
+  virtual Trouble invalidation() const { return {}; }
+  /// Has the missing slot made like the one of this checkpoint. Returns true if the source must be
+  /// opened again for that. Valid in state `asking`.
+  virtual bool plan_slot_like(const StoredPosition& /*stored*/) { return false; }
+  /// Whether a relay has noted in this checkpoint that it replaces the lost slot.
+  virtual bool notes_lost_slot(const StoredPosition& /*stored*/) const { return false; }
   /// Lets the source create the missing slot. Valid in state `asking`.
   virtual void allow_creation() = 0;
 };

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "outrider/ports/checkpoint_store.h"
 
@@ -19,6 +20,8 @@ class GapRecorder {
   /// The store must be open, or opening, for `identity`. `delivered` is this process's position in
   /// that timeline, or invalid if it has never streamed.
   void begin(const SlotIdentity& identity, Lsn delivered, Now now);
+  /// Writes the checkpoint once more, with this catalog text. Requires done() and an open store.
+  void store_catalog(std::string catalog, Now now);
   void drive(Now now);
   /// Loads the checkpoint again, after a sink restart has closed the store.
   void reload(Now now);
@@ -36,6 +39,7 @@ class GapRecorder {
   Step step_ = Step::idle;
   SlotIdentity identity_;
   Lsn gap_begins_;
+  std::string catalog_;  ///< Empty: the checkpoint keeps its own.
 };
 
 }  // namespace outrider

@@ -36,6 +36,7 @@ class ReceiptLedger {
   bool poll_claimed(CheckpointStore& checkpoints, const SlotIdentity& identity, Lsn slot);
   /// No relay has confirmed the slot beyond this position; nothing if the receipts cannot tell.
   std::optional<Lsn> exact_position() const { return exact_; }
+  bool slot_was_lost() const { return slot_was_lost_; }
   /// Every row that was streamed before it has its receipt; invalid if the receipts begin anew.
   Lsn loaded_position() const { return loaded_position_; }
   /// Drops the rows that are not settled, which the new stream brings again. Call it before the
@@ -82,6 +83,7 @@ class ReceiptLedger {
   bool in_use_ = false;
   bool has_run_without_ = false;  ///< The last stream of this process wrote no receipts.
   bool selection_differed_ = false;
+  bool slot_was_lost_ = false;
   std::optional<Lsn> exact_;
   Lsn loaded_position_;
   Lsn receipts_from_;

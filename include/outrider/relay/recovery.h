@@ -58,6 +58,13 @@ class Recovery {
   void link_lost();
   /// Begins to record a gap if this error of the source means that the slot is gone.
   void source_failed(const Error& error, Now now);
+  /// Loads the checkpoint and records the gap in it. Under exactly once that aborts the records in
+  /// flight.
+  void record_gap(Now now);
+  /// This relay's own position, or else the checkpoint if it is loaded.
+  std::optional<StoredPosition> known_position() const;
+  /// True while nothing can be done about a missing slot whose rows no recovery would send.
+  bool awaits_checkpoint_of_missing_slot() const;
   /// Adds to the error of a lost slot since when rows may be missing, if that is known by now.
   void add_gap_time(Error& error) const;
 
@@ -121,8 +128,9 @@ class Recovery {
   Result<std::optional<StoredPosition>> checkpoint_in_this_history() const;
   std::optional<std::string> replaced_server() const;
   Result<Lsn> fork_of(std::uint32_t timeline) const;
-  Result<> validate_slot(const std::optional<StoredPosition>& stored, Now now);
+  Result<> validate_slot(std::optional<StoredPosition>& stored, Now now);
   Result<SlotVerdict> judge_or_recover(const std::optional<StoredPosition>& stored, Now now);
+  Result<SlotVerdict> judge_creation(const std::optional<StoredPosition>& stored) const;
   Result<> replace_slot(Now now);
   bool record_missing_slot(Now now);
   Result<> start_tracker(Now now);

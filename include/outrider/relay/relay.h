@@ -22,6 +22,7 @@
 #include "outrider/relay/freeze_detector.h"
 #include "outrider/relay/open_transaction.h"
 #include "outrider/relay/relay_parts.h"
+#include "outrider/relay/replacement_driver.h"
 #include "outrider/relay/shutdown.h"
 #include "outrider/relay/slot_judge.h"
 #include "outrider/relay/stop_rule.h"
@@ -117,6 +118,7 @@ class Relay {
  private:
   void enter(Phase phase);
   void stop_with(Error error, Now now);
+  void serve_replacement(Now now);
   bool awaits_gap_record(Now now);
   void give_up_gap_record();
   void warn_of_unrecorded_gap(const std::string& why);
@@ -186,6 +188,7 @@ class Relay {
   FreezeDetector freeze_;
   StopRule rule_;
   YieldRule yield_;
+  ReplacementDriver replacement_{ports_};
   MonoTime next_fitness_check_{};
 
   Phase phase_ = Phase::starting;

@@ -18,6 +18,7 @@ namespace outrider {
 class EventJournal;
 class Peers;
 class ReceiptStore;
+class SlotReplacement;
 class TableRecovery;
 
 /// The interfaces that the relay works through. All of them must outlive the relay.
@@ -39,6 +40,8 @@ struct RelayPorts {
   Peers* peers = nullptr;
   /// Sends missed rows from their tables; null if they are only reported.
   TableRecovery* table_recovery = nullptr;
+  /// Replaces a lost slot before the relay stops; null if it stays lost.
+  SlotReplacement* replacement = nullptr;
 };
 
 struct RelayOptions {

@@ -26,6 +26,7 @@ struct SlotPolicy {
   bool recovers = false;  ///< delivery.on_missed_rows is `send`.
   /// The relay that last held the slot has reconnected within this time, if it still runs.
   std::chrono::milliseconds reconnect_time{4'000};
+  bool takes_snapshot = false;  ///< A slot that the relay makes gets one (source.snapshot).
 };
 
 /// What to tell people about a slot that may be used.

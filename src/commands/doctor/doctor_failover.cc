@@ -22,10 +22,6 @@ std::string the_copy(const StandbyFacts& standby, const DoctorInput& in) {
   return in.slot_name() + " on standby \"" + standby.address + "\"";
 }
 
-bool is_invalidated(const SlotFacts& slot) {
-  return slot.wal_status == "lost" || !slot.invalidation_reason.empty();
-}
-
 /// Checks the slot's copy on each standby. Returns the first failure, else the first warning, else
 /// all findings.
 Outcome check_copies(const DoctorInput& in, CopyCheck check) {
@@ -70,7 +66,7 @@ Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
                   "wait until the slot on the primary has moved past the copy's position: write an "
                   "event, let the relay confirm it, then run outrider doctor again");
   }
-  if (is_invalidated(*standby.slot)) {
+  if (standby.slot->is_invalidated()) {
     return failed(copy + " is invalidated",
                   "on the standby drop it, so that it is copied again: " + drop);
   }
@@ -91,7 +87,7 @@ Outcome patroni_copy(const StandbyFacts& standby, const DoctorInput& in) {
                 "restart unless it is listed under slots: or ignore_slots:",
             keep_slot(in, "Patroni then restarts each replica once, to copy the slot")};
   }
-  if (is_invalidated(*standby.slot)) {
+  if (standby.slot->is_invalidated()) {
     return warned(copy + " is invalidated", "Patroni copies it again; see its log on that standby");
   }
   return passed(copy + " is at " + standby.slot->confirmed_flush_lsn.to_string());
@@ -116,6 +112,7 @@ Outcome check_failover_slot(const DoctorInput& in) {
   }
   if (in.server.slot->failover) {
     if (!in.standbys.empty()) return check_copies(in, synced_copy);
+    if (in.more.physical_slots == 0) return skipped("it is a failover slot; no standby is known");
     return warned(in.slot_name() + " is a failover slot, and source.dsn names no standby to check",
                   kNameAllHosts);
   }

@@ -57,6 +57,8 @@ struct DoctorReceipts {
 struct DoctorRecovery {
   std::vector<PagedTable> tables;
   std::int64_t stranded_letters = 0;
+  /// Whether the newest sent rows are gone, for each table whose receipts can tell.
+  std::map<std::string, bool> deletes_sent_rows;
 };
 
 struct DoctorInput {
@@ -133,6 +135,10 @@ Outcome check_awaited_standbys(const DoctorInput& in);
 /// Of check 44: why an installed event trigger cannot do its work (doctor_trigger.cc).
 std::optional<Outcome> trigger_fault(const DoctorInput& in);
 Fix install_trigger();
+
+/// Check 39 (doctor_wal_only.cc). Its facts are read after those of the receipts.
+Outcome check_wal_only(const DoctorInput& in);
+void read_deleted_rows(SqlSession& session, DoctorInput& in);
 
 /// Check 37 (doctor_spills.cc).
 Outcome check_spills(const DoctorInput& in);

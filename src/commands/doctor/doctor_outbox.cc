@@ -432,6 +432,7 @@ constexpr std::array kSlotRows = {
     CheckRow{36, kSlot, "Patroni keeps the slot", check_patroni, Needs::server},
     CheckRow{37, kSlot, "large transactions", check_spills, Needs::slot},
     CheckRow{38, kSlot, "awaited standbys", check_awaited_standbys, Needs::server},
+    CheckRow{39, kSlot, "events outlive the slot", check_wal_only, Needs::server},
 };
 
 constexpr std::array kOutboxRows = {

@@ -156,6 +156,7 @@ Result<> Reader::source_facts(SqlSession& session) {
     OUTRIDER_TRY(trigger(session));
     OUTRIDER_TRY(read_receipt_facts(session, in_));
     OUTRIDER_TRY(read_recovery_facts(session, in_));
+    read_deleted_rows(session, in_);
     OUTRIDER_TRY(read_stored_pause(session, in_));
   }
   OUTRIDER_TRY(const QueryResult columns, session.query(numeric_columns_statement(in_)));

@@ -13,6 +13,7 @@ namespace {
 
 /// Releases up to 0.3.0 ignore the fields from this one on.
 constexpr std::size_t kGapsField = 7;
+constexpr std::size_t kSlotField = 10;
 /// The year 2255, before which a time fits every clock.
 constexpr std::int64_t kCheckTimeMsMax = 9'000'000'000'000;
 
@@ -37,9 +38,9 @@ bool has_trace(const Traces& traces, TraceKind kind, const Traces& other) {
 }
 
 std::string CatalogState::encode() const {
-  std::string only_gaps = gaps.empty() ? "" : std::string(kGapsField, ';') + gaps;
-  if (identity.empty()) return only_gaps;
-  if (!checkpoint) return identity + only_gaps + '@' + coverage.encode();
+  const std::string only_gaps = gaps.empty() ? "" : std::string(kGapsField, ';') + gaps;
+  if (identity.empty()) return with_slot(only_gaps, slot);
+  if (!checkpoint) return with_slot(identity + only_gaps, slot) + '@' + coverage.encode();
   const CatalogCheckpoint& at = *checkpoint;
   std::string text = fmt::format("{};{};{};{};{};{};{};{}", identity, join(at.traces, ","),
                                  at.recorded_since.to_string(), at.bookmark, at.lsn.to_string(),
@@ -47,7 +48,17 @@ std::string CatalogState::encode() const {
   if (at.time_ms != 0 || at.confirmed_ms != 0) {
     text += fmt::format(";{};{}", at.time_ms, at.confirmed_ms);
   }
-  return text.erase(text.find_last_not_of(';') + 1) + '@' + coverage.encode();
+  return with_slot(text, slot) + '@' + coverage.encode();
+}
+
+std::string CatalogState::with_slot(std::string_view text, std::string_view value) {
+  const std::string_view head = text.substr(0, text.find('@'));
+  std::vector<std::string_view> fields = split_at(head, ';');
+  fields.resize(std::max(fields.size(), kSlotField + 1));
+  fields[kSlotField] = value;
+  std::string joined;
+  for (const std::string_view field : fields) joined.append(field).append(";");
+  return joined.erase(joined.find_last_not_of(';') + 1).append(text.substr(head.size()));
 }
 
 CatalogState CatalogState::decode(std::string_view text) {
@@ -57,6 +68,7 @@ CatalogState CatalogState::decode(std::string_view text) {
   CatalogState state{std::string(head.substr(0, head.find(';'))), std::nullopt,
                      Coverage::decode(coverage, "")};
   if (fields.size() > kGapsField) state.gaps = fields[kGapsField];
+  if (fields.size() > kSlotField) state.slot = fields[kSlotField];
   if (fields.size() < 6 || fields[3].find_first_not_of("0123456789:,/.") != std::string::npos) {
     return state;
   }

@@ -35,6 +35,7 @@ class CatalogWatch {
     Lsn confirmed = {};     ///< By the slot, when the stream began.
     Lsn restart = {};       ///< The slot's restart_lsn then, if nobody has read from it yet.
     std::set<std::string> used_columns = {};  ///< Empty: not known, so any column may matter.
+    std::string slot_kind = {};
   };
   void begin(const Stream& stream);
 

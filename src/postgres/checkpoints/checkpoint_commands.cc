@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "outrider/checkpoint/position_record.h"
+
 namespace outrider {
 namespace {
 
@@ -76,6 +78,18 @@ Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
   OUTRIDER_TRY(const QueryResult after, session.query(load));
   if (after.rows == before.rows) return {};
   return checkpoint_in_use(slot, "is still being written, by a relay of system " + system);
+}
+
+Result<> rewrite_checkpoint(SqlSession& session, const StoredPosition& position,
+                            std::string_view source_name) {
+  const SlotIdentity& slot = position.identity;
+  OUTRIDER_TRY(const QueryResult rows, session.query(load_checkpoint_sql(slot, source_name)));
+  OUTRIDER_TRY(const LoadedCheckpoint loaded, take_loaded_checkpoint(rows, slot, source_name));
+  const std::string record = encode_position(position, position.written_at.value_or(WallTime()));
+  const CheckpointRevision next{position.writer, loaded.revision.number + 1};
+  OUTRIDER_TRY(
+      session.query(write_checkpoint_sql(slot, source_name, record, next, loaded.revision)));
+  return {};
 }
 
 Result<> forget_checkpoint(SqlSession& session, const SlotIdentity& slot,

@@ -27,6 +27,9 @@ Result<std::optional<StoredPosition>> read_checkpoint(SqlSession& session, const
 Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
                                  std::string_view source_name);
 
+Result<> rewrite_checkpoint(SqlSession& session, const StoredPosition& position,
+                            std::string_view source_name);
+
 Result<> forget_checkpoint(SqlSession& session, const SlotIdentity& slot,
                            std::string_view source_name);
 

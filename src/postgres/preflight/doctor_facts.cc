@@ -7,20 +7,19 @@
 
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/replication/wal_only_watch.h"
 
 namespace outrider {
 
 std::string doctor_server_statement() {
-  // pg_conflict_detection is a slot of PostgreSQL 19 itself, and of no standby.
   return "SELECT pg_catalog.current_setting('server_version') AS version, "
          "(extract(epoch FROM pg_catalog.clock_timestamp()) * 1000)::bigint AS clock_ms, "
          "coalesce((SELECT ssl FROM pg_catalog.pg_stat_ssl WHERE pid = "
          "pg_catalog.pg_backend_pid()), false) AS tls, "
          "(SELECT setting FROM pg_catalog.pg_settings WHERE name = 'max_wal_size') "
-         "AS max_wal_size_mb, "
-         "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots "
-         "WHERE slot_type = 'physical' AND slot_name <> 'pg_conflict_detection') "
-         "AS physical_slots, "
+         "AS max_wal_size_mb, " +
+         std::string(kStandbyCountSql) +
+         " AS physical_slots, "
          "pg_catalog.pg_has_role(CURRENT_USER, 'pg_read_all_settings', 'USAGE') "
          "AS sees_all_settings";
 }

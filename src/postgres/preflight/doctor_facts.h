@@ -46,7 +46,7 @@ struct DoctorFacts {
   std::int64_t max_wal_size_mb = 0;
   std::int64_t wal_bytes = 0;    ///< Written in wal_seconds.
   std::int64_t wal_seconds = 0;  ///< 0: not known.
-  std::int64_t physical_slots = 0;
+  std::int64_t physical_slots = 0;  ///< With the standbys that stream without one.
   bool sees_all_settings = false;  ///< Superuser, or member of pg_read_all_settings.
 
   std::int64_t retained_bytes = 0;     ///< Of the slot.

@@ -42,13 +42,15 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
                                  : "left over from its time as the primary"),
                 kUsePrimary);
   }
-  if (slot.wal_status == "lost" || !slot.invalidation_reason.empty()) {
+  if (slot.is_invalidated()) {
     const std::string why =
         slot.invalidation_reason.empty() ? "wal_status lost" : slot.invalidation_reason;
     const Advice advice =
-        "look into the table for events that were not relayed, then recreate the slot: " +
-        Advice::sql(drop_slot_sql(known.source.slot)) + ", and so that it does not happen again " +
-        prevention(why);
+        Advice::words(
+            "start once with --set delivery.on_slot_lost=recreate, which replaces the slot, then "
+            "look into the table for events that were not relayed; so that it does not happen "
+            "again " +
+            prevention(why));
     return fail(with_lost_slot(
         advice.error(ErrorKind::fatal, name + " was invalidated by the server (" + why + ")",
                      "55000"),
@@ -118,6 +120,13 @@ bool sends_at_prepare(const SlotFacts& slot, int version_num) {
 
 std::string drop_slot_sql(const std::string& slot) {
   return "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")";
+}
+
+std::string drop_invalidated_sql(const std::string& slot, const SlotFacts& seen) {
+  return "SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM "
+         "pg_catalog.pg_replication_slots WHERE slot_name = " +
+         quote_literal(slot) + " AND coalesce(confirmed_flush_lsn, '0/0') = '" +
+         seen.confirmed_flush_lsn.to_string() + "'";
 }
 
 bool has_foreign_plugin(const SlotFacts& slot) {

@@ -126,6 +126,11 @@ void Preflight::take(const QueryResult& rows) {
   (*std::exchange(facts_->pending, std::nullopt))(rows, facts_->server);
 }
 
+void Preflight::disregard_slot() {
+  facts_->server.slot.reset();
+  --facts_->server.slots_used;
+}
+
 const ServerFacts& Preflight::facts() const { return facts_->server; }
 
 Result<StartPlan> Preflight::judge(std::optional<Plugin> instead) const {

@@ -52,7 +52,8 @@ struct StartPlan {
 
   bool create_slot = false;
   std::string other_slots_hint;  ///< As in preflight_judge.h.
-  bool failover = false;     ///< A slot that is created is a failover slot.
+  bool failover = false;     ///< The slot is a failover slot, or is created as one.
+  bool is_under_patroni = false;
   bool slot_active = false;  ///< Held by another process: wait as standby.
   int slot_active_pid = 0;
   Lsn confirmed_flush_lsn;                 ///< Of the existing slot.
@@ -91,6 +92,9 @@ class Preflight {
   /// (slots or senders used up, a temporary slot of that name, a standby, a synchronous relay).
   /// `instead` overrides what `automatic` would choose for a new slot (StartPlan::fallback_plugin).
   Result<StartPlan> judge(std::optional<Plugin> instead = std::nullopt) const;
+
+  /// From now on judge() takes the slot for missing, because it will be dropped.
+  void disregard_slot();
 
   /// What is known so far.
   const ServerFacts& facts() const;

@@ -266,7 +266,8 @@ Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
   OUTRIDER_TRY(plan_stream(known, tables, plan));
   plan.create_slot = !known.facts.slot;
   plan.other_slots_hint = other_slots_hint(known.facts.logical_slots);
-  plan.failover = known.source.failover_slot;
+  plan.failover = known.facts.slot ? known.facts.slot->failover : known.source.failover_slot;
+  plan.is_under_patroni = known.facts.platform == Platform::patroni;
   if (known.facts.slot) {
     plan.slot_active = known.facts.slot->active;
     plan.slot_active_pid = known.facts.slot->active_pid;

@@ -51,6 +51,9 @@ Result<> check_wal_level(const ServerFacts& facts);
 Result<> check_server(const Case& known);
 Result<> check_synchronous(const Case& known);
 Result<> check_new_failover_slot(const ServerFacts& facts);
+
+/// Spares a slot with which another relay has replaced the one that was `seen`.
+std::string drop_invalidated_sql(const std::string& slot, const SlotFacts& seen);
 /// A slot that anybody made or read meanwhile would be replaced, or would pass events over.
 Result<> check_no_take_over(const ServerFacts& facts, const SourceConfig& source);
 /// Begins the hint about a missing slot, whose name may be a mistake for one of `slots`: a new slot

@@ -36,6 +36,8 @@ struct SlotFacts {
   std::string invalidation_reason;  ///< From 17 on; 16 says only that it conflicts.
   bool synced = false;              ///< Copied from a primary (17 and later).
   bool failover = false;            ///< To be copied to standbys (17 and later).
+
+  bool is_invalidated() const { return wal_status == "lost" || !invalidation_reason.empty(); }
 };
 
 struct PublicationFacts {

@@ -16,7 +16,8 @@ std::string load_position_sql(const std::string& slot, bool registers) {
   const std::string insert = "INSERT INTO outrider.receipt_pipelines (slot) VALUES (" +
                              quote_literal(slot) + ") ON CONFLICT DO NOTHING; ";
   return (registers ? insert : "") +
-         "SELECT format, selection, system_id, timeline, position, slot_kind, " +
+         "SELECT format, selection, system_id, timeline, position, slot_kind, "
+         "writers && '{lost,replaced}' AS was_lost, 'replaced' = ANY (writers) AS was_replaced, " +
          has_marker_sql(slot) +
          " AS has_marker FROM outrider.receipt_pipelines WHERE slot = " + quote_literal(slot);
 }
@@ -35,6 +36,7 @@ Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& ro
   stored.is_interrupted = !rows.value(0, "position");
   if (rows.value(0, "system_id").value_or(identity.system_id) == identity.system_id) {
     stored.position = Lsn::parse(rows.text(0, "position")).value_or(Lsn());
+    stored.slot_was_lost = rows.text(0, "was_lost") == "t";
   }
   stored.predates_promotion =
       rows.number(0, "timeline").value_or(identity.timeline) != identity.timeline;
@@ -47,7 +49,9 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, 
   return fmt::format(
       "UPDATE outrider.receipt_tables SET table_oid = NULL WHERE slot = (SELECT slot FROM "
       "outrider.receipt_pipelines WHERE slot = {slot} AND system_id <> {system}); "
-      "UPDATE outrider.receipt_pipelines SET writers = ARRAY[{writer}], slot_kind = {kind}{reset} "
+      "UPDATE outrider.receipt_pipelines SET writers = ARRAY[{writer}] || ARRAY(SELECT note FROM "
+      "pg_catalog.unnest(writers) note WHERE note IN ('lost', 'replaced')), "
+      "slot_kind = {kind}{reset} "
       "WHERE slot = {slot} AND {server} AND {pid} = (SELECT active_pid FROM "
       "pg_catalog.pg_replication_slots WHERE slot_name = {slot}) RETURNING 1",
       fmt::arg("slot", quote_literal(slot.identity.slot)),
@@ -61,9 +65,8 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, 
 std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, Lsn position) {
   return fmt::format(
       "UPDATE outrider.receipt_pipelines SET position = greatest('{0}', CASE WHEN system_id = {1} "
-      "AND timeline = {2} THEN position END), system_id = {1}, timeline = {2} WHERE slot = {3} AND "
-      "writers[1] = {4} "
-      "AND {5} RETURNING 1",
+      "AND timeline = {2} THEN position END), system_id = {1}, timeline = {2}, "
+      "writers = writers[1:1] WHERE slot = {3} AND writers[1] = {4} AND {5} RETURNING 1",
       position.to_string(), quote_literal(slot.identity.system_id), slot.identity.timeline,
       quote_literal(slot.identity.slot), quote_literal(writer), same_server_sql(slot));
 }
@@ -74,6 +77,19 @@ std::string extend_position_sql(const SlotIdentity& stream, Lsn stored, Lsn posi
       "AND timeline = {3} AND position BETWEEN '{4}' AND '{0}'",
       position.to_string(), quote_literal(stream.slot), quote_literal(stream.system_id),
       stream.timeline, stored.to_string());
+}
+
+std::string note_lost_slot_sql(const std::string& slot, Lsn position) {
+  return fmt::format(
+      "UPDATE outrider.receipt_pipelines SET writers = '{{lost}}' WHERE slot = {} AND position = "
+      "'{}' AND 'replaced' <> ALL (writers)",
+      quote_literal(slot), position.to_string());
+}
+
+std::string note_replaced_slot_sql(const std::string& slot) {
+  return "UPDATE outrider.receipt_pipelines SET writers = pg_catalog.array_replace(writers, "
+         "'lost', 'replaced') WHERE slot = " +
+         quote_literal(slot);
 }
 
 std::string write_selection_sql(const std::string& slot, std::uint32_t selection) {

@@ -30,6 +30,11 @@ std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, 
 /// the `stored` position, and with it some receipts.
 std::string extend_position_sql(const SlotIdentity& stream, Lsn stored, Lsn position);
 
+/// The note takes the claim's place, so that no late write can move the position. It outlasts later
+/// claims, and ends with the next position, which a relay stores only once the gap is on record.
+std::string note_lost_slot_sql(const std::string& slot, Lsn position);
+std::string note_replaced_slot_sql(const std::string& slot);
+
 /// Ends with a semicolon.
 std::string write_selection_sql(const std::string& slot, std::uint32_t selection);
 

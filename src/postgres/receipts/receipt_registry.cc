@@ -281,7 +281,8 @@ std::string slot_kind_sql(const std::string& slot) {
 
 std::string restart_receipts_sql(const std::string& slot) {
   return fmt::format(
-      "UPDATE outrider.receipt_pipelines SET position = NULL WHERE slot = {0};\n"
+      "UPDATE outrider.receipt_pipelines SET position = NULL, writers = pg_catalog.array_remove("
+      "pg_catalog.array_remove(writers, 'lost'), 'replaced') WHERE slot = {0};\n"
       "UPDATE outrider.receipt_tables SET first_second = NULL WHERE slot = {0}",
       quote_literal(slot));
 }

@@ -77,6 +77,13 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   }
   Lsn wal_end() const override { return slot_.wal_end(); }
   bool on_standby_server() const override { return slot_.on_standby_server(); }
+  Trouble invalidation() const override { return slot_.invalidation(); }
+  bool plan_slot_like(const StoredPosition& stored) override {
+    return slot_.plan_slot_like(stored);
+  }
+  bool notes_lost_slot(const StoredPosition& stored) const override {
+    return slot_.notes_lost_slot(stored);
+  }
   void allow_creation() override { slot_.allow_creation(); }
 
   std::string obstacle() const override;

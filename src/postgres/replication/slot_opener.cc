@@ -10,6 +10,7 @@
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/receipts/position_sql.h"
@@ -111,7 +112,9 @@ Result<> SlotOpener::begin_preflight(Now now) {
   SourceConfig source = source_;
   // Let the preflight accept a missing slot; whether to create it is decided in a later step.
   source.create_slot = true;
-  if (lost_) lost_->imitate(source);
+  lost_.value_or(model_).imitate(source);
+  invalidated_.reset();
+  drop_sql_.clear();
   preflight_.emplace(source, settings_.outbox, settings_.route);
   phase_ = Phase::preflight;
   return continue_preflight(now);
@@ -147,11 +150,12 @@ Result<> SlotOpener::continue_preflight(Now now) {
   // The relay records the gap of an invalidated slot, for which it needs the server's identity.
   if (is_invalidated) {
     invalidated_ = std::move(plan).error();
+    if (settings_.recreates_slot && !resume_from_) return plan_recreation(now);
     slot_.plan = {};
     return run_statement(0, now);
   }
   OUTRIDER_TRY(slot_.plan, std::move(plan));
-  if (lost_ && lost_->chooses_plugin(source_)) {
+  if (lost_.value_or(model_).chooses_plugin(source_)) {
     slot_.plan.plugin_reason = "the lost slot had it";
   }
   if (slot_.plan.slot_active && !settings_.dry_run) {
@@ -160,6 +164,16 @@ Result<> SlotOpener::continue_preflight(Now now) {
   }
   history_.next_standby_note = MonoTime{};
   return prepare(now);
+}
+
+// The invalidated slot is evidence of the gap, so it stays until the core allows the new one.
+Result<> SlotOpener::plan_recreation(Now now) {
+  const SlotFacts slot = preflight_->facts().slot.value_or(SlotFacts());
+  const std::string kind = slot_kind_text(slot.plugin, slot.failover);
+  if (std::exchange(model_.kind, kind) != kind) return begin_preflight(now);
+  drop_sql_ = drop_invalidated_sql(source_.slot, slot);
+  preflight_->disregard_slot();
+  return continue_preflight(now);
 }
 
 // The preflight runs again, to plan a slot like the lost one.
@@ -175,13 +189,9 @@ Result<> SlotOpener::read_lost_slot(Now now) {
   return control_.submit(load_position_sql(source_.slot, false), now, kQueryTimeout, on_answer);
 }
 
-// The position makes sure that it is not the slot with which another relay has just replaced it.
 Result<> SlotOpener::drop_invalidated_slot(Now now) {
-  const std::string sql = fmt::format(
-      "SELECT pg_catalog.pg_drop_replication_slot(slot_name) FROM pg_catalog.pg_replication_slots "
-      "WHERE slot_name = {} AND coalesce(confirmed_flush_lsn, '0/0') = '{}'",
-      quote_literal(source_.slot),
-      preflight_->facts().slot.value_or(SlotFacts()).confirmed_flush_lsn.to_string());
+  const std::string sql =
+      drop_invalidated_sql(source_.slot, preflight_->facts().slot.value_or(SlotFacts()));
   return control_.submit(sql, now, kQueryTimeout, [this](const Answer& answer, Now at) -> Result<> {
     if (!answer.error) return begin_preflight(at);
     return fail(transient("cannot drop the invalidated slot: " + answer.error->message,
@@ -348,7 +358,7 @@ Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
   slot_.identity = {rows.text(0, "systemid"), rows.text(0, "dbname"), source_.slot, timeline};
   slot_.server_wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
   slot_.forks.clear();
-  if (invalidated_) {
+  if (invalidated_ && drop_sql_.empty()) {
     return fail(*invalidated_);
   }
   if (timeline <= 1) {
@@ -412,15 +422,23 @@ Result<> SlotOpener::check_same_server() const {
 // Unless its rows can be recovered, a slot that disappears in mid-run is fatal: a new one would
 // start after the lost events and hide the gap.
 Result<> SlotOpener::require_slot(Now now) {
-  OUTRIDER_TRY(check_same_server());
+  // A slot that no relay has read is dropped on purpose to get a snapshot.
+  slot_.is_replaceable =
+      slot_.plan.create_slot && lost_ &&
+      (lost_->system_id.empty() ? source_.snapshot == SnapshotMode::never
+                                : lost_->system_id == slot_.identity.system_id);
+  const bool has_vanished = slot_.plan.create_slot && resume_from_ && !slot_.is_replaceable;
+  const std::optional<Lsn> fork = slot_.fork_of(history_.streamed_timeline);
+  if (Result<> same = check_same_server(); !same) {
+    // The restart that phantoms call for would only delay the replacement of the slot.
+    if (!has_vanished || !fork || same.error().code != "SERVER_PROMOTED") return same;
+    settings_.note({LogLevel::warn, same.error().message, {}});
+  }
   if (!slot_.plan.create_slot) {
     return settings_.dry_run ? copy_slot(now) : recheck(now);
   }
-  // A slot that no relay has read is dropped on purpose to get a snapshot.
-  slot_.is_replaceable =
-      lost_ && (lost_->system_id.empty() ? source_.snapshot == SnapshotMode::never
-                                         : lost_->system_id == slot_.identity.system_id);
-  if (resume_from_ && !slot_.is_replaceable) {
+  if (has_vanished) {
+    const Lsn from = std::min(resume_from_.value_or(Lsn()), fork.value_or(Lsn::max()));
     return fail(with_lost_slot(
         {ErrorKind::fatal,
          "slot \"" + source_.slot + "\" has disappeared while the relay was running",
@@ -430,7 +448,7 @@ Result<> SlotOpener::require_slot(Now now) {
          "resend the rows of the gap (\"outrider republish\"); or, if rows stay in the table and "
          "have receipts, set delivery.on_missed_rows: send",
          "SLOT_MISSING"},
-        "; rows committed between " + resume_from_->to_string() + " and " +
+        "; rows committed between " + from.to_string() + " and " +
             slot_.server_wal_end.to_string() + " may be missing in " +
             words_of(settings_.route.sink).name +
             ", and all later ones until there is a new slot"));
@@ -462,7 +480,8 @@ Result<> SlotOpener::copy_slot(Now now) {
 Result<> SlotOpener::create_slot(Now now) {
   phase_ = Phase::preparing;
   // The pipeline may have been torn down while the relay waited for its sink.
-  const std::string first = replaces_ ? load_position_sql(source_.slot, false) : "SELECT 1";
+  std::string first = replaces_ ? load_position_sql(source_.slot, false) : "SELECT 1";
+  if (!drop_sql_.empty()) first = drop_sql_;
   return walsender_.submit(first, now, kQueryTimeout, [this](const Answer& known, Now armed) {
     if (replaces_ && (known.error || !LostSlot::take(known.rows))) {
       return Result<>(fail(transient("the receipts were removed before the slot was replaced")));

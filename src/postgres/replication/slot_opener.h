@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/sql_runner.h"
@@ -37,6 +38,7 @@ class SlotOpener {
     int leaving_pid = 0;
     int last_pid = 0;  ///< The walsender that last streamed to this relay.
     bool has_warned_of_version = false;
+    LostSlot model;  ///< The next attempt makes a missing slot of this kind.
   };
 
   /// The stages of opening the slot. Steps share a phase unless the caller or the error handling
@@ -88,6 +90,10 @@ class SlotOpener {
   /// The stream is to start at the slot's own position after all. Valid in phase `waiting`.
   void forget_position() { resume_from_.reset(); }
 
+  /// Of a slot that the creation is going to drop, in phase `asking`.
+  const Trouble& invalidation() const { return invalidated_; }
+  /// Whether the kind of a new slot is already taken from a lost one.
+  bool has_model() const { return lost_ || !model_.kind.empty(); }
   void allow_creation() { creation_allowed_ = true; }
   /// The same for a slot that is replaceable. It gets no snapshot.
   void allow_replacement() { creation_allowed_ = replaces_ = true; }
@@ -105,6 +111,7 @@ class SlotOpener {
 
   Result<> begin_preflight(Now now);
   Result<> continue_preflight(Now now);
+  Result<> plan_recreation(Now now);
   Result<> read_lost_slot(Now now);
   Result<> drop_invalidated_slot(Now now);
   bool takes_snapshot() const { return source_.snapshot != SnapshotMode::never && !replaces_; }
@@ -146,6 +153,7 @@ class SlotOpener {
   std::optional<Preflight> preflight_;
   /// The preflight's error about an invalidated slot, held until the server is identified.
   std::optional<Error> invalidated_;
+  std::string drop_sql_;  ///< Of that slot, if `recreate` replaces it.
   OpenedSlot slot_;
   Holder holder_;
   Trouble blocker_;
@@ -155,6 +163,7 @@ class SlotOpener {
   bool replaces_ = false;
   bool has_read_lost_slot_ = false;
   std::optional<LostSlot> lost_;
+  LostSlot model_ = std::exchange(history_.model, {});
   std::string exported_snapshot_;
 };
 

@@ -80,6 +80,7 @@ std::string SlotWatch::ask(int server_version, Now now) {
   next_ = now.mono + interval_;
   std::string more_columns = peers != nullptr ? peers->ask() : "";
   if (shutdown != nullptr) more_columns += shutdown->ask();
+  if (wal_only != nullptr) more_columns += wal_only->ask();
   return slot_health_sql(slot_, server_version, more_columns);
 }
 
@@ -97,6 +98,7 @@ void SlotWatch::take(const Answer& answer, bool sender_works, bool at_one_commit
   if (shutdown != nullptr) shutdown->take(answer, asked_);
   if (!answer.error) {
     trouble_.clear();
+    if (wal_only != nullptr) wal_only->take(answer.rows);
     const auto before = std::exchange(health_, read_slot_health(answer.rows, asked_));
     if (!before || !health_) return;
     const bool spills = health_->spilled_bytes.value_or(0) > before->spilled_bytes.value_or(0);

@@ -17,6 +17,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/peers/peer_watch.h"
 #include "postgres/replication/shutdown_watch.h"
+#include "postgres/replication/wal_only_watch.h"
 
 namespace outrider {
 
@@ -47,6 +48,7 @@ class SlotWatch {
   std::uint64_t decoding_advances() const { return decoding_advances_; }
 
   /// These add their own questions to each query, unless they are null.
+  WalOnlyWatch* wal_only = nullptr;
   PeerWatch* peers = nullptr;
   ShutdownWatch* shutdown = nullptr;
   /// A statement that one of them wants to have sent now.

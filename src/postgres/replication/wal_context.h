@@ -19,6 +19,7 @@ struct WalSettings {
   NoteSink note;
   bool dry_run = false;
   bool replaces_lost_slot = false;  ///< If the pipeline has receipts on that server.
+  bool recreates_slot = false;      ///< delivery.on_slot_lost is `recreate`.
 };
 
 struct OpenedSlot {

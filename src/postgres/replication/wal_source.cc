@@ -9,17 +9,18 @@
 #include "outrider/checkpoint/recovery_progress.h"
 
 namespace outrider {
-namespace {
-
-using std::chrono::milliseconds;
 
 ConnectionOptions walsender_options(const SourceConfig& source, const DsnProvider& dsn) {
   ConnectionOptions options =
       source_connection(source, dsn, walsender_application_name(source.slot));
   options.replication = true;
-  options.wal_sender_timeout = milliseconds(source.wal_sender_timeout_ms);
+  options.wal_sender_timeout = std::chrono::milliseconds(source.wal_sender_timeout_ms);
   return options;
 }
+
+namespace {
+
+using std::chrono::milliseconds;
 
 ConnectionOptions control_options(const WalSettings& settings, const DsnProvider& dsn) {
   ConnectionOptions options = source_connection(settings.source, dsn, "outrider_control");
@@ -77,6 +78,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       partitions_(std::move(partitions)),
       watch_(control_, settings_.source, catalog_, partitions_, slot_watch_, settings_.note,
              settings_.route.sink) {
+  slot_watch_.wal_only = &wal_only_;
   slot_watch_.peers = &peers_;
   slot_watch_.shutdown = &shutdown_;
   watch_.near_matches = &near_matches_;
@@ -232,7 +234,7 @@ Result<> WalSource::drive_opening(Now now) {
   }
   catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
                   plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn,
-                  plan.used_columns});
+                  plan.used_columns, slot_kind_text(to_string(plan.plugin), plan.failover)});
   slot_gaps_.stream_started(now.wall + plan.clock_ahead);
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
   stream_.emplace(
@@ -367,6 +369,26 @@ std::optional<Lsn> WalSource::commits_end(MonoTime time) const {
   const std::optional<SlotHealth>& health = slot_health();
   if (!health || health->seen_at < time + health->write_delay) return std::nullopt;
   return health->wal_end;
+}
+
+WalOnlyRisk WalSource::wal_only_risk() const {
+  WalOnlyRisk risk = wal_only_.risk();
+  risk.has_messages = !settings_.outbox.messages.prefixes.empty();
+  risk.is_under_patroni = (opener_ ? opener_->slot() : slot_).plan.is_under_patroni;
+  return risk;
+}
+
+bool WalSource::plan_slot_like(const StoredPosition& stored) {
+  const LostSlot lost = LostSlot::of(stored);
+  const StartPlan& plan = latest().plan;
+  const bool differs = (lost.is_failover() && !plan.failover) ||
+                       (lost.chooses_plugin(settings_.source) &&
+                        lost.has_wal2json() != (plan.plugin == Plugin::wal2json));
+  if (!differs || !opener_ || opener_->has_model()) return false;
+  // A standby can have no failover slot.
+  if (on_standby_server() && lost.is_failover()) return false;
+  history_.model = lost;
+  return true;
 }
 
 void WalSource::allow_creation() {

@@ -29,6 +29,7 @@
 #include "postgres/replication/slot_source.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/stream_watch.h"
+#include "postgres/replication/wal_only_watch.h"
 #include "postgres/replication/wal_stream.h"
 #include "postgres/tenants/table_problems.h"
 
@@ -39,6 +40,8 @@ struct SourceProgress {
   bool work_ahead = false;
   std::uint64_t advances = 0;
 };
+
+ConnectionOptions walsender_options(const SourceConfig& source, const DsnProvider& dsn);
 
 class WalSource final : public SlotSource {
  public:
@@ -94,7 +97,14 @@ class WalSource final : public SlotSource {
   bool awaits_first_look() const { return watch_.awaits_first_look(); }
   Lsn wal_end() const override { return latest().server_wal_end; }
   bool on_standby_server() const override { return latest().in_recovery; }
+  Trouble invalidation() const override { return opener_ ? opener_->invalidation() : Trouble(); }
+  bool plan_slot_like(const StoredPosition& stored) override;
+  bool notes_lost_slot(const StoredPosition& stored) const override {
+    return LostSlot::of(stored).note != LostSlot::Note::none;
+  }
   void allow_creation() override;
+  /// From now on an invalidated slot leads a new tenure to the state `asking`.
+  void recreate_invalidated_slots() { settings_.recreates_slot = true; }
   /// From now on a missing or invalidated slot leads to the state `asking`, if it is replaceable.
   void replace_lost_slots() { settings_.replaces_lost_slot = true; }
   bool slot_is_replaceable() const { return latest().is_replaceable; }
@@ -147,6 +157,7 @@ class WalSource final : public SlotSource {
   /// What the server says about the slot, asked every watch_interval_ms while streaming and while
   /// waiting; nothing while there is no control connection.
   const std::optional<SlotHealth>& slot_health() const { return slot_watch_.health(); }
+  WalOnlyRisk wal_only_risk() const;
   /// Whether the server streams open transactions now, and the memory that they take here.
   bool streams_open_transactions() const { return stream_ && stream_->commit_gate(); }
   std::uint64_t open_transaction_bytes() const {
@@ -194,6 +205,7 @@ class WalSource final : public SlotSource {
   CatalogWatch catalog_;
   SlotGaps slot_gaps_;
   PeerWatch peers_{settings_.source.slot};
+  WalOnlyWatch wal_only_{catalog_};
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;

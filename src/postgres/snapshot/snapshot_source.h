@@ -90,6 +90,13 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   }
   Lsn wal_end() const override { return inner_.wal_end(); }
   bool on_standby_server() const override { return inner_.on_standby_server(); }
+  Trouble invalidation() const override { return inner_.invalidation(); }
+  bool plan_slot_like(const StoredPosition& stored) override {
+    return inner_.plan_slot_like(stored);
+  }
+  bool notes_lost_slot(const StoredPosition& stored) const override {
+    return inner_.notes_lost_slot(stored);
+  }
   void allow_creation() override { creation_allowed_ = true; }
   SourceState state() const override {
     return creation_allowed_ ? SourceState::opening : inner_.state();

@@ -263,17 +263,20 @@ class _StillTemporary(_Case):
         synced, temporary, _ = self._slot_on_standby()
         say(f"{self.title}: on the standby synced = {synced}, temporary = {temporary}")
         self._standby.wait_replayed()
+        relay.freeze()  # It would replace the slot before the rows of the gap are written.
         self._fail_over()
         first = self._standby.current_lsn()
         self._insert(self._standby, self._rows + 1, self._rows + 10)
         last = self._standby.current_lsn()
+        relay.thaw()
         assert relay.wait(60) == EXIT_FATAL
+        assert "code=SLOT_MISSING" in self._stop_line(relay)
         say(f"{self.title}: exit {EXIT_FATAL}: {self._stop_line(relay)}")
         relay.start(wait_ready=False)
         assert relay.wait(60) == EXIT_FATAL
         stop = self._stop_line(relay)
         say(f"{self.title}: exit {EXIT_FATAL}: {stop}")
-        assert "code=SLOT_MISSING" in stop
+        assert "code=SLOT_RECREATED" in stop
         lower, upper = re.search(r"between (\S+) and (\S+) may be missing", stop).groups()
         assert self._standby.scalar("SELECT %s::pg_lsn <= %s::pg_lsn AND %s::pg_lsn >= %s::pg_lsn",
                                     (lower, first, upper, last)), (lower, first, last, upper)

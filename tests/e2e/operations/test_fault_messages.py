@@ -279,7 +279,7 @@ def test_lost_slot_that_the_server_has_invalidated(init_rig):
 
     wait_until(invalidated, PATIENCE_S, "the slot to be invalidated")
     assert r.relay.start(wait_ready=False).wait(PATIENCE_S) == EXIT_FATAL
-    expect_first_line(r, cause="was invalidated", events="MAY BE MISSING", remedy="^drop the slot")
+    expect_first_line(r, cause="was invalidated", events="MAY BE MISSING", remedy="^set delivery")
 
 
 def test_doctor_accepts_no_relay_and_a_standby_and_is_brief(init_rig):

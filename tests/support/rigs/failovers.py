@@ -7,6 +7,8 @@ ledger of the promoted standby says which events the new primary has had.
 import contextlib
 import re
 
+import psycopg2.errors
+
 from support.cleanup import wait_until
 from support.rigs.published import CLEANING, MARKER, InitRig, plain
 from support.rigs.relay import EXIT_FATAL, Relay
@@ -139,7 +141,9 @@ class FailoverRig(InitRig):
         self.promote()
 
     def remake_slot(self):
-        self.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (self.slot,))
+        """A running relay may have been faster."""
+        with contextlib.suppress(psycopg2.errors.DuplicateObject):
+            self.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (self.slot,))
 
     # The operator and the consumer ----------------------------------------------------------------
 

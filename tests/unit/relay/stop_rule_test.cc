@@ -191,7 +191,8 @@ TEST(StopRule, RestartsOnlyWhereANewStartCanValidateTheSlot) {
   EXPECT_EQ(decide("SLOT_MISSING", OnSlotLost::stop, true, true), stop);
   EXPECT_EQ(decide("SLOT_MISSING", OnSlotLost::recreate, true, true), restart);
   EXPECT_EQ(decide("SLOT_MISSING", OnSlotLost::recreate, false, true), stop);
-  EXPECT_EQ(decide("55000", OnSlotLost::recreate, true, true), stop);
+  EXPECT_EQ(decide("55000", OnSlotLost::recreate, true, true), restart);
+  EXPECT_EQ(decide("55000", OnSlotLost::stop, true, true), stop);
   EXPECT_EQ(decide("SERVER_RESTORED", OnSlotLost::recreate, true, true), stop);
 }
 

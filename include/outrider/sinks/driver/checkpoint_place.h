@@ -17,6 +17,8 @@ class CheckpointPlace {
 
   /// Reads the checkpoint that a starting relay would load.
   virtual Result<std::optional<StoredPosition>> read(const SlotIdentity& identity) = 0;
+  /// Stores a checkpoint that was read, and then amended. No relay may hold the slot.
+  virtual Result<> rewrite(const StoredPosition& position) = 0;
   /// Deletes the checkpoint. Without `force`, fails if a relay may still depend on it.
   virtual Result<> forget(const SlotIdentity& identity, bool force) = 0;
 };

@@ -88,6 +88,13 @@ class PositionTopicPlace final : public CheckpointPlace {
     }
   }
 
+  Result<> rewrite(const StoredPosition& position) override {
+    const std::string key = encode_position_key(position.identity, settings_.source_name);
+    const std::string value = encode_position(position, position.written_at.value_or(WallTime()));
+    OUTRIDER_TRY(const auto writer, PositionWriter::create(nullptr, settings_, key, value));
+    return writer->wait(std::chrono::steady_clock::now() + kForgetTimeout);
+  }
+
   // After pg_upgrade, on another database or another Kafka cluster the stored position is right to
   // disagree with the slot. A tombstone makes the next start adopt the slot as it is. Two servers
   // with the same names share a key, so no relay may depend on the checkpoint.

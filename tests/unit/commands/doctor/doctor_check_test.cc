@@ -192,6 +192,11 @@ const Fault kFaults[] = {
        in.server.slot->failover = true;
        in.more.awaited_slots = {{"b", "is invalidated"}};
      }},
+    {39, Verdict::warn, FixKind::none, "",
+     [](DoctorInput& in) {
+       in.pipeline.outbox.messages.prefixes = {"orders"};
+       in.more.physical_slots = 1;
+     }},
     {40, Verdict::fail, FixKind::sql, "ALTER TABLE public.outbox SET LOGGED",
      [](DoctorInput& in) { in.server.tables.front().persistence = 'u'; }},
     {41, Verdict::fail, FixKind::sql, "CREATE PUBLICATION outrider FOR TABLE public.outbox",
@@ -265,6 +270,8 @@ TEST(Doctor, AFailoverSlotIsRightOnlyWhereItsCopyIsSyncedAndNotTemporary) {
   DoctorInput in = good();
   in.server.version_num = 170011;
   in.server.slot->failover = true;
+  EXPECT_EQ(verdict_of(in, 34), Verdict::not_applicable);
+  in.more.physical_slots = 1;
   EXPECT_EQ(verdict_of(in, 34), Verdict::warn);  // No other host is known.
   in.standbys = {{"b", {}, in.server.slot}};
   in.standbys[0].slot->synced = true;
