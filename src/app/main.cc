@@ -228,6 +228,8 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_flag("--apply", flags.apply, "run the statements instead of printing them");
   init->add_flag("--failover", flags.failover,
                  "create a failover slot (PostgreSQL 17 and later), as source.failover_slot does");
+  init->add_flag("--no-failover", flags.no_failover, "create an ordinary slot on any server")
+      ->excludes("--failover");
   init->add_flag("--no-event-trigger", flags.no_event_trigger,
                  "leave out the event trigger that records DDL on the outbox");
   init->add_flag("--upgrade", flags.upgrade, "only upgrade Outrider's own schema to this release");

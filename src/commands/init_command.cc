@@ -13,6 +13,7 @@
 #include "commands/admin_session.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/existing_outbox.h"
+#include "commands/init_failover.h"
 #include "commands/init_notice.h"
 #include "commands/init_targets.h"
 #include "commands/start_check.h"
@@ -241,8 +242,11 @@ Plugin plugin_for_script(const PipelineConfig& pipeline, const ServerFacts& fact
                                                                           : plan.plugin;
 }
 
-/// Whether a failover slot, if that is asked for, is there or can be created.
-Result<> check_failover_wish(const SourceConfig& source, const ServerFacts& facts) {
+/// Applies the default. A failover slot that is asked for must be there, or possible.
+Result<> choose_failover(SqlSession& session, PipelineConfig& pipeline, const ServerFacts& facts) {
+  SourceConfig& source = pipeline.source;
+  OUTRIDER_TRY(const bool by_default, defaults_to_failover(session, pipeline, facts));
+  source.failover_slot |= by_default;
   if (!source.failover_slot || source.mode == SourceMode::polling) return {};
   OUTRIDER_TRY(check_new_failover_slot(facts));
   if (!facts.slot || facts.slot->failover) return {};
@@ -454,6 +458,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
   // All is there by now, so a failure to look again is not one of init.
   const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
   return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
+         failover_advice("", session, pipeline, options, facts) +
          (options.helpers_only ? "" : slot_advice("", pipeline, facts, plan.plugin));
 }
 
@@ -591,7 +596,7 @@ void warn_of_slots(const InitTarget& target, ServerFacts& facts) {
 /// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
 Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
                             std::vector<Error>& warnings) {
-  const PipelineConfig& pipeline = target.pipeline;
+  PipelineConfig pipeline = target.pipeline;
   options.all_tables = flags.all_tables && suits_all_tables(pipeline);
   if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
@@ -628,7 +633,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     OUTRIDER_TRY(check_existing_tables(pipeline, facts, flags));
   }
   warn_of_slots(target, facts);
-  OUTRIDER_TRY(check_failover_wish(pipeline.source, facts));
+  OUTRIDER_TRY(choose_failover(*session, pipeline, facts));
   OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
   OUTRIDER_TRY(options.receipts, plan_receipts(*session, facts, pipeline, options));
   OUTRIDER_TRY(options.has_subscribers, has_subscribers(*session, pipeline));
@@ -655,7 +660,8 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   }
   options.plugin = plugin_for_script(pipeline, facts);
   OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
-  return slot_advice("-- ", pipeline, facts, options.plugin);
+  return failover_advice("-- ", *session, pipeline, options, facts) +
+         slot_advice("-- ", pipeline, facts, options.plugin);
 }
 
 Error naming_pipeline(Error error, const InitTarget& target, std::size_t targets) {

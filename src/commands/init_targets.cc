@@ -29,8 +29,8 @@ void add_sets(const InitFlags& flags, std::vector<std::string>& sets) {
   if (!flags.publication.empty()) {
     sets.push_back(pipeline + ".source.publication=" + flags.publication);
   }
-  if (flags.failover) {
-    sets.push_back(pipeline + ".source.failover_slot=true");
+  if (flags.failover || flags.no_failover) {
+    sets.push_back(pipeline + ".source.failover_slot=" + (flags.failover ? "true" : "false"));
   }
   if (!flags.tables.empty()) {
     sets.push_back(pipeline + ".outbox.tables=[" + join(flags.tables, ", ", quoted_yaml) + "]");
@@ -95,7 +95,8 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
     target.pipeline = with_native_columns(config.pipelines[i]);
     target.siblings = config.pipelines;
     SourceConfig& source = target.pipeline.source;
-    source.failover_slot = source.failover_slot || flags.failover;
+    source.failover_slot = (source.failover_slot || flags.failover) && !flags.no_failover;
+    source.names_failover_slot |= flags.no_failover;
     target.conninfo = admin_conninfo;
     if (elsewhere) continue;
     ConninfoParameters own = only_keys(sources.parameters[i], {"dbname"});

@@ -26,12 +26,12 @@ constexpr char kLogicalSlotsSql[] =
     "s.database = pg_catalog.current_database() ORDER BY 1";
 
 /// From PostgreSQL 16 on, a standby may have logical slots, which show here only as the
-/// catalog_xmin of its physical slot. The copies of failover slots have the same effect.
+/// catalog_xmin of its physical slot. The copies of failover slots have the same effect, until
+/// those are dropped.
 constexpr char kDecodingStandbysSql[] =
     "SELECT slot_name FROM pg_catalog.pg_replication_slots WHERE slot_type = 'physical' AND "
     "catalog_xmin IS NOT NULL AND pg_catalog.current_setting('server_version_num')::integer >= "
-    "160000 AND NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots s WHERE "
-    "pg_catalog.to_jsonb(s) ->> 'failover' = 'true')";
+    "160000";
 
 constexpr char kDeadLetterSessionSql[] =
     "SELECT pid FROM pg_catalog.pg_stat_activity WHERE datname = pg_catalog.current_database() AND "

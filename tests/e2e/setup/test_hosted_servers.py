@@ -236,7 +236,7 @@ def test_failover_slots_are_created_on_request(kafka, name):
     with MajorCluster(17) as cluster:
         apply = ("init", "--dsn", cluster.dsn(), "--apply")
         assert outrider(*apply, "--slot", "by_init", "--failover").returncode == 0
-        assert outrider(*apply, "--slot", "plain").returncode == 0
+        assert outrider(*apply, "--slot", "plain", "--no-failover").returncode == 0
         line = pipeline(
             cluster.dsn(),
             kafka.bootstrap_servers,
