@@ -273,6 +273,7 @@ void Relay::settle(Now now) {
   while (auto finished = tenure_->tracker.pop_finished()) {
     since = transactions++ == 0 ? finished->since : since;
     observer_.on_transaction_acked(finished->commit_time, finished->records, now);
+    tenure_->events_end = tenure_->tracker.flushed_lsn();
     tenure_->publisher.forget_flushed();
     tenure_->recovery.receipts().count_flushed(finished->records);
   }
@@ -630,10 +631,10 @@ void Relay::finish_or_stop(Now now) {
   const bool drained =
       !unread && (!shutdown_.drains() || tenure_->tracker.in_flight_records() == 0);
   if (!tenure_->recovery.link_up()) {
-    // Worth waiting for only if there is progress the server was never told of. Whether it kept
+    // Worth waiting for only if there are events the server was never told of. Whether it kept
     // what it was told last is unknown without a link: not "confirmed".
-    const bool told = tenure_->tracker.flushed_lsn() <= tenure_->confirmer.confirmed() ||
-                      !tenure_->confirmer.confirms();
+    const Lsn owed = std::min(tenure_->events_end, tenure_->tracker.flushed_lsn());
+    const bool told = owed <= tenure_->confirmer.confirmed() || !tenure_->confirmer.confirms();
     const bool nothing_in_flight = tenure_->tracker.in_flight_records() == 0;
     const bool nothing_open = nothing_in_flight && !tenure_->tracker.unfinished();
     if (source_.state() == SourceState::waiting) {

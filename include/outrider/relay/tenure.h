@@ -29,6 +29,9 @@ struct Tenure {
   Publisher publisher;
   TransactionHandler handler;
   Confirmer confirmer;
+  /// The flushed position when the last event was settled. No event lies between this and the
+  /// present one, which moves with all WAL, also with that of the receipts.
+  Lsn events_end;
   /// Once the slot is lost, acknowledgements are awaited until then.
   std::optional<MonoTime> ends_at;
 };
