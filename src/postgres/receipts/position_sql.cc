@@ -45,6 +45,8 @@ Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& ro
 }
 
 // After a dump and restore the stored OIDs name other tables, and would look like renames.
+// A WAL sender that fails at a row frees the slot, and the relay reads why only after its claim. So
+// a free slot that nobody has moved counts as held, as in PeerWatch.
 std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, bool anew) {
   return fmt::format(
       "UPDATE outrider.receipt_tables SET table_oid = NULL WHERE slot = (SELECT slot FROM "
@@ -52,8 +54,10 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, 
       "UPDATE outrider.receipt_pipelines SET writers = ARRAY[{writer}] || ARRAY(SELECT note FROM "
       "pg_catalog.unnest(writers) note WHERE note IN ('lost', 'replaced')), "
       "slot_kind = {kind}{reset} "
-      "WHERE slot = {slot} AND {server} AND {pid} = (SELECT active_pid FROM "
-      "pg_catalog.pg_replication_slots WHERE slot_name = {slot}) RETURNING 1",
+      "WHERE slot = {slot} AND {server} AND (SELECT coalesce(active_pid = {pid}, "
+      "confirmed_flush_lsn = '{confirmed}') FROM pg_catalog.pg_replication_slots WHERE slot_name = "
+      "{slot}) RETURNING 1",
+      fmt::arg("confirmed", slot.plan.confirmed_flush_lsn.to_string()),
       fmt::arg("slot", quote_literal(slot.identity.slot)),
       fmt::arg("kind", slot_kind_sql(slot.identity.slot)),
       fmt::arg("system", quote_literal(slot.identity.system_id)),
