@@ -226,7 +226,7 @@ void Probe::take_settings(const DescribedTopic& described) {
   const rd_kafka_resp_err_t code = described.code;
   if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
     topic->settings_fault =
-        kafka_error(code, "cannot read the settings of " + quoted_topic(topic->name));
+        topic_admin_error(code, "cannot read the settings of " + quoted_topic(topic->name));
     return;
   }
   topic->settings_known = true;
@@ -249,7 +249,7 @@ void Probe::ask_settings() {
     for (TopicFacts& topic : facts_.topics) {
       if (topic.exists) {
         topic.settings_fault =
-            kafka_error(code, "cannot read the settings of " + quoted_topic(topic.name));
+            topic_admin_error(code, "cannot read the settings of " + quoted_topic(topic.name));
       }
     }
     return;
@@ -290,7 +290,7 @@ void Probe::ask_creations(std::size_t attempt) {
       if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
         continue;
       }
-      topic.creation = kafka_error(code, quoted_topic(topic.name) + " cannot be created");
+      topic.creation = topic_admin_error(code, quoted_topic(topic.name) + " cannot be created");
       if (std::string_view(reason) != rd_kafka_err2str(code)) {
         topic.creation->message += std::string(": ") + reason;
       }

@@ -332,7 +332,7 @@ void TopicCatalog::take_settings(rd_kafka_event_t* event) {
       topic.limits = described.limits;
       topic.limits.partitions = std::move(partitions);
       topic.described = topic.settings_known = true;
-    } else if (kafka_error(code, {}).kind == ErrorKind::configuration) {
+    } else if (topic_admin_error(code, {}).kind == ErrorKind::configuration) {
       topic.limits.settings_denied = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
       topic.settings_known = true;
     }
@@ -363,7 +363,7 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
   if (const std::string_view other = collision_in(text); !other.empty()) {
     return rule_out(name, topic, collision_error(name, other), now);
   }
-  Error error = kafka_error(code, "cannot create " + quoted_topic(name));
+  Error error = topic_admin_error(code, "cannot create " + quoted_topic(name));
   if (!text.empty()) error.message = "cannot create " + quoted_topic(name) + ": " + text;
   if (refuses_topic_settings(code) && topic.config + 1 < configs_.size()) {
     log_(LogLevel::info, error.message + "; trying again with fewer settings");

@@ -7,7 +7,7 @@ from support.proxies import kafka_wire
 from support.proxies.kafka_errors import Error
 from support.proxies.kafka_proxy import Action
 from support.proxies.tcp_proxy import TcpProxy
-from support.rigs.field_faults import EXACTLY_ONCE, arrive, letters, relayed
+from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, letters, relayed
 from support.rigs.positions import doctor_checks
 from support.rigs.relay import EXIT_CONFIGURATION
 from support.servers.secure_kafka import SecureKafka
@@ -71,6 +71,43 @@ def test_a_refusal_of_every_setting_keeps_the_brokers_reason(behind_proxy):
     assert check["fix"]["text"].endswith("--replication-factor 1 --config cleanup.policy=compact")
     assert r.start(wait_ready=False).relay.wait() == EXIT_CONFIGURATION
     assert REASON in r.relay.log_text() and "grant" not in r.relay.log_text()
+
+
+def throttle(r, refusals, topic=None):
+    """Refuses so many writes as Azure Event Hubs does; returns the list of their requests."""
+    refused = []
+
+    def script(request):
+        if request.api != "Produce" or topic not in (None, request.topic):
+            return None
+        if len(refused) == refusals:
+            return None
+        refused.append(request)
+        return Action(refuse=Error.POLICY_VIOLATION)
+
+    r.proxy.script = script
+    return refused
+
+
+@GUARANTEES
+def test_a_start_outlasts_throttling(behind_proxy, delivery):
+    r = behind_proxy(delivery)
+    refused = throttle(r, 6)
+    r.start(wait_ready=False).relay.wait_for_log("streaming")
+    r.singles(20)
+    r.wait_confirmed(60)
+    arrive(r, range(1, 21))
+    assert len(refused) == 6
+
+
+@GUARANTEES
+def test_throttling_makes_no_dead_letter(behind_proxy, delivery):
+    r = behind_proxy({**delivery, "dead_letters": {"on_topic_error": "dead_letter"}}).start()
+    refused = throttle(r, 6, r.topic)
+    r.singles(50)
+    r.wait_confirmed(60)
+    assert letters(r, 0) == [] and len(refused) == 6
+    arrive(r, range(1, 51))
 
 
 def test_compaction_that_cannot_be_read_is_called_unknown(behind_proxy):

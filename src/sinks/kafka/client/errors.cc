@@ -84,7 +84,6 @@ constexpr KafkaErrorRow kTable[] = {
     {RD_KAFKA_RESP_ERR_INVALID_PARTITIONS, kConfiguration, kCreate},
     {RD_KAFKA_RESP_ERR_INVALID_REPLICA_ASSIGNMENT, kConfiguration, kCreate},
     {RD_KAFKA_RESP_ERR_INVALID_CONFIG, kConfiguration, kCreate},
-    {RD_KAFKA_RESP_ERR_POLICY_VIOLATION, kConfiguration, kCreate},
     {RD_KAFKA_RESP_ERR_INVALID_REQUEST, kConfiguration, kCreate},
 
     {RD_KAFKA_RESP_ERR_INVALID_TRANSACTION_TIMEOUT, kConfiguration,
@@ -98,6 +97,11 @@ constexpr KafkaErrorRow kTable[] = {
     // Of a request; see is_login_failure().
     {RD_KAFKA_RESP_ERR__AUTHENTICATION, kTransient, kLogin},
     {RD_KAFKA_RESP_ERR__SSL, kTransient, kTls},
+
+    // Azure Event Hubs throttles with this code; see also topic_admin_error().
+    {RD_KAFKA_RESP_ERR_POLICY_VIOLATION, kTransient,
+     "no event is lost, and the relay retries by itself; if this lasts, check the broker's quotas "
+     "and policies, such as the throughput units of Azure Event Hubs"},
 
     // Fewer brokers than replicas: true for a moment while a cluster starts.
     {RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR, kTransient,
@@ -322,6 +326,15 @@ Error kafka_error(rd_kafka_resp_err_t code, const std::string& what) {
   const KafkaErrorRow* row = find_kafka_error(code);
   error.kind = row == nullptr ? ErrorKind::transient : row->kind;
   error.hint = row == nullptr ? kRewind : row->hint;
+  return error;
+}
+
+Error topic_admin_error(rd_kafka_resp_err_t code, const std::string& what) {
+  Error error = kafka_error(code, what);
+  if (refuses_topic_settings(code)) {
+    error.kind = ErrorKind::configuration;
+    error.hint = kCreate;
+  }
   return error;
 }
 

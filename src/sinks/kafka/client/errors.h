@@ -34,6 +34,10 @@ std::string kafka_error_text(rd_kafka_resp_err_t code);
 /// "what: librdkafka's text", with the kind, the hint and the name of the code.
 Error kafka_error(rd_kafka_resp_err_t code, const std::string& what);
 
+/// As kafka_error(), for a request that creates a topic or reads its settings. There a policy's
+/// refusal is final, while a write gets the same code from a broker that throttles.
+Error topic_admin_error(rd_kafka_resp_err_t code, const std::string& what);
+
 /// What a failed connection really was. librdkafka calls a handshake that was merely closed a TLS
 /// or login error, and a refused certificate a lost connection.
 rd_kafka_resp_err_t connection_error_code(rd_kafka_resp_err_t code, std::string_view text);
