@@ -22,6 +22,13 @@ bool is_connection_failure(int code) {
          code == CURLE_SSL_CERTPROBLEM || code == CURLE_ABORTED_BY_CALLBACK;
 }
 
+/// Whether another server behind the same address might not fail. The other statuses are about the
+/// request or its rate.
+bool may_be_fault_of_server(long status) {
+  constexpr long kOfRequest[] = {400, 409, 413, 415, 422, 429};
+  return status >= 300 && std::ranges::count(kOfRequest, status) == 0;
+}
+
 }  // namespace
 
 HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::milliseconds timeout,
@@ -118,6 +125,10 @@ std::size_t HttpCall::on_header(char* line, std::size_t /*one*/, std::size_t siz
   if (size > 0 && (*line == '\r' || *line == '\n')) {
     curl_easy_getinfo(call.handle_, CURLINFO_RESPONSE_CODE, &call.status_);
     if (call.status_ < 200) call.status_ = 0;
+    // A load balancer ties a connection to one server, so a retry needs another connection. libcurl
+    // reads this option when the transfer ends.
+    curl_easy_setopt(call.handle_, CURLOPT_FORBID_REUSE,
+                     may_be_fault_of_server(call.status_) ? 1L : 0L);
   }
   call.header_bytes_ += size;
   return call.header_bytes_ > call.answer_bytes_max_ ? 0 : size;
