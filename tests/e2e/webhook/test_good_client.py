@@ -40,11 +40,53 @@ def test_one_worker_handles_each_event_about_once(make_site, receiver, events):
 
 
 def test_a_burst_of_one_key_delays_no_other(make_site, receiver):
+    """The burst takes a third of the time that a stop may take."""
     receiver.script = lambda _request: Answer(delay_s=0.2)
-    site = make_site().start()
+    site = make_site(over={"limits": {"shutdown_timeout_ms": 120_000}}).start()
+    site.write("first")
+    site.wait_slot_released()
     *_burst, other = site.write(*["hot"] * 200, "other")
     until(lambda: other in site.arrived() or len(receiver.requests) > 20, "the other key's event")
     assert other in site.arrived()[:20]
+
+
+@pytest.mark.parametrize("mixed", [True, pytest.param(False, marks=full)])
+def test_a_stop_within_a_long_burst_of_one_key_repeats_nothing(make_site, receiver, mixed):
+    """The burst takes twice as long as the stop may."""
+    receiver.script = lambda _request: Answer(delay_s=0.2)
+    site = make_site(over={"limits": {"shutdown_timeout_ms": 9_000}}).start()
+    keys = ["hot" if n % 3 == 0 else n for n in range(270)] if mixed else ["hot"] * 90
+    for key in [*keys, *range(50)]:
+        site.write(key)
+    receiver.wait_for(5)
+    code = site.relay.stop()
+    assert len(site.arrived()) < len(site.keys)
+    receiver.script = lambda _request: 200
+    site.start().assert_all_arrive_in_order()
+    site.wait_slot_released()
+    assert (code, len(receiver.requests)) == (0, len(site.keys))
+
+
+def test_a_long_burst_behind_an_event_that_hangs_holds_up_no_other_key(make_site, receiver):
+    receiver.script = lambda request: Answer(fault="hang" if request.key == "hot" else None)
+    site = make_site(timeout_ms=600_000).start()
+    *_burst, other = site.write(*["hot"] * 500, "other")
+    until(lambda: other in site.arrived(), "the other key's event")
+
+
+def test_a_retry_leaves_the_connection_to_a_broken_server(make_site, receiver):
+    """A load balancer ties each connection to one server. Here the one in use breaks."""
+    site = make_site().start()
+    broken = {}
+    receiver.script = lambda request: broken.get(request.connection, 200)
+    site.write("key")
+    site.assert_all_arrive_in_order()
+    for status in (500, 503, 404):
+        broken[receiver.requests[-1].connection] = status
+        event, following = site.write("key", "key")
+        site.assert_all_arrive_in_order()
+        assert [each.answer.status for each in site.attempts_at(event)] == [status, 200]
+        assert site.attempts_at(following)[0].connection == site.attempts_at(event)[1].connection
 
 
 def test_events_that_hang_from_the_start_starve_no_other(make_site, receiver):
