@@ -62,8 +62,13 @@ void refuse_empty_values(CLI::App& command) {
       "--app-role", "--bootstrap-servers", "--config",      "--database", "--debezium",
       "--dsn",      "--new-slot",          "--publication", "--role",     "--set",
       "--slot",     "--socket",            "--time-column", "--with",     "NAME"};
+  // But these name what a command destroys, and their default is the pipeline's own.
+  static const std::set<std::string> destructive = {
+      "teardown --slot", "teardown --publication", "forget-position --database"};
   for (CLI::Option* option : command.get_options()) {
-    if (option->get_expected_max() == 0 || may_be_empty.contains(option->get_name())) continue;
+    const std::string name = option->get_name();
+    const bool destroys = destructive.contains(command.get_name() + " " + name);
+    if (option->get_expected_max() == 0 || (may_be_empty.contains(name) && !destroys)) continue;
     option->check([is_list = option->get_expected_max() > 1](const std::string& value) {
       // From version 2.2 on, CLI11 reads "{}" as an empty list.
       const bool empty = value.empty() || (is_list && value == "{}");

@@ -22,7 +22,9 @@ SELECTING_FLAGS = {
     "trace": "id key topic pipeline",
     "run": "until until-lsn table",
     "init": "pipeline table only",
-    **dict.fromkeys(("pause", "resume", "restart", "teardown", "forget-position"), "pipeline"),
+    "teardown": "pipeline slot publication",
+    "forget-position": "pipeline database",
+    **dict.fromkeys(("pause", "resume", "restart"), "pipeline"),
 }
 
 
@@ -32,6 +34,19 @@ def test_a_command_refuses_an_empty_selection(name, tmp_path):
         words = [binary(), *name.split(), f"--{flag}", "", "-c", tmp_path / "absent.yaml"]
         done = subprocess.run(words, capture_output=True, text=True, timeout=60, env=environment())
         assert done.returncode == EXIT_USAGE and "it is empty" in done.stderr, (flag, done.stderr)
+
+
+def test_an_empty_slot_is_the_default_for_init_but_tears_nothing_down(rig):
+    r = rig()
+
+    def outrider(*words):
+        words = [binary(), *words, "--slot", "", "-c", r.relay.config_path]
+        return subprocess.run(words, timeout=60, env=environment()).returncode
+
+    assert outrider("init", "--apply", "--role", "") == 0
+    assert outrider("teardown", "--yes") == EXIT_USAGE
+    assert r.slot_state() is not None
+    assert r.sql("SELECT slot FROM outrider.receipt_pipelines") == [(r.slot,)]
 
 
 def first_answer(relay, name, arguments):
