@@ -188,7 +188,7 @@ def test_a_gap_that_the_active_relay_saw_stops_its_standby(rig):
         standby.start().freeze()
         with unseen(r):
             skip_a_row(r, "remade")
-        r.relay.wait_for_log("SLOT_ADVANCED")
+        r.relay.wait_for_log("SLOT_RECREATED")
         standby.thaw()
         assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
         assert standby.wait(PATIENCE_S) == EXIT_FATAL

@@ -7,6 +7,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.plugins import wal2json_in_full
+from support.rigs.installation import INIT, NO_RECEIPTS
 from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.polled import POLLING, PolledRig
 from support.rigs.relay import binary, environment
@@ -17,19 +18,15 @@ KEEP_1_S = {"cleanup": {"retention_ms": 1_000}, "source": {"watch_interval_ms": 
 #: Longer than a round, with the look at the catalogue that it waits for.
 SEVERAL_ROUNDS_S = 5
 DAY_MS = 86_400_000
-
-
-def make_table(r):
-    r.sql("ALTER TABLE outbox ADD created_at timestamptz NOT NULL DEFAULT now()")
+#: Without receipts other rules decide which rows stay.
+BOTH_WAYS = pytest.mark.parametrize("setup", [INIT, NO_RECEIPTS])
 
 
 @pytest.fixture
 def cleaned(rig):
     """Rigs whose relay removes rows that are a second old."""
     def make(*, over=None, **options):
-        r = rig(over=merged(KEEP_1_S, over or {}), **options)
-        make_table(r)
-        return r
+        return rig(over=merged(KEEP_1_S, over or {}), **options)
 
     return make
 
@@ -156,8 +153,9 @@ def test_rows_from_before_the_clean_up_stay_and_are_named(cleaned):
     assert "clean-up keeps rows up to 20" in r.relay.log_text()
 
 
-def test_rows_that_a_lost_slot_took_with_it_stay(cleaned):
-    r = cleaned(over={"delivery": {"on_slot_lost": "recreate"}})
+@BOTH_WAYS
+def test_rows_that_a_lost_slot_took_with_it_stay(cleaned, setup):
+    r = cleaned(setup=setup, over={"delivery": {"on_slot_lost": "recreate"}})
     begin(r)
     r.insert("published")
     r.expect(["published"])
@@ -176,8 +174,9 @@ def test_rows_that_a_lost_slot_took_with_it_stay(cleaned):
     assert "0 rows would be deleted, 1 as old stay" in told.stdout
 
 
-def test_rows_that_passed_the_publication_by_stay(cleaned):
-    r = cleaned()
+@BOTH_WAYS
+def test_rows_that_passed_the_publication_by_stay(cleaned, setup):
+    r = cleaned(setup=setup)
     begin(r)
     r.insert("published")
     r.expect(["published"])
@@ -193,8 +192,9 @@ def test_rows_that_passed_the_publication_by_stay(cleaned):
     assert "passed-by" not in r.values() and left(r) == ["passed-by"]
 
 
-def test_rows_of_a_table_that_joins_while_they_are_written_stay(cleaned):
-    r = cleaned()
+@BOTH_WAYS
+def test_rows_of_a_table_that_joins_while_they_are_written_stay(cleaned, setup):
+    r = cleaned(setup=setup)
     r.sql("CREATE TABLE second (LIKE outbox INCLUDING ALL)")
     begin(r)
     with r.cluster.connect(r.dbname, autocommit=False) as other, other.cursor() as cursor:

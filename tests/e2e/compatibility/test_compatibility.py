@@ -139,7 +139,6 @@ def test_metrics(rig, victim_postgres, victim_kafka):
             "limits": {"stall_timeout_ms": 1_000},
         }
     )
-    r.sql("ALTER TABLE outbox ADD created_at timestamptz DEFAULT now()")
     r.insert("before the slot")
     r.start()
     r.insert(TOO_LARGE, "streamed")

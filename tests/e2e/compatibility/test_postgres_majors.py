@@ -54,11 +54,11 @@ def test_the_event_trigger_tells_harmless_ddl_from_a_gap(rig, major):
     run_file(major, r.dbname, "event_trigger.sql", slot=r.slot, publication=r.slot)
     r.start()
     r.sql(f"DROP PUBLICATION {r.slot}; {publish}; CREATE TABLE child () INHERITS (outbox);"
-          "INSERT INTO child (payload) VALUES ('1')")
+          "INSERT INTO child (payload, number) VALUES ('1', 1)")
     r.expect([1])
     assert "never arrive" not in r.relay.log_text()
     r.sql("CREATE UNLOGGED TABLE other () INHERITS (outbox);"
-          "INSERT INTO other (payload) VALUES ('2'); ALTER TABLE other SET LOGGED")
+          "INSERT INTO other (payload, number) VALUES ('2', 2); ALTER TABLE other SET LOGGED")
     r.relay.wait_for_log(GAP_POSSIBLE)
     assert "public.other was unlogged" in r.relay.log_text()
 

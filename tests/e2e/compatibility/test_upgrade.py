@@ -1,5 +1,6 @@
 """What a released relay has stored is picked up whole, and it can read what this one stores."""
 
+import functools
 import json
 import subprocess
 
@@ -10,6 +11,7 @@ from support.downloads import released
 from support.rigs.changing_outbox import PLAIN, ChangingOutbox
 from support.rigs.control import obeyed, socket_in
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
+from support.rigs.installation import NO_RECEIPTS
 from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.neighbours import outrider
 from support.rigs.positions import (
@@ -24,6 +26,12 @@ from support.rigs.positions import (
 from support.rigs.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON, binary, environment
 from support.rigs.rig import first_appearances, merged
 from support.servers.elasticmq import SqsDestination
+
+
+@pytest.fixture
+def rig(rig):
+    """These releases prepared no receipts. test_rolling_upgrade.py adds them on the way."""
+    return functools.partial(rig, setup=NO_RECEIPTS)
 
 
 def init(r, program, role=""):

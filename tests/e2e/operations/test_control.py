@@ -11,6 +11,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.plugins import wal2json_in_full
+from support.rigs.changing_outbox import lsn_number
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, EXIT_USAGE, binary, environment
 
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
@@ -61,8 +62,9 @@ def test_status_says_what_the_relay_does(controlled, plugin):
     assert found["guarantee"] == "at_least_once"
     assert found["slot"] == r.slot and found["plugin"] == plugin
     assert found["in_flight_records"] == 0 and found["stop_error"] is None
-    # The server's own WAL moves the flushed position ahead for a moment.
-    wait_until(lambda: (now := status(r.relay))["confirmed_lsn"] == now["flushed_lsn"], 10,
+    # The WAL of the receipts keeps the flushed position ahead of the confirmed one.
+    flushed = lsn_number(found["flushed_lsn"])
+    wait_until(lambda: lsn_number(status(r.relay)["confirmed_lsn"]) >= flushed, 20,
                "the flushed position to be confirmed")
     text = command(r.relay, "status").stdout
     assert "pipeline test: ready, streaming" in text and "2 of 2 produced" in text

@@ -5,6 +5,7 @@ one transaction or statement by statement. Between statements rows are written a
 stopped, killed or started; some seeds have a concurrent writer. Event trigger and clean-up are on.
 A gap covers a row only if both the reported positions and the printed repair statement include it.
 A quarter of the seeds draw harmless migrations only, and must report nothing.
+There are no receipts, so the relay has only the catalog to judge by; prove_hidden_rows.py has them.
 DDL_SEEDS=7,12 runs those seeds.
 """
 
@@ -30,6 +31,7 @@ from support.rigs.changing_outbox import (
     ChangingOutbox,
     write_row,
 )
+from support.rigs.installation import NO_RECEIPTS
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
@@ -228,6 +230,7 @@ class _Sequence:
             kafka,
             _LAYOUTS[migrations.layout] + "; CREATE UNLOGGED TABLE public.dropped (payload text)",
             trigger=True,
+            setup=NO_RECEIPTS,
             members=migrations.members,
             plugin=plugin,
             over={

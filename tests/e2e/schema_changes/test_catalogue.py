@@ -37,13 +37,19 @@ def stopped_for(relay, *words):
     return stop
 
 
+def possible_gaps(relay):
+    """The receipts add a gap of the other kind once they have found a hidden row."""
+    return sum(value for sample, value in relay.metrics().items()
+               if sample.startswith("outbox_gaps{") and 'kind="possible"' in sample)
+
+
 def doubted(relay, *words):
     """The relay goes on with an open gap. Returns its warning."""
     relay.wait_for_log(GAP_POSSIBLE)
     warning = [line for line in relay.log_text().splitlines() if GAP_POSSIBLE in line][-1]
     for word in words:
         assert word in warning, warning
-    assert relay.metric("outbox_gaps") == 1
+    assert possible_gaps(relay) == 1
     return warning
 
 
@@ -83,7 +89,7 @@ def test_table_taken_out_of_the_publication_and_added_again_is_not_passed_over(r
     assert r.sql("SELECT %s::pg_lsn < %s::pg_lsn", (lower, upper)) == [(True,)]
     assert r.relay.stop() == 0
     r.relay.start()
-    assert r.relay.metric("outbox_gaps") == 1
+    assert possible_gaps(r.relay) == 1
     older.close()
     r.insert("2")
     r.expect([1, 2])

@@ -13,6 +13,7 @@ from support.rigs.changing_outbox import (
     PARTITIONED,
     PLAIN,
 )
+from support.rigs.installation import NO_RECEIPTS
 from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.polled import PolledRig
 from support.rigs.positions import store_position, stored_position
@@ -106,7 +107,7 @@ def test_rows_arrive_although_the_schema_had_another_name(outbox, plugin, trigge
 
 
 def test_a_renamed_schema_holds_back_the_cleanup_under_wal2json(outbox):
-    r = outbox(plugin="wal2json")
+    r = outbox(plugin="wal2json", setup=NO_RECEIPTS)
     stop_after_cleaning(r)
     assert_reported_and_kept(r, write_under_another_schema_name(r))
 
@@ -303,7 +304,7 @@ def test_partitions_that_join_empty_raise_no_doubt_and_are_cleaned(outbox):
 
 
 def test_doubt_reaches_the_cleanup_command_and_outlives_a_crash(outbox):
-    r = outbox(plugin="wal2json")
+    r = outbox(plugin="wal2json", setup=NO_RECEIPTS)
     stop_after_cleaning(r)
     row = write_under_another_schema_name(r)
     told = command(r, "cleanup", "--dry-run")

@@ -359,7 +359,6 @@ def test_polling_and_the_change_over_to_the_log_and_back(broker):
 @full
 def test_the_clean_up_reads_the_checkpoint_table(broker):
     r = broker.rig(over={"cleanup": {"retention_ms": 1_000}})
-    r.sql("ALTER TABLE outbox ADD created_at timestamptz NOT NULL DEFAULT now()")
     start(r)
     wait_until(lambda: r.relay.metric("outbox_cleanup_age_seconds"), PATIENCE_S, "the first round")
     r.insert("1")

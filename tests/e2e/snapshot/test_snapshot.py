@@ -131,7 +131,8 @@ def test_a_table_that_cannot_be_read_leaves_no_slot(rig, table, change, hint):
 def test_several_tables_a_partitioned_one_and_a_row_at_fault(rig):
     r = rig(over={**INITIAL, "outbox": {"tables": ["public.outbox", "public.days", "public.empty"]},
                   "route": {"topic": ""}}, create_topic=False)
-    r.sql("CREATE TABLE days (LIKE outbox INCLUDING DEFAULTS, day date, PRIMARY KEY (day, id))"
+    r.sql("CREATE TABLE days (LIKE outbox INCLUDING DEFAULTS INCLUDING IDENTITY, day date,"
+          " PRIMARY KEY (day, id))"
           " PARTITION BY RANGE (day)")
     r.sql("CREATE TABLE days_1 PARTITION OF days FOR VALUES FROM ('2026-01-01') TO ('2026-02-01')")
     r.sql("CREATE TABLE days_2 PARTITION OF days DEFAULT")
@@ -334,6 +335,7 @@ def test_republish_sends_what_is_asked_for_beside_the_traffic(rig):
 def test_republish_by_id_and_what_it_refuses(rig):
     r = rig(over={"route": {"topic": ""}}, create_topic=False)
     socket_in(r.relay)
+    r.sql("ALTER TABLE outbox DROP created_at")
     r.sql("INSERT INTO outbox (id, event_type, payload) VALUES"
           " ('00000000-0000-0000-0000-000000000001', %s, 'one'),"
           " ('00000000-0000-0000-0000-000000000002', NULL, 'two')", (r.topic,))
@@ -354,7 +356,6 @@ def test_republish_by_id_and_what_it_refuses(rig):
 def test_republish_gives_the_servers_own_error_at_once(rig):
     r = rig()
     socket_in(r.relay)
-    r.sql("ALTER TABLE outbox ADD created_at timestamptz DEFAULT now()")
     r.start()
     r.numbers(3)
     r.wait_confirmed()

@@ -35,7 +35,6 @@ def snapshot(rig):
 
 
 def polling(rig):
-    rig.sql("ALTER TABLE outbox ADD processed_at timestamptz, ADD number bigint NOT NULL DEFAULT 1")
     run_file(rig.cluster, rig.dbname, "polling_refusals.sql")
     snapshot(rig)
 
@@ -74,6 +73,8 @@ def test_equal_rows_arrive_once_each_across_a_crash(sink_rig, elasticmq, write, 
             return [entry["MessageDeduplicationId"] for entry in entries]
 
         rig = sink_rig(SqsDestination(elasticmq, endpoint=proxy.endpoint), **options)
+        rig.sql("ALTER TABLE outbox ALTER number DROP IDENTITY")
+        rig.sql("ALTER TABLE outbox ALTER number SET DEFAULT 1")
         proxy.fail_entries(math.inf)
         write(rig)
         wait_until(ids, TIMEOUT_S, "the first process to send a row")

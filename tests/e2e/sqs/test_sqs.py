@@ -116,7 +116,7 @@ def test_signatures_over_tls_equal_botocores(sink_rig, elasticmq, token):
 
 def test_rows_with_one_event_id_and_republished_rows_all_arrive(sink_rig, elasticmq):
     rig = sink_rig(SqsDestination(elasticmq))
-    rig.sql("ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD number serial PRIMARY KEY")
+    rig.sql("ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD PRIMARY KEY (number)")
     control.socket_in(rig.relay)
     started(rig)
     row = f"('{EVENT_ID}', 'same')"

@@ -182,8 +182,11 @@ def test_a_repair_beside_a_busy_exactly_once_relay_with_clean_up_disturbs_nothin
     r.wait_confirmed(60)
     wait_until(lambda: len(ids_in_kafka(r)) >= len(written), 60, "the last commit marker")
     assert ids_in_kafka(r) == sorted(written)
-    produce(r, "old-7")
-    assert Verification(r.relay, EXIT_FAILED).verdicts == {"old-7": "duplicate"}
+    # The repaired rows have receipts now, so the clean-up removes them. This one stays.
+    r.sql(rows("kept", created_at="now() + interval '5 minutes'"))
+    r.wait_confirmed(60)
+    produce(r, "kept")
+    assert Verification(r.relay, EXIT_FAILED).verdicts == {"kept": "duplicate"}
     assert r.relay.stop() == EXIT_OK
 
 

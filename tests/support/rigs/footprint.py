@@ -40,6 +40,8 @@ def counting_cluster():
 class Installed(Rig):
     """`layout` makes the tables. `init` makes the rest, and the role that the relay has."""
 
+    runs_init = True
+
     def __init__(self, cluster, kafka, layout, tables, *, trigger=True, over=None, **options):
         over = merged({"outbox": {"tables": list(tables)}}, over or {})
         super().__init__(cluster, kafka, table=None, over=over, log_format="json", **options)

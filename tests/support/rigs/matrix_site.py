@@ -52,6 +52,8 @@ class KafkaDestination:
 class Site(Rig):
     """Nothing of Outrider is in the database until install() is called."""
 
+    runs_init = True
+
     def __init__(self, cluster, destination, setup):
         self.setup = setup
         self.layout = Layout(setup)

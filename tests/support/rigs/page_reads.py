@@ -1,12 +1,13 @@
 """Counts the pages that the clean-up and `verify` touch, and what they leave in the cache.
 
-The relay's role has its rights on the outbox tables alone, as after `outrider init`. All counts
+The relay has no receipts, and its role has its rights on the outbox tables alone. All counts
 come from pg_stat_statements and pg_buffercache.
 """
 
 import contextlib
 
 from support.cleanup import wait_until
+from support.rigs.installation import NO_RECEIPTS
 from support.rigs.rig import Rig, merged
 from support.servers.postgres_majors import INSTALLED, MajorCluster
 
@@ -47,6 +48,7 @@ class CountedRig(Rig):
             cluster,
             kafka,
             table=None,
+            setup=NO_RECEIPTS,
             tell=True,
             over=merged(
                 {

@@ -31,6 +31,8 @@ _BASE = {
 class _ByInit:
     """`ddl` runs before init; without it init makes the table."""
 
+    runs_init = True
+
     def __init__(self, cluster, broker, ddl=None, *, init=(), over=None, **options):
         super().__init__(
             cluster, broker, table=None, tell=True, over=merged(_BASE, over or {}), **options

@@ -33,6 +33,8 @@ def partitioned(time=NOW):
 class InitRig(Rig):
     """`sql` runs as the superuser, before `init`. The role has the name of the slot."""
 
+    runs_init = True
+
     def __init__(self, cluster, kafka, sql, *, over=None, trigger=True, receipts=True, **options):
         own = {"watch_interval_ms": 100, "create_slot": False, "create_publication": False}
         over = merged({"source": own}, over or {})

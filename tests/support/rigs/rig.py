@@ -15,11 +15,20 @@ import psycopg2
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.clients.sql_rows import rows_of
+from support.rigs.installation import INIT, NO_RECEIPTS, create_outbox, prepare_receipts
 from support.rigs.relay import Relay, pipeline
 from support.servers import newest_postgres
 
 _numbers = itertools.count(1)
 
+# A test names only the columns that it is about, and may give them any value.
+_LENIENT = """
+ALTER TABLE {table} ALTER payload TYPE {payload} USING NULL,
+  ALTER aggregate_type SET DEFAULT 'order', ALTER aggregate_type DROP NOT NULL,
+  ALTER aggregate_id SET DEFAULT 'k', ALTER aggregate_id DROP NOT NULL,
+  ALTER event_type SET DEFAULT 'made', ALTER event_type DROP NOT NULL
+"""
+#: An application's own table, for tests that make theirs. It has no time, and so no receipts.
 OUTBOX = """
 CREATE TABLE {table} (
   id uuid PRIMARY KEY DEFAULT gen_random_uuid(), aggregate_type text DEFAULT 'order',
@@ -40,12 +49,16 @@ def merged(base, over):
 class Rig:
     """`over` is laid over the pipeline's configuration, `relay` goes to Relay.
 
+    The table and the receipts are those that `init` gives, unless `setup` says otherwise (see
+    installation.py). With table=None the test makes the table.
     With `tell` close() prints what the relay complained of: pytest shows it when the test fails.
     """
 
+    runs_init = False  # A subclass that runs `init` leaves the receipts to it.
+
     def __init__(self, cluster, kafka, *, plugin="pgoutput", payload="text", partitions=1,
                  table="public.outbox", port=None, create_topic=True, over=None, tell=False,
-                 **relay):
+                 setup=INIT, **relay):
         newest_postgres.skip_without(plugin)
         number = next(_numbers)
         self.cluster = cluster
@@ -56,7 +69,8 @@ class Rig:
         cluster.create_database(self.dbname)
         self.connection = cluster.connect(self.dbname)
         if table:
-            self.sql(OUTBOX.format(table=table, payload=payload))
+            create_outbox(cluster, self.dbname, table, setup)
+            self.sql(_LENIENT.format(table=table, payload=payload))
         sink = self._open_sink(create_topic, partitions)
         dsn = cluster.dsn(self.dbname)
         if port:
@@ -66,6 +80,9 @@ class Rig:
                      topic=self.topic, tables=[table or "public.outbox"],
                      source={"reconnect_first_ms": 20, "reconnect_max_ms": 400}),
             over or {})
+        source = self.pipeline["source"]
+        if setup != NO_RECEIPTS and not self.runs_init and source.get("mode") != "polling":
+            prepare_receipts(cluster, self.dbname, source["slot"])
         self._relay_options = relay
         self._tell = tell
         self.relay = self.another_relay()

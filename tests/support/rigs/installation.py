@@ -1,0 +1,43 @@
+"""The outbox table and the receipts that `init` gives, made from the files that it embeds.
+
+Rigs, audits and benchmarks use these functions in place of `init`, which would also create the slot
+and a role. tests/e2e/harness/test_installation.py compares the two.
+"""
+
+from support.rigs.shipped_sql import run_file
+
+INIT = "init"
+DELETED = "deleted"  # Like INIT, but each row is deleted in the transaction that inserts it.
+NO_RECEIPTS = "no-receipts"
+SETUPS = (INIT, DELETED, NO_RECEIPTS)
+
+DELETE_AT_ONCE = """
+CREATE OR REPLACE FUNCTION delete_at_once() RETURNS trigger LANGUAGE plpgsql AS
+  $$ BEGIN DELETE FROM {table} WHERE id = NEW.id; RETURN NULL; END $$;
+CREATE TRIGGER delete_at_once AFTER INSERT ON {table} FOR EACH ROW EXECUTE FUNCTION delete_at_once()
+"""
+
+
+def create_outbox(cluster, database, table="public.outbox", setup=INIT):
+    schema, name = table.split(".")
+    run_file(cluster, database, "outbox_table.sql", schema=schema, table=name)
+    if setup == DELETED:
+        cluster.query(DELETE_AT_ONCE.format(table=table), dbname=database)
+
+
+def prepare_receipts(cluster, database, slot):
+    """The receipts begin when the relay of that slot first starts."""
+    run_file(cluster, database, "receipts.sql")
+    cluster.query("INSERT INTO outrider.receipt_pipelines (slot) VALUES (%s)", (slot,), database)
+
+
+def count_receipts(cluster, database, slot):
+    """How many different rows have a receipt for being sent."""
+    if not cluster.scalar("SELECT to_regclass('outrider.receipts')", dbname=database):
+        return 0
+    return cluster.scalar(
+        "SELECT count(DISTINCT hash) FROM outrider.receipts, unnest(hashes) AS hash"
+        " WHERE slot = %s AND kind IN ('s', 'f')",
+        (slot,),
+        database,
+    )
