@@ -8,7 +8,7 @@ import os
 import shlex
 import sys
 
-from audit import plan, report, runner
+from audit import plan, report, runner, setup_option
 from audit.docs import write_docs
 from audit.episode import Options
 from audit.sinks import command as other_sinks
@@ -20,7 +20,7 @@ _INTERRUPTED = 130
 # What shapes the plan; the rest may differ when a run is taken up again.
 _ASKED = ("seed", "kills", "guarantee", "plugin", "only", "without", "per_episode", "bulk_share",
           "rate", "id_header", "relay_command", "ignore", "no_standby", "no_walsender",
-          "duplicates_per_kill", "cluster_faults", "partitions")
+          "duplicates_per_kill", "cluster_faults", "partitions", "setup")
 # Any of these asks for the crash audit on one broker.
 _ONE_BROKER = ("kills", "bulk_share", "duplicates_per_kill", "no_disk_full", "relay_command",
                "id_header", "no_standby", "no_walsender")
@@ -49,6 +49,7 @@ def parser():
     add("--guarantee", choices=[*plan.GUARANTEES, "both"], default=plan.AT_LEAST_ONCE)
     add("--plugin", choices=[*plan.PLUGINS, "both", plan.POLLING, "all"], default="both",
         help="polling and all, the default there, need three brokers")
+    setup_option.add_to(made)
     add("--rate", type=int, default=1_000,
         help="committed events a second (default 200 on three brokers, 1000 on one)")
     add("--only", type=_names, default=[], metavar="KIND,…", help="only these kinds of fault")
@@ -61,8 +62,9 @@ def parser():
     add("--resume", metavar="FILE", help="state file: made when missing, else taken up again")
     add("--binary", metavar="PATH",
         help="the outrider binary (default: OUTRIDER_BIN, or the build)")
-    add("--duplicates-per-kill", type=float, default=report.DUPLICATES_PER_KILL_MAX, metavar="N",
-        help="at most so many duplicates per SIGKILL, at least once (default 10)")
+    add("--duplicates-per-kill", type=float, metavar="N",
+        help="at most so many duplicates per SIGKILL, at least once (default: 10, and the "
+             "events between two writes of the receipts)")
     add("--no-disk-full", action="store_true", help="do not mount a small disk for the broker")
     add("--write-docs", action="store_true", help="write docs/evidence/audit.md")
     add("--report", nargs="+", metavar="FILE", help="no run: the report of these state files")
@@ -96,6 +98,7 @@ def parse(made, words):
     elif "cluster_faults" in given or arguments.plugin in (plan.POLLING, "all"):
         made.error("--cluster-faults and polling need three brokers, but another option (such as "
                    "--kills), a kind of fault or the state file is for one broker; make two runs")
+    setup_option.check(made, arguments)
     kinds = plan.KINDS if one_broker else plan.CLUSTER_KINDS
     for name in named:
         if name not in kinds:
@@ -169,7 +172,7 @@ def finish(states, write):
         for group in report.groups(results):
             undone += group.not_carried_out()
             failures += group.failures(state.asked["ignore"],
-                                       state.asked["duplicates_per_kill"])
+                                       report.duplicates_allowed(state.asked))
     if write:
         print(f"{write_docs(states, command_of)} is written")
     return _conclude(failures, undone)
@@ -193,7 +196,8 @@ def _choose_binary(arguments):
 
 def _audit_sink(arguments):
     _choose_binary(arguments)
-    state, options = State(None, vars(arguments)), Options(sink=arguments.sink)
+    state = State(None, vars(arguments))
+    options = Options(sink=arguments.sink, setup=arguments.setup)
     try:
         # The run ends at a stalled episode, whose fault may still be in place.
         if not runner.run(other_sinks.plans(arguments), state, options, fail_fast=True):
@@ -224,7 +228,7 @@ def main(words=None):
                    "date": report.today(), "parallel": arguments.parallel,
                    "episodes": len(_plans(state.asked))}
     options = Options(relay_command=arguments.relay_command, rate=arguments.rate,
-                      partitions=arguments.partitions,
+                      partitions=arguments.partitions, setup=arguments.setup,
                       id_header=arguments.id_header, disk=not arguments.no_disk_full,
                       walsender=not arguments.no_walsender,
                       settle_s=3 if arguments.relay_command else 20)

@@ -7,6 +7,7 @@ import time
 
 from audit.faults import NotPossible, hold, relay_kill
 from audit.stage import PATIENCE_S, PRODUCER_EXPIRY_S
+from support.rigs.installation import DELETE_AT_ONCE
 from support.servers.kafka_cluster import NODES, others
 
 _EFFECT_S = 15
@@ -197,4 +198,6 @@ def ddl_swap(episode, _step):
     ]
     if episode.plan.plugin == "pgoutput":
         statements.append(f"ALTER PUBLICATION {episode.name} ADD TABLE outbox")
+    if episode.load.deletes_all:
+        statements.append(DELETE_AT_ONCE.format(table="outbox"))
     episode.load.sql("; ".join(statements))

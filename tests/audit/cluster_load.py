@@ -1,12 +1,12 @@
 """The load on three brokers: its event types and record timestamps change while it runs."""
 
 from audit.load import AuditLoad
+from support.rigs.installation import DELETED, create_outbox
 from support.rigs.shipped_sql import run_file
 
 TIMESTAMP_COLUMN = "occurred_at"
 _KEYS = 24  # Few, so that neighbouring batches share keys and a swap of two is an inversion.
 _EVENT_TYPES = """
-ALTER TABLE public.outbox ALTER aggregate_type SET DEFAULT 'order';
 ALTER TABLE workload.control ADD event_types text[];
 ALTER FUNCTION workload.emit RENAME TO emit_one_of;
 CREATE FUNCTION workload.emit(k text, size int, kind text, unused text[]) RETURNS void
@@ -26,7 +26,7 @@ class SteeredLoad(AuditLoad):
     """Writes to an existing outbox table, with the event types that were set last."""
 
     def __init__(self, cluster, dbname, rate, **options):
-        super().__init__(cluster, dbname, rate, keys=_KEYS, create_outbox=False, **options)
+        super().__init__(cluster, dbname, rate, keys=_KEYS, **options)
         self.sql(_EVENT_TYPES)
         self.set_event_types(self.options["event_types"])
 
@@ -41,12 +41,15 @@ class SteeredLoad(AuditLoad):
 class ClusterLoad(SteeredLoad):
     """Creates the shipped outbox table, and adds a column for the record's timestamp."""
 
-    def __init__(self, cluster, dbname, rate, polling):
-        run_file(cluster, dbname, "outbox_table.sql", polling="on" if polling else "off")
+    def __init__(self, cluster, dbname, rate, polling, setup):
+        self.deletes_all = setup == DELETED
         options = {}
         if polling:
+            run_file(cluster, dbname, "outbox_table.sql", polling="on")
             run_file(cluster, dbname, "outbox_notify.sql")
             options["deleted"] = 0  # Polling never sees a row that its own transaction deletes.
+        else:
+            create_outbox(cluster, dbname, setup=setup)
         super().__init__(cluster, dbname, rate, **options)
         self.sql(_TIMESTAMPS)
 
@@ -60,6 +63,8 @@ class ClusterLoad(SteeredLoad):
 
     def cleaned_up(self):
         """How many rows somebody other than the writers has deleted."""
+        if self.deletes_all:
+            return 0
         tables = self.sql(
             "SELECT oid::regclass FROM pg_class WHERE relkind = 'r' AND relname LIKE 'outbox%'"
             " AND relnamespace = 'public'::regnamespace"

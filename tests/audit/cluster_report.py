@@ -41,6 +41,7 @@ def _summary(groups):
         "protocol faults": protocol_faults,
         "other faults": lambda result: len(result["faults"]) - cluster_faults(result),
         "rows committed": lambda result: result["committed"],
+        "rows with a receipt": lambda result: result.get("receipts", 0),
         "batches whose partition went back to an earlier producer": lambda result: result.get(
             "producer_returns", 0
         ),

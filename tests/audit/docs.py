@@ -12,7 +12,7 @@ _SHOWN = ("faults", "cluster faults", "kills", "rows committed", "lost", "invers
           "duplicates per SIGKILL under steady load", "refused events",
           "dead letters of sound events", "requests that standardwebhooks rejects",
           "pauses by Retry-After", "requests within a Retry-After",
-          "duplicates within the window")
+          "duplicates within the window", "rows with a receipt")
 
 
 def summary(rows):
@@ -27,7 +27,7 @@ def _section(state, command_of):
     groups = report.groups(results)
     failures = [text for group in groups
                 for text in group.not_carried_out() + group.failures(
-                    state.asked["ignore"], state.asked["duplicates_per_kill"])]
+                    state.asked["ignore"], report.duplicates_allowed(state.asked))]
     parts = [f"```sh\n{command_of(state.asked)}\n```\n",
              f"{state.facts['versions']}; {state.facts['machine']}; "
              f"{state.facts['parallel']} at a time; {len(results)} of "

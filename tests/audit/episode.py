@@ -18,6 +18,7 @@ from audit.stage import PATIENCE_S
 from support.audit import load_oracle
 from support.cleanup import wait_until
 from support.paths import BUILD
+from support.rigs.installation import INIT, NO_RECEIPTS, count_receipts, prepare_receipts
 
 _STARTS_MAX = 100
 _FIRST_STARTS_MAX = 5
@@ -30,6 +31,7 @@ class Options:
     """What is the same for all episodes of a run."""
 
     sink: str = ""  # The sink is Kafka unless this names another.
+    setup: str = INIT
     relay_command: str = ""
     rate: int = 1_000
     partitions: int | None = None
@@ -71,6 +73,8 @@ class Episode:
         self.relay = None
         self._progress = progress
         self._polling = plan.plugin == POLLING
+        self._has_receipts = not (
+            self._polling or options.relay_command or options.setup == NO_RECEIPTS)
         self._starts = 0
         self._streaming = False
         self._peak_kb = 0
@@ -90,6 +94,7 @@ class Episode:
             self._drain()
             self._stop_relay()
             counts = self._judge(load_oracle(self.stage.cluster, self.name))
+            counts["receipts"] = self._count_receipts()
         except TimeoutError as error:
             log = self.relay.log_end() if self.relay else ""
             raise TimeoutError(f"{error}\n{log}") from error
@@ -132,6 +137,17 @@ class Episode:
             self.wait(lambda: self._confirmed(target), f"the relay to confirm {target}")
 
     # Inside -----------------------------------------------------------------------------------
+
+    def _create_database(self):
+        self.stage.cluster.create_database(self.name)
+        if self._has_receipts:
+            prepare_receipts(self.stage.cluster, self.name, self.name)
+
+    def _count_receipts(self):
+        count = count_receipts(self.stage.cluster, self.name, self.name)
+        if self._has_receipts and not count:
+            raise CannotRun(f"the relay wrote no receipts\n{self.relay.log_end()}")
+        return count
 
     def _look(self):
         """Supervise: called while waiting for whatever the relay has to do."""

@@ -15,6 +15,7 @@ from audit.stage import PATIENCE_S, Flow
 from audit.verdict import FaultWindow, judge
 from support.clients.consumer import Consumer
 from support.proxies.kafka_proxy import KafkaProxy
+from support.rigs.installation import create_outbox
 from support.rigs.rig import merged
 
 _EVENT_TYPES = ("OrderPlaced", "OrderPaid", "OrderShipped")
@@ -111,7 +112,8 @@ class OneBrokerEpisode(_KafkaEpisode):
         self.flow = Flow(self.stage.kafka.bootstrap_servers, self.topics, self._look)
         self._resources.callback(self.flow.close)
         cluster = self.stage.cluster
-        cluster.query(f"CREATE DATABASE {self.name}")
+        self._create_database()
+        create_outbox(cluster, self.name, setup=self.options.setup)
         self.load = AuditLoad(cluster, self.name, self.options.rate)
         if self.options.relay_command:
             cluster.query(
@@ -227,8 +229,10 @@ class ClusterEpisode(_KafkaEpisode):
             over["source"].update(mode="polling", plugin="auto")
         log = self._open_log(self.plan.cluster_seed.replace(" ", "-"))
         config = merged(self._relay_settings().as_pipeline(), over)
-        self.stage.cluster.query(f"CREATE DATABASE {self.name}")
-        self.load = ClusterLoad(self.stage.cluster, self.name, self.options.rate, self._polling)
+        self._create_database()
+        self.load = ClusterLoad(
+            self.stage.cluster, self.name, self.options.rate, self._polling, self.options.setup
+        )
         self.relay = self._own(OutriderRelay(config, log))
         self.relay.start()
         self.wait(self.relay.is_ready, "the relay to be ready")

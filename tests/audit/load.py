@@ -7,6 +7,7 @@ from support.clients.workload import Workload
 
 _BULK_KEYS = 250
 _TABLES = """
+ALTER TABLE public.outbox ALTER aggregate_type SET DEFAULT 'order';
 CREATE TABLE workload.bulk (number bigint NOT NULL);
 INSERT INTO workload.bulk VALUES (0);
 """
@@ -34,12 +35,12 @@ UPDATE workload.bulk SET number = number + (%(rows)s + {keys} - 1) / {keys}
 
 
 class AuditLoad(Workload):
-    """start_load at `rate` events a second; large(rows) is one transaction."""
+    """start_load at `rate` events a second; large(rows) is one transaction. The outbox exists."""
 
     SYNCHRONOUS_COMMIT = "on"  # As an application commits: rows come one by one.
 
     def __init__(self, cluster, dbname, rate, keys=400, **options):
-        super().__init__(cluster, dbname, rate=rate, keys=keys, **options)
+        super().__init__(cluster, dbname, rate=rate, keys=keys, create_outbox=False, **options)
         connection = self._connection()
         with connection.cursor() as cursor:
             cursor.execute(_TABLES)

@@ -11,10 +11,24 @@ from audit import cluster_report
 from audit.episode import kills_of
 from audit.plan import ALL_KINDS, EXACTLY_ONCE, KINDS
 from audit.verdict import COUNTS, NEVER
+from support.rigs.installation import NO_RECEIPTS
 
 DUPLICATES_PER_KILL_MAX = 10.0
 # Where a process lives on without knowing what happened meanwhile, its last word may come late.
 _MAY_END_STALE = ("relay_zombie", "relay_freeze", "broker_freeze", "link_half_open")
+
+
+def duplicates_allowed(asked):
+    """The limit for the average number of duplicates per SIGKILL.
+
+    With receipts the slot is confirmed only when they are written: after 100 events or a second,
+    but at most ten times a second. A kill may come just before such a write.
+    """
+    if asked["duplicates_per_kill"] is not None:
+        return asked["duplicates_per_kill"]
+    if asked["relay_command"] or asked["setup"] == NO_RECEIPTS:
+        return DUPLICATES_PER_KILL_MAX
+    return DUPLICATES_PER_KILL_MAX + max(min(100, asked["rate"]), asked["rate"] / 10)
 
 
 def _alone(faults):
@@ -40,6 +54,7 @@ class Group:
         self.kills = sum(kills_of(result) for result in self.results)
         self.bulk_kills = sum(ALL_KINDS[fault["kind"]].kill and fault["in_bulk"]
                               for fault in self.faults)
+        self.receipts = sum(result.get("receipts", 0) for result in self.results)
         self.crashes = sum(result["crashes"] for result in self.results)
         self.peak_kb = max([result["peak_kb"] for result in self.results] or [0])
         self.silence_ms = max([fault["silence_ms"] for fault in self.faults] or [0])
@@ -132,6 +147,7 @@ def summary_rows(all_groups):
         row("of them in a transaction of 50,000 rows", count("bulk_kills")),
         row("other faults", lambda g: f"{sum(not KINDS[f['kind']].kill for f in g.faults):,}"),
         row("rows committed", count("committed")), row("records read", count("records")),
+        row("rows with a receipt", count("receipts")),
         row("lost", count("lost")), row("duplicates", count("duplicates")),
         row("duplicates per SIGKILL under steady load", per_kill),
         row("duplicates without a fault", count("unprovoked")),

@@ -3,9 +3,10 @@
 import argparse
 import os
 
-from audit import docs, report
+from audit import docs, report, setup_option
 from audit.sinks import plan, tables
 from support.downloads.nats_tools import GENERATIONS
+from support.rigs.installation import INIT
 from support.rigs.relay import binary
 
 SINKS = tuple(plan.KINDS)
@@ -27,6 +28,7 @@ def parse(words):
     add("--faults", type=int, default=200, metavar="N", help="at least so many (default 200)")
     add("--seed", type=int, default=1)
     add("--plugin", choices=[*plan.MODES, "all"], default="all")
+    setup_option.add_to(parser)
     add("--only", default="", metavar="KIND,…", help="only these kinds of fault")
     add("--nats", choices=GENERATIONS, default="2.9", help="the server of --sink nats")
     add("--binary", metavar="PATH", help="the outrider binary (default: OUTRIDER_BIN or the build)")
@@ -36,6 +38,7 @@ def parse(words):
     for name in asked.only:
         if name not in plan.KINDS[asked.sink]:
             parser.error(f'no kind of fault "{name}" for {asked.sink}; --help lists them')
+    setup_option.check(parser, asked)
     if asked.faults < 1:
         parser.error("--faults must be at least 1")
     if asked.sink == "nats":
@@ -49,6 +52,8 @@ def _command_of(asked):
         words += f" --nats {asked.nats}"
     if asked.plugin != "all":
         words += f" --plugin {asked.plugin}"
+    if asked.setup != INIT:
+        words += f" --setup {asked.setup}"
     return words + (f" --only {','.join(asked.only)}" if asked.only else "")
 
 

@@ -135,9 +135,11 @@ class SinkEpisode(Episode):
 
     def _set_up(self):
         cluster = self.stage.cluster
-        cluster.create_database(self.name)
+        self._create_database()
         run_file(cluster, self.name, "checkpoints.sql")
-        self.load = ClusterLoad(cluster, self.name, self._broker.rate, self._polling)
+        self.load = ClusterLoad(
+            cluster, self.name, self._broker.rate, self._polling, self.options.setup
+        )
         source = {**_SOURCE, **({"mode": "polling"} if self._polling else {})}
         plugin = "auto" if self._polling else self.plan.plugin
         dsn, sink = cluster.dsn(self.name), self._broker.begin(self)

@@ -9,6 +9,7 @@ _ROWS = {
     "more kills of the relay, within faults": lambda result: result["kills_within"],
     "tries without an effect, not counted": lambda result: sum(result["skipped"].values()),
     "rows committed": lambda result: result["committed"],
+    "rows with a receipt": lambda result: result["receipts"],
     "messages that reached the broker": lambda result: result["sent"],
     "messages read": lambda result: result["records"],
     "lost": lambda result: result["lost"],

@@ -194,6 +194,13 @@ def test_at_least_once_allows_few_duplicates_per_kill():
     assert "11.0 duplicates per SIGKILL" in failures(many)[0]
 
 
+@pytest.mark.parametrize("words, allowed", [
+    ("", 110), ("--rate 50", 60), ("--rate 5000", 510), ("--setup no-receipts", 10),
+    ("--relay-command other", 10), ("--duplicates-per-kill 0", 0)])
+def test_receipts_allow_the_duplicates_between_two_of_their_writes(words, allowed):
+    assert report.duplicates_allowed(vars(command.parser().parse_args(words.split()))) == allowed
+
+
 def test_after_sigterm_no_duplicate_is_allowed():
     assert "after SIGTERM" in failures(result_of(faults=[fault("relay_rolling", 1)]))[0]
 
