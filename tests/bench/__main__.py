@@ -17,7 +17,8 @@ from support.rigs.relay import binary
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 STATE = os.path.join(ROOT, "build", "bench")
 HOLDS, DOES_NOT_HOLD, NOT_MEASURED = 0, 1, 2
-SETTINGS = "one Kafka node, acks=all, 3 topics; everything on one machine"
+SETTINGS = ("the table and receipts of init; one Kafka node, acks=all, 3 topics; "
+            "everything on one machine")
 
 
 def _names(text):

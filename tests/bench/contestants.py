@@ -3,9 +3,10 @@
 A script is called with one word: `check` (exit code 0, or a reason in one line), `start` (stays in
 the foreground until it is stopped), `stop` (with $BENCH_PID). What it has to do is in the
 environment, see Stage.environment. Each of its lines `#: NAME KIND KEY=VALUE…` is one contestant;
-the keys come back as $BENCH_KEY. A `relay` sends rows to Kafka: topic $BENCH_TOPIC_PREFIX + type,
-key aggregateid, value payload. A `reader` only reads the slot, writes to standard output when it
-begins, and closes it at $BENCH_END_LSN. With $BENCH_KAFKA_CA the brokers want TLS.
+the keys come back as $BENCH_KEY. A `relay` sends rows to Kafka: topic $BENCH_TOPIC_PREFIX +
+event_type, key aggregate_id, value payload. A `reader` only reads the slot, writes to standard
+output when it begins, and closes it at $BENCH_END_LSN.
+With $BENCH_KAFKA_CA the brokers want TLS.
 
 A contestant with `resident=yes` lives through all its runs, so that a virtual machine is warm. Its
 script is called once with `serve`, which stays in the foreground and is what gets measured; `start`
@@ -49,6 +50,12 @@ class Contestant:
     @property
     def resident(self):
         return dict(self.options).get("resident") == "yes"
+
+    @property
+    def receipts(self):
+        """Whether its slot is prepared for receipts. Other relays take no notice of that."""
+        options = dict(self.options)
+        return options.get("receipts") != "off" and options.get("mode") != "polling"
 
     def cold(self):
         """The same in a process of its own."""

@@ -137,7 +137,7 @@ def _on_the_table():
     yield _as_released("snapshot: the last release's rate", "snapshot", "rows_per_s", "snapshot",
                        at_least=0.95)
     yield ratio("backlog with receipts: the rate without", "receipts", "rows_per_s",
-                "outrider-receipts", OURS, NoRegression, at_least=0.85)
+                OURS, "outrider-no-receipts", NoRegression, at_least=0.85)
 
 
 GOALS = (*_large_transactions(), *_steady_loads(), *_on_the_table(),

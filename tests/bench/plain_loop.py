@@ -18,7 +18,7 @@ def main() -> None:
     while True:
         with connection, connection.cursor() as cursor:
             cursor.execute(
-                "SELECT ctid, id, type, aggregateid, payload::text FROM outbox"
+                "SELECT ctid, id, event_type, aggregate_id, payload::text FROM outbox"
                 f" WHERE processed_at IS NULL ORDER BY {os.environ['BENCH_ORDER_BY']}"
                 f" LIMIT {BATCH} FOR UPDATE SKIP LOCKED"
             )

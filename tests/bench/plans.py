@@ -8,7 +8,8 @@ from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDr
 from bench.shapes import Shape
 from bench.stage import DataSet
 from bench.sustained import BesideBulkJob, Sustained
-from bench.tables import KEYED_BY_NUMBER, NUMBERED, POLLED, TIME_ALONE, PolledLive, TableDrain
+from bench.tables import (DELETING, KEYED_BY_NUMBER, NUMBERED, POLLED, TIME_ALONE, PolledLive,
+                          TableDrain)
 
 PGOUTPUT = ("outrider-pgoutput", "pg-recvlogical-pgoutput")
 WAL2JSON = ("outrider-wal2json", "pg-recvlogical-wal2json")
@@ -72,7 +73,9 @@ def _on_the_table(rows, seconds):
                       ("--set", "source.snapshot=initial"), KEYED_BY_NUMBER),
            ("outrider-snapshot", "released-snapshot"), 3)
     yield (TableDrain("receipts", "a backlog with receipts and without", rows // 2, ()),
-           ("outrider-receipts", OURS), 3)
+           (OURS, "outrider-no-receipts"), 3)
+    yield (TableDrain("deleted", "a backlog of rows that were deleted at once", rows // 2, (),
+                      DELETING), (OURS_JSON,), 3)
 
 
 def quick(rows, seconds):

@@ -28,6 +28,7 @@ class Scenario:
     name: str
     title: str
     shape: Shape = dataclasses.field(default=LOOPBACK, kw_only=True)
+    receipts = True
 
     def prepare(self, stage):
         """Nothing, unless the scenario needs rows."""
@@ -36,7 +37,7 @@ class Scenario:
     @contextlib.contextmanager
     def contestant(self, stage, contestant, from_data, message_bytes=None):
         """(run, slot, topics) of a started contestant; all is gone afterwards."""
-        slot = stage.slot(contestant.plugin, from_data)
+        slot = stage.slot(contestant.plugin, from_data, self.receipts and contestant.receipts)
         prefix, topics = stage.topics(slot, message_bytes)
         environment = stage.environment(contestant.plugin, slot, prefix)
         resident, own = None, {}
@@ -61,12 +62,13 @@ class Drain(Scenario):
         return stage.write(self.data)
 
     def run(self, stage, contestant):
-        with self.contestant(stage, contestant, True, MESSAGE_BYTES) as (run, _slot, topics):
+        with self.contestant(stage, contestant, True, MESSAGE_BYTES) as (run, slot, topics):
             if contestant.kind == "reader":
                 return self._read(run)
             stage.wait_records(run, topics, stage.rows)
             run.sampler.end()
             found = stage.audit(stage.first, stage.rows, topics)
+            stage.check_receipts(contestant, slot, stage.rows)
         relay, _walsender, broker = run.sampler.used(monotonic(found["first_ms"]))
         walsender = run.sampler.used()[1]
         seconds = max(1, found["last_ms"] - found["first_ms"]) / 1000
@@ -123,6 +125,7 @@ class Paired(Scenario):
 
     rate: int
     seconds: int
+    receipts = False  # Both must do the same work, and that release writes none.
 
     def run(self, stage, contestant):
         with (self.contestant(stage, contestant, False) as (run, slot, topics),
@@ -140,6 +143,8 @@ class Paired(Scenario):
 @dataclasses.dataclass(frozen=True)
 class PairedDrain(Drain):
     """As Paired, for a backlog. All CPU time counts, from the start of each process."""
+
+    receipts = Paired.receipts
 
     def run(self, stage, contestant):
         with (self.contestant(stage, contestant, True) as (run, _slot, topics),

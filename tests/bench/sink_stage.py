@@ -10,12 +10,13 @@ import subprocess
 import uuid
 from pathlib import Path
 
-from bench.stage import _ONE_BY_ONE, _TABLES, MASTER_SLOT, DataSet
+from bench import run_receipts
+from bench.stage import _ONE_BY_ONE, MASTER_SLOT, DataSet, create_tables
 from support import cleanup
 from support.debezium import debezium_server
 from support.debezium.debezium_connect import TUNED_CONNECTOR
 from support.process import OwnedProcess
-from support.rigs.relay import Relay, pipeline
+from support.rigs.relay import Relay, binary, pipeline
 from support.rigs.shipped_sql import run_file
 from support.servers.elasticmq import CREDENTIALS, ElasticMq, fetch_libs, sqs_section
 from support.servers.postgres_cluster import PostgresCluster
@@ -122,7 +123,7 @@ class SinkStage:
         self._rows = 0
         self._slot_name = None
         self._cluster = PostgresCluster(settings={"checkpoint_timeout": "1h"})
-        self._cluster.query(_TABLES)
+        create_tables(self._cluster)
         run_file(self._cluster, "postgres", "checkpoints.sql")
         run_file(self._cluster, "postgres", "dead_letters.sql")
 
@@ -133,10 +134,10 @@ class SinkStage:
         """Events 1 to `rows`, for the runs from now on."""
         if self._rows:
             self._cluster.query("SELECT pg_drop_replication_slot(%s)", (MASTER_SLOT,))
+            self._cluster.query("TRUNCATE outbox")
+            run_receipts.forget(self._cluster, MASTER_SLOT)
         self._rows = rows
-        self._cluster.query(
-            "SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (MASTER_SLOT,)
-        )
+        run_receipts.create_slot(self._cluster, binary(), MASTER_SLOT)
         shape = {"per_transaction": per_transaction, "size": DataSet.payload_bytes, "others": 0}
         self._cluster.query(_ONE_BY_ONE.format(first=1, last=rows, **shape))
 
@@ -182,7 +183,8 @@ class SinkStage:
                 },
                 "debezium.format.key": "simplestring",
                 "debezium.format.value": "simplestring",
-                "debezium.transforms.outbox.route.by.field": "type",
+                "debezium.transforms.outbox.table.field.event.key": "aggregate_id",
+                "debezium.transforms.outbox.route.by.field": "event_type",
                 "debezium.transforms.outbox.route.topic.replacement": "$${routedByValue}",
                 **broker.server_keys(),
             }
@@ -193,6 +195,8 @@ class SinkStage:
     def _slot(self):
         name = self._slot_name = f"run_{next(self._runs)}"
         self._cluster.query("SELECT pg_copy_logical_replication_slot(%s, %s)", (MASTER_SLOT, name))
+        run_receipts.copy(self._cluster, MASTER_SLOT, name)
         yield name
         cleanup.wait_until(lambda: not self._cluster.slot(name)["active"], 60, "a free slot")
         self._cluster.query("SELECT pg_drop_replication_slot(%s)", (name,))
+        run_receipts.forget(self._cluster, name)

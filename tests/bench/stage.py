@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import time
 
-from bench import network
+from bench import network, run_receipts
 from bench.contestants import BrokenContestant, Residents
 from bench.shapes import LOOPBACK, DistantBroker
 from support import cleanup
@@ -21,6 +21,7 @@ from support.clients.kafka_admin import KafkaError
 from support.servers.kafka_broker import KafkaBroker, warm_start
 from support.servers.postgres_cluster import PostgresCluster
 from support.process import cpu_seconds
+from support.rigs.installation import count_receipts, create_outbox
 from support.rigs.relay import environment as clean_environment
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -32,17 +33,12 @@ STANDSTILL_S = 90
 SETTLED_S = 0.4
 WRITERS_WITH_FSYNC = 10  # Each waits for the disk.
 
-OUTBOX_SQL = """
-CREATE TABLE outbox (
-  id uuid PRIMARY KEY DEFAULT gen_random_uuid(), aggregatetype varchar(255) NOT NULL,
-  aggregateid varchar(255) NOT NULL, type varchar(255) NOT NULL, payload jsonb);
-"""
 _OTHER_OBJECTS = """
 CREATE TABLE orders (id bigint, customer text, note text);
 CREATE PUBLICATION outrider FOR TABLE outbox WITH (publish = 'insert');
-CREATE PUBLICATION outrider_even FOR TABLE outbox WHERE (aggregateid ~ '[02468]$')
+CREATE PUBLICATION outrider_even FOR TABLE outbox WHERE (aggregate_id ~ '[02468]$')
   WITH (publish = 'insert');
-CREATE PUBLICATION outrider_odd FOR TABLE outbox WHERE (aggregateid !~ '[02468]$')
+CREATE PUBLICATION outrider_odd FOR TABLE outbox WHERE (aggregate_id !~ '[02468]$')
   WITH (publish = 'insert');
 """
 ROW_OF_SQL = """
@@ -62,7 +58,7 @@ $body$;
 # One call for a portion of transactions; the others are rows of a table that is no outbox.
 _ONE_BY_ONE = """
 DO $body$ BEGIN FOR t IN {first}..{last} BY {per_transaction} LOOP
-  INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+  INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
     SELECT 'order', r.key, r.event, r.body
     FROM generate_series(t, t + {per_transaction} - 1) AS i, row_of(i, {size}) AS r;
   COMMIT;
@@ -70,7 +66,7 @@ DO $body$ BEGIN FOR t IN {first}..{last} BY {per_transaction} LOOP
 END LOOP; END $body$
 """
 _AT_ONCE = """
-INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
   SELECT 'order', r.key, r.event, r.body
   FROM generate_series({first}::bigint, {last}) AS i, row_of(i, {size}) AS r
 """
@@ -81,6 +77,11 @@ _PLUGIN_OPTIONS = {
                  "include-types": "false", "include-type-oids": "true", "actions": "insert",
                  "add-msg-prefixes": "outrider", "add-tables": TABLE},
 }
+
+
+def create_tables(cluster):
+    create_outbox(cluster, "postgres")
+    cluster.query(_OTHER_OBJECTS + ROW_OF_SQL)
 
 
 def programs_folder(outrider):
@@ -134,7 +135,7 @@ class Stage:
         self.kafka = (DistantBroker if self._network else KafkaBroker)(
             log_append_time=True, heap="1g", measured=measured,
             settings={"log.segment.delete.delay.ms": "1000"})
-        self.cluster.query(OUTBOX_SQL + _OTHER_OBJECTS + ROW_OF_SQL)
+        create_tables(self.cluster)
         self._watch = self.cluster.connect()
         self._next_number = 1
         self._next_run = 1
@@ -179,8 +180,7 @@ class Stage:
             return f"{needed / 1e9:.0f} GB of disk are needed, {free / 1e9:.0f} are free"
         self.forget_rows()
         self._data = data
-        self.cluster.query("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')",
-                           (MASTER_SLOT,))
+        run_receipts.create_slot(self.cluster, self.outrider, MASTER_SLOT)
         self.first, self.rows = self.take_numbers(data.rows), data.rows
         self.payload_bytes = data.payload_bytes
         began, before = time.monotonic(), self.cluster.current_lsn()
@@ -260,12 +260,16 @@ class Stage:
         self._next_run += 1
         return f"run_{self._next_run - 1}"
 
-    def slot(self, plugin, from_data=True):
+    def slot(self, plugin, from_data, receipts):
         """A slot of its own for the next run: at the beginning of the data, or here."""
         name = self.run_name()
         if from_data:
             self.cluster.query("SELECT pg_copy_logical_replication_slot(%s, %s, false, %s)",
                                (MASTER_SLOT, name, plugin))
+            if receipts:
+                run_receipts.copy(self.cluster, MASTER_SLOT, name)
+        elif receipts:
+            run_receipts.create_slot(self.cluster, self.outrider, name, plugin)
         else:
             self.cluster.query("SELECT pg_create_logical_replication_slot(%s, %s)", (name, plugin))
         return name
@@ -325,6 +329,7 @@ class Stage:
             return True
 
         cleanup.wait_until(dropped, 30, f"slot {name} to be free")
+        run_receipts.forget(self.cluster, name)
 
     # Waiting and judging ----------------------------------------------------------------------
 
@@ -351,6 +356,13 @@ class Stage:
             run.check()
             # Asking costs the broker something, so not too often.
             time.sleep(0.25)
+
+    def check_receipts(self, contestant, slot, rows, database="postgres"):
+        """A figure of this build counts only if the run had the set-up that it claims."""
+        if contestant.name.startswith("outrider"):
+            due = rows if contestant.receipts else 0
+            cleanup.wait_until(lambda: count_receipts(self.cluster, database, slot) == due, 30,
+                               f"{due:,} receipts", 0.5)
 
     def _count(self, topics, seen):
         """Records in the topics; as many as before while a busy broker has no leader for one."""

@@ -17,7 +17,7 @@ _JOB = f"""
 DO $body$ BEGIN FOR part IN 0..{_JOB_PARTS - 1} LOOP
   INSERT INTO orders SELECT i, 'customer ' || i, 'imported by the nightly job'
     FROM generate_series(1, %(rows)s / {_JOB_PARTS}) AS i;
-  INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+  INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
     SELECT 'order', r.key, '{_JOB_TYPE}', r.body FROM row_of(%(first)s + part, 160) AS r
     WHERE part < %(events)s;
 END LOOP; END $body$

@@ -1,4 +1,4 @@
-"""Scenarios that need the outbox table itself: polling, a snapshot, and receipts.
+"""Scenarios that need the outbox table itself: polling, a snapshot, receipts and deleted rows.
 
 Each run gets a new table in a database of its own, and the role and indexes that `outrider init`
 gives. The server's CPU is that of all sessions of this role.
@@ -6,21 +6,22 @@ gives. The server's CPU is that of all sessions of this role.
 
 import contextlib
 import dataclasses
-import subprocess
 import time
 
+from bench import run_receipts
 from bench.contestants import Run
 from bench.scenarios import WARM_UP_S, Scenario, latency, monotonic
-from bench.stage import KEYS, OUTBOX_SQL, ROW_OF_SQL, judged
-from support.rigs.relay import environment
+from bench.stage import KEYS, ROW_OF_SQL, judged
+from support.rigs.installation import DELETE_AT_ONCE, create_outbox
 
 DATABASE = "bench_tables"
 ROLE = "bench_relay"
-TIME_ALONE = "ADD created_at timestamptz NOT NULL DEFAULT now(), ADD processed_at timestamptz"
-NUMBERED = f"""{TIME_ALONE}, ADD number bigint GENERATED ALWAYS AS IDENTITY,
-  ADD attempts integer NOT NULL DEFAULT 0, ADD retry_after timestamptz, ADD last_error text"""
+# These statements change the table of `init` for a scenario.
+NUMBERED = ""
+TIME_ALONE = "ALTER TABLE outbox DROP number, DROP attempts; DROP INDEX outbox_created_at_idx"
 #: A snapshot goes by the primary key.
-KEYED_BY_NUMBER = f"{NUMBERED}, DROP CONSTRAINT outbox_pkey, ADD PRIMARY KEY (number)"
+KEYED_BY_NUMBER = "ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD PRIMARY KEY (number)"
+DELETING = DELETE_AT_ONCE.format(table="outbox")
 POLLED = ("--set", "source.mode=polling")
 
 _SEED = """
@@ -28,7 +29,7 @@ CREATE UNLOGGED TABLE seed AS SELECT i, r.* FROM generate_series(1, {rows}) i, r
 """
 _FILL = """
 DO $body$ DECLARE r seed; BEGIN FOR r IN SELECT * FROM seed ORDER BY i LOOP
-  INSERT INTO outbox (aggregatetype, aggregateid, type, payload)
+  INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
     VALUES ('order', 'key-' || r.i % {keys}, r.event, r.body);
   COMMIT;
 END LOOP; END $body$
@@ -46,7 +47,7 @@ class TableDrain(Scenario):
 
     rows: int
     init: tuple
-    columns: str = NUMBERED
+    change: str = NUMBERED
     keys: int = KEYS
 
     def prepare(self, stage):
@@ -59,19 +60,16 @@ class TableDrain(Scenario):
         _sql(
             stage,
             "DROP TABLE IF EXISTS outbox CASCADE; DROP SCHEMA IF EXISTS outrider CASCADE;"
-            f" DROP PUBLICATION IF EXISTS outrider; {OUTBOX_SQL}"
-            f" ALTER TABLE outbox {self.columns}, SET (autovacuum_enabled = off)",
+            " DROP PUBLICATION IF EXISTS outrider",
         )
-        receipts = dict(contestant.options).get("receipts", "off")
-        words = ["init", "--apply", "--dsn", stage.cluster.dsn(DATABASE), "--role", ROLE]
-        for setting in (f"source.slot={slot}", "source.plugin=pgoutput"):
-            words += ["--set", setting]
-        words += ["--set", f"delivery.receipts={receipts}", *self.init]
-        done = subprocess.run(
-            [stage.outrider, *words], capture_output=True, text=True, env=environment(), check=False
-        )
-        if done.returncode != 0:
-            raise RuntimeError(f"init failed: {done.stderr}")
+        if self.change:
+            create_outbox(stage.cluster, DATABASE)
+            _sql(stage, self.change)
+        receipts = "auto" if contestant.receipts else "off"
+        flags = ["--role", ROLE, "--set", f"delivery.receipts={receipts}", *self.init]
+        dsn = stage.cluster.dsn(DATABASE)
+        run_receipts.init(stage.outrider, dsn, slot, contestant.plugin, *flags)
+        _sql(stage, "ALTER TABLE outbox SET (autovacuum_enabled = off)")
         for statement in (_FILL.format(keys=self.keys), "VACUUM ANALYZE outbox", "CHECKPOINT"):
             _sql(stage, statement)
 
@@ -85,10 +83,11 @@ class TableDrain(Scenario):
             places = {
                 **stage.environment(contestant.plugin, slot, prefix),
                 "BENCH_DSN": stage.cluster.dsn(DATABASE, user=ROLE),
-                "BENCH_ORDER_BY": "number" if self.columns == NUMBERED else "created_at",
+                "BENCH_ORDER_BY": "number" if self.change == NUMBERED else "created_at",
             }
             with Run(contestant, places, lambda: stage.sessions(ROLE), stage.kafka.pid) as run:
                 yield run, topics
+                stage.check_receipts(contestant, slot, self.rows, DATABASE)
         finally:
             stage.remove(slot, [*topics, prefix + "positions"])
 

@@ -94,7 +94,7 @@ class Endpoint:
         if case.mode == "picky":
             more["dead_letters"] = {"burst": 1_000_000}
         if case.keys == 1:
-            columns = {"aggregate_id": "aggregatetype"}  # It is the same in all rows.
+            columns = {"aggregate_id": "aggregate_type"}  # It is the same in all rows.
             more["outbox"] = {"tables": ["public.outbox"], "columns": columns}
         return {"webhook": webhook, **more}
 

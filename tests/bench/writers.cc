@@ -57,8 +57,8 @@ void Writers::write(std::uint64_t writer) {
   PGconn* connection = PQconnectdb(load_.dsn.c_str());
   const std::uint64_t rows = load_.transaction_rows;
   const int parameters = static_cast<int>(3 * rows);
-  std::string insert =
-      "INSERT INTO " + load_.table + " (aggregatetype, aggregateid, type, payload) VALUES ";
+  std::string insert = "INSERT INTO " + load_.table +
+                       " (aggregate_type, aggregate_id, event_type, payload) VALUES ";
   for (int at = 1; at < parameters; at += 3) {
     insert += std::string(at == 1 ? "" : ", ") + "('order', $" + std::to_string(at) + ", $" +
               std::to_string(at + 1) + ", $" + std::to_string(at + 2) + ")";
