@@ -143,14 +143,17 @@ def test_a_row_of_a_long_transaction_is_published_first(cleaned):
     wait_empty(r)
 
 
-def test_rows_from_before_the_clean_up_stay_and_are_named(cleaned):
-    r = cleaned()
+@BOTH_WAYS
+def test_rows_from_before_the_clean_up_stay_and_are_named(cleaned, setup):
+    r = cleaned(setup=setup)
     insert_old(r, "older than the slot")
     begin(r)
     r.insert("new")
     r.expect(["new"])
     wait_until(lambda: left(r) == ["older than the slot"], 20, "the new row to be removed")
-    assert "clean-up keeps rows up to 20" in r.relay.log_text()
+    assert "0 rows would be deleted, 1 as old stay" in cleanup_command(r).stdout
+    if setup == NO_RECEIPTS:
+        assert "clean-up keeps rows up to 20" in r.relay.log_text()
 
 
 @BOTH_WAYS
@@ -253,7 +256,8 @@ def test_a_dry_run_tells_and_changes_nothing(cleaned):
 
 
 def test_a_dry_run_needs_no_further_write_when_the_wal_ends_with_a_page(cleaned):
-    r = cleaned(over={"cleanup": {"retention_ms": 3_600_000}})
+    """Only a relay without receipts leaves the WAL alone."""
+    r = cleaned(setup=NO_RECEIPTS, over={"cleanup": {"retention_ms": 3_600_000}})
     begin(r)
     segment_header_bytes = 40
     offset = "SELECT file_offset FROM pg_walfile_name_offset(pg_current_wal_insert_lsn())"
