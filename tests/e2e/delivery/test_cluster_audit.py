@@ -18,6 +18,7 @@ from support.downloads import released
 from support.proxies import kafka_wire
 from support.proxies.kafka_errors import Error
 from support.proxies.kafka_proxy import Request
+from support.rigs.installation import NO_RECEIPTS
 from support.servers import newest_postgres
 
 # The plan and the command -------------------------------------------------------------------------
@@ -137,7 +138,8 @@ def audited(stage, text):
     """The result of the one episode that these options make."""
     arguments = asked(text)
     (episode,) = command._plans(arguments)
-    result, _good = run_episode(stage, episode, Options(rate=arguments["rate"]))
+    options = Options(rate=arguments["rate"], setup=arguments["setup"])
+    result, _good = run_episode(stage, episode, options)
     assert "faults" in result, result.get("stuck") or result.get("error")
     print(report.terminal([result]))
     return result
@@ -172,4 +174,5 @@ def test_the_audit_finds_what_the_released_relay_loses(stage, monkeypatch):
     """Timing decides whether a second batch follows a refused one, so a seed may miss."""
     monkeypatch.setenv("OUTRIDER_BIN", released.binary(released.FIRST))
     options = "--cluster-faults 6 --plugin pgoutput --only new_topic,expiry_by_timestamp"
+    options += f" --setup {NO_RECEIPTS}"
     assert any(audited(stage, f"--seed {seed} {options}")["lost"] for seed in range(1, 21))
