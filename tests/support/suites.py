@@ -27,6 +27,10 @@ FEATURES = {
         "test_faults_kafka.py::test_small_local_queue_means_waiting_not_dropping",
         "test_faults_kafka.py::test_order_within_one_transaction_survives_a_broker_restart",
     ),
+    "a waiting relay does not hold up the server": (
+        "test_waiting_relays.py::test_a_checkpoint_past_the_wal_limit",
+        "test_waiting_relays.py::test_an_alter_with_an_insert_behind_it",
+    ),
     "hot standby": (
         "test_faults_postgres.py::test_standby_evicts_a_frozen_relay_when_told_to",
         "test_tenures.py::test_exactly_once_holds_when_a_restart_hides_the_others_turn",

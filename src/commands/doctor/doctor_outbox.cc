@@ -11,6 +11,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/event_warnings.h"
+#include "postgres/replication/hung_sender.h"
 #include "postgres/schema/dead_letter_schema.h"
 
 namespace outrider {
@@ -127,6 +128,12 @@ Outcome slot_health(const DoctorInput& in) {
                    "then send what was committed and not relayed again: "
                    "docs/operations/troubleshooting.md, \"Lost slot\""};
     return outcome;
+  }
+  if (in.more.holder_wait_event == kBlockingWrite) {
+    return {Verdict::fail,
+            hung_sender_error(slot.active_pid, {}).message,
+            {FixKind::sql, end_hung_sender_sql(in.pipeline.source.slot),
+             "or kill that relay; then run doctor again, since the slot may be lost"}};
   }
   if (slot.wal_status == "unreserved") {
     return {

@@ -12,6 +12,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/server_abilities.h"
+#include "postgres/replication/hung_sender.h"
 
 namespace outrider {
 namespace {
@@ -279,6 +280,10 @@ Outcome keep_size(const DoctorInput& in) {
   }
   const std::string size = bytes_words(keep * 1'024 * 1'024);
   const std::string told = "max_slot_wal_keep_size is " + size + lasting(in, keep * 1'024 * 1'024);
+  if (in.more.holder_wait_event == kBlockingWrite) {
+    return warned(told + ", but it does not protect the disk while the slot's walsender hangs",
+                  "see check 33");
+  }
   if (keep < std::max(kKeepSmallMb, in.more.max_wal_size_mb)) {
     return {Verdict::warn,
             told +

@@ -57,6 +57,7 @@ std::string doctor_slot_statement(const std::string& slot) {
          ", s.restart_lsn)::bigint AS retained_bytes, pg_catalog.pg_wal_lsn_diff(" + end +
          ", s.confirmed_flush_lsn)::bigint AS unconfirmed_bytes, "
          "s.safe_wal_size AS safe_wal_bytes, r.application_name AS holder, r.sync_state, "
+         "(SELECT wait_event FROM pg_catalog.pg_stat_get_activity(r.pid) WHERE pid = r.pid), "
          "t.spill_txns, t.spill_bytes, pg_catalog.pg_size_bytes("
          "pg_catalog.current_setting('logical_decoding_work_mem')) AS decoding_memory "
          "FROM pg_catalog.pg_replication_slots s "
@@ -78,6 +79,7 @@ void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts) {
   facts.decoding_memory_bytes = rows.number(0, "decoding_memory").value_or(0);
   facts.holder_application = rows.text(0, "holder");
   facts.holder_sync_state = rows.text(0, "sync_state");
+  facts.holder_wait_event = rows.text(0, "wait_event");
 }
 
 // Pages as the last vacuum or analyze counted them: the functions that measure a table lock it.

@@ -57,6 +57,7 @@ struct DoctorFacts {
   std::int64_t decoding_memory_bytes = 0;  ///< logical_decoding_work_mem of the relay's role.
   std::string holder_application;  ///< Empty: another role's, or nobody.
   std::string holder_sync_state;
+  std::string holder_wait_event;
 
   std::vector<AwaitedSlot> awaited_slots;
 

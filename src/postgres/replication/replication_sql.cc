@@ -41,7 +41,7 @@ std::string blockers_sql(int pid) {
 std::string holder_sql(const std::string& slot, std::int64_t evict_after_ms) {
   std::string columns =
       "s.active, s.active_pid, a.application_name, a.usename, a.client_addr, r.reply_time, "
-      "s.confirmed_flush_lsn IS NULL AS unfinished";
+      "a.wait_event, s.confirmed_flush_lsn IS NULL AS unfinished";
   std::string from =
       "pg_catalog.pg_replication_slots s LEFT JOIN pg_catalog.pg_stat_activity a ON a.pid = "
       "s.active_pid LEFT JOIN pg_catalog.pg_stat_replication r ON r.pid = s.active_pid";

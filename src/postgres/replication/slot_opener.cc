@@ -79,7 +79,7 @@ Result<> SlotOpener::drive(Now now) {
   }
   OUTRIDER_TRY(control_.poll(now));
   if (!walsender_.closed()) {
-    OUTRIDER_TRY(walsender_.poll(now));
+    OUTRIDER_TRY(poll_walsender(now));
   }
   OUTRIDER_TRY(control_.dispatch(now));
   OUTRIDER_TRY(walsender_.dispatch(now));
@@ -95,6 +95,15 @@ Result<> SlotOpener::drive(Now now) {
     default:
       return {};
   }
+}
+
+// On a standby server a refusal to start also ends the connection: see send_start().
+Result<> SlotOpener::poll_walsender(Now now) {
+  Result<> polled = walsender_.poll(now);
+  if (polled || phase_ != Phase::starting || !slot_.in_recovery) return polled;
+  const Error& error = polled.error();
+  if (!is_sqlstate(error.code)) return polled;
+  return on_started({{}, ServerError{error.code, error.message, "", ""}}, now);
 }
 
 std::optional<MonoTime> SlotOpener::deadline() const {
@@ -259,7 +268,28 @@ Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
   }
   wait_for_slot(now, rows.text(0, "active_pid"));
   if (slot_.waited) name_holder(rows, now);
-  return {};
+  return end_holder_if_hung(rows, now);
+}
+
+// A relay that runs closes such a stream itself, but a frozen one cannot.
+Result<> SlotOpener::end_holder_if_hung(const QueryResult& rows, Now now) {
+  const std::int64_t pid = rows.number(0, "active_pid").value_or(0);
+  holder_.sender.observe(pid, rows.text(0, "wait_event"), now.mono);
+  if (!holder_.sender.hangs() || holder_.is_foreign) {
+    holder_.hang.reset();
+    return {};
+  }
+  if (holder_.hang) return {};
+  holder_.hang = hung_sender_error(
+      pid, "this relay tries to end that process; if the hang lasts, kill the frozen relay");
+  return control_.submit(
+      end_hung_sender_sql(source_.slot), now, kQueryTimeout,
+      [this, hang = describe(holder_.hang)](const Answer& answer, Now) {
+        SourceNote note{LogLevel::warn, hang, {{"slot", source_.slot}}};
+        if (answer.error) note.fields.emplace_back("error", answer.error->message);
+        settings_.note(note);
+        return Result<>();
+      });
 }
 
 // Every release names its walsender after the slot. A process without a role has just ended.
@@ -608,8 +638,18 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   if (slot_.streams_open_transactions) ask_for_streaming(plan);
   history_.last_pid = slot_.walsender_pid;
   phase_ = Phase::starting;
-  return walsender_.submit(start_replication_sql(streamed_slot(), slot_.start_lsn, plan), now,
-                           kStartTimeout, std::bind_front(&SlotOpener::on_started, this));
+  return send_start(now);
+}
+
+// A conflict with a standby server's replay raises an ERROR, which the walsender writes with its
+// interrupts held. Only as a FATAL can pg_terminate_backend() end that write if we are frozen.
+Result<> SlotOpener::send_start(Now now) {
+  const auto send = [this](const Answer&, Now at) {
+    return walsender_.submit(start_replication_sql(streamed_slot(), slot_.start_lsn, slot_.plan),
+                             at, kStartTimeout, std::bind_front(&SlotOpener::on_started, this));
+  };
+  if (!slot_.in_recovery) return send({}, now);
+  return walsender_.submit("SET exit_on_error = on", now, kQueryTimeout, send);
 }
 
 Result<> SlotOpener::on_started(const Answer& answer, Now now) {

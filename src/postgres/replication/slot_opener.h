@@ -15,6 +15,7 @@
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/recovery/lost_slot.h"
+#include "postgres/replication/hung_sender.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/streaming_switch.h"
 #include "postgres/replication/wal_context.h"
@@ -80,6 +81,8 @@ class SlotOpener {
     std::string last_reply = {};
     std::string host = {};  ///< The address of its client, if the role may see that.
     MonoTime replied_at{};  ///< By our clock, when `last_reply` was first seen.
+    HungSender sender = {};
+    Trouble hang = {};  ///< Its walsender cannot exit.
   };
   /// Of the slot, in phase `waiting`.
   const Holder& holder() const { return holder_; }
@@ -119,6 +122,7 @@ class SlotOpener {
   Result<> poll_holder(Now now);
   Result<> on_holder(const QueryResult& rows, Now now);
   void name_holder(const QueryResult& rows, Now now);
+  Result<> end_holder_if_hung(const QueryResult& rows, Now now);
   Result<> on_slot_free(Now now);
   Result<> prepare(Now now);
   Result<> run_statement(std::size_t index, Now now);
@@ -133,6 +137,8 @@ class SlotOpener {
   Result<> on_slot_refused(const ServerError& error, Now now);
   Result<> recheck(Now now);
   Result<> start(const QueryResult& rows, Now now);
+  Result<> send_start(Now now);
+  Result<> poll_walsender(Now now);
   Result<> on_started(const Answer& answer, Now now);
   Error explain(const ServerError& error) const;
   /// Returns the name of the slot to stream. A dry run uses a temporary slot, so it blocks no

@@ -177,6 +177,11 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
   if (stream_.state_query != StateQuery::settings_only) {
     take_walsender(WalsenderState::read(rows), now);
   }
+  if (stream_.hung_sender.hangs()) {
+    return fail(hung_sender_error(stream_.walsender_pid,
+                                  "nothing to do: the relay closes the stream to free the server, "
+                                  "and then checks whether the slot still has its events"));
+  }
   const bool gone = stream_.walsender.activity == WalsenderActivity::gone;
   bool fresh = std::exchange(stream_.fresh_connection, false);
   stream_.gone_answers = gone ? stream_.gone_answers + 1 : 0;
@@ -191,6 +196,9 @@ Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now)
 void StreamWatch::take_walsender(WalsenderState state, Now now) {
   const WalsenderState before = std::exchange(stream_.walsender, std::move(state));
   stream_.was_blocked = before.activity == WalsenderActivity::blocked;
+  stream_.hung_sender.observe(stream_.walsender_pid, stream_.walsender.wait_event, now.mono);
+  stream_.next_ask =
+      std::min(stream_.next_ask, stream_.hung_sender.decides_at().value_or(stream_.next_ask));
   if (!works_in_silence(now.mono)) return;
   stream_.next_ask = std::min(stream_.next_ask, now.mono + kWorkSampleInterval);
   if (before.activity == WalsenderActivity::working &&

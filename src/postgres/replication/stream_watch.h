@@ -5,8 +5,8 @@
 // asks about the slot for SlotWatch, looks at the catalogue for CatalogWatch, writes the heartbeat
 // if there is one, and sends the gate's probes and look-ups in between. Uses, does not own, the
 // control connection and both watches: opens it again when it is lost, without disturbing the
-// stream; only a server that shuts down ends the stream, and a change that hides rows. Thread:
-// loop. Errors: whatever drive() returns must close the stream.
+// stream; only a server that shuts down ends the stream, a walsender that hangs on its way out, and
+// a change that hides rows. Thread: loop. Errors: whatever drive() returns must close the stream.
 #pragma once
 
 #include <chrono>
@@ -24,6 +24,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/heartbeat.h"
+#include "postgres/replication/hung_sender.h"
 #include "postgres/replication/slot_notice.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/walsender_state.h"
@@ -114,6 +115,7 @@ class StreamWatch {
     MonoTime answered_question_at{};
     std::optional<MonoTime> next_look;  ///< Nothing: the catalogue is not watched yet.
     WalsenderState walsender;
+    HungSender hung_sender;
     bool was_blocked = false;  ///< The walsender, at the answer before the last.
     std::optional<MonoTime> silent_since;
     StateQuery state_query = StateQuery::full;

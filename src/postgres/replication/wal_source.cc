@@ -28,9 +28,10 @@ ConnectionOptions control_options(const WalSettings& settings, const DsnProvider
   return options;
 }
 
-/// Passes when the server is up again or has room, however often it comes.
+/// Passes when the server is up again or has room, however often it comes. 40000 does not: under
+/// exit_on_error the server raises it each time it streams a transaction that has been rolled back.
 bool passes_by_itself(std::string_view code) {
-  return is_in_class(code, {"57", "08", "53", "55", "40", "58030"});
+  return is_in_class(code, {"57", "08", "53", "55", "40001", "40P01", "58030"});
 }
 
 /// Before 14.18, 15.13, 16.9 and 17.5, a WAL sender can go on skipping the rows of a table that was
@@ -338,7 +339,9 @@ std::string WalSource::active_relay() const {
 }
 
 Trouble WalSource::stuck_holder() const {
-  if (state() != SourceState::waiting || !opener_->holder().is_stuck) return {};
+  if (state() != SourceState::waiting) return {};
+  if (opener_->holder().hang) return opener_->holder().hang;
+  if (!opener_->holder().is_stuck) return {};
   return transient("the slot is held by " + slot_holder() + ", which serves no relay",
                    "events are safe; if PostgreSQL does not end that walsender within "
                    "wal_sender_timeout, find out why it hangs",

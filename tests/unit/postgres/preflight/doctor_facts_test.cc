@@ -54,7 +54,8 @@ TEST(DoctorFacts, ReadsWhatTheServerSays) {
                              {"spill_bytes", "4096"},
                              {"decoding_memory", "65536"},
                              {"holder", "psql"},
-                             {"sync_state", "async"}}}),
+                             {"sync_state", "async"},
+                             {"wait_event", "WalSenderMain"}}}),
                    facts);
   EXPECT_EQ(facts.retained_bytes, 10);
   EXPECT_FALSE(facts.safe_wal_bytes);

@@ -132,8 +132,8 @@ class OpenerRig {
       held_for_polls = std::max(held_for_polls - 1, 0);
       return rows_answer(
           {"active", "active_pid", "application_name", "usename", "reply_time", "client_addr",
-           "unfinished"},
-          {{held_for_polls > 0 ? "t" : "f", "4711", "Debezium Streaming", "cdc", "", "", "f"}});
+           "unfinished", "wait_event"},
+          {{held_for_polls > 0 ? "t" : "f", "4711", "Debezium Streaming", "cdc", "", "", "f", ""}});
     }
     if (statement.has("AS claimed")) {
       return rows_answer({"claimed"}, {{claimed_for_polls-- > 0 ? "t" : "f"}});

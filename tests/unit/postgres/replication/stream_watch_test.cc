@@ -168,6 +168,28 @@ TEST(StreamWatchCutConnection, AWalsenderThatIsGoneAlwaysEndsTheStream) {
   });
 }
 
+TEST(StreamWatchCutConnection, AWalsenderThatCannotExitAlwaysEndsTheStream) {
+  for_each_cut([](FakePostgres& server) {
+    WatchRig rig(server);
+    rig.state["wait"] = "Client:ClientWrite:";
+    const Result<> ran = rig.run_until_error();
+    ASSERT_FALSE(ran);
+    EXPECT_EQ(ran.error().kind, ErrorKind::transient);
+    EXPECT_EQ(ran.error().code, "SENDER_HUNG");
+  });
+}
+
+TEST(StreamWatchTest, BackpressureAndABriefBlockingWriteKeepTheStream) {
+  FakePostgres server;
+  WatchRig rig(server);
+  for (const char* wait : {"ClientWrite", "WalSenderWriteData", "WalSenderWriteData",
+                           "WalSenderWriteData", "ClientWrite", "WalSenderWriteData"}) {
+    rig.state["wait"] = std::string("Client:") + wait + ":";
+    rig.answered.clear();
+    ASSERT_TRUE(rig.run_until([&rig] { return rig.answered.contains("state"); })) << wait;
+  }
+}
+
 TEST(StreamWatchTest, GoesOnWithoutRevokedFunctionsAndStillNoticesAPromotion) {
   for (const char* revoked : {"pg_walfile_name", "pg_stat_activity"}) {
     FakePostgres server;

@@ -1,0 +1,81 @@
+"""A WAL sender that is told to exit while its relay is not reading."""
+
+import json
+import re
+
+import pytest
+
+from support.cleanup import wait_until
+from support.paths import CHECKOUT
+from support.rigs.waiting import WaitingRelays, address_of
+from support.servers.postgres_cluster import PostgresCluster
+
+#: Otherwise the server might end the sender of a frozen relay before the test does.
+NO_TIMEOUT = {"source": {"wal_sender_timeout_ms": 600_000}}
+
+
+@pytest.fixture
+def relays(kafka):
+    with (
+        PostgresCluster(dead_letters=False, settings={"max_slot_wal_keep_size": "512MB"}) as server,
+        WaitingRelays(address_of(server), kafka, over=NO_TIMEOUT) as made,
+    ):
+        made.init()
+        yield made
+
+
+def terminate_once(relays):
+    pid = relays.sender()
+    relays.sql(f"SELECT pg_terminate_backend({pid})")
+    return pid
+
+
+def wait_gone(relays, pid):
+    wait_until(lambda: relays.sender() != pid, 15, "the WAL sender to exit")
+
+
+def from_manual(pattern):
+    text = (CHECKOUT / "docs/operations/troubleshooting.md").read_text()
+    return re.search(pattern, text, re.S).group()
+
+
+def test_a_paused_relay_lets_it_go_and_repeats_nothing(relays):
+    wait_gone(relays, terminate_once(relays.hold("paused")))
+    assert "SENDER_HUNG" in relays.recent_codes()
+    relays.release()
+    assert relays.wait_delivered() == 0
+
+
+def test_a_standby_ends_that_of_its_frozen_partner(relays):
+    wait_gone(relays, terminate_once(relays.hold("frozen")))
+    relays.wait_delivered()
+    assert "SENDER_HUNG" in relays.second.log_text()
+
+
+def test_doctor_names_the_hang_and_the_manuals_statement_ends_nothing_else(relays):
+    statement = from_manual(r"SELECT pg_terminate_backend\(pid\) FROM pg_stat_activity.*?;")
+    statement = " ".join(statement.replace("'outrider'", f"'{relays.name}'").split())
+    relays.hold("paused").freeze(within_page=False)
+    assert relays.sql(statement) == []
+    pid = terminate_once(relays)
+    wait_until(lambda: relays.sender("wait_event") == "ClientWrite", 15, "the hang")
+
+    report = json.loads(relays.run("doctor", "--json", "--set", "control.socket=", code=1))
+    checks = {check["number"]: check for check in report["checks"]}
+    assert checks[33]["verdict"] == "fail"
+    assert checks[33]["fix"]["text"].rstrip(";") == statement.rstrip(";")
+    assert "does not protect the disk" in checks[20]["found"]
+    relays.sql(statement)
+    wait_gone(relays, pid)
+    relays.release()
+    relays.wait_delivered()
+
+
+@pytest.mark.full
+def test_the_manuals_timeout_ends_that_of_a_lone_frozen_relay(relays):
+    setting = from_manual(r"ALTER ROLE outrider_relay SET tcp_user_timeout = '\w+'")
+    relays.sql(re.sub(r"'\w+'", "'10s'", setting).replace("outrider_relay", relays.name))
+    relays.hold("paused").freeze(within_page=False)
+    wait_gone(relays, terminate_once(relays))
+    relays.release()
+    relays.wait_delivered()
