@@ -109,10 +109,8 @@ KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key,
       key_(std::move(key)),
       by_(by),
       end_(end),
-      options_(pooled_connection(
-          config.source, [dsn = config.source.dsn] { return resolve_conninfo(dsn); },
-          "outrider_trace")),
-      runner_(libpq_connector(loop, options_)) {}
+      runner_(loop, SideConnection::Purpose::trace, config.source,
+              [dsn = config.source.dsn] { return resolve_conninfo(dsn); }) {}
 
 bool KeyRows::step(Now now) {
   const Result<> driven = runner_.drive(now, [this](Now at) { return read_receipts(at); });
@@ -158,9 +156,9 @@ Result<> KeyRows::next_table(Now now) {
   done_ = tables_.empty();
   if (done_) return {};
   const std::string sql = fmt::format(
-      "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; {}SET LOCAL row_security = off; SET LOCAL "
+      "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; SET LOCAL "
       "max_parallel_workers_per_gather = 0; SET LOCAL statement_timeout = {}; {}",
-      set_local_sql(options_, runner_.connection().server_version()), time_left(now).count(),
+      time_left(now).count(),
       polled_table_sql(tables_.back()));
   return runner_.submit(sql, now, time_left(now) + kCancelWait, then(&KeyRows::search_table));
 }

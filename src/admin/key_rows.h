@@ -13,7 +13,7 @@
 #include "admin/event_answer.h"
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/schema/receipt_state.h"
 
 namespace outrider {
@@ -47,8 +47,7 @@ class KeyRows {
   const std::string key_;
   const By by_;
   const MonoTime end_;
-  const ConnectionOptions options_;
-  SqlRunner runner_;
+  SideConnection runner_;
   std::vector<QualifiedName> tables_;  ///< Those that are left. The last one is being searched.
   ReceiptState receipts_;
   FoundEvents found_;

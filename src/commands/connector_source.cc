@@ -72,7 +72,7 @@ std::vector<std::string> warnings_of(const ConnectorImport& import) {
 Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   OUTRIDER_TRY(const auto session, open_dsn(search.dsn, {.application_name = kName}));
   OUTRIDER_TRY(const QueryResult rows,
-               session->query("SET LOCAL jit = off; " + search_statement(search)));
+               session->query(search_statement(search)));
   std::vector<FoundTable> tables;
   for (const auto& row : rows.rows) {
     const QualifiedName name{row[0].value_or(""), row[1].value_or("")};

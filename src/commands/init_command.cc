@@ -481,7 +481,7 @@ Result<bool> comes_from_polling(SqlSession& session, const PipelineConfig& pipel
   if (pipeline.source.mode == SourceMode::polling || rule.empty()) return false;
   // A tenant's migration names no index, so a match is known by its index of refused rows.
   std::string sql = fmt::format(
-      "SET LOCAL jit = off; SELECT 1 FROM ({}) o, {} c, LATERAL (SELECT indpred FROM "
+      "SELECT 1 FROM ({}) o, {} c, LATERAL (SELECT indpred FROM "
       "pg_catalog.pg_index WHERE indrelid = c.oid AND NOT o.listed OFFSET 0) i WHERE "
       "pg_catalog.pg_get_expr(i.indpred, c.oid) LIKE '%processed_at IS NULL%attempts > 0%'",
       outbox_tables_sql(rule), kClassOfOutboxTableSql);

@@ -4,6 +4,7 @@ outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decod
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
 set(cold checkpoints/ preflight/ catalog/ tenants/ gaps/ peers/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
+         "client/(shutdown_watch|side_connection)"
          "replication/(replication_error|replication_sql|slot_opener|wal_only_watch)")
 list(JOIN cold "|" cold)
 outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})

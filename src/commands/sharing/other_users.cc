@@ -119,7 +119,7 @@ Result<std::vector<OtherReader>> find_other_readers(SqlSession& session,
 /// Selects the tables that have rows in common with `table`, each with its publications.
 std::string table_family_sql(const QualifiedName& table) {
   return fmt::format(
-      "SET LOCAL jit = off; WITH RECURSIVE up(relid) AS (SELECT {} UNION SELECT inhparent FROM "
+      "WITH RECURSIVE up(relid) AS (SELECT {} UNION SELECT inhparent FROM "
       "pg_catalog.pg_inherits JOIN up ON inhrelid = relid) SELECT n.nspname, c.relname, p.pubname "
       "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace LEFT "
       "JOIN pg_catalog.pg_publication_tables p ON (p.schemaname, p.tablename) = (n.nspname, "

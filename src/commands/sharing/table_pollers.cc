@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds kScanWatchStep{250};
 // session whose activity is hidden from us counts as having polled just now.
 std::string polling_signs_sql(const QualifiedName& table, const std::string& own_role) {
   return fmt::format(
-      R"(SET LOCAL jit = off; SELECT
+      R"(SELECT
   (SELECT pg_catalog.min(r.rolname::text) FROM pg_catalog.aclexplode(c.relacl) a
    JOIN pg_catalog.pg_roles r ON r.oid = a.grantee WHERE a.privilege_type = 'UPDATE'
      AND r.rolname <> {} AND NOT pg_catalog.has_table_privilege(r.oid, c.oid, 'INSERT')) AS role,

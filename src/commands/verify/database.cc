@@ -4,17 +4,15 @@
 
 #include "outrider/config/secrets.h"
 #include "postgres/client/lock_watch.h"
+#include "postgres/client/side_connection.h"
 
 namespace outrider::verify {
 namespace {
 
-/// The timeout is long because one statement counts the rows of a whole table.
-constexpr std::chrono::minutes kQueryTimeout{30};
-
 ConnectionOptions connection_options(const SourceConfig& source, const SecretText& dsn,
                                      const char* dsn_name) {
   const auto resolve = [dsn] { return resolve_conninfo(dsn); };
-  ConnectionOptions options = pooled_connection(source, resolve, "outrider_verify");
+  ConnectionOptions options = SideConnection::options_for(SideConnection::Purpose::verify, source, resolve);
   options.dsn_name = dsn_name;
   options.on_lock_wait = print_lock_wait;
   return options;
@@ -38,12 +36,10 @@ Result<> Database::send(const std::string& sql) {
   if (session_.closed()) {
     OUTRIDER_TRY(session_.connect());
   }
-  const std::string settings =
-      // Use READ COMMITTED, since a snapshot taken before a table rewrite sees the table as empty.
-      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; "
-      "SET LOCAL jit = off; " +
-      local_settings_sql(options_, session_.server_version(), {});
-  return session_.send(settings + "; " + sql, kQueryTimeout);
+  // Use READ COMMITTED, since a snapshot taken before a table rewrite sees the table as empty.
+  return session_.send(
+      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; " + sql,
+      options_.statement_timeout);
 }
 
 Result<QueryResult> Database::receive() {

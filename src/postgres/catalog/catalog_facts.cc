@@ -92,7 +92,7 @@ FROM outrider_ddl.history({0}, t.schema_name, t.table_name, {1}, {2})))";
 // So would its size, which is asked once in a pipeline's life and not of a table that is locked.
 // The postmaster survives the crash of a backend, but the statistics do not.
 // Only index look-ups are allowed, so that the cost follows the outboxes and not the whole catalog.
-constexpr char kLook[] = R"({resume}SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
+constexpr char kLook[] = R"({resume}SET LOCAL search_path = pg_catalog;
 SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
 SELECT w.lsn, w.snapshot, w.oldest_xid, w.next_xid, w.digest, w.time_ms, slot.*, f.*,
   ceil(date_part('epoch', clock_timestamp()) * 1000)::int8 AS now_ms,

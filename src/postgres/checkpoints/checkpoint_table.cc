@@ -1,8 +1,6 @@
 #include "postgres/checkpoints/checkpoint_table.h"
 
 #include <algorithm>
-#include <chrono>
-#include <random>
 #include <utility>
 
 #include "outrider/base/hex.h"
@@ -10,34 +8,28 @@
 #include "outrider/checkpoint/tenure_numbers.h"
 #include "outrider/checkpoint/witness.h"
 #include "postgres/catalog/catalog_state.h"
+#include "postgres/client/side_connection.h"
 
 namespace outrider {
 namespace {
 
-constexpr std::chrono::seconds kCheckpointTimeout{30};
 /// This much WAL since the last checkpoint write shows that other sessions are writing: the
 /// checkpoint write alone cannot generate so much, even with full-page images.
 constexpr std::uint64_t kForeignWalBytes = std::uint64_t{1} << 20U;
 
-ConnectionOptions checkpoint_connection(const PipelineConfig& config, DsnProvider dsn) {
-  ConnectionOptions options;
-  options.dsn = std::move(dsn);
-  options.application_name = "outrider_checkpoints";
-  options.connect_timeout = std::chrono::milliseconds(config.source.connect_timeout_ms);
-  options.durable_writes = true;
+ConnectionOptions checkpoint_connection(const PipelineConfig& config, const DsnProvider& dsn) {
+  ConnectionOptions options = SideConnection::options_for(SideConnection::Purpose::checkpoints, config.source, dsn);
   options.dsn_name = checkpoint_dsn_name(config);
   return options;
 }
 
 class CheckpointTable final : public DrivenCheckpointStore {
  public:
-  CheckpointTable(std::unique_ptr<SqlConnection> connection, const SourceConfig& source,
-                  NoteSink note)
-      : source_name_(source.name),
+  CheckpointTable(EventLoop& loop, const PipelineConfig& config, const DsnProvider& dsn,
+                  NoteSink note, const Connector& connector)
+      : source_name_(config.source.name),
         note_(std::move(note)),
-        runner_(std::move(connection), Backoff(std::chrono::milliseconds(source.reconnect_first_ms),
-                                               std::chrono::milliseconds(source.reconnect_max_ms),
-                                               std::random_device{}())) {}
+        runner_(loop, checkpoint_connection(config, dsn), connector) {}
 
   void open(const SlotIdentity& identity, Now now) override;
   void withdraw() override;
@@ -57,7 +49,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
   Result<> drive(Now now) override;
   std::optional<MonoTime> deadline() const override;
-  Trouble trouble() const override { return use_.trouble; }
+  Trouble trouble() const override { return runner_.trouble(); }
   std::optional<MonoTime> pending_since() const override { return use_.pending_since; }
 
  private:
@@ -71,7 +63,6 @@ class CheckpointTable final : public DrivenCheckpointStore {
     Lsn flushed_written;
     bool is_signed = false;
     std::optional<MonoTime> pending_since;
-    Trouble trouble;
   };
   using OnRows = Result<> (CheckpointTable::*)(const QueryResult&, Now);
 
@@ -88,12 +79,11 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
   const std::string source_name_;
   const NoteSink note_;
-  SqlRunner runner_;
+  SideConnection runner_;
   /// Whether the checkpoint table was validated on the current connection.
   bool table_checked_ = false;
   CheckpointRevision revision_{random_hex(8), 0};
   TenureNumbers tenures_{revision_.writer};
-  std::uint32_t timeline_ = 0;  ///< The source's timeline at the last open().
   std::string snapshot_;
   std::string catalog_;
   Lsn receipts_from_ = Lsn::max();
@@ -103,9 +93,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
 
 void CheckpointTable::open(const SlotIdentity& identity, Now now) {
   withdraw();
-  // After a failover the old connection may lead to a server that is frozen or cut off.
-  if (std::exchange(timeline_, identity.timeline) != identity.timeline) runner_.close();
-  runner_.retry_at(now.mono);
+  runner_.follow_stream(now);
   loaded_ = {};
   use_.state = State::loading;
   use_.identity = identity;
@@ -113,6 +101,7 @@ void CheckpointTable::open(const SlotIdentity& identity, Now now) {
 
 void CheckpointTable::withdraw() {
   runner_.cancel();
+  runner_.forget_failure();
   table_checked_ = false;
   use_ = Use{};
 }
@@ -149,7 +138,7 @@ std::optional<MonoTime> CheckpointTable::work_due() const {
 }
 
 std::optional<MonoTime> CheckpointTable::deadline() const {
-  return runner_.closed() || runner_.idle() ? work_due() : runner_.deadline();
+  return runner_.deadline_for(work_due());
 }
 
 Result<> CheckpointTable::drive(Now now) {
@@ -172,7 +161,7 @@ Result<> CheckpointTable::advance(Now now) {
 }
 
 Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) {
-  return runner_.submit(sql, now, kCheckpointTimeout,
+  return runner_.send(sql, now,
                         [this, on_rows](const Answer& answer, Now at) -> Result<> {
                           if (answer.error) return fail(checkpoint_refusal(*answer.error));
                           return (this->*on_rows)(answer.rows, at);
@@ -237,30 +226,26 @@ Result<> CheckpointTable::on_written(const QueryResult& rows, Now /*now*/) {
   return {};
 }
 
-// Disconnects, so that the retry rereads the DSN and follows a failover or a new password.
 Result<> CheckpointTable::on_failure(Error error, Now now) {
   runner_.close();
   table_checked_ = false;
   const bool loading = use_.state == State::loading;
   if (use_.state == State::superseded || (loading && error.kind != ErrorKind::transient)) {
-    use_ = Use{};
+    withdraw();
     return fail(on_side(ErrorSide::checkpoints, std::move(error)));
   }
   // No load or write was pending, so there is nothing to retry or report.
   if (!loading && !use_.pending_since) return {};
   use_.book.lost();
   use_.book.changed();
-  runner_.back_off(now);
-  if (describe(error) != describe(use_.trouble)) {
+  if (runner_.note_failure(on_side(ErrorSide::checkpoints, error), now)) {
     note_({LogLevel::warn, "checkpoints: " + describe(error), {}});
   }
-  use_.trouble = on_side(ErrorSide::checkpoints, error);
   return {};
 }
 
 void CheckpointTable::recovered() {
-  runner_.reset_backoff();
-  if (std::exchange(use_.trouble, {})) {
+  if (runner_.note_success()) {
     note_({LogLevel::info, "the checkpoint table can be used again", {}});
   }
 }
@@ -269,11 +254,9 @@ void CheckpointTable::recovered() {
 
 std::unique_ptr<DrivenCheckpointStore> make_checkpoint_table(EventLoop& loop,
                                                              const PipelineConfig& config,
-                                                             DsnProvider dsn, NoteSink note,
+                                                             const DsnProvider& dsn, NoteSink note,
                                                              const Connector& connector) {
-  return std::make_unique<CheckpointTable>(
-      connector(loop, checkpoint_connection(config, std::move(dsn))), config.source,
-      std::move(note));
+  return std::make_unique<CheckpointTable>(loop, config, dsn, std::move(note), connector);
 }
 
 }  // namespace outrider

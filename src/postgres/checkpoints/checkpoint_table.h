@@ -21,7 +21,7 @@ namespace outrider {
 
 /// Creates the store, which does not connect before open(). `dsn` yields checkpoint_dsn(config).
 std::unique_ptr<DrivenCheckpointStore> make_checkpoint_table(
-    EventLoop& loop, const PipelineConfig& config, DsnProvider dsn, NoteSink note,
+    EventLoop& loop, const PipelineConfig& config, const DsnProvider& dsn, NoteSink note,
     const Connector& connector = libpq_connector);
 
 }  // namespace outrider

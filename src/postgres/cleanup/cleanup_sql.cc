@@ -169,7 +169,7 @@ std::string CleanupSql::facts() const {
                   kTimestampOid, kTimestamptzOid,
                   quote_literal(fmt::format("RANGE ({})", quote_identifier(cleanup_.time_column))));
   return fmt::format(
-      "SET LOCAL jit = off; SET LOCAL enable_seqscan = off; "
+      "SET LOCAL enable_seqscan = off; "
       "SELECT c.*, c.oid::text AS table_oid, {now} AS now_ms, pg_catalog.pg_is_in_recovery() AS "
       "recovery, EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace s "
       "ON s.oid = r.relnamespace WHERE s.nspname = 'outrider' AND r.relname = "

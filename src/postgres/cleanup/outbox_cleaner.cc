@@ -33,19 +33,10 @@ constexpr std::int64_t kDaysCheckMs = 3'600'000;
 constexpr milliseconds kBreath{5};
 constexpr milliseconds kRestMin{1'000};
 constexpr milliseconds kRestMax{60'000};
-/// For a row that somebody else has locked.
-constexpr milliseconds kLockPatience{1'000};
-constexpr milliseconds kCleanupPatience{600'000};
 /// How often a mark is compared with what the relay has confirmed.
 constexpr milliseconds kMarkLook{100};
 /// A wait for the mark is reported when it has lasted so long.
 constexpr milliseconds kMarkPatience{5'000};
-
-ConnectionOptions cleanup_connection(const SourceConfig& source, const DsnProvider& dsn) {
-  ConnectionOptions options = pooled_connection(source, dsn, "outrider_cleanup");
-  options.lock_timeout = kLockPatience;
-  return options;
-}
 
 bool is_locked(const ServerError& error) {
   return error.sqlstate == "55P03" || error.sqlstate == "40P01";
@@ -113,8 +104,7 @@ OutboxCleaner::OutboxCleaner(EventLoop& loop, const PipelineConfig& config, Clea
       note_(std::move(note)),
       slot_(std::move(slot)),
       others_(config),
-      options_(cleanup_connection(config.source, dsn)),
-      runner_(connector(loop, options_)) {}
+      runner_(loop, SideConnection::Purpose::cleanup, config.source, dsn, connector) {}
 
 void OutboxCleaner::tell(LogLevel level, std::string message, std::string hint) const {
   note_(SourceNote{level, std::move(message), {{"hint", std::move(hint)}}});
@@ -128,7 +118,7 @@ void OutboxCleaner::drive(Now now, std::optional<Lsn> confirmed) {
     if (resume_ != nullptr || !(runner_.closed() || runner_.idle())) {
       rest(now);
     }
-    runner_.close();  // The next stream may be of another server.
+    runner_.follow_stream(now);
     return;
   }
   if (now.mono < next_) {
@@ -154,12 +144,10 @@ Result<> OutboxCleaner::advance(Now now) {
 
 /// All in one transaction, since a pooler may give the next one another session.
 Result<> OutboxCleaner::send(const std::string& sql, Now now, SqlRunner::OnAnswer then) {
-  const int version = runner_.connection().server_version();
-  return runner_.submit(
-      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ WRITE; SET LOCAL row_security = off; "
-      "SET LOCAL jit = off; " +
-          local_settings_sql(options_, version, milliseconds(0)) + "; " + sql,
-      now, kCleanupPatience, std::move(then));
+  return runner_.send(
+      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ WRITE; SET LOCAL row_security = off; " +
+          sql,
+      now, std::move(then));
 }
 
 Result<> OutboxCleaner::query(const std::string& sql, OnRows on_rows, Now now) {
@@ -783,7 +771,7 @@ std::optional<MonoTime> OutboxCleaner::deadline() const {
   if (!confirmed_) {
     return std::nullopt;
   }
-  return runner_.closed() || runner_.idle() ? next_ : runner_.deadline();
+  return runner_.deadline_for(next_);
 }
 
 }  // namespace outrider

@@ -26,7 +26,7 @@
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/client/notes.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/replication/wal_source.h"
 
 namespace outrider {
@@ -158,8 +158,7 @@ class OutboxCleaner {
   const NoteSink note_;
   const std::optional<SlotCoverage> slot_;
   OtherSlots others_;
-  ConnectionOptions options_;
-  SqlRunner runner_;
+  SideConnection runner_;
 
   std::optional<Lsn> confirmed_;  ///< As drive() was told.
   /// Where the round goes on at `next_`. Null before its first pause, which with a slot is the wait

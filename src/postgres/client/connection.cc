@@ -78,7 +78,9 @@ ServerError server_error_of(const pg_result* result) {
 
 Connection::Connection(EventLoop& loop, ConnectionOptions options)
     : loop_(loop), options_(std::move(options)) {
-  if (options_.on_lock_wait) lock_watch_ = std::make_unique<LockWatch>(loop_, options_);
+  if (options_.on_lock_wait || options_.gives_way) {
+    lock_watch_ = std::make_unique<LockWatch>(loop_, options_);
+  }
 }
 
 Connection::~Connection() { close(); }
@@ -197,7 +199,7 @@ Result<> Connection::drive(Now now) {
       if (conn_ == nullptr) return start_connecting(now);
       return pinning_ ? drive_query(now) : drive_connecting(now);
     case State::querying:
-      if (lock_watch_) lock_watch_->drive(now);
+      OUTRIDER_TRY(watch_locks(now));
       return drive_query(now);
     case State::idle:
       return drive_idle();
@@ -294,7 +296,7 @@ bool Connection::send_with_settings(Send send) {
   copy_both_seen_ = false;
   state_ = State::querying;
   if (!needs_local_settings()) return send() != 0;
-  const std::string sql = local_settings_sql(options_, server_version(), {});
+  const std::string sql = local_settings_sql(options_, server_version());
   settings_first_ = true;
   return PQenterPipelineMode(conn_) != 0 &&
          PQsendQueryParams(conn_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) != 0 &&
@@ -381,6 +383,17 @@ std::set<std::string> Connection::take_notifications() {
 }
 
 std::optional<Answer> Connection::take_answer() { return std::exchange(answer_, std::nullopt); }
+
+// The server notices the closed socket by client_connection_check_interval, and rolls back.
+Result<> Connection::watch_locks(Now now) {
+  if (!lock_watch_) return {};
+  lock_watch_->drive(now);
+  if (!lock_watch_->is_in_the_way()) return {};
+  close();
+  return fail(transient("a slow query gave way to a session that waits for its table",
+                        "nothing to do: no event is lost, and the query is repeated",
+                        kLockNotAvailable));
+}
 
 Result<> Connection::drive_query(Now now) {
   if (watch_->writable()) {

@@ -58,8 +58,15 @@ struct ConnectionOptions {
   std::chrono::milliseconds dead_after{30'000};  ///< For TCP keepalives and unsent bytes.
   std::chrono::milliseconds lock_timeout{10'000};
   std::chrono::milliseconds wal_sender_timeout{0};  ///< Replication only; zero: the server's.
-  /// False if the owner begins its transactions with local_settings_sql() itself.
-  bool pin_settings = true;
+  std::chrono::milliseconds statement_timeout{0};   ///< Zero: none.
+  /// The server ends a session whose client leaves a transaction idle, or an answer unread, for so
+  /// long. Zero: never.
+  std::chrono::milliseconds hold_max{0};
+  std::chrono::milliseconds retry_first{100};
+  std::chrono::milliseconds retry_max{3'000};
+  bool pin_settings = true;  ///< False leaves the session as the role has it.
+  /// A slow statement is abandoned when another session waits for a table that it has locked.
+  bool gives_way = false;
   bool durable_writes = false;  ///< synchronous_commit=on, and of several hosts one that writes.
   /// Commits wait for the server's own disk and for no standby, whatever the role's defaults are.
   bool local_writes = false;
@@ -74,9 +81,6 @@ OnLockWait noted_lock_waits(std::string who, NoteSink note);
 
 /// With the timeouts of the source's options.
 ConnectionOptions source_connection(const SourceConfig& source, const DsnProvider& dsn,
-                                    std::string application_name);
-/// For a session that may lead through a transaction pooler.
-ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
                                     std::string application_name);
 
 /// One parameter in binary form; the bytes must live until send() returns.
@@ -199,6 +203,7 @@ class Connection final : public SqlConnection {
   Result<> drive_connecting(Now now);
   Result<> poll_connect(Now now);
   Result<> on_connected(Now now);
+  Result<> watch_locks(Now now);
   Result<> drive_query(Now now);
   Result<> drive_idle();
   bool collect();
@@ -246,10 +251,8 @@ ServerError server_error_of(const pg_result* result);
 std::string pin_settings_sql(const ConnectionOptions& options,
                              std::optional<int> only_pid = std::nullopt);
 
-/// The same for one transaction, as its first statement; `idle_timeout`: after which the server
-/// ends a transaction that nobody goes on with.
-std::string local_settings_sql(const ConnectionOptions& options, int server_version,
-                               std::chrono::milliseconds idle_timeout);
+/// The same for one transaction, as its first statement.
+std::string local_settings_sql(const ConnectionOptions& options, int server_version);
 
 /// The same as SET LOCAL statements. These take no snapshot, so SET TRANSACTION may follow.
 std::string set_local_sql(const ConnectionOptions& options, int server_version);

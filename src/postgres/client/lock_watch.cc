@@ -19,17 +19,21 @@ ConnectionOptions watch_options(ConnectionOptions options) {
   options.replication = false;
   options.pin_settings = true;
   options.on_lock_wait = nullptr;
+  options.gives_way = false;
   return options;
+}
+
+/// Picks the watched backend from pg_stat_activity, whose alias is w.
+std::string watched_backend_sql(std::optional<int> pid) {
+  if (pid) return fmt::format("w.pid = {}", *pid);
+  return "w.usename = session_user AND w.datname = current_database() AND w.application_name = "
+         "current_setting('application_name')";
 }
 
 // Returns the query for the sessions that block the watched backend. Any role can read their user,
 // application and xid, but the transaction's age needs pg_read_all_stats. A prepared transaction
 // appears as pid 0, and autovacuum has no user.
 std::string lock_holders_sql(std::optional<int> pid) {
-  const std::string ours =
-      pid ? fmt::format("w.pid = {}", *pid)
-          : "w.usename = session_user AND w.datname = current_database() AND w.application_name = "
-            "current_setting('application_name')";
   return fmt::format(
       "SELECT DISTINCT b.pid, quote_ident(a.usename) AS role, a.application_name, a.backend_xid, "
       "floor(extract(epoch FROM now() - a.xact_start)) AS seconds, "
@@ -37,7 +41,7 @@ std::string lock_holders_sql(std::optional<int> pid) {
       "FROM pg_stat_activity w CROSS JOIN LATERAL unnest(pg_blocking_pids(w.pid)) b(pid) "
       "LEFT JOIN pg_stat_activity a ON a.pid = b.pid "
       "WHERE w.wait_event_type = 'Lock' AND {} ORDER BY seconds DESC NULLS LAST, b.pid",
-      ours);
+      watched_backend_sql(pid));
 }
 
 std::string lock_holder_text(const QueryResult& rows, std::size_t row) {
@@ -58,8 +62,15 @@ std::string lock_holder_text(const QueryResult& rows, std::size_t row) {
 
 }  // namespace
 
+std::string blocks_others_sql(Held held, std::string_view pid) {
+  return fmt::format(
+      "EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE CASE WHEN NOT l.granted AND l.locktype = "
+      "'{}' THEN {} = ANY (pg_catalog.pg_blocking_pids(l.pid)) END)",
+      held == Held::table ? "relation" : "virtualxid", pid);
+}
+
 LockWatch::LockWatch(EventLoop& loop, const ConnectionOptions& watched)
-    : tell_(watched.on_lock_wait), runner_(libpq_connector(loop, watch_options(watched))) {}
+    : tell_(watched.on_lock_wait), gives_way_(watched.gives_way), runner_(libpq_connector(loop, watch_options(watched))) {}
 
 void LockWatch::begin(std::optional<int> pid, MonoTime first_look) {
   pid_ = pid;
@@ -72,6 +83,7 @@ void LockWatch::begin(std::optional<int> pid, MonoTime first_look) {
 // the event loop.
 std::string LockWatch::end() {
   next_look_.reset();
+  is_in_the_way_ = false;
   runner_.cancel();
   if (runner_.connection().state() == SqlConnection::State::connecting) runner_.close();
   runner_.connection().rest();
@@ -95,14 +107,26 @@ Result<> LockWatch::advance(Now now) {
   looked_at_ = now.mono;
   next_look_ = now.mono + kBlockerLookInterval;
   return runner_.submit(lock_holders_sql(pid_), now, kBlockerLookTimeout,
-                        [this](const Answer& answer, Now) -> Result<> {
-                          if (!answer.error) take(answer.rows);
+                        [this](const Answer& answer, Now at) -> Result<> {
+                          if (answer.error) return {};
+                          if (answer.rows.rows.empty()) return ask_for_waiters(at);
+                          take(answer.rows);
                           return {};
                         });
 }
 
+Result<> LockWatch::ask_for_waiters(Now now) {
+  if (!gives_way_) return {};
+  const std::string sql = fmt::format("SELECT w.pid FROM pg_stat_activity w WHERE {} AND {}",
+                                      watched_backend_sql(pid_), blocks_others_sql(Held::table, "w.pid"));
+  return runner_.submit(sql, now, kBlockerLookTimeout, [this](const Answer& answer, Now) {
+    is_in_the_way_ = !answer.error && !answer.rows.rows.empty();
+    return Result<>();
+  });
+}
+
 void LockWatch::take(const QueryResult& rows) {
-  if (rows.rows.empty()) return;
+  if (!tell_) return;
   LockWait wait;
   std::vector<std::string> holders;
   std::string which;

@@ -1,6 +1,7 @@
 // What a session or a transaction is set to, so that values have one text everywhere.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -12,14 +13,24 @@
 namespace outrider {
 namespace {
 
+constexpr std::chrono::milliseconds kHoldMaxLeast{10'000};
+constexpr std::chrono::milliseconds kHoldMaxMost{60'000};
+/// A client that runs reports its own timeout first. The server's is for one that is frozen.
+constexpr std::chrono::milliseconds kServerTimeoutMargin{5'000};
+
+/// A durable write has none: a cancelled wait for a standby would pass for a successful commit.
+std::chrono::milliseconds server_statement_timeout(const ConnectionOptions& options) {
+  if (options.durable_writes || options.statement_timeout.count() == 0) return {};
+  return options.statement_timeout + kServerTimeoutMargin;
+}
+
 struct SessionSetting {
   const char* name;
   std::string value;
   int since = 0;  ///< Server version that brought it, where that is younger than the oldest one.
 };
 
-std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
-                                        std::chrono::milliseconds idle_timeout) {
+std::vector<SessionSetting> settings_of(const ConnectionOptions& options) {
   std::vector<SessionSetting> settings = {
       {"datestyle", "ISO, MDY"},
       {"intervalstyle", "postgres"},
@@ -31,21 +42,27 @@ std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
       {"search_path", "pg_catalog"},     // So does this.
       {"standard_conforming_strings", "on"},
       {"client_min_messages", "warning"},
-      {"statement_timeout", "0"},
+      {"jit", "off"},  // Compiling a query of the catalog takes far longer than running it.
+      {"default_transaction_isolation", "read committed"},
+      {"statement_timeout", std::to_string(server_statement_timeout(options).count())},
       {"transaction_timeout", "0", 170'000},
-      {"idle_in_transaction_session_timeout", std::to_string(idle_timeout.count())},
+      {"idle_in_transaction_session_timeout", std::to_string(options.hold_max.count())},
       {"idle_session_timeout", "0", 140'000},
       {"lock_timeout", std::to_string(options.lock_timeout.count())},
       // A backend that waits for a lock notices that its client is gone, so that a slot half made
       // by a killed relay does not come to life later.
       {"client_connection_check_interval", "1000", 140'000},
   };
+  // No timeout of PostgreSQL applies while a backend waits to write, so the kernel has to end that.
+  // A walsender waits so under ordinary backpressure.
+  if (options.hold_max.count() > 0 && !options.replication) {
+    settings.push_back({"tcp_user_timeout", std::to_string(options.hold_max.count())});
+  }
   if (options.durable_writes) {
     settings.push_back({"synchronous_commit", "on"});
   }
   if (options.local_writes) {
     settings.push_back({"synchronous_commit", "local"});
-    settings.push_back({"default_transaction_isolation", "read committed"});
     settings.push_back({"default_transaction_read_only", "off"});
   }
   return settings;
@@ -62,20 +79,17 @@ ConnectionOptions source_connection(const SourceConfig& source, const DsnProvide
   options.connect_timeout = milliseconds(source.connect_timeout_ms);
   options.dead_after = milliseconds(2 * source.silence_probe_ms);
   options.lock_timeout = milliseconds(source.lock_timeout_ms);
-  return options;
-}
-
-ConnectionOptions pooled_connection(const SourceConfig& source, const DsnProvider& dsn,
-                                    std::string application_name) {
-  ConnectionOptions options = source_connection(source, dsn, std::move(application_name));
-  options.pin_settings = false;
+  // A relay that has been silent for this long has also lost its slot.
+  const milliseconds silence(2 * source.wal_sender_timeout_ms);
+  options.hold_max =
+      silence.count() > 0 ? std::clamp(silence, kHoldMaxLeast, kHoldMaxMost) : kHoldMaxMost;
   return options;
 }
 
 // As SELECT, not SET: one statement is all that a walsender before 15 takes, and a setting that
 // this version does not have drops out of the join instead of failing.
 std::string pin_settings_sql(const ConnectionOptions& options, std::optional<int> only_pid) {
-  std::vector<SessionSetting> settings = settings_of(options, std::chrono::milliseconds(0));
+  std::vector<SessionSetting> settings = settings_of(options);
   if (options.replication && options.wal_sender_timeout.count() > 0) {
     settings.push_back({"wal_sender_timeout", std::to_string(options.wal_sender_timeout.count())});
   }
@@ -97,10 +111,9 @@ std::string pin_settings_sql(const ConnectionOptions& options, std::optional<int
 }
 
 // Comes with each transaction, so it does without the join.
-std::string local_settings_sql(const ConnectionOptions& options, int server_version,
-                               std::chrono::milliseconds idle_timeout) {
+std::string local_settings_sql(const ConnectionOptions& options, int server_version) {
   std::vector<std::string> calls;
-  for (const SessionSetting& setting : settings_of(options, idle_timeout)) {
+  for (const SessionSetting& setting : settings_of(options)) {
     if (server_version >= setting.since) {
       calls.push_back(
           fmt::format("pg_catalog.set_config('{}', '{}', true)", setting.name, setting.value));
@@ -111,7 +124,7 @@ std::string local_settings_sql(const ConnectionOptions& options, int server_vers
 
 std::string set_local_sql(const ConnectionOptions& options, int server_version) {
   std::string sql;
-  for (const SessionSetting& setting : settings_of(options, std::chrono::milliseconds(0))) {
+  for (const SessionSetting& setting : settings_of(options)) {
     if (server_version >= setting.since) {
       sql += fmt::format("SET LOCAL {} = '{}'; ", setting.name, setting.value);
     }

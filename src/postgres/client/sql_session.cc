@@ -102,8 +102,10 @@ Result<> SqlSession::change_schema(const std::function<Result<>()>& work) {
 // The server cancels an autovacuum only for a statement that has waited for deadlock_timeout.
 Result<> SqlSession::try_change(const std::function<Result<>()>& work) {
   OUTRIDER_TRY(query(fmt::format(
-      "BEGIN ISOLATION LEVEL READ COMMITTED; SELECT set_config('lock_timeout', ({} + {})::text, "
-      "true) FROM pg_settings WHERE name = 'deadlock_timeout'",
+      "BEGIN ISOLATION LEVEL READ COMMITTED; "
+      "SET LOCAL idle_in_transaction_session_timeout = '60s'; "
+      "SELECT set_config('lock_timeout', ({} + {})::text, true) FROM pg_settings "
+      "WHERE name = 'deadlock_timeout'",
       kBriefLockWait.count(), behind_autovacuum_ ? "setting::integer" : "0")));
   OUTRIDER_TRY(work());
   OUTRIDER_TRY(query("COMMIT"));

@@ -9,7 +9,6 @@
 namespace outrider {
 namespace {
 
-constexpr char kApplicationName[] = "outrider_dead_letters";
 constexpr std::size_t kStatementLettersMax = 64;
 constexpr std::uint64_t kStatementBytesMax = 4 * 1024 * 1024;
 constexpr std::size_t kStatementRemovalsMax = 1000;
@@ -18,7 +17,6 @@ constexpr int kMissingMax = 3;
 constexpr std::uint64_t kHeavyBytes = 2 * kStatementBytesMax;
 /// A statement that takes longer is shown as trouble; one that takes much longer is given up.
 constexpr std::chrono::seconds kSlow{10};
-constexpr std::chrono::seconds kStatementTimeout{60};
 constexpr std::uint64_t kSlowestBytesPerSecond = 256 * 1024;
 /// Counting the letters may take one part of so many of the session's time.
 constexpr int kSummaryCost = 50;
@@ -27,11 +25,8 @@ constexpr std::chrono::seconds kSummaryRest{1};
 constexpr std::chrono::seconds kSummaryOverdue{30};
 
 ConnectionOptions connection_options(const DeadLetterTableOptions& options) {
-  ConnectionOptions out;
-  out.dsn = options.dsn;
-  out.application_name = kApplicationName;
-  out.connect_timeout = options.connect_timeout;
-  out.durable_writes = true;
+  ConnectionOptions out = SideConnection::options_for(SideConnection::Purpose::dead_letters,
+                                                      options.source, options.dsn);
   out.dsn_name = options.own_dsn ? "dead_letters.dsn" : "source.dsn";
   return out;
 }
@@ -66,9 +61,7 @@ DeadLetterTableOptions dead_letter_table_options(const PipelineConfig& config, D
   DeadLetterTableOptions options;
   options.dsn = std::move(dsn);
   options.own_dsn = !config.dead_letters.dsn.empty();
-  options.connect_timeout = std::chrono::milliseconds(config.source.connect_timeout_ms);
-  options.reconnect_first = std::chrono::milliseconds(config.source.reconnect_first_ms);
-  options.reconnect_max = std::chrono::milliseconds(config.source.reconnect_max_ms);
+  options.source = config.source;
   options.retry_first = std::chrono::milliseconds(config.dead_letters.retry_first_ms);
   options.attempts_max = static_cast<std::uint32_t>(config.dead_letters.max_attempts);
   options.parked_keys_max = static_cast<std::uint64_t>(config.dead_letters.parked_keys_max);
@@ -79,8 +72,7 @@ DeadLetterTable::DeadLetterTable(EventLoop& loop, DeadLetterTableOptions options
                                  const Connector& connector)
     : options_(std::move(options)),
       note_(std::move(note)),
-      runner_(connector(loop, connection_options(options_)),
-              Backoff(options_.reconnect_first, options_.reconnect_max, std::random_device{}())),
+      runner_(loop, connection_options(options_), connector),
       tokens_((std::uint64_t{std::random_device{}()} << 32) | std::random_device{}()) {}
 
 void DeadLetterTable::open(const SlotIdentity& identity, Now now) {
@@ -88,10 +80,10 @@ void DeadLetterTable::open(const SlotIdentity& identity, Now now) {
     identity_ = identity;
     return read_again(now);
   }
-  // After a failover the old connection may lead to a server that is frozen or cut off.
-  if (std::exchange(identity_->timeline, identity.timeline) != identity.timeline) {
-    drop_connection(now);
-  }
+  // A failover may have lost letters, so they are counted again.
+  if (std::exchange(identity_->timeline, identity.timeline) != identity.timeline) forget_summary();
+  runner_.follow_stream(now);
+  forget_statement();
   if (identity.system_id != identity_->system_id || identity.slot != identity_->slot) {
     failure_ = Error{ErrorKind::fatal,
                      "the dead letters are those of slot \"" + identity_->slot + "\" of server " +
@@ -248,7 +240,7 @@ Result<> DeadLetterTable::advance(Now now) {
 // Facts and version are read as text, everything with parameters in binary form.
 Result<> DeadLetterTable::send(const Statement& statement, OnRows on_rows, Now now) {
   const std::uint64_t bytes = bytes_of(statement);
-  const auto timeout = kStatementTimeout + std::chrono::seconds(bytes / kSlowestBytesPerSecond);
+  const auto timeout = runner_.timeout() + std::chrono::seconds(bytes / kSlowestBytesPerSecond);
   heavy_ = heavy_ || bytes > kHeavyBytes;
   asked_at_ = now.mono;
   const auto then = [this, on_rows](const Answer& answer, Now at) {
@@ -494,15 +486,22 @@ void DeadLetterTable::back_off(const Error& error, Now now) {
   }
 }
 
-/// Hints speak of the source's dsn; this session may have another.
 void DeadLetterTable::drop_connection(Now now) {
   runner_.close();
+  runner_.retry_at(now.mono);
+  forget_statement();
+  forget_summary();
+}
+
+void DeadLetterTable::forget_statement() {
   heavy_ = false;
-  checking_ = 0;
+  checking_ = under_way_ = 0;
+  if (!summary_) next_summary_ = MonoTime{};
+}
+
+void DeadLetterTable::forget_summary() {
   summary_.reset();
   next_summary_ = MonoTime{};
-  under_way_ = 0;
-  runner_.retry_at(now.mono);
 }
 
 Result<> DeadLetterTable::recovered(Now now) {

@@ -25,7 +25,7 @@
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/dead_letter_store.h"
 #include "postgres/client/notes.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
 
 namespace outrider {
@@ -33,9 +33,7 @@ namespace outrider {
 struct DeadLetterTableOptions {
   DsnProvider dsn;
   bool own_dsn = false;  ///< dead_letters.dsn is set; else `dsn` is the source's.
-  std::chrono::milliseconds connect_timeout{10'000};
-  std::chrono::milliseconds reconnect_first{100};
-  std::chrono::milliseconds reconnect_max{10'000};
+  SourceConfig source;   ///< For its timeouts and backoff.
   std::chrono::milliseconds retry_first{5'000};  ///< A new letter is due after so long.
   std::uint32_t attempts_max = 5;
   std::uint64_t parked_keys_max = 10'000;
@@ -139,11 +137,13 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   MonoTime work_due() const;
   void finish(Work& work);
   void drop_connection(Now now);
+  void forget_statement();
+  void forget_summary();
   Result<> recovered(Now now);
 
   DeadLetterTableOptions options_;
   NoteSink note_;
-  SqlRunner runner_;
+  SideConnection runner_;
   std::mt19937_64 tokens_;
   std::optional<SlotIdentity> identity_;
   std::optional<Error> failure_;

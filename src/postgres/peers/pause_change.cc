@@ -11,15 +11,7 @@
 namespace outrider {
 namespace {
 
-constexpr std::chrono::seconds kPauseStatementTimeout{20};
 constexpr std::chrono::milliseconds kHolderPollInterval{100};
-
-// The commit waits for the synchronous standbys, so that a failover keeps the pause.
-ConnectionOptions pause_connection(const SourceConfig& source, const DsnProvider& dsn) {
-  ConnectionOptions options = source_connection(source, dsn, "outrider_pause");
-  options.durable_writes = true;
-  return options;
-}
 
 }  // namespace
 
@@ -27,12 +19,12 @@ PauseChange::PauseChange(EventLoop& loop, const SourceConfig& source, const DsnP
                          bool pauses)
     : slot_(source.slot),
       pauses_(pauses),
-      runner_(libpq_connector(loop, pause_connection(source, dsn))) {}
+      runner_(loop, SideConnection::Purpose::pause, source, dsn) {}
 
 Result<bool> PauseChange::drive(Now now) {
   OUTRIDER_TRY(runner_.drive(now));
   if (step_ != Step::done && runner_.idle() && now.mono >= next_question_) {
-    OUTRIDER_TRY(runner_.submit(statement(), now, kPauseStatementTimeout,
+    OUTRIDER_TRY(runner_.send(statement(), now,
                                 std::bind_front(&PauseChange::take, this)));
   }
   return step_ == Step::done;

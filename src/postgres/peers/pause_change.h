@@ -9,7 +9,7 @@
 #include <string>
 
 #include "outrider/config/config.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 
 namespace outrider {
 
@@ -30,7 +30,7 @@ class PauseChange {
 
   const std::string slot_;
   const bool pauses_;
-  SqlRunner runner_;
+  SideConnection runner_;
   Step step_ = Step::probe;
   MonoTime next_question_{};
 };

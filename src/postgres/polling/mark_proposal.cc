@@ -136,7 +136,7 @@ Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
 
 QueryResult brief_look(SqlSession& session, const std::string& sql) {
   const char* const settings =
-      "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL lock_timeout = '200ms'; "
+      "SET LOCAL search_path = pg_catalog; SET LOCAL lock_timeout = '200ms'; "
       "SET LOCAL statement_timeout = '5s'; ";
   return session.query(settings + sql).value_or(QueryResult());
 }

@@ -182,7 +182,7 @@ std::string table_shape_sql(const std::string& oid) {
 // A domain may be over another domain, and each may add a constraint or a default.
 std::string polled_table_sql(const QualifiedName& name) {
   return fmt::format(
-      R"(SET LOCAL jit = off; SELECT p.*, t.*, {} AS shape, {} AS default_value,
+      R"(SELECT p.*, t.*, {} AS shape, {} AS default_value,
   a.attidentity <> '' OR (SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid) LIKE 'nextval(%'
     FROM pg_catalog.pg_attrdef d WHERE d.adrelid = a.attrelid AND d.adnum = a.attnum) AS is_serial,
   EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = a.attrelid AND i.indisunique
@@ -338,7 +338,7 @@ std::string polling_index_definition(const PolledTable& table, bool of_refused) 
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source) {
   const std::optional<ColumnTraits>& mark = table.book.decider();
   return fmt::format(
-      R"(SET LOCAL jit = off; SELECT f.*, n.nspname AS relative_schema, r.relname AS relative_table
+      R"(SELECT f.*, n.nspname AS relative_schema, r.relname AS relative_table
 FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_recovery() AS recovery,
   pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE') AS may_identify,
   pg_catalog.has_any_column_privilege(c.oid, 'UPDATE') AND {may_mark} AS may_mark,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <random>
 #include <string_view>
 #include <utility>
 
@@ -12,9 +11,6 @@
 namespace outrider {
 namespace {
 
-constexpr std::chrono::milliseconds kLetterPatience{60'000};
-constexpr std::chrono::milliseconds kLetterTryFirst{100};
-constexpr std::chrono::milliseconds kLetterTryMax{10'000};
 constexpr char kTableIsGone[] = "42P01";
 
 /// "reason: message (CODE)", as it stands in last_error.
@@ -38,9 +34,7 @@ std::optional<WallTime> wall_time(const std::optional<std::int64_t>& microsecond
 }  // namespace
 
 PollingLetters::PollingLetters(EventLoop& loop, PollingSource& source, const Connector& connector)
-    : source_(source),
-      runner_(connector(loop, source.options()),
-              Backoff(kLetterTryFirst, kLetterTryMax, std::random_device{}())) {}
+    : source_(source), runner_(loop, source.options(), connector) {}
 
 // ---- for the core ------------------------------------------------------------------------------
 
@@ -144,9 +138,7 @@ Result<> PollingLetters::drive(Now now) {
     driven = send_next(now);
   }
   if (!driven) {
-    runner_.close();
-    runner_.back_off(now);
-    trouble_ = driven.error();
+    runner_.note_failure(driven.error(), now);
   }
   return {};
 }
@@ -166,13 +158,13 @@ Result<> PollingLetters::send_next(Now now) {
     if (answer.error && !passes_over(work_.front(), *answer.error)) {
       return fail(classify_server_error("the refused rows cannot be read", *answer.error));
     }
-    trouble_.reset();
-    runner_.reset_backoff();
+    runner_.note_success();
     work_.front().on_rows(answer.error ? QueryResult{} : answer.rows);
     work_.pop_front();
     return {};
   };
-  return runner_.submit(work_.front().sql, now, kLetterPatience, then);
+  // The table's own triggers have to find what they call.
+  return runner_.send("SET LOCAL search_path TO DEFAULT; " + work_.front().sql, now, then);
 }
 
 void PollingLetters::on_fetched(const QualifiedName& table, const QueryResult& rows,

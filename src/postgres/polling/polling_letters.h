@@ -18,7 +18,7 @@
 
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/dead_letter_store.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
 #include "postgres/polling/polling_source.h"
 
@@ -42,7 +42,7 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   void resolve(const RetryOutcome&, Now) override {}
   void discard(std::int64_t number, Now now) override;
   std::size_t unresolved() const override { return discards_; }
-  Trouble trouble() const override { return trouble_; }
+  Trouble trouble() const override { return runner_.trouble(); }
   std::optional<MonoTime> deadline() const override;
 
   /// Try refused rows again from the first attempt on; false while another retry runs.
@@ -69,7 +69,7 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   void on_fetched(const QualifiedName& table, const QueryResult& rows, std::uint32_t count);
 
   PollingSource& source_;
-  SqlRunner runner_;
+  SideConnection runner_;
   const std::vector<ParkedKey> none_;
   std::deque<std::uint64_t> stored_;
   std::uint64_t batches_ = 0;
@@ -82,7 +82,6 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::uint64_t retried_ = 0;
   std::optional<std::vector<StoredLetter>> fetched_;
   std::optional<LetterSummary> summary_;
-  Trouble trouble_;
 };
 
 }  // namespace outrider

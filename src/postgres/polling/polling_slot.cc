@@ -11,7 +11,7 @@ namespace outrider {
 // does not exist before PostgreSQL 15.
 std::string polling_slot_sql(const TableRule& rule, const SourceConfig& source) {
   return fmt::format(
-      R"(SET LOCAL jit = off; SELECT s.active, s.plugin, t.* FROM pg_catalog.pg_replication_slots s,
+      R"(SELECT s.active, s.plugin, t.* FROM pg_catalog.pg_replication_slots s,
 LATERAL (SELECT pg_catalog.bool_and(v.in_schema OR {publication} = ANY (v.names)) AS all_in_ours,
     pg_catalog.bool_or(v.in_schema OR v.names <> '{{}}') AS published
   FROM ({tables}) o, {class} c, LATERAL (SELECT

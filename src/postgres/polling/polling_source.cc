@@ -18,8 +18,6 @@ using std::chrono::milliseconds;
 
 /// Layout ids that no decoder gives; each is used once in a process.
 std::uint64_t next_polled_layout = 1ULL << 61;
-/// Each statement; a table that is locked is waited for less long.
-constexpr milliseconds kPollPatience{60'000};
 /// The table has changed since its columns were read.
 constexpr char kNoSuchColumn[] = "42703";
 /// A division by zero: PollingSql::marks().
@@ -106,8 +104,8 @@ PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, cons
       slot_sql_(polling_slot_sql(rule, config.source)),
       note_(std::move(note)),
       hold_max_(config.source.polling.hold_max_ms),
-      options_(pooled_connection(config.source, dsn, "outrider_polling")),
-      runner_(connector(loop, with_lock_notes(options_, note_))),
+      options_(SideConnection::options_for(SideConnection::Purpose::polling, config.source, dsn)),
+      runner_(loop, with_lock_notes(options_, note_), connector),
       random_(std::random_device{}()),
       tables_(rule, milliseconds(config.source.polling.interval_ms), note_, random_()),
       near_matches_(rule, config.source, note_),
@@ -195,10 +193,9 @@ Result<> PollingSource::advance(Now now) {
 /// `on_rows` may be null.
 Result<> PollingSource::send(const std::string& sql, OnRows on_rows, Now now,
                              OnRefusal on_refusal) {
-  return runner_.submit(sql, now, kPollPatience,
-                        [this, on_rows, on_refusal](Answer answer, Now at) {
-                          return on_answer(answer, on_rows, on_refusal, at);
-                        });
+  return runner_.send(sql, now, [this, on_rows, on_refusal](Answer answer, Now at) {
+    return on_answer(answer, on_rows, on_refusal, at);
+  });
 }
 
 Result<> PollingSource::on_answer(Answer& answer, OnRows on_rows, OnRefusal on_refusal, Now now) {
@@ -310,12 +307,12 @@ Result<> PollingSource::on_unfit(Error error, Now now) {
 
 Result<> PollingSource::on_connected(Now now) {
   ++opens_;
-  begin_ =
-      "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; " +
-      local_settings_sql(options_, runner_.connection().server_version(), 2 * hold_max_) + "; " +
-      PollingSql::plan_settings() +
-      // The idle timeout does not end a backend that waits for a frozen relay to read its rows.
-      fmt::format("; SET LOCAL tcp_user_timeout = {}; ", (2 * hold_max_).count());
+  // A batch may follow a COMMIT in the same message, so it brings its settings along.
+  ConnectionOptions of_batch = options_;
+  of_batch.hold_max = 2 * hold_max_;
+  begin_ = fmt::format("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; {}; {}; ",
+                       local_settings_sql(of_batch, runner_.connection().server_version()),
+                       PollingSql::plan_settings());
   marking_ = false;
   slot_is_due_ = true;
   if (!tables_.several()) {
@@ -438,14 +435,13 @@ Result<> PollingSource::on_idle(Now now) {
   if (!eviction_.empty() && now.mono >= evict_at_) {
     evict_at_ = now.mono + hold_max_ / 4;
     // Its error is ignored, since a role that may not end sessions can still poll.
-    return runner_.submit(std::exchange(eviction_, {}), now, kPollPatience, {});
+    return runner_.send(std::exchange(eviction_, {}), now, {});
   }
   if (near_matches_.due(now.mono)) {
-    return runner_.submit(near_matches_.ask(now), now, kPollPatience,
-                          [this](const Answer& answer, Now at) {
-                            near_matches_.take(answer, at);
-                            return Result<>();
-                          });
+    return runner_.send(near_matches_.ask(now), now, [this](const Answer& answer, Now at) {
+      near_matches_.take(answer, at);
+      return Result<>();
+    });
   }
   switch (tables_.next(now)) {
     case TableRotation::Step::none:

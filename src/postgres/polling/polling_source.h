@@ -29,7 +29,7 @@
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
 #include "postgres/client/notes.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/polling/batch_limit.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
@@ -174,7 +174,7 @@ class PollingSource final : public ChangeSource {
   BatchLimit limit_{source_.polling.batch_rows_max, hold_max_};
   std::function<bool()> broker_at_fault_;
   ConnectionOptions options_;
-  SqlRunner runner_;
+  SideConnection runner_;
   std::mt19937_64 random_;
   TableRotation tables_;
   NearMatchWatch near_matches_;

@@ -78,7 +78,7 @@ std::string PollingSql::key_of(const std::string& row) const {
 }
 
 std::string PollingSql::plan_settings() {
-  return "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off; "
+  return "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; "
          "SET LOCAL enable_sort = off; SET LOCAL row_security = off";
 }
 

@@ -56,7 +56,7 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
 // subqueries, so that each remains an index look-up.
 std::string table_listing_sql(const TableRule& rule, const PollingConfig& polling) {
   return fmt::format(
-      R"(SET LOCAL jit = off; SELECT pg_catalog.pg_backend_pid() AS pid,
+      R"(SELECT pg_catalog.pg_backend_pid() AS pid,
   pg_catalog.pg_is_in_recovery() AS recovery, current_user AS role, t.schema_name, t.table_name, c.*
 FROM (SELECT) one LEFT JOIN ({}) t ON true LEFT JOIN LATERAL (
   SELECT c.oid, c.xmin AS version, pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE')

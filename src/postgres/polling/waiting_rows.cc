@@ -6,14 +6,9 @@
 #include <utility>
 
 namespace outrider {
-namespace {
-
-constexpr std::chrono::milliseconds kCountPatience{60'000};
-
-}  // namespace
 
 WaitingRows::WaitingRows(EventLoop& loop, PollingSource& source, const Connector& connector)
-    : source_(source), runner_(connector(loop, source.options())) {}
+    : source_(source), runner_(loop, source.options(), connector) {}
 
 void WaitingRows::drive(Now now) {
   if (!source_.knows_tables() || source_.knows_none_waits()) {
@@ -52,10 +47,10 @@ Result<> WaitingRows::count_next(Now now) {
     const TableRotation::Table* table = source_.tables().find(name);
     if (table == nullptr || !table->sql) continue;
     sent_at_ = now.mono;
-    return runner_.submit(
+    return runner_.send(
         fmt::format("SET LOCAL lock_timeout = 25; {}; {}", PollingSql::plan_settings(),
                     table->sql->count_waiting(kCap - sum_)),
-        now, kCountPatience, [this, name](const Answer& answer, Now at) -> Result<> {
+        now, [this, name](const Answer& answer, Now at) -> Result<> {
           spent_ += at.mono - sent_at_;
           complete_ = complete_ && !answer.error;
           const auto rows = answer.error ? 0 : answer.rows.number(0, "waiting").value_or(0);

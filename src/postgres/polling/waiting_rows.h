@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "outrider/loop/event_loop.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/polling/polling_source.h"
 
 namespace outrider {
@@ -35,7 +35,7 @@ class WaitingRows {
   void end_round(Now now);
 
   PollingSource& source_;
-  SqlRunner runner_;
+  SideConnection runner_;
   std::uint64_t count_ = 0;
   /// When to count the pending rows next; unset while there are none.
   std::optional<MonoTime> due_at_;

@@ -84,7 +84,7 @@ void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts) {
 
 // Pages as the last vacuum or analyze counted them: the functions that measure a table lock it.
 std::string doctor_tables_statement(const TableRule& rule) {
-  return fmt::format(R"(SET LOCAL jit = off;
+  return fmt::format(R"(
 SELECT o.schema_name AS nspname, c.relname, c.relkind = 'p' AS partitioned, u.*,
   CASE WHEN pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') IS NOT FALSE THEN ARRAY(
     SELECT p FROM pg_catalog.unnest(ARRAY['SELECT', 'UPDATE', 'DELETE']) p
@@ -137,7 +137,7 @@ void take_doctor_awaited_slots(const QueryResult& rows, DoctorFacts& facts) {
 // The catalog does not show what an application updates, so type and name have to tell. A key's
 // columns, also in an expression, depend on their own table; a trigger depends on those it guards.
 std::string doctor_moving_keys_statement(const TableRule& rule) {
-  return fmt::format(R"(SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
+  return fmt::format(R"(SET LOCAL search_path = pg_catalog;
 SELECT n.nspname, m.relname, a.attname FROM ({}) o, {} c, LATERAL (
   SELECT * FROM pg_class WHERE c.relkind = 'p' AND relkind = 'p' AND oid = ANY ({}) OFFSET 0) m
 JOIN pg_namespace n ON n.oid = m.relnamespace JOIN pg_attribute a ON a.attrelid = m.oid

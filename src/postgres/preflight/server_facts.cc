@@ -17,8 +17,6 @@ namespace {
 
 constexpr char kSpareSlotPrefix[] = "outrider_take_over_";
 constexpr std::size_t kNearNames = 5;
-/// With many tables the planner's estimates would start the JIT compiler, which takes seconds.
-constexpr char kWithoutJit[] = "SET LOCAL jit = off; ";
 
 bool flag(const QueryResult& rows, std::size_t row, std::string_view name) {
   return rows.text(row, name) == "t";
@@ -263,14 +261,13 @@ std::string published_tables_statement(int version_num, const std::string& publi
       version_num >= 180000 ? "attgenerated IN ('', p.pubgencols)" : "true");
   const std::string at_least_one = "coalesce(NULLIF(ARRAY(" + columns + "), '{}'), '{NULL}')";
   return fmt::format(
-      "{jit}SELECT t.oid, {filter} AS has_row_filter, {column} AS column_name "
+      "SELECT t.oid, {filter} AS has_row_filter, {column} AS column_name "
       "FROM pg_catalog.pg_publication p CROSS JOIN pg_catalog.unnest({oids}) t(oid) "
       "LEFT JOIN pg_catalog.pg_class c ON c.oid = t.oid "
       "LEFT JOIN pg_catalog.pg_publication_rel r ON r.prrelid = t.oid AND r.prpubid = p.oid "
       "CROSS JOIN LATERAL (SELECT {by_schema} AS whole OFFSET 0) w "
       "WHERE p.pubname = {name} AND (c.oid IS NULL OR w.whole OR r.oid IS NOT NULL) "
       "AND NOT (p.puballtables AND r.oid IS NOT NULL)",
-      fmt::arg("jit", kWithoutJit),
       fmt::arg("filter", since_15 ? "NOT w.whole AND r.prqual IS NOT NULL" : "false"),
       fmt::arg("column", since_15 ? "pg_catalog.unnest(" + at_least_one + ")" : "NULL"),
       fmt::arg("oids", oid_array(oids)), fmt::arg("by_schema", by_schema),
@@ -291,10 +288,10 @@ void take_published_tables(const QueryResult& rows, ServerFacts& facts) {
 
 std::string tables_statement(const TableRule& rule) {
   return fmt::format(
-      "{}SELECT c.oid, o.schema_name AS nspname, c.relname, c.relkind, c.relpersistence, "
+      "SELECT c.oid, o.schema_name AS nspname, c.relname, c.relkind, c.relpersistence, "
       "c.relispartition, pg_catalog.pg_get_userbyid(c.relowner) AS owner, "
       "pg_catalog.pg_has_role(c.relowner, 'USAGE') AS may_alter FROM ({}) o, {} c",
-      kWithoutJit, outbox_tables_sql(rule), kClassOfOutboxTableSql);
+      outbox_tables_sql(rule), kClassOfOutboxTableSql);
 }
 
 void take_tables(const QueryResult& rows, ServerFacts& facts) {
@@ -367,12 +364,12 @@ void take_columns(const QueryResult& rows, ServerFacts& facts) {
 // The subqueries keep each look-up on its index, also where the catalogs have never been analyzed.
 std::string partitions_statement(const std::vector<std::string>& oids) {
   return fmt::format(
-      "{}SELECT r.oid AS root, c.oid, n.nspname, c.relname, c.relkind, c.relpersistence "
+      "SELECT r.oid AS root, c.oid, n.nspname, c.relname, c.relkind, c.relpersistence "
       "FROM pg_catalog.unnest({}) r(oid), pg_catalog.unnest({}) m(oid), "
       "LATERAL (SELECT * FROM pg_catalog.pg_class WHERE oid = m.oid OFFSET 0) c, "
       "LATERAL (SELECT * FROM pg_catalog.pg_namespace WHERE oid = c.relnamespace OFFSET 0) n "
       "WHERE m.oid <> r.oid",
-      kWithoutJit, oid_array(oids), table_tree_sql("r.oid"));
+      oid_array(oids), table_tree_sql("r.oid"));
 }
 
 void take_partitions(const QueryResult& rows, ServerFacts& facts) {

@@ -65,7 +65,7 @@ std::string receipt_second_sql(std::string_view time);
 /// Begins a transaction that joins rows with receipts. The planner takes the newest rows for few,
 /// and would compare each with every receipt.
 inline constexpr char kJoinSettings[] =
-    "SET LOCAL enable_nestloop = off; SET LOCAL enable_mergejoin = off; SET LOCAL jit = off; "
+    "SET LOCAL enable_nestloop = off; SET LOCAL enable_mergejoin = off; "
     "SET LOCAL max_parallel_workers_per_gather = 0; ";
 
 /// The receipts of one pipeline for one table.

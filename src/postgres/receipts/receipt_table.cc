@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <random>
 #include <utility>
 
 #include "postgres/client/sql_text.h"
@@ -13,18 +12,8 @@
 namespace outrider {
 namespace {
 
-constexpr std::chrono::seconds kReceiptTimeout{30};
-/// A lock that is held for longer is shown as the reason why nothing is confirmed.
-constexpr std::chrono::seconds kReceiptLockTimeout{2};
 constexpr char kSuperseded[] = "RECEIPTS_SUPERSEDED";
 constexpr char kUndefinedTable[] = "42P01";
-
-ConnectionOptions receipt_connection(const SourceConfig& source, const DsnProvider& dsn) {
-  ConnectionOptions options = source_connection(source, dsn, "outrider_receipts");
-  options.lock_timeout = kReceiptLockTimeout;
-  options.local_writes = true;
-  return options;
-}
 
 tl::unexpected<Error> receipts_refused(const ServerError& refusal) {
   Error error = classify_server_error("cannot write the receipts", refusal);
@@ -63,17 +52,13 @@ ReceiptTable::ReceiptTable(EventLoop& loop, PipelineConfig config, const DsnProv
     : config_(std::move(config)),
       note_(std::move(note)),
       slot_(slot),
-      runner_(libpq_connector(loop, receipt_connection(config_.source, dsn)),
-              Backoff(std::chrono::milliseconds(config_.source.reconnect_first_ms),
-                      std::chrono::milliseconds(config_.source.reconnect_max_ms),
-                      std::random_device{}())),
+      runner_(loop, SideConnection::Purpose::receipts, config_.source, dsn),
       directory_(config_),
       pace_(config_.source) {}
 
-// The connection is made anew, so that it follows the stream to another server.
 void ReceiptTable::open(const SlotIdentity& /*identity*/, Now now) {
-  disconnect();
-  runner_.retry_at(now.mono);
+  withdraw();
+  runner_.follow_stream(now);
   ++server_activity_;
   use_.step = slot_ != nullptr && slot_->has_receipts ? Step::load : Step::probe;
   // A failure comes again in drive(), which can return it.
@@ -95,7 +80,7 @@ void ReceiptTable::withdraw() {
   directory_.cancel_refresh();
   if (use_.wanted.is_valid()) ended_ = {use_.identity, use_.durable, Lsn()};
   use_ = Use{};
-  trouble_.reset();
+  runner_.forget_failure();
 }
 
 void ReceiptTable::disconnect() {
@@ -153,7 +138,7 @@ std::optional<MonoTime> ReceiptTable::work_due() const {
 }
 
 std::optional<MonoTime> ReceiptTable::deadline() const {
-  return runner_.closed() || runner_.idle() ? work_due() : runner_.deadline();
+  return runner_.deadline_for(work_due());
 }
 
 Result<> ReceiptTable::drive(Now now) {
@@ -193,7 +178,7 @@ Result<> ReceiptTable::advance(Now now) {
 }
 
 Result<> ReceiptTable::send(const std::string& sql, OnRows on_rows, Now now) {
-  return runner_.submit(sql, now, kReceiptTimeout,
+  return runner_.send(sql, now,
                         [on_rows = std::move(on_rows)](const Answer& answer, Now) -> Result<> {
                           if (answer.error) return receipts_refused(*answer.error);
                           return on_rows(answer.rows);
@@ -257,7 +242,7 @@ Result<> ReceiptTable::go_without() {
   filling_ = {};
   writing_ = {};
   ended_ = {};
-  trouble_.reset();
+  runner_.forget_failure();
   if (std::exchange(was_used_, false) && on_lost) on_lost();
   return {};
 }
@@ -289,7 +274,7 @@ Result<> ReceiptTable::write(Now now) {
       "pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())::text AS oldest_xid "
       "FROM stored",
       with, position.is_valid() ? write_position_sql(*slot_, use_.writer, position) : "SELECT");
-  return runner_.submit(sql, writing_.parameters(), now, kReceiptTimeout,
+  return runner_.submit(sql, writing_.parameters(), now, runner_.timeout(),
                         [this, position, extended](const Answer& answer, Now) {
                           if (!answer.error) ended_.durable = std::max(ended_.durable, extended);
                           return on_written(answer, position);
@@ -320,9 +305,12 @@ Result<> ReceiptTable::on_written(const Answer& answer, Lsn position) {
 Result<> ReceiptTable::on_failure(Error error, Now now) {
   runner_.close();
   if (!work_due() && error.code != kSuperseded) return {};
-  runner_.back_off(now);
-  if (use_.step == Step::closed) return {};
+  if (use_.step == Step::closed) {
+    runner_.back_off(now);
+    return {};
+  }
   error = on_side(ErrorSide::checkpoints, std::move(error));
+  const bool is_news = runner_.note_failure(error, now);
   // The next stream finds out whether the receipts are gone for good.
   const bool is_gone = error.code == kSuperseded || error.code == kUndefinedTable;
   if (is_gone) error.kind = ErrorKind::transient;
@@ -330,16 +318,12 @@ Result<> ReceiptTable::on_failure(Error error, Now now) {
     withdraw();
     return fail(std::move(error));
   }
-  if (describe(error) != describe(trouble_)) {
-    note_({LogLevel::warn, "receipts: " + describe(error), {}});
-  }
-  trouble_ = std::move(error);
+  if (is_news) note_({LogLevel::warn, "receipts: " + describe(error), {}});
   return {};
 }
 
 void ReceiptTable::recovered() {
-  runner_.reset_backoff();
-  if (std::exchange(trouble_, {})) note_({LogLevel::info, "the receipts are written again", {}});
+  if (runner_.note_success()) note_({LogLevel::info, "the receipts are written again", {}});
 }
 
 }  // namespace outrider

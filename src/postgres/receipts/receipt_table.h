@@ -13,7 +13,7 @@
 #include <string>
 
 #include "outrider/ports/receipt_store.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/receipts/receipt_batch.h"
 #include "postgres/receipts/receipt_pace.h"
 #include "postgres/receipts/table_directory.h"
@@ -52,7 +52,7 @@ class ReceiptTable final : public ReceiptStore {
   /// Closes the connection, and forgets the stream.
   void disconnect();
   /// Why the receipts cannot be written, if so.
-  const Trouble& trouble() const { return trouble_; }
+  const Trouble& trouble() const { return runner_.trouble(); }
   const TableDirectory& directory() const { return directory_; }
   /// Has the directory read again, unless that is under way.
   void refresh();
@@ -104,7 +104,7 @@ class ReceiptTable final : public ReceiptStore {
   const PipelineConfig config_;
   const NoteSink note_;
   const OpenedSlot* const slot_;
-  SqlRunner runner_;
+  SideConnection runner_;
   TableDirectory directory_;
   ReceiptPace pace_;
   Use use_;
@@ -118,7 +118,6 @@ class ReceiptTable final : public ReceiptStore {
   bool was_used_ = false;
   std::int64_t lone_xid_ = 0;  ///< Of the last write, if no older transaction was open beside it.
   std::uint64_t server_activity_ = 0;
-  Trouble trouble_;
 };
 
 }  // namespace outrider

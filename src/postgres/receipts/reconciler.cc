@@ -26,15 +26,7 @@ constexpr int kAuditRestFactor = 1'000;
 constexpr std::chrono::minutes kStoredAuditRestMin{10};
 /// A table that is locked by a migration fails for a round or two.
 constexpr int kFailuresTold = 3;
-constexpr std::chrono::hours kSweepTimeout{1};
-
-// The lock timeout is below the server's deadlock_timeout, so a deadlock never ends a migration.
-ConnectionOptions reconciler_connection(const SourceConfig& source, const DsnProvider& dsn) {
-  ConnectionOptions options = source_connection(source, dsn, "outrider_reconcile");
-  options.lock_timeout = std::chrono::milliseconds(100);
-  options.local_writes = true;
-  return options;
-}
+constexpr std::chrono::hours kSharedAuditRestMax{1};
 
 std::string inherit_receipts_sql(const TableReceipts& table, const std::string& former) {
   return fmt::format(
@@ -78,7 +70,7 @@ Reconciler::Reconciler(EventLoop& loop, const SourceConfig& config, const DsnPro
       store_(store),
       source_(source),
       late_rows_(late_rows),
-      runner_(libpq_connector(loop, reconciler_connection(config, dsn))),
+      runner_(loop, SideConnection::Purpose::reconcile, config, dsn),
       verdicts_(source.gaps(), note_) {
   store_.on_lost = [this] { on_receipts_lost(); };
 }
@@ -286,7 +278,7 @@ Result<> Reconciler::end_sweep(Now now) {
   const auto tables = static_cast<std::int64_t>(store_.directory().tables().size());
   const Duration rest = busy * kAuditRestFactor;
   TableState& state = tables_[round_->table];
-  state.audit_at = now.mono + std::max(rest, std::min<Duration>(rest * tables, kSweepTimeout));
+  state.audit_at = now.mono + std::max(rest, std::min<Duration>(rest * tables, kSharedAuditRestMax));
   state.audited_activity = seen_activity_.value_or(0);
   if (rest < kStoredAuditRestMin) return {};
   return send(fmt::format("UPDATE outrider.receipt_tables t SET audit_after = pg_catalog.now() + "
@@ -327,7 +319,7 @@ Result<> Reconciler::send(const std::string& sql, Now now, OnRows on_rows) {
     note_failure(round_->table, std::move(error));
     return {};
   };
-  return runner_.submit(std::exchange(unsent_settings_, {}) + sql, now, kSweepTimeout,
+  return runner_.send(std::exchange(unsent_settings_, {}) + sql, now,
                         std::move(on_answer));
 }
 

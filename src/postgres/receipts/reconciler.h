@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/receipts/gap_verdicts.h"
 #include "postgres/receipts/receipt_table.h"
 #include "postgres/receipts/table_sweep.h"
@@ -94,7 +94,7 @@ class Reconciler {
   WalSource& source_;
   LateRows* const late_rows_;
   bool is_suspended_ = false;
-  SqlRunner runner_;
+  SideConnection runner_;
   /// The settings go with a connection's first statement, whose failure closes the connection.
   std::string unsent_settings_;
   GapVerdicts verdicts_;

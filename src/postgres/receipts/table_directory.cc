@@ -41,7 +41,6 @@ Error table_without_receipts(const CandidateTable& table) {
 TableDirectory::TableDirectory(const PipelineConfig& config)
     : config_(config),
       catalog_sql_(
-          "SET LOCAL jit = off; " +
           candidate_tables_sql(config, TableRule::create(config.outbox).value_or(TableRule()))) {}
 
 void TableDirectory::begin_refresh(Refresh how, std::string with) {

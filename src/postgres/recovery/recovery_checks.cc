@@ -14,7 +14,6 @@
 namespace outrider {
 namespace {
 
-constexpr std::chrono::minutes kCheckTimeout{30};
 constexpr std::chrono::milliseconds kWriterPollMin{10};
 /// After so long a writer is named, and asked about at this interval.
 constexpr std::chrono::seconds kWriterPatience{1};
@@ -34,13 +33,12 @@ std::string fix_floors_sql(const std::string& slot, const RecoveryProgress& prog
 
 }  // namespace
 
-RecoveryChecks::RecoveryChecks(std::unique_ptr<SqlConnection> connection, NoteSink note,
-                               const std::string& slot, std::vector<TableReceipts> tables,
+RecoveryChecks::RecoveryChecks(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn, NoteSink note, std::vector<TableReceipts> tables,
                                const RecoveryProgress& progress)
-    : runner_(std::move(connection)),
+    : runner_(loop, SideConnection::Purpose::recovery, source, dsn),
       note_(std::move(note)),
       tables_(std::move(tables)),
-      floors_sql_(fix_floors_sql(slot, progress)) {}
+      floors_sql_(fix_floors_sql(source.slot, progress)) {}
 
 Result<> RecoveryChecks::drive(Now now) {
   if (!is_done()) OUTRIDER_TRY(runner_.drive(now));
@@ -78,8 +76,7 @@ Result<> RecoveryChecks::send(const std::string& sql, Now now,
     (this->*take)(answer.rows, at);
     return {};
   };
-  return runner_.submit("SET LOCAL jit = off; SET LOCAL row_security = off; " + sql, now,
-                        kCheckTimeout, on_answer);
+  return runner_.send("SET LOCAL row_security = off; " + sql, now, on_answer);
 }
 
 void RecoveryChecks::take_floors(const QueryResult& rows, Now now) {

@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,14 +16,14 @@
 
 #include "outrider/checkpoint/recovery_progress.h"
 #include "postgres/client/notes.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/receipts/receipt_definition.h"
 
 namespace outrider {
 
 class RecoveryChecks {
  public:
-  RecoveryChecks(std::unique_ptr<SqlConnection> connection, NoteSink note, const std::string& slot,
+  RecoveryChecks(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn, NoteSink note,
                  std::vector<TableReceipts> tables, const RecoveryProgress& progress);
 
   Result<> drive(Now now);
@@ -54,7 +53,7 @@ class RecoveryChecks {
   void take_writers(const QueryResult& rows, Now now);
   void take_orphans(const QueryResult& rows, Now now);
 
-  SqlRunner runner_;
+  SideConnection runner_;
   const NoteSink note_;
   const std::vector<TableReceipts> tables_;
   const std::string floors_sql_;

@@ -15,14 +15,7 @@ namespace outrider {
 namespace {
 
 /// The search for the rows cannot be given up as a count can, and hashes all recent receipts.
-constexpr char kSearchSettings[] = "SET LOCAL statement_timeout = 0; SET LOCAL work_mem = '32MB'";
-
-std::unique_ptr<SqlConnection> checks_connection(const RecoveryRun::Parts& parts) {
-  ConnectionOptions options =
-      source_connection(parts.config.source, parts.dsn, "outrider_recovery");
-  options.local_writes = true;
-  return libpq_connector(parts.loop, std::move(options));
-}
+constexpr char kSearchSettings[] = "SET LOCAL statement_timeout = '1h'; SET LOCAL work_mem = '32MB'";
 
 std::vector<TableReceipts> tables_to_recover(const TableDirectory& directory,
                                              const std::set<std::string>& only) {
@@ -41,7 +34,7 @@ RecoveryRun::RecoveryRun(const Parts& parts, RecoveryProgress progress,
                          const std::set<std::string>& only)
     : parts_(parts),
       progress_(std::move(progress)),
-      checks_(checks_connection(parts), parts.note, parts.config.source.slot,
+      checks_(parts.loop, parts.config.source, parts.dsn, parts.note,
               tables_to_recover(parts.receipts.directory(), only), progress_),
       rows_(make_reader(), parts.note, parts.config.sink()) {}
 

@@ -17,7 +17,7 @@ constexpr std::int64_t kLaterXidsMax = 1'000'000;
 //
 // No SQL tells whose subtransaction an xid was. So any aborted xid after the transaction's own
 // counts as its savepoint, if such a savepoint could have done harm.
-constexpr const char* kSoundSql = R"(SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
+constexpr const char* kSoundSql = R"(SET LOCAL search_path = pg_catalog;
 SELECT CASE
   WHEN EXISTS (SELECT FROM unnest('{{{subtransactions}}}'::bigint[]) x
     WHERE (pg_xact_status((top + ((x - top) & 4294967295))::text::xid8) <> 'aborted') IS NOT TRUE)

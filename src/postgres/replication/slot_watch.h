@@ -15,8 +15,8 @@
 #include "outrider/model/slot_health.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
+#include "postgres/client/shutdown_watch.h"
 #include "postgres/peers/peer_watch.h"
-#include "postgres/replication/shutdown_watch.h"
 #include "postgres/replication/wal_only_watch.h"
 
 namespace outrider {

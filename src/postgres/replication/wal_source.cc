@@ -7,6 +7,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/checkpoint/recovery_progress.h"
+#include "postgres/client/side_connection.h"
 
 namespace outrider {
 
@@ -23,7 +24,8 @@ namespace {
 using std::chrono::milliseconds;
 
 ConnectionOptions control_options(const WalSettings& settings, const DsnProvider& dsn) {
-  ConnectionOptions options = source_connection(settings.source, dsn, "outrider_control");
+  ConnectionOptions options =
+      SideConnection::options_for(SideConnection::Purpose::control, settings.source, dsn);
   options.on_lock_wait = noted_lock_waits("the control connection", settings.note);
   return options;
 }
@@ -68,10 +70,10 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       control_(libpq_connector(loop, control_options(settings_, dsn))),
       replication_(loop, walsender_options(settings_.source, dsn),
                    std::chrono::microseconds(settings_.source.read_pause_us)),
-      claim_(libpq_connector(loop, source_connection(settings_.source, dsn, "outrider_reconnect")),
+      claim_(libpq_connector(loop, SideConnection::options_for(SideConnection::Purpose::claim,
+                                                               settings_.source, dsn)),
              settings_.source.slot, settings_.note),
-      shutdown_(libpq_connector(loop, pooled_connection(settings_.source, dsn, "outrider_probe")),
-                settings_.note),
+      shutdown_(loop, settings_.source, dsn, settings_.note),
       catalog_(settings_.source, settings_.outbox, settings_.route.sink),
       slot_gaps_(catalog_.gaps(), !settings_.outbox.messages.prefixes.empty()),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),

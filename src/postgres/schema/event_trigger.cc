@@ -120,7 +120,7 @@ std::string event_trigger_installed_sql(const SourceConfig& source, const TableR
 // An earlier release has fewer functions, so a part is missing only if one of its own needs it.
 std::string event_trigger_state_sql(const SourceConfig& source, const TableRule& rule) {
   return fmt::format(
-      R"(SET LOCAL search_path = pg_catalog; SET LOCAL jit = off;
+      R"(SET LOCAL search_path = pg_catalog;
 SELECT s.* FROM (SELECT en.oid, ef.proowner {trigger}) en, LATERAL (
 SELECT pg_get_userbyid(en.proowner) AS owner, parts.*, rights.*,
   current_setting('event_triggers', true) = 'off' AS switched_off,

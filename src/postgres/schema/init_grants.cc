@@ -15,7 +15,7 @@ namespace {
 /// first checks that the role exists, since the privilege functions fail otherwise.
 std::string holds_for_role(const std::string& role, const std::string& condition) {
   return fmt::format(
-      "SET LOCAL jit = off; SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_roles WHERE "
+      "SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_roles WHERE "
       "rolname = {}) THEN {} END",
       quote_literal(role), condition);
 }

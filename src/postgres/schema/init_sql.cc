@@ -398,7 +398,7 @@ InitStatement create_publication(const SourceConfig& source, const TableRule& ru
   }
   if (rule.has_patterns()) {
     body += publish_matches_plpgsql(rule, source.publication);
-    present = "SET LOCAL jit = off; " + present + " AND NOT EXISTS (" +
+    present += " AND NOT EXISTS (" +
               unpublished_matches_sql(rule, source.publication) + ")";
   }
   return {InitPart::publication,

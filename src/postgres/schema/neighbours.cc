@@ -201,7 +201,7 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
   OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
   std::vector<QualifiedName> outboxes = rule.names();
   if (rule.has_patterns()) {
-    OUTRIDER_TRY(const QueryResult found, query("SET LOCAL jit = off; " + outbox_tables_sql(rule)));
+    OUTRIDER_TRY(const QueryResult found, query(outbox_tables_sql(rule)));
     outboxes = take_outbox_tables(found);
   }
   OUTRIDER_TRY(const QueryResult database, query(kDatabaseOwnerSql));
@@ -211,8 +211,7 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
   out.has_event_trigger = database.text(0, "trigger") == "t";
   OUTRIDER_TRY(QueryResult rows, query(publication_rules_sql(version_num, pipeline.source)));
   const std::vector<PublicationRule> rules = take_publication_rules(rows);
-  // Turn JIT off: the planner's estimate of a recursive query can be high enough to trigger it.
-  OUTRIDER_TRY(rows, query("SET LOCAL jit = off; " + own_relations_sql(outboxes)));
+  OUTRIDER_TRY(rows, query(own_relations_sql(outboxes)));
   std::set<QualifiedName> seen;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const OwnRelation relation = take_own_relation(rows, row);

@@ -68,7 +68,7 @@ std::string manages_partitions_sql(const std::string& role) {
 
 std::string outbox_access_sql(const TableRule& rule, const CleanupConfig& cleanup) {
   return fmt::format(
-      "SET LOCAL jit = off; SELECT o.schema_name, o.table_name, o.listed, "
+      "SELECT o.schema_name, o.table_name, o.listed, "
       "pg_catalog.row_security_active(c.oid) AS hides_rows, EXISTS (SELECT {}) AS has_time, {} AS "
       "by_time, EXISTS (SELECT FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = "
       "a.atttypid WHERE a.attrelid = c.oid AND a.attname = 'processed_at' AND y.typcategory = 'D') "

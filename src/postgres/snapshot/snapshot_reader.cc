@@ -24,7 +24,7 @@ constexpr std::chrono::hours kListPatience{1};
 /// Undone as soon as something is read, and with it the locks: whoever wants to alter a table waits
 /// for a page at most. We wait for him as long as a statement may take.
 constexpr char kSavepoint[] =
-    "SET LOCAL row_security = off; SET LOCAL lock_timeout = 0; SET LOCAL jit = off; SAVEPOINT "
+    "SET LOCAL row_security = off; SET LOCAL lock_timeout = 0; SAVEPOINT "
     "tables";
 constexpr char kUnlock[] = "ROLLBACK TO tables";
 

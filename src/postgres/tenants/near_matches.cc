@@ -44,7 +44,7 @@ std::string tables_in_any_case(const TableRule& rule) {
 // version also changes every ten minutes.
 std::string near_matches_sql(const TableRule& rule, const std::string& seen) {
   return fmt::format(
-      R"(SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; SET LOCAL enable_seqscan = off;
+      R"(SET LOCAL search_path = pg_catalog; SET LOCAL enable_seqscan = off;
 SELECT version, near.* FROM (SELECT concat(floor(date_part('epoch', now()) / 600), ' ',
     sum(pg_stat_get_tuples_inserted(t) + pg_stat_get_tuples_updated(t)
         + pg_stat_get_tuples_deleted(t))) AS version

@@ -173,7 +173,7 @@ TEST(InitSql, RefusesATableNameThatIsNone) {
 
 TEST(InitSql, EveryStatementKnowsHowToSeeThatItIsDone) {
   for (const InitStatement& each : statements_of(PipelineConfig{}, {.database = "app"})) {
-    EXPECT_THAT(each.present, ::testing::ContainsRegex("^(SET LOCAL jit = off; )?SELECT 1 "))
+    EXPECT_THAT(each.present, ::testing::ContainsRegex("^SELECT 1 "))
         << each.purpose;
   }
 }

@@ -6,20 +6,19 @@
 // fast shutdown would, which each of their owners handles already. Thread: loop. Errors: none.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "postgres/client/notes.h"
-#include "postgres/client/sql_runner.h"
+#include "postgres/client/side_connection.h"
 
 namespace outrider {
 
 class ShutdownWatch {
  public:
-  ShutdownWatch(std::unique_ptr<SqlConnection> probe, const NoteSink& note)
-      : probe_(std::move(probe)), note_(note) {}
+  ShutdownWatch(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn,
+                const NoteSink& note, const Connector& connector = libpq_connector)
+      : probe_(loop, SideConnection::Purpose::probe, source, dsn, connector), note_(note) {}
 
   /// Returns a column, after a comma, for a recurring query whose answers go to take().
   std::string ask() const;
@@ -27,6 +26,8 @@ class ShutdownWatch {
   /// The statement to send now on the connection of that query, if any.
   std::optional<std::string> next_statement();
   void connection_lost();
+  /// Nobody drives the watch for a while.
+  void rest() { probe_.close(); }
 
   void drive(Now now);
   std::optional<MonoTime> deadline() const;
@@ -34,7 +35,7 @@ class ShutdownWatch {
  private:
   void on_failed_login(const Error& error, Now now);
 
-  SqlRunner probe_;
+  SideConnection probe_;
   const NoteSink& note_;
   std::optional<MonoTime> next_probe_;  ///< Nothing while the server has other clients.
   bool may_ask_ = true;  ///< A role that may not see sessions must not lose the rest of the query.

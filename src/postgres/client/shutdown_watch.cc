@@ -1,8 +1,9 @@
-#include "postgres/replication/shutdown_watch.h"
+#include "postgres/client/shutdown_watch.h"
 
 #include <fmt/core.h>
 
 #include <chrono>
+#include <utility>
 
 namespace outrider {
 namespace {
@@ -15,7 +16,8 @@ constexpr char kCannotConnectNow[] = "57P03";
 /// A snapshot or a recovery is not listed, so that it may finish like any other client.
 constexpr char kIsRelaySessionSql[] =
     "a.application_name IN ('outrider_control', 'outrider_dead_letters', 'outrider_checkpoints', "
-    "'outrider_cleanup', 'outrider_receipts', 'outrider_reconcile', 'outrider_probe')";
+    "'outrider_cleanup', 'outrider_receipts', 'outrider_reconcile', 'outrider_probe', "
+    "'outrider_polling')";
 
 }  // namespace
 
@@ -39,15 +41,17 @@ void ShutdownWatch::take(const Answer& answer, Now asked) {
 }
 
 // Any role may end its own sessions. The session that runs the statement has to be the last.
+// Another poller that has locked a batch leaves by itself when it has marked the rows.
 std::optional<std::string> ShutdownWatch::next_statement() {
   if (!std::exchange(is_shutting_down_, false)) return std::nullopt;
   note_({LogLevel::info,
-         "PostgreSQL is shutting down and waits only for relays, so this one disconnects; the slot "
-         "keeps the events that are not sent yet",
+         "PostgreSQL is shutting down and waits only for relays, so this one disconnects; the "
+         "database keeps the events that are not sent yet",
          {}});
   return fmt::format(
       "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_get_activity(NULL) a "
       "WHERE {} AND pg_catalog.pg_get_userbyid(a.usesysid) = session_user "
+      "AND (a.application_name <> 'outrider_polling' OR a.backend_xid IS NULL) "
       "ORDER BY a.pid = pg_catalog.pg_backend_pid()",
       kIsRelaySessionSql);
 }
