@@ -107,6 +107,14 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
   return verdicts;
 }
 
+HealthVerdict open_snapshot_verdict(double seconds) {
+  return {Concern::watch,
+          "its first snapshot has been open for " + duration_words(seconds) +
+              ", and holds up VACUUM and CREATE INDEX CONCURRENTLY in the whole database until its "
+              "rows are sent; stopping the relay ends that, but loses the unsent rows that have "
+              "been deleted by its next start"};
+}
+
 HealthVerdict catch_up_verdict(const CatchUp::View& view) {
   const std::string left = bytes_words(view.bytes_left) + " of WAL left";
   const auto rate = [](double bytes_per_s) {

@@ -35,6 +35,9 @@ struct HealthVerdict {
 /// The most urgent first; never empty.
 std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health);
 
+/// Of a first snapshot, which the relay never gives up.
+HealthVerdict open_snapshot_verdict(double seconds);
+
 /// One sentence for where the pipeline is.
 HealthVerdict catch_up_verdict(const CatchUp::View& view);
 

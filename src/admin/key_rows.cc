@@ -158,8 +158,7 @@ Result<> KeyRows::next_table(Now now) {
   const std::string sql = fmt::format(
       "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; SET LOCAL "
       "max_parallel_workers_per_gather = 0; SET LOCAL statement_timeout = {}; {}",
-      time_left(now).count(),
-      polled_table_sql(tables_.back()));
+      time_left(now).count(), polled_table_sql(tables_.back()));
   return runner_.submit(sql, now, time_left(now) + kCancelWait, then(&KeyRows::search_table));
 }
 

@@ -83,8 +83,12 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
                 {Concern::good, "this relay polls the table and reads no slot"}};
   if (health && risk.applies()) {
     verdicts.push_back({risk.is_unprotected() ? Concern::watch : Concern::good, risk.words()});
-    std::ranges::stable_sort(verdicts, std::greater(), &HealthVerdict::concern);
   }
+  if (const auto age = pipeline.snapshot_age(now);
+      age && age->count() >= pipeline.config().limits.stall_timeout_ms) {
+    verdicts.push_back(open_snapshot_verdict(to_seconds(*age)));
+  }
+  std::ranges::stable_sort(verdicts, std::greater(), &HealthVerdict::concern);
   for (const HealthVerdict& verdict : verdicts) {
     json.open_object().name("concern").text(to_string(verdict.concern));
     json.name("text").text(verdict.text).close_object();

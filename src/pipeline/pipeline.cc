@@ -244,6 +244,9 @@ void Pipeline::release(Now now) {
   OUTRIDER_CHECK(relay_->phase() == Phase::stopped, "only a stopped relay leaves its ports alone");
   cleaner_.reset();
   reconciler_.reset();
+  if (snapshot_) {
+    snapshot_->reader().close();
+  }
   if (recovery_) {
     recovery_->drop_run();
   }
@@ -287,6 +290,8 @@ void Pipeline::turn(Now now) {
   }
   registry_->drive(now.mono);
   relay_->turn(now);
+  // An error closes the reader, and the next stream takes a new snapshot.
+  if (RowReader* const reader = resting_reader()) (void)reader->drive(now);
   if (desk_) {
     observe_letters(now);
     desk_->drive(now);
@@ -323,11 +328,25 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
   if (released()) {
     return closing_ ? std::optional(closing_->deadline()) : std::nullopt;
   }
-  const std::optional<MonoTime> count =
+  std::optional<MonoTime> count =
       earliest(waiting_rows_ ? waiting_rows_->deadline() : std::nullopt,
                reconciler_ ? reconciler_->deadline() : std::nullopt);
+  if (const RowReader* const reader = resting_reader()) count = earliest(count, reader->deadline());
   return earliest(earliest(earliest(relay_->deadline(now), count), stall_due_),
                   earliest(registry_->deadline(), cleaner_ ? cleaner_->deadline() : std::nullopt));
+}
+
+RowReader* Pipeline::resting_reader() const {
+  if (relay_->source_state() != SourceState::closed) return nullptr;
+  if (snapshot_ && snapshot_->reader().holds()) return &snapshot_->reader();
+  RowReader* const reader = recovery_ ? recovery_->reader() : nullptr;
+  return reader != nullptr && reader->holds() ? reader : nullptr;
+}
+
+std::optional<milliseconds> Pipeline::snapshot_age(Now now) const {
+  if (!snapshot_ || !snapshot_->reader().ready()) return std::nullopt;
+  return std::chrono::duration_cast<milliseconds>(now.wall + source_->clock_ahead() -
+                                                  snapshot_->reader().taken_at());
 }
 
 bool Pipeline::sends_older_rows() const {

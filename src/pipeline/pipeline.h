@@ -166,6 +166,8 @@ class Pipeline {
   const std::optional<SlotHealth>& slot_health() const;
   /// Null with source.snapshot: never.
   const SnapshotSource* snapshot() const { return snapshot_.get(); }
+  /// For how long the first snapshot has been open on the server, if it is.
+  std::optional<std::chrono::milliseconds> snapshot_age(Now now) const;
   /// Null unless missed rows are sent from their tables.
   const RecoverySource* recovery() const { return recovery_.get(); }
   /// Whether a snapshot or a recovery has yet to publish rows from before the slot's position.
@@ -226,6 +228,8 @@ class Pipeline {
   Trouble sink_trouble() const;
   std::string causes() const;
   std::string snapshot_words() const;
+  /// The reader that holds a snapshot while the source is closed, and the core does not drive it.
+  RowReader* resting_reader() const;
 
   Result<ChangeSource*> make_source(bool dry_run);
   void attach_slot(RelayPorts& ports);

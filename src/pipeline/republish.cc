@@ -254,10 +254,11 @@ void Republish::turn(Now now) {
   }
   const bool paused = parts.live != nullptr && parts.live->paused_by_operator();
   paused ? parts.relay->pause() : parts.relay->resume();
-  parts.source->flushed(parts.relay->tracker().flushed_lsn());
   parts.relay->note_work(thread_time());
   parts.registry->drive(now.mono);
   parts.relay->turn(now);
+  parts.source->flushed(parts.relay->tracker().flushed_lsn());
+  if (parts.source->state() == SourceState::closed) parts.source->drive_closed(now);
   if (parts.source->at_end() && parts.relay->tracker().idle() && !parts.relay->stopping()) {
     parts.relay->receipts().save(Lsn(), SaveMode::exact);
     if (parts.relay->receipts().has_unwritten()) return;
@@ -309,9 +310,10 @@ std::optional<MonoTime> Republish::deadline() const {
   if (!parts_->search.is_over()) {
     return std::nullopt;
   }
-  return parts_->only_count ? parts_->source->deadline()
-                            : earliest(parts_->relay->deadline(parts_->now),
-                                       parts_->registry->deadline());
+  const std::optional<MonoTime> read = parts_->source->deadline();
+  if (parts_->only_count) return read;
+  return earliest(read,
+                  earliest(parts_->relay->deadline(parts_->now), parts_->registry->deadline()));
 }
 
 }  // namespace outrider

@@ -66,8 +66,7 @@ Result<> read_recovery_facts(SqlSession& session, DoctorInput& in) {
   std::vector<QualifiedName> names;
   for (const CandidateTable& table : in.receipts.tables) names.push_back(table.name);
   if (names.empty()) return {};
-  OUTRIDER_TRY(const QueryResult rows,
-               session.query(paged_tables_sql(names)));
+  OUTRIDER_TRY(const QueryResult rows, session.query(paged_tables_sql(names)));
   for (auto& table : take_paged_matches(rows, names, 0)) {
     if (table && *table) in.recovery.tables.push_back(std::move(**table));
   }

@@ -12,7 +12,8 @@ namespace {
 ConnectionOptions connection_options(const SourceConfig& source, const SecretText& dsn,
                                      const char* dsn_name) {
   const auto resolve = [dsn] { return resolve_conninfo(dsn); };
-  ConnectionOptions options = SideConnection::options_for(SideConnection::Purpose::verify, source, resolve);
+  ConnectionOptions options =
+      SideConnection::options_for(SideConnection::Purpose::verify, source, resolve);
   options.dsn_name = dsn_name;
   options.on_lock_wait = print_lock_wait;
   return options;
@@ -38,7 +39,8 @@ Result<> Database::send(const std::string& sql) {
   }
   // Use READ COMMITTED, since a snapshot taken before a table rewrite sees the table as empty.
   return session_.send(
-      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; " + sql,
+      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; " +
+          sql,
       options_.statement_timeout);
 }
 

@@ -54,8 +54,7 @@ std::string CatalogGate::ask(const std::string& probe, MonoTime now) {
   asked_ = now;
   std::string sql = "EXECUTE outrider_probe(" + quote_literal(check_.snapshot) + ")";
   if (std::exchange(prepared_, probe) == probe) return sql;
-  return "DEALLOCATE ALL; PREPARE outrider_probe(pg_snapshot) AS " + probe + "; " +
-         sql;
+  return "DEALLOCATE ALL; PREPARE outrider_probe(pg_snapshot) AS " + probe + "; " + sql;
 }
 
 void CatalogGate::checked(const std::string& snapshot, const std::string& digest) {

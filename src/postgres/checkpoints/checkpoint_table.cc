@@ -18,7 +18,8 @@ namespace {
 constexpr std::uint64_t kForeignWalBytes = std::uint64_t{1} << 20U;
 
 ConnectionOptions checkpoint_connection(const PipelineConfig& config, const DsnProvider& dsn) {
-  ConnectionOptions options = SideConnection::options_for(SideConnection::Purpose::checkpoints, config.source, dsn);
+  ConnectionOptions options =
+      SideConnection::options_for(SideConnection::Purpose::checkpoints, config.source, dsn);
   options.dsn_name = checkpoint_dsn_name(config);
   return options;
 }
@@ -161,11 +162,10 @@ Result<> CheckpointTable::advance(Now now) {
 }
 
 Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) {
-  return runner_.send(sql, now,
-                        [this, on_rows](const Answer& answer, Now at) -> Result<> {
-                          if (answer.error) return fail(checkpoint_refusal(*answer.error));
-                          return (this->*on_rows)(answer.rows, at);
-                        });
+  return runner_.send(sql, now, [this, on_rows](const Answer& answer, Now at) -> Result<> {
+    if (answer.error) return fail(checkpoint_refusal(*answer.error));
+    return (this->*on_rows)(answer.rows, at);
+  });
 }
 
 Result<> CheckpointTable::write(Lsn lsn, Now now) {

@@ -28,6 +28,32 @@ constexpr const char* kColumnListSql =
     "pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)";
 constexpr std::size_t kPartitionNameBytesMax = 62;
 
+/// Fails as a lock timeout would if one transaction keeps a lock on any of these tables for 200 ms,
+/// as pg_dump does. Unlike a wait for the lock, it makes no writer queue.
+std::string unless_held_sql(const std::string& tables) {
+  static constexpr char kBlock[] = R"(DECLARE holders text[];
+BEGIN
+  FOR look IN 0..20 LOOP
+    SELECT pg_catalog.array_agg(virtualtransaction) INTO holders FROM pg_catalog.pg_locks
+    WHERE locktype = 'relation' AND mode <> 'SIReadLock' AND relation IN ({})
+      AND database = (SELECT oid FROM pg_catalog.pg_database
+                      WHERE datname = pg_catalog.current_database())
+      AND (look = 0 OR virtualtransaction = ANY (holders));
+    IF holders IS NULL THEN RETURN; END IF;
+    PERFORM pg_catalog.pg_sleep(0.01);
+  END LOOP;
+  RAISE lock_not_available USING MESSAGE = 'another transaction holds a lock on the outbox';
+EXCEPTION WHEN insufficient_privilege THEN NULL;
+END)";
+  return "DO " + quote_literal(fmt::format(kBlock, tables)) + "; ";
+}
+
+/// Adding or removing any partition locks the default one.
+std::string default_partition_sql(const CleanupTable& table) {
+  return fmt::format("(SELECT partdefid FROM pg_catalog.pg_partitioned_table WHERE partrelid = {})",
+                     table.oid);
+}
+
 /// outbox_20260131, or outbox_20260131150000 for a partition that does not begin at midnight.
 QualifiedName partition_name(const QualifiedName& root, std::string begins) {
   if (begins.ends_with(" 00:00:00")) begins.erase(begins.find(' '));
@@ -528,7 +554,9 @@ std::string CleanupSql::end_partition(const CleanupFacts& facts, const CleanupLe
   const std::string locked =
       "LOCK TABLE ONLY " + leaf.name + " IN SHARE MODE; DO " + quote_literal(check) + "; ";
   // The table's owner may not read the receipts.
-  return (table.readers.empty() ? as_owner(table) + locked
+  return unless_held_sql(
+             fmt::format("{}, {}, {}", table.oid, leaf.oid, default_partition_sql(table))) +
+         (table.readers.empty() ? as_owner(table) + locked
                                 : kShortLock + join_settings_for(table) + locked +
                                       note_cleaned_sql(table, rows) + "; " + as_owner(table)) +
          (cleanup_.method == CleanupMethod::drop_partitions
@@ -593,7 +621,8 @@ std::string CleanupSql::make_partition(const CleanupFacts& facts, std::size_t ta
       "{0}CREATE TABLE {1} (LIKE {2} INCLUDING ALL EXCLUDING IDENTITY EXCLUDING INDEXES); DO {3}; "
       "COMMENT ON TABLE {1} IS {4}; ALTER TABLE {2} ATTACH PARTITION {1} FOR VALUES FROM ({5}) TO "
       "({6})",
-      as_owner(root), leaf, root_name, quote_literal(add_key), quote_literal(kAttachedEmptyComment),
+      unless_held_sql(default_partition_sql(root)) + as_owner(root), leaf, root_name,
+      quote_literal(add_key), quote_literal(kAttachedEmptyComment),
       quote_literal(range.begins + zone), quote_literal(range.ends + zone));
 }
 

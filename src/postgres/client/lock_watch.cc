@@ -70,7 +70,9 @@ std::string blocks_others_sql(Held held, std::string_view pid) {
 }
 
 LockWatch::LockWatch(EventLoop& loop, const ConnectionOptions& watched)
-    : tell_(watched.on_lock_wait), gives_way_(watched.gives_way), runner_(libpq_connector(loop, watch_options(watched))) {}
+    : tell_(watched.on_lock_wait),
+      gives_way_(watched.gives_way),
+      runner_(libpq_connector(loop, watch_options(watched))) {}
 
 void LockWatch::begin(std::optional<int> pid, MonoTime first_look) {
   pid_ = pid;
@@ -117,8 +119,9 @@ Result<> LockWatch::advance(Now now) {
 
 Result<> LockWatch::ask_for_waiters(Now now) {
   if (!gives_way_) return {};
-  const std::string sql = fmt::format("SELECT w.pid FROM pg_stat_activity w WHERE {} AND {}",
-                                      watched_backend_sql(pid_), blocks_others_sql(Held::table, "w.pid"));
+  const std::string sql =
+      fmt::format("SELECT w.pid FROM pg_stat_activity w WHERE {} AND {}", watched_backend_sql(pid_),
+                  blocks_others_sql(Held::table, "w.pid"));
   return runner_.submit(sql, now, kBlockerLookTimeout, [this](const Answer& answer, Now) {
     is_in_the_way_ = !answer.error && !answer.rows.rows.empty();
     return Result<>();

@@ -24,8 +24,7 @@ PauseChange::PauseChange(EventLoop& loop, const SourceConfig& source, const DsnP
 Result<bool> PauseChange::drive(Now now) {
   OUTRIDER_TRY(runner_.drive(now));
   if (step_ != Step::done && runner_.idle() && now.mono >= next_question_) {
-    OUTRIDER_TRY(runner_.send(statement(), now,
-                                std::bind_front(&PauseChange::take, this)));
+    OUTRIDER_TRY(runner_.send(statement(), now, std::bind_front(&PauseChange::take, this)));
   }
   return step_ == Step::done;
 }

@@ -32,6 +32,7 @@ constexpr milliseconds kSharedLockPatience{25};
 /// batch.
 constexpr milliseconds kLocateAfter{50};
 constexpr milliseconds kSlotExaminedEvery{1'000};
+constexpr milliseconds kClientsExaminedEvery{5'000};
 
 /// The connection, a read-only server, its resources or its operator: no table is at fault.
 bool concerns_the_server(const std::string& sqlstate) {
@@ -106,6 +107,7 @@ PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, cons
       hold_max_(config.source.polling.hold_max_ms),
       options_(SideConnection::options_for(SideConnection::Purpose::polling, config.source, dsn)),
       runner_(loop, with_lock_notes(options_, note_), connector),
+      shutdown_(loop, config.source, dsn, note_, connector),
       random_(std::random_device{}()),
       tables_(rule, milliseconds(config.source.polling.interval_ms), note_, random_()),
       near_matches_(rule, config.source, note_),
@@ -147,11 +149,17 @@ void PollingSource::open(std::optional<Lsn> resume_from, Now) {
 
 void PollingSource::close() {
   open_ = started_ = false;
+  shutdown_.rest();
   if (!prepared_) {
     runner_.close();
   } else {
     runner_.connection().rest();  // With the rows, which the core may want again.
   }
+}
+
+void PollingSource::retire(bool failed) {
+  runner_.close();
+  claim_.retire(failed);
 }
 
 void PollingSource::forget_batch() {
@@ -176,6 +184,7 @@ Result<> PollingSource::drive(Now now) {
 
 Result<> PollingSource::advance(Now now) {
   prepared_ = prepared_ && !runner_.closed();
+  shutdown_.drive(now);
   OUTRIDER_TRY(runner_.poll(now, [this](Now at) { return on_connected(at); }));
   for (const std::string& payload : runner_.connection().take_notifications()) {
     tables_.on_notification(payload, source_.polling.channel == kPollingChannel);
@@ -187,7 +196,23 @@ Result<> PollingSource::advance(Now now) {
   if (!prepared_) {
     return prepare(now);
   }
-  return batch_.held() ? on_holding(now) : on_idle(now);
+  if (batch_.held()) {
+    return on_holding(now);
+  }
+  OUTRIDER_TRY(watch_shutdown(now));
+  return runner_.idle() ? on_idle(now) : Result<>();
+}
+
+Result<> PollingSource::watch_shutdown(Now now) {
+  if (const std::optional<std::string> leave = shutdown_.next_statement()) {
+    return runner_.send(*leave, now, {});
+  }
+  if (!clients_due_ || now.mono < *clients_due_) return {};
+  clients_due_ = now.mono + kClientsExaminedEvery;
+  return runner_.send("SELECT 1" + shutdown_.ask(), now, [this](const Answer& answer, Now at) {
+    shutdown_.take(answer, at);
+    return Result<>();
+  });
 }
 
 /// `on_rows` may be null.
@@ -307,6 +332,7 @@ Result<> PollingSource::on_unfit(Error error, Now now) {
 
 Result<> PollingSource::on_connected(Now now) {
   ++opens_;
+  shutdown_.connection_lost();
   // A batch may follow a COMMIT in the same message, so it brings its settings along.
   ConnectionOptions of_batch = options_;
   of_batch.hold_max = 2 * hold_max_;
@@ -390,6 +416,8 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
 
 Result<> PollingSource::listen(int backend_pid, Now now) {
   const bool pooled = backend_pid != runner_.connection().backend_pid();
+  // A pooler hides a shutdown, and its sessions are not ours to end.
+  clients_due_ = pooled ? std::nullopt : std::optional(now.mono + kClientsExaminedEvery);
   if (!std::exchange(told_, true)) {
     if (const auto untested = untested_version_warning(runner_.connection().server_version())) {
       note(LogLevel::warn, untested->message, untested->hint);
@@ -555,6 +583,7 @@ Result<> PollingSource::take(const std::string& before, Now now) {
 }
 
 void PollingSource::load(QueryResult& rows, Now now) {
+  hold_.advanced(now.mono);
   batch_.load(std::move(rows), source_.polling.ordering == PollingOrder::per_key,
               earliest_creation(tables_.current(), now), now);
 }
@@ -616,20 +645,29 @@ Result<> PollingSource::on_holding(Now now) {
   if (batch_.all_flushed() || finishing_) {
     return release(now);
   }
-  if (now.mono < batch_.loaded_at() + hold_max_) {
-    return mark_part(now);
+  if (hold_.is_in_the_way() || now.mono >= batch_.loaded_at() + hold_max_) {
+    return fail(on_side(ErrorSide::sink, give_back(now)));
   }
+  return now.mono >= hold_.deadline() ? hold_.ask(now) : mark_part(now);
+}
+
+Error PollingSource::give_back(Now now) {
   give_back_ = true;
   overdue_at_ = now.mono;
-  limit_.overdue(std::ssize(batch_), broker_at_fault_ && broker_at_fault_());
   const std::string sink = words_of(route_.sink).name;
-  return fail(on_side(
-      ErrorSide::sink,
-      transient(
-          sink + " has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
-              std::to_string(hold_max_.count()) + " ms: they are given back to the table",
-          "they are tried again; see what " + sink + " says, or raise source.polling.hold_max_ms",
-          "HELD_TOO_LONG")));
+  if (hold_.is_in_the_way()) {
+    return transient(
+        fmt::format("{} has not acknowledged {} rows, and another session waits for their table: "
+                    "they are given back to it",
+                    sink, batch_.size()),
+        "nothing is lost: they are tried again, and may arrive twice", "HELD_TOO_LONG");
+  }
+  limit_.overdue(std::ssize(batch_), broker_at_fault_ && broker_at_fault_());
+  return transient(
+      sink + " has not acknowledged " + std::to_string(batch_.size()) + " rows within " +
+          std::to_string(hold_max_.count()) + " ms: they are given back to the table",
+      "they are tried again; see what " + sink + " says, or raise source.polling.hold_max_ms",
+      "HELD_TOO_LONG");
 }
 
 std::string PollingSource::marks_of_flushed(Now now) {
@@ -722,6 +760,7 @@ Result<bool> PollingSource::next(Change& change, Now) {
 }
 
 Result<> PollingSource::send_status(const StandbyStatus& status, Now now) {
+  if (status.flushed_lsn > batch_.flushed()) hold_.advanced(now.mono);
   batch_.flush(status.flushed_lsn);
   if (batch_.size() == 0 || !runner_.idle()) return {};
   return batch_.all_flushed() ? release(now) : mark_part(now);
@@ -751,13 +790,17 @@ std::optional<MonoTime> PollingSource::deadline() const {
   if (!runner_.idle()) {
     return runner_.deadline();
   }
-  if (!batch_.held() && started_ && reading_ && !finishing_) {
-    return tables_.due_at();
+  if (!batch_.held()) {
+    const std::optional<MonoTime> watch = earliest(clients_due_, shutdown_.deadline());
+    return started_ && reading_ && !finishing_ ? earliest(watch, tables_.due_at()) : watch;
   }
-  if (batch_.held() && !give_back_) {
-    return batch_.all_flushed() || finishing_ ? MonoTime{} : batch_.loaded_at() + hold_max_;
+  if (give_back_) {
+    return std::nullopt;
   }
-  return std::nullopt;
+  if (batch_.all_flushed() || finishing_) {
+    return MonoTime{};
+  }
+  return std::min(batch_.loaded_at() + hold_max_, hold_.deadline());
 }
 
 }  // namespace outrider

@@ -4,7 +4,8 @@
 // each as a transaction of its own, and marks it when the core has flushed it. Positions are made
 // up: they only grow, and mean nothing to the server. A batch that Kafka does not acknowledge
 // within source.polling.hold_max_ms is given back: the core first throws away what its producer
-// still holds (begins_anew), then the locks go. A NOTIFY wakes an idle source.
+// still holds (begins_anew), then the locks go. So is one that is in the way (BatchHold).
+// A NOTIFY wakes an idle source.
 // A large batch comes in two parts, so that the server reads or marks one while the sink has the
 // other.
 // A batch is of one table, and TableRotation says of which. Owns its one connection. Outlived by
@@ -29,7 +30,9 @@
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
 #include "postgres/client/notes.h"
+#include "postgres/client/shutdown_watch.h"
 #include "postgres/client/side_connection.h"
+#include "postgres/polling/batch_hold.h"
 #include "postgres/polling/batch_limit.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
@@ -81,7 +84,7 @@ class PollingSource final : public ChangeSource {
     broker_at_fault_ = std::move(at_fault);
   }
   /// The pipeline has stopped, and no longer stands in the way of another that polls its tables.
-  void retire(bool failed) { claim_.retire(failed); }
+  void retire(bool failed);
   /// Grows with each batch that is over, and with it the locks of its keys.
   std::uint64_t batches() const { return batch_.times_cleared(); }
 
@@ -142,6 +145,8 @@ class PollingSource final : public ChangeSource {
   Result<> examine_slot(Now now);
   Result<> on_slot(QueryResult& rows, Now now);
   Result<> on_holding(Now now);
+  Error give_back(Now now);
+  Result<> watch_shutdown(Now now);
   Result<> take(const std::string& before, Now now);
   Result<> mark_part(Now now);
   std::string marks_of_flushed(Now now);
@@ -175,6 +180,8 @@ class PollingSource final : public ChangeSource {
   std::function<bool()> broker_at_fault_;
   ConnectionOptions options_;
   SideConnection runner_;
+  BatchHold hold_{runner_};
+  ShutdownWatch shutdown_;
   std::mt19937_64 random_;
   TableRotation tables_;
   NearMatchWatch near_matches_;
@@ -195,6 +202,7 @@ class PollingSource final : public ChangeSource {
   bool in_parts_ = false;               ///< The present batch comes from a cursor.
   std::string eviction_;                ///< Is sent once it is due, since others held rows.
   MonoTime evict_at_{};
+  std::optional<MonoTime> clients_due_;   ///< Of the next look for other clients of the server.
   std::optional<PolledTable> inspected_;  ///< Between the two statements that examine a table.
   std::string brief_;                     ///< What precedes a statement outside a batch.
   std::string begin_;                     ///< Of each transaction.

@@ -137,9 +137,7 @@ std::optional<MonoTime> ReceiptTable::work_due() const {
   return at_once ? runner_.retry_at() : std::max(*due, runner_.retry_at());
 }
 
-std::optional<MonoTime> ReceiptTable::deadline() const {
-  return runner_.deadline_for(work_due());
-}
+std::optional<MonoTime> ReceiptTable::deadline() const { return runner_.deadline_for(work_due()); }
 
 Result<> ReceiptTable::drive(Now now) {
   Result<> driven = advance(now);
@@ -179,10 +177,10 @@ Result<> ReceiptTable::advance(Now now) {
 
 Result<> ReceiptTable::send(const std::string& sql, OnRows on_rows, Now now) {
   return runner_.send(sql, now,
-                        [on_rows = std::move(on_rows)](const Answer& answer, Now) -> Result<> {
-                          if (answer.error) return receipts_refused(*answer.error);
-                          return on_rows(answer.rows);
-                        });
+                      [on_rows = std::move(on_rows)](const Answer& answer, Now) -> Result<> {
+                        if (answer.error) return receipts_refused(*answer.error);
+                        return on_rows(answer.rows);
+                      });
 }
 
 Result<> ReceiptTable::on_loaded(const QueryResult& rows) {

@@ -278,7 +278,8 @@ Result<> Reconciler::end_sweep(Now now) {
   const auto tables = static_cast<std::int64_t>(store_.directory().tables().size());
   const Duration rest = busy * kAuditRestFactor;
   TableState& state = tables_[round_->table];
-  state.audit_at = now.mono + std::max(rest, std::min<Duration>(rest * tables, kSharedAuditRestMax));
+  state.audit_at =
+      now.mono + std::max(rest, std::min<Duration>(rest * tables, kSharedAuditRestMax));
   state.audited_activity = seen_activity_.value_or(0);
   if (rest < kStoredAuditRestMin) return {};
   return send(fmt::format("UPDATE outrider.receipt_tables t SET audit_after = pg_catalog.now() + "
@@ -319,8 +320,7 @@ Result<> Reconciler::send(const std::string& sql, Now now, OnRows on_rows) {
     note_failure(round_->table, std::move(error));
     return {};
   };
-  return runner_.send(std::exchange(unsent_settings_, {}) + sql, now,
-                        std::move(on_answer));
+  return runner_.send(std::exchange(unsent_settings_, {}) + sql, now, std::move(on_answer));
 }
 
 void Reconciler::note_failure(const std::string& table, Error error) {

@@ -33,7 +33,8 @@ std::string fix_floors_sql(const std::string& slot, const RecoveryProgress& prog
 
 }  // namespace
 
-RecoveryChecks::RecoveryChecks(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn, NoteSink note, std::vector<TableReceipts> tables,
+RecoveryChecks::RecoveryChecks(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn,
+                               NoteSink note, std::vector<TableReceipts> tables,
                                const RecoveryProgress& progress)
     : runner_(loop, SideConnection::Purpose::recovery, source, dsn),
       note_(std::move(note)),

@@ -15,7 +15,8 @@ namespace outrider {
 namespace {
 
 /// The search for the rows cannot be given up as a count can, and hashes all recent receipts.
-constexpr char kSearchSettings[] = "SET LOCAL statement_timeout = '1h'; SET LOCAL work_mem = '32MB'";
+constexpr char kSearchSettings[] =
+    "SET LOCAL statement_timeout = '1h'; SET LOCAL work_mem = '32MB'";
 
 std::vector<TableReceipts> tables_to_recover(const TableDirectory& directory,
                                              const std::set<std::string>& only) {
@@ -104,7 +105,7 @@ Result<> RecoveryRun::drive(Now now) {
   if (!is_joined_) rows_.reader().wake();
   Result<> advanced = advance(now);
   if (stage_ == Stage::checking || rows_.reader().asking()) moved_at_ = now.mono;
-  const bool is_idle = now.mono - moved_at_ > kIdleMax;
+  const bool is_idle = rows_.reader().should_give_up(now.mono - moved_at_);
   if (!advanced || is_idle || rows_.reader().closed()) break_off();
   return advanced;
 }

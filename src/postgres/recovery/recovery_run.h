@@ -25,9 +25,6 @@ namespace outrider {
 
 class RecoveryRun {
  public:
-  /// The snapshot keeps VACUUM from its work, so it is given up when no page is read for so long.
-  static constexpr std::chrono::minutes kIdleMax{5};
-
   enum class Stage : std::uint8_t {
     checking,
     checked,  ///< The owner reads the checks, and calls send_rows() or skip_rows().
@@ -71,6 +68,7 @@ class RecoveryRun {
   const RecoveryProgress& progress() const { return progress_; }
   const RecoveryChecks& checks() const { return checks_; }
   const TableRows& rows() const { return rows_; }
+  RowReader& reader() { return rows_.reader(); }
 
  private:
   std::unique_ptr<RowReader> make_reader() const;

@@ -242,6 +242,8 @@ Trouble RecoverySource::wait() const {
   return run_->checks().wait().value_or(transient("a recovery looks for rows without a receipt"));
 }
 
+RowReader* RecoverySource::reader() const { return run_ ? &run_->reader() : nullptr; }
+
 std::uint64_t RecoverySource::answers() const { return run_ ? run_->rows().reader().answers() : 0; }
 
 }  // namespace outrider

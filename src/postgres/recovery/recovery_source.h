@@ -23,6 +23,7 @@ namespace outrider {
 
 class ReceiptTable;
 class RecoveryRun;
+class RowReader;
 class WalSource;
 
 struct RecoveryStatus {
@@ -107,6 +108,8 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   Trouble wait() const;
   /// Grows with each answer of the server to the recovery.
   std::uint64_t answers() const;
+  /// Null unless a recovery is running.
+  RowReader* reader() const;
 
   /// Is called when a recovery has ended; `had_gap` unless it was one of late rows.
   std::function<void(bool had_gap)> on_ended;

@@ -282,14 +282,14 @@ Result<> SlotOpener::end_holder_if_hung(const QueryResult& rows, Now now) {
   if (holder_.hang) return {};
   holder_.hang = hung_sender_error(
       pid, "this relay tries to end that process; if the hang lasts, kill the frozen relay");
-  return control_.submit(
-      end_hung_sender_sql(source_.slot), now, kQueryTimeout,
-      [this, hang = describe(holder_.hang)](const Answer& answer, Now) {
-        SourceNote note{LogLevel::warn, hang, {{"slot", source_.slot}}};
-        if (answer.error) note.fields.emplace_back("error", answer.error->message);
-        settings_.note(note);
-        return Result<>();
-      });
+  return control_.submit(end_hung_sender_sql(source_.slot), now, kQueryTimeout,
+                         [this, hang = describe(holder_.hang)](const Answer& answer, Now) {
+                           SourceNote note{LogLevel::warn, hang, {{"slot", source_.slot}}};
+                           if (answer.error)
+                             note.fields.emplace_back("error", answer.error->message);
+                           settings_.note(note);
+                           return Result<>();
+                         });
 }
 
 // Every release names its walsender after the slot. A process without a role has just ended.

@@ -5,6 +5,7 @@
 // and the snapshot is gone with its session. Limits: one page at a time.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -30,8 +31,8 @@ class RowReader {
   virtual void take(std::string exported, SnapshotProgress from) = 0;
   virtual Result<> drive(Now now) = 0;
   virtual void close() = 0;
-  /// While nobody drives it a snapshot is kept, and nothing wakes the loop. wake() closes it if the
-  /// server is gone.
+  /// The stream is closed. A snapshot is kept, and still has to be driven, or a page that is under
+  /// way would keep its lock. wake() closes it if the server is gone.
   virtual void rest() = 0;
   virtual void wake() = 0;
 
@@ -68,6 +69,18 @@ class RowReader {
   virtual void forget_before(const QualifiedName& /*table*/, const SnapshotKey& /*cursor*/) {}
 
   virtual std::optional<MonoTime> deadline() const = 0;
+
+  /// Another session waits for the end of the snapshot. A first snapshot does not ask.
+  virtual bool is_in_the_way() const { return false; }
+  /// For an owner that can go on with a new snapshot, and has not used this one for `idle`.
+  bool should_give_up(MonoTime::duration idle) const {
+    return idle > (is_in_the_way() ? kIdleInTheWayMax : kIdleMax);
+  }
+
+ private:
+  /// A snapshot keeps VACUUM from its work.
+  static constexpr std::chrono::seconds kIdleMax{300};
+  static constexpr std::chrono::seconds kIdleInTheWayMax{2};
 };
 
 }  // namespace outrider

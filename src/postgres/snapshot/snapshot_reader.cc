@@ -8,6 +8,7 @@
 
 #include "outrider/base/check.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/client/side_connection.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/table_facts_query.h"
 #include "postgres/snapshot/row_identity.h"
@@ -24,9 +25,7 @@ constexpr std::chrono::hours kListPatience{1};
 /// Undone as soon as something is read, and with it the locks: whoever wants to alter a table waits
 /// for a page at most. We wait for him as long as a statement may take.
 constexpr char kSavepoint[] =
-    "SET LOCAL row_security = off; SET LOCAL lock_timeout = 0; SAVEPOINT "
-    "tables";
-constexpr char kUnlock[] = "ROLLBACK TO tables";
+    "SET LOCAL row_security = off; SET LOCAL lock_timeout = 0; SAVEPOINT tables";
 
 constexpr std::string_view kCanceled = "57014";  ///< By statement_timeout.
 constexpr std::string_view kSyntaxError = "42601";
@@ -50,8 +49,10 @@ std::string key_text(const PagedTable& table) {
 }
 
 ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& dsn,
-                                 NoteSink note) {
-  ConnectionOptions options = source_connection(source, dsn, "outrider_snapshot");
+                                 NoteSink note, SnapshotKind kind) {
+  using Purpose = SideConnection::Purpose;
+  ConnectionOptions options = SideConnection::options_for(
+      kind == SnapshotKind::first ? Purpose::first_snapshot : Purpose::snapshot, source, dsn);
   options.on_lock_wait = noted_lock_waits("reading the outbox", std::move(note));
   return options;
 }
@@ -112,19 +113,21 @@ void SnapshotReader::take(std::string exported, SnapshotProgress from) {
 
 void SnapshotReader::close() {
   sql_.close();
+  idle_.reset();
   phase_ = Phase::closed;
   wanted_ = asking_ = unwanted_ = checking_ = false;
   page_.reset();
   sorted_.forget_list();
 }
 
-void SnapshotReader::rest() { holds() ? sql_.connection().rest() : close(); }
+void SnapshotReader::rest() {
+  if (!holds()) close();
+}
 
 void SnapshotReader::wake() {
   if (phase_ != Phase::closed && sql_.connection().hung_up()) {
     close();
   }
-  sql_.connection().wake();
 }
 
 Result<> SnapshotReader::drive(Now now) {
@@ -143,6 +146,7 @@ Result<> SnapshotReader::advance(Now now) {
     if (names_.empty()) return on_looked({}, at);
     return send(paged_tables_sql(names_), at, std::bind_front(&SnapshotReader::on_looked, this));
   }));
+  if (ready() && !asking_) return idle_.drive(now);
   return phase_ == Phase::looked && wanted_ ? begin_taking(now) : Result<>();
 }
 
@@ -561,16 +565,21 @@ Result<> SnapshotReader::ask(std::size_t table, const PageRange& range, Now now)
   asking_ = true;
   page_.reset();
   Result<> sent =
-      tables_[table].sort.empty()
-          ? sql_.submit_single(
-                page_sql(tables_[table], wanted(table, range)), now, kPatience,
-                expect_rows_of(table, std::bind_front(&SnapshotReader::on_page, this, table),
-                               give_no_page()))
-          : ask_sorted(table, {tables_[table].name, range.after}, now);
+      idle_.resume(now, std::bind_front(&SnapshotReader::read_page, this, table, range));
   if (!sent) {
     close();
   }
   return sent;
+}
+
+Result<> SnapshotReader::read_page(std::size_t table, const PageRange& range, Now now) {
+  if (!tables_[table].sort.empty()) {
+    return ask_sorted(table, {tables_[table].name, range.after}, now);
+  }
+  return sql_.submit_single(
+      page_sql(tables_[table], wanted(table, range)), now, kPatience,
+      expect_rows_of(table, std::bind_front(&SnapshotReader::on_page, this, table),
+                     give_no_page()));
 }
 
 Result<> SnapshotReader::ask_sorted(std::size_t table, const SortedRows::Start& start, Now now) {
@@ -630,18 +639,18 @@ void SnapshotReader::forget_page() {
 }
 
 std::optional<MonoTime> SnapshotReader::deadline() const {
-  return closed() ? std::nullopt : sql_.deadline();
+  return closed() ? std::nullopt : earliest(sql_.deadline(), idle_.deadline());
 }
 
 std::unique_ptr<SnapshotReader> make_snapshot_reader(EventLoop& loop, const SourceConfig& source,
                                                      const RouteConfig& route,
                                                      const DsnProvider& dsn, TableRule rule,
                                                      ConditionsOf conditions, NoteSink note,
-                                                     OnLeftOut on_left_out) {
+                                                     OnLeftOut on_left_out, SnapshotKind kind) {
   auto reader = std::make_unique<SnapshotReader>(
-      libpq_connector(loop, reader_options(source, dsn, std::move(note))), rule.names(),
+      libpq_connector(loop, reader_options(source, dsn, std::move(note), kind)), rule.names(),
       std::move(conditions), route.router == RouterKind::debezium,
-      source.left_by_polling.empty() ? std::string() : source.polling.order_by);
+      source.left_by_polling.empty() ? std::string() : source.polling.order_by, kind);
   reader->follow(std::move(rule), std::move(on_left_out));
   return reader;
 }

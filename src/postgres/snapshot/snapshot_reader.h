@@ -19,6 +19,7 @@
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "postgres/client/sql_runner.h"
+#include "postgres/snapshot/idle_snapshot.h"
 #include "postgres/snapshot/row_order.h"
 #include "postgres/snapshot/row_reader.h"
 #include "postgres/snapshot/snapshot_matches.h"
@@ -49,8 +50,10 @@ class SnapshotReader final : public RowReader {
   static constexpr std::chrono::seconds kCountPatience{10};
 
   SnapshotReader(std::unique_ptr<SqlConnection> connection, std::vector<QualifiedName> tables,
-                 ConditionsOf conditions, bool with_facts, std::string order_by = {})
+                 ConditionsOf conditions, bool with_facts, std::string order_by = {},
+                 SnapshotKind kind = SnapshotKind::replaceable)
       : sql_(std::move(connection)),
+        idle_(sql_, kind),
         names_(std::move(tables)),
         conditions_of_(std::move(conditions)),
         with_facts_(with_facts),
@@ -95,6 +98,7 @@ class SnapshotReader final : public RowReader {
   }
 
   std::optional<MonoTime> deadline() const override;
+  bool is_in_the_way() const override { return idle_.is_in_the_way(); }
 
  private:
   /// What RowReader tells apart.
@@ -129,6 +133,7 @@ class SnapshotReader final : public RowReader {
   Result<> end_counting(std::optional<std::uint64_t> left, Now now);
   std::string counting_sql() const;
   std::string list_sql(std::size_t table, const SnapshotKey& after);
+  Result<> read_page(std::size_t table, const PageRange& range, Now now);
   Result<> ask_sorted(std::size_t table, const SortedRows::Start& start, Now now);
   Result<> on_page(std::size_t table, QueryResult page, Now now);
   Error judged(const ServerError& error, bool conditional) const;
@@ -137,6 +142,7 @@ class SnapshotReader final : public RowReader {
   PageRange wanted(std::size_t table, PageRange range) const;
 
   SqlRunner sql_;
+  IdleSnapshot idle_;
   const std::vector<QualifiedName> names_;  ///< The listed tables.
   const ConditionsOf conditions_of_;
   const bool with_facts_;
@@ -173,6 +179,7 @@ std::unique_ptr<SnapshotReader> make_snapshot_reader(EventLoop& loop, const Sour
                                                      const RouteConfig& route,
                                                      const DsnProvider& dsn, TableRule rule,
                                                      ConditionsOf conditions, NoteSink note,
-                                                     OnLeftOut on_left_out);
+                                                     OnLeftOut on_left_out,
+                                                     SnapshotKind kind = SnapshotKind::replaceable);
 
 }  // namespace outrider

@@ -59,7 +59,7 @@ Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(
   return std::make_unique<SnapshotSource>(
       source.snapshot, source.slot,
       make_snapshot_reader(loop, source, route, dsn, std::move(rule), wanted_rows(source), note,
-                           warn),
+                           warn, SnapshotKind::first),
       note, inner, outbox, route);
 }
 

@@ -108,6 +108,7 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   std::optional<MonoTime> deadline() const override;
 
   SnapshotStatus status() const;
+  RowReader& reader() { return rows_.reader(); }
   /// Whether the next event has to come from the tables, and not from the stream.
   bool reads_tables() const { return underway() && !looks_ahead(); }
   std::uint64_t answers() const { return rows_.reader().answers(); }

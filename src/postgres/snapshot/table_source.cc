@@ -11,7 +11,7 @@ constexpr Lsn kEnd = Lsn::from_wire(std::uint64_t{1} << 40U);
 }  // namespace
 
 void TableSource::open(std::optional<Lsn> resume_from, Now) {
-  started_ = at_end_ = false;
+  started_ = at_end_ = gave_up_ = false;
   state_ = SourceState::streaming;
   RowReader& reader = rows_.reader();
   reader.wake();
@@ -30,11 +30,22 @@ void TableSource::open(std::optional<Lsn> resume_from, Now) {
 }
 
 Result<> TableSource::drive(Now now) {
-  if (Result<> driven = rows_.reader().drive(now); !driven) {
+  RowReader& reader = rows_.reader();
+  if (!started_ || reader.asking()) used_at_ = now.mono;
+  if (Result<> driven = reader.drive(now); !driven) {
     close();
     return driven;
   }
+  if (reader.ready() && reader.should_give_up(now.mono - used_at_)) {
+    reader.close();
+    gave_up_ = true;
+  }
   return {};
+}
+
+void TableSource::flushed(Lsn lsn) {
+  flushed_ = lsn;
+  rows_.flushed(lsn);
 }
 
 std::string TableSource::table_row() const {
@@ -61,6 +72,10 @@ Result<bool> TableSource::next(Change& change, Now now) {
   }
   if (at_end_) {
     return false;
+  }
+  if (lacks_snapshot()) {
+    change = StreamEnd{.rewinds = true};
+    return may_renew();
   }
   Result<TableRows::Given> given = rows_.next(change, now);
   if (!given) {

@@ -2,8 +2,9 @@
 //
 // What `outrider republish` reads: it begins, gives the rows that a condition selects in the
 // reader's order, and ends. Nothing is confirmed to anybody. A lost session goes on behind what
-// was flushed, with a new snapshot. Thread: loop. Errors: a condition that the server refuses is
-// `configuration`. Limits: those of TableRows.
+// was flushed, with a new snapshot. So does one that was given up while the sink took no rows, but
+// only once those in flight have arrived. Thread: loop. Errors: a condition that the server refuses
+// is `configuration`. Limits: those of TableRows.
 #pragma once
 
 #include <cstdint>
@@ -36,20 +37,25 @@ class TableSource final : public ChangeSource {
   const SlotIdentity& identity() const override { return identity_; }
   SourceState state() const override { return state_; }
   bool has_buffered() const override {
-    return state_ == SourceState::finishing || (started_ && rows_.has_buffered());
+    return state_ == SourceState::finishing || (started_ && rows_.has_buffered()) || may_renew();
   }
-  bool awaits_acknowledgement() const override { return at_end_; }
+  bool awaits_acknowledgement() const override { return at_end_ || lacks_snapshot(); }
   std::optional<MonoTime> deadline() const override { return rows_.reader().deadline(); }
 
   /// Everything before this position is in Kafka.
-  void flushed(Lsn lsn) { rows_.flushed(lsn); }
+  void flushed(Lsn lsn);
+  /// In place of drive(), which the core does not call on a closed source.
+  void drive_closed(Now now) { (void)rows_.reader().drive(now); }
   /// How many rows are selected, when ready(); nothing if they could not be counted.
-  bool ready() const { return rows_.reader().ready(); }
+  bool ready() const { return rows_.reader().ready() || gave_up_; }
   std::optional<std::uint64_t> total() const { return rows_.reader().progress().total; }
   /// The last row was given.
   bool at_end() const { return at_end_; }
 
  private:
+  bool lacks_snapshot() const { return gave_up_ && !at_end_ && !rows_.has_buffered(); }
+  bool may_renew() const { return lacks_snapshot() && flushed_ >= rows_.next_position(); }
+
   TableRows rows_;
   const std::string run_ = random_hex(16);  ///< Each republish is meant to arrive.
   const SlotIdentity identity_;
@@ -57,6 +63,9 @@ class TableSource final : public ChangeSource {
   bool started_ = false;
   bool anew_ = false;
   bool at_end_ = false;
+  bool gave_up_ = false;  ///< The snapshot was idle for too long.
+  MonoTime used_at_{};
+  Lsn flushed_;
 };
 
 }  // namespace outrider

@@ -155,7 +155,10 @@ class WaitingRelays:
     # Holding the relay up ---------------------------------------------------------------------
 
     def hold(self, state):
-        """Begins the activity, and leaves the first relay in that state in the middle of it."""
+        """Begins the activity, and leaves the first relay in that state in the middle of it.
+
+        The states are "unacknowledged", "paused", "broker down", and "frozen" beside a partner.
+        """
         self._begin_activity()
         if state == "paused":
             obeyed(self.first, "pause")
