@@ -46,7 +46,10 @@ std::string WalOnlyWatch::ask() {
       "pg_catalog.pg_size_bytes(pg_catalog.current_setting('max_slot_wal_keep_size')) AS keep",
       kStandbyCountSql);
   const std::optional<CatalogFacts>& facts = catalog_.facts();
-  if (!facts) return columns;
+  if (!facts) {
+    tables_.clear();
+    return columns;
+  }
   std::map<std::string, Table> asked;
   for (const CatalogTable& table : facts->tables) {
     if (asked.size() == kTablesMax) break;
