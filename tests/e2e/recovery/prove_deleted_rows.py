@@ -29,6 +29,7 @@ EVENTS = {"deleted rows": {}, "logical messages": MESSAGES}
 
 @pytest.mark.alone
 def prove(short):
+    absence_s = 3 if short else 60
     cases = [(15, "deleted rows"), (15, "logical messages"), (18, "deleted rows")]
     with shared_broker() as kafka:
         for major, events in cases if short else [*cases, (18, "logical messages")]:
@@ -37,9 +38,10 @@ def prove(short):
                 Standby(primary) as standby,
                 WalOnly([primary, standby], KafkaDestination(kafka), EVENTS[events]) as site,
             ):
-                lost = _lost_in_a_promotion(site.start(), 3 if short else 60)
+                lost = _lost_in_a_promotion(site.start(), absence_s)
                 ((committed,),) = site.sql("SELECT count(*) FROM ledger")
                 say(f"PostgreSQL {major}, {events}: {len(lost)} of {committed} events lost")
+                assert committed >= RATE * absence_s, "the application was too slow"
                 assert len(lost) <= (0 if major >= 17 else 2 * RATE)
 
 
@@ -86,8 +88,9 @@ def _application(site):
                 connection.autocommit = True
                 due = time.monotonic()
                 while not ends.wait(due - time.monotonic()):
-                    connection.cursor().execute(site.next_event()[1])
-                    due += 1 / RATE
+                    count = 1 + int((time.monotonic() - due) * RATE)
+                    site.write(count, connection.cursor().execute)
+                    due += count / RATE
 
     writer = threading.Thread(target=write)
     writer.start()

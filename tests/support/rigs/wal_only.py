@@ -31,13 +31,22 @@ RETAINS_WAL = "a new slot keeps later events, and retains WAL"
 
 INSERT = (
     "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)"
-    " VALUES ('order', 'k', 'Made', '{0}')"
+    " VALUES ('order', 'k', 'Made', to_jsonb({0}))"
 )
-_DELETED_ROW = (
-    f"DO $$ DECLARE made tid; BEGIN {INSERT} RETURNING ctid INTO made;"
-    " SET LOCAL enable_seqscan = off; DELETE FROM outbox WHERE ctid = made; END $$"
-)
-_MESSAGE = "SELECT outrider.emit_message('Made', 'k', '{0}'::jsonb)"
+_DELETED_ROW = f"{INSERT.format('n')} RETURNING id INTO made; DELETE FROM outbox WHERE id = made"
+_MESSAGE = "made := outrider.emit_message('Made', 'k', to_jsonb(n))"
+_APPLICATION = """
+CREATE TABLE ledger (number int, lsn pg_lsn DEFAULT pg_current_wal_insert_lsn());
+CREATE PROCEDURE commit_events(numbers int[]) LANGUAGE plpgsql AS $$
+DECLARE n int; made uuid;
+BEGIN
+  FOREACH n IN ARRAY numbers LOOP
+    SET LOCAL enable_seqscan = off;
+    {event};
+    INSERT INTO ledger VALUES (n);
+    COMMIT;
+  END LOOP;
+END $$"""
 _numbers = itertools.count(1)
 
 
@@ -61,9 +70,8 @@ class WalOnly:
         self.relay, self.partner = Relay(), Relay()
         for over in ({}, *overs):
             self.configure(over)
-        self._event = _MESSAGE if MESSAGES in overs else _DELETED_ROW
         self.cluster.query(f"CREATE DATABASE {self.name}")
-        self.sql("CREATE TABLE ledger (number int, lsn pg_lsn DEFAULT pg_current_wal_insert_lsn())")
+        self.sql(_APPLICATION.format(event=_MESSAGE if MESSAGES in overs else _DELETED_ROW))
         self.init_text = self.init(*init_flags)
 
     def __enter__(self):
@@ -113,16 +121,11 @@ class WalOnly:
 
     # The application and the consumer -------------------------------------------------------------
 
-    def next_event(self):
-        """Returns its number, and the SQL of its transaction."""
-        number = next(self._events)
-        return number, f"{self._event.format(number)}; INSERT INTO ledger VALUES ({number})"
-
-    def write(self, count):
-        events = dict(self.next_event() for _ in range(count))
-        for statement in events.values():
-            self.sql(statement)
-        return set(events)
+    def write(self, count, execute=None):
+        """Commits a transaction for each event, and returns their numbers."""
+        numbers = list(itertools.islice(self._events, count))
+        (execute or self.sql)(f"CALL commit_events(ARRAY{numbers})")
+        return set(numbers)
 
     def arrived(self):
         self._arrivals += [int(each.value) for each in self.destination.take(self.name)]
