@@ -229,7 +229,8 @@ const std::vector<Option> kOptions = {
      {.may_be_empty = true, .native_router = true, .needs = &SinkCapabilities::partitions}},
     {PIPELINE_OPTION(outbox.columns.trace_context),
      "Column with a W3C trace context, sent as headers `traceparent` and `tracestate`. It holds a "
-     "traceparent, or the text that Debezium's outbox libraries write into `tracingspancontext`.",
+     "traceparent, a JSON object with those two members, or the text that Debezium's outbox "
+     "libraries write into `tracingspancontext`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.headers),
      "Column with a JSON object, each member of which is sent as a header.",

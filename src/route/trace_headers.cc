@@ -3,6 +3,7 @@
 #include <cstddef>
 
 #include "outrider/base/java_properties.h"
+#include "outrider/base/json.h"
 
 namespace outrider {
 namespace {
@@ -41,6 +42,13 @@ void TraceHeaders::read(std::string_view text) {
   state.clear();
   if (is_traceparent(text)) {
     parent = text;
+    return;
+  }
+  if (const auto json = JsonDom::parse(text)) {
+    const std::string found = (*json)["traceparent"].text();
+    if (!is_traceparent(found)) return;
+    parent = found;
+    state = (*json)["tracestate"].text();
     return;
   }
   const auto entries = parse_java_properties(text);

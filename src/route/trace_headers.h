@@ -1,7 +1,7 @@
 // TraceHeaders: the W3C trace context that an application left with its event.
 //
-// Either a traceparent itself, or Java's properties text with entries `traceparent` and
-// `tracestate`, as Debezium's outbox libraries write it. What is no valid traceparent is no trace:
+// Either a traceparent itself, or entries `traceparent` and `tracestate` in a JSON object or in the
+// properties text of Debezium's outbox libraries. What is no valid traceparent is no trace:
 // an event is never refused for it. Owns the text it found. Source: W3C Trace Context, 3.2 and 3.3.
 #pragma once
 

@@ -38,9 +38,27 @@ KeyVerdict take_source_types(ImportDraft& /*draft*/, const std::string& value) {
   return {kIgnored, {}, !value.empty()};
 }
 
+/// A file does not say whether its Connect process ran OpenTelemetry, but a tracing key hints so.
+KeyVerdict hint_of_tracing(const ImportDraft& draft, KeyBin bin) {
+  if (draft.values.contains(kTelemetryKey)) return {bin, {}};
+  return {bin,
+          std::string("records get no trace headers; add ") + kTelemetryKey +
+              " with true if the Connect process ran OpenTelemetry, or else with false",
+          true};
+}
+
+KeyVerdict take_trace_column(ImportDraft& draft, const std::string& value) {
+  draft.properties["transforms." + draft.router + ".tracing.span.context.field"] = value;
+  return hint_of_tracing(draft, kHonoured);
+}
+
+KeyVerdict take_span_name(ImportDraft& draft, const std::string& /*value*/) {
+  return hint_of_tracing(draft, kIgnored);
+}
+
 KeyVerdict take_untraced(ImportDraft& draft, const std::string& value) {
   const bool is_missed = !is_true(value) && is_true(draft.value_of(kTelemetryKey));
-  return {kIgnored, {}, is_missed};
+  return is_missed ? KeyVerdict{kIgnored, {}, true} : hint_of_tracing(draft, kIgnored);
 }
 
 KeyVerdict take_server_name(ImportDraft& draft, const std::string& value) {
@@ -245,9 +263,11 @@ constexpr KeyRule kRouterKeys[] = {
     property_key("route.topic.regex"),
     property_key("route.topic.replacement"),
     property_key("route.tombstone.on.empty.payload"),
-    property_key("tracing.span.context.field",
-                 "read only with otel.java.global-autoconfigure.enabled; see Tracing"),
-    ignored_key("tracing.operation.name", "names a span, and none are made"),
+    custom_key("tracing.span.context.field", kHonoured,
+               "read only with otel.java.global-autoconfigure.enabled; see Tracing",
+               take_trace_column),
+    custom_key("tracing.operation.name", kIgnored, "names a span, and none are made",
+               take_span_name),
     custom_key("tracing.with.context.field.only", kIgnored,
                "a row without a trace context gets no trace headers either way; see Tracing",
                take_untraced),

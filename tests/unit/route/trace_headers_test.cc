@@ -21,6 +21,15 @@ TEST(TraceHeaders, PassesTheTraceContextOn) {
   ASSERT_TRUE(outbox.map({{"tenant", text(properties)}}));
   EXPECT_EQ(header_of(outbox.row.record, "traceparent"), parent);
   EXPECT_EQ(header_of(outbox.row.record, "tracestate"), "a=1");
+  const std::string json = R"({"tracestate": "b=2", "traceparent": ")" + parent + "\"}";
+  ASSERT_TRUE(outbox.map({{"tenant", text(json)}}));
+  EXPECT_EQ(header_of(outbox.row.record, "traceparent"), parent);
+  EXPECT_EQ(header_of(outbox.row.record, "tracestate"), "b=2");
+  for (const std::string& bad : {std::string(R"({"traceparent": 1})"), "[" + json + "]",
+                                 std::string(1'000'000, '[')}) {
+    ASSERT_TRUE(outbox.map({{"tenant", text(bad)}}));
+    EXPECT_EQ(header_of(outbox.row.record, "traceparent"), "missing");
+  }
   const std::string zero = "00-" + std::string(32, '0') + "-b7ad6b7169203331-01";
   for (const std::string& bad : {std::string("rubbish"), std::string(), zero, parent + "-x"}) {
     ASSERT_TRUE(outbox.map({{"tenant", text(bad)}}));

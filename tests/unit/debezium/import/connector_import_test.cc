@@ -150,6 +150,22 @@ TEST(ConnectorImport, FindsTheRouterByItsClassAndRefusesOtherTransforms) {
   EXPECT_THAT(imported(chain).yaml, HasSubstr("transforms: \"route,unwrap\""));
 }
 
+TEST(ConnectorImport, WarnsThatTracesEndUnlessTheFileSaysWhetherTheyRan) {
+  const auto warns = [](const std::string& keys) {
+    const ConnectorImport import = imported(connector(keys));
+    return std::ranges::any_of(import.keys, [](const ImportedKey& each) {
+      return each.matters && each.key.find(".tracing.") != std::string::npos;
+    });
+  };
+  const std::string telemetry = "\"otel.java.global-autoconfigure.enabled\": ";
+  for (const char* name : {"span.context.field", "operation.name", "with.context.field.only"}) {
+    const std::string key = std::string("\"transforms.route.tracing.") + name + "\": \"true\", ";
+    EXPECT_TRUE(warns(key)) << name;
+    EXPECT_FALSE(warns(key + telemetry + "\"true\", ")) << name;
+    EXPECT_FALSE(warns(key + telemetry + "\"false\", ")) << name;
+  }
+}
+
 TEST(ConnectorImport, NamesMisspeltKeysOfTheRouter) {
   for (const char* name : {"route.by.feild", "table.expand.json.paylod", "tracing.span.field"}) {
     const std::string key = std::string("transforms.route.") + name;
