@@ -6,7 +6,13 @@
 --        Columns with other names: -v id_column=NAME, and likewise event_type_column,
 --        aggregate_id_column, aggregate_type_column and payload_column.
 --        -v headers_column=NAME names the JSON column that the relay has as outbox.columns.headers.
--- Again: replaces the function. Do so after the table got another default for its id. With
+--        -v reserved_columns='{a,b}' names columns that no header may fill. ALWAYS name the column
+--        that marks the sent rows of a polled table, unless it is processed_at.
+--        -v base64=on is for a relay with outbox.payload_encoding: base64.
+--        -v delete_at_once=on deletes each row in the transaction that wrote it. That LOSES EVENTS
+--        under polling or delivery.on_missed_rows: send, and whenever the slot is lost.
+--        These four settings stay as they are when you leave them out.
+-- Again: replaces the functions. Do so after the table got another default for its id. With
 --        -v redirect=off a function that writes to another table is an error.
 -- Cost:  some microseconds more than the INSERT that it runs; the event is a row like any other.
 -- Call it in the transaction that the event tells of; arguments as in outrider.emit_message():
@@ -18,6 +24,8 @@
 -- outbox.headers, or else into headers_column. The key is a text, an integer or a UUID; payload and
 -- headers are json or jsonb. All three shipped layouts are understood. The function has the rights
 -- of its caller.
+-- A payload of type json keeps its bytes, unless the column is jsonb; an untyped one counts as
+-- jsonb. outrider.emit_bytes() takes the same arguments with a text key and a bytea payload.
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
@@ -28,13 +36,21 @@
 \if :{?payload_column} \else \set payload_column \endif
 \if :{?headers_column} \else \set headers_column \endif
 \if :{?redirect} \else \set redirect on \endif
+\if :{?reserved_columns} \else \set reserved_columns {} \endif
+\if :{?base64} \else \set base64 \endif
+\if :{?delete_at_once} \else \set delete_at_once \endif
+\if :{?needs_rows} \else \set needs_rows off \endif
 
 SELECT 'CREATE SCHEMA outrider'
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
 
 -- Which column takes which argument, and how the table makes an id.
 SELECT string_agg(quote_ident(attname), ', ' ORDER BY place) AS columns,
-       string_agg(value || '::' || format_type(atttypid, NULL), ', ' ORDER BY place) AS arguments,
+       string_agg(value || '::' || replace(format_type(atttypid, -1), '%', '%%'), ', '
+                  ORDER BY place) AS arguments,  -- A format, with %s for the payload.
+       max(CASE WHEN typcategory = 'S' THEN 'text'
+                ELSE format_type(coalesce(nullif(typbasetype, 0), atttypid), NULL) END)
+         FILTER (WHERE place = 5) AS payload_type,
        string_agg('$' || place, ', ' ORDER BY place) AS places,
        array_agg(attname ORDER BY place) AS taken,
        coalesce(max('(' || pg_get_expr(adbin, adrelid) || ')::uuid') FILTER (WHERE place = 2),
@@ -46,7 +62,7 @@ FROM (
   FROM (VALUES (2, 'id', :'id_column', '{id}'),
                (3, 'event_type', :'event_type_column', '{event_type,type,eventtype}'),
                (4, 'aggregate_id', :'aggregate_id_column', '{aggregate_id,aggregateid}'),
-               (5, 'payload', :'payload_column', '{payload}'),
+               (5, '(%s)', :'payload_column', '{payload}'),
                (6, 'coalesce(aggregate_type, '''')', :'aggregate_type_column',
                 '{aggregate_type,aggregatetype}'))
          AS argument(place, value, given, names)
@@ -94,34 +110,100 @@ END $$;
 
 -- The headers' column is never guessed, because a relay that does not map it would drop them. A
 -- function that already has one keeps it.
-SELECT quote_nullable(max(attname::text)) AS json_column FROM pg_catalog.pg_attribute
+SELECT quote_nullable(max(attname::text)) AS json_column,
+       coalesce(', ' || max(quote_ident(attname)), '') AS and_json_column,
+       coalesce(', headers::' || max(format_type(atttypid, -1)), '') AS and_headers
+FROM pg_catalog.pg_attribute
 WHERE attrelid = format('%I.%I', :'schema', :'table')::regclass AND attnum > 0
   AND (attname = :'headers_column' OR (:'headers_column' = '' AND
        strpos(:'installed', format('json_column CONSTANT text := %L;', attname)) > 0)) \gset
 
+-- The settings are recorded in each function's first line, for the next run and for doctor.
+SELECT outbox, deletes, encodes, reserved, deletes AND :'needs_rows'::boolean AS loses_events,
+       jsonb_build_object('delete_at_once', deletes, 'base64', encodes,
+                          'reserved_columns', reserved) AS settings
+FROM (
+  SELECT format('%I.%I', :'schema', :'table') AS outbox,
+         coalesce(nullif(:'delete_at_once', ''), kept ->> 'delete_at_once', 'off')::bool AS deletes,
+         coalesce(nullif(:'base64', ''), kept ->> 'base64', 'off')::bool AS encodes,
+         ARRAY(SELECT unnest(:'reserved_columns'::text[] ||
+                             '{created_at,attempts,processed_at,number,retry_after,last_error}')
+               UNION SELECT jsonb_array_elements_text(kept -> 'reserved_columns')
+               ORDER BY 1) AS reserved
+  FROM CAST(substring(:'installed' FROM '(?n)^-- settings: (.*)$') AS jsonb) AS kept) AS s \gset
+
+\if :loses_events
+DO $$ BEGIN
+  RAISE EXCEPTION 'outrider.emit() deletes its rows at once, but the pipeline sends from the table'
+    USING ERRCODE = 'invalid_table_definition', HINT = 'add --keep-rows to outrider init';
+END $$;
+\endif
+
+-- How a payload of each type becomes the column's value.
+SELECT max(list) FILTER (WHERE type = 'jsonb') AS jsonb_arguments,
+       max(list) FILTER (WHERE type = 'bytea') AS bytea_arguments
+FROM (VALUES ('jsonb', 'convert_to(payload::text, ''UTF8'')', 'payload'),
+             ('bytea', 'payload', 'convert_from(payload, ''UTF8'')')) AS p(type, as_bytes, as_text),
+     format(:'arguments', CASE
+       WHEN :'encodes' THEN format('replace(encode(%s, ''base64''), chr(10), '''')', as_bytes)
+       WHEN :'payload_type' = 'bytea' THEN as_bytes ELSE as_text END) AS list \gset
+
+-- PL/pgSQL checks a statement only when it first runs, which would be in the application.
+SELECT format('DO %L', format($check$
+DECLARE
+  unfilled CONSTANT text := (
+    SELECT min(attname::text) FROM pg_catalog.pg_attribute
+    WHERE attrelid = %1$L::regclass AND attname = ANY (%2$L::name[])
+      AND attname <> ALL (%3$L::name[]) AND attnotnull AND NOT atthasdef AND attidentity = ''
+      AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger  -- BEFORE INSERT, FOR EACH ROW
+                      WHERE tgrelid = attrelid AND tgtype & 7 = 7));
+BEGIN
+  IF %4$L NOT IN ('jsonb', 'json', 'text', 'bytea') THEN
+    RAISE datatype_mismatch USING MESSAGE = 'its payload is not jsonb, json, text or bytea';
+  ELSIF unfilled IS NOT NULL THEN
+    RAISE datatype_mismatch USING MESSAGE = format('column %%I needs a default', unfilled);
+  END IF;
+  EXECUTE %5$L;
+  DEALLOCATE outrider_emit_check;
+EXCEPTION WHEN datatype_mismatch OR cannot_coerce OR generated_always OR syntax_error THEN
+  RAISE EXCEPTION 'outrider.emit() cannot write to %%: %%', %1$L, SQLERRM
+    USING ERRCODE = 'datatype_mismatch',
+          HINT = 'change the table, or leave out emit and write events with INSERT';
+END
+$check$, :'outbox', :'reserved', :'taken', :'payload_type', format(
+  'PREPARE outrider_emit_check AS INSERT INTO %s (%s) SELECT %s FROM jsonb_to_record(NULL) AS e('
+  'event_type text, aggregate_id text, payload bytea, headers jsonb, aggregate_type text, id uuid)',
+  :'outbox', :'columns' || :'and_json_column', :'bytea_arguments' || :'and_headers'))) \gexec
+
+-- Both functions have the whole body, because a call from one to the other would slow each event.
 -- The body is quoted as a literal, since a name in it may contain any dollar quote.
 SELECT format($create$
-CREATE OR REPLACE FUNCTION outrider.emit(
+CREATE OR REPLACE FUNCTION outrider.%s(
   event_type     text,
   aggregate_id   text,
-  payload        jsonb,
+  payload        %s,
   headers        jsonb DEFAULT NULL,
   aggregate_type text  DEFAULT NULL,
   id             uuid  DEFAULT %s
 ) RETURNS uuid
-LANGUAGE plpgsql AS %L
-$create$, :'new_id', format($function$
+LANGUAGE plpgsql %s AS %L
+$create$, name, type, id_default, planner, format($function$
+-- settings: %10$s
 DECLARE
   json_column CONSTANT text := %9$s;
   in_columns jsonb;
   in_json jsonb;
   columns text;
   lacking text;
+  outrider_table oid;
+  outrider_row tid;
 BEGIN
+  %11$s
   IF headers IN ('[]', 'null', '""', '"{}"', '"[]"', '"null"') THEN
     headers := NULL;  -- Some encoders write an empty map so.
   END IF;
-  IF event_type IS NULL OR event_type !~ '^[A-Za-z0-9._-]{1,236}$' THEN
+  IF event_type IS NULL OR octet_length(event_type) NOT BETWEEN 1 AND 236
+      OR event_type ~ '[^A-Za-z0-9._-]' THEN
     RAISE EXCEPTION 'an event type is 1 to 236 of the characters a-z, A-Z, 0-9, ".", "_" and "-"'
       USING ERRCODE = 'invalid_parameter_value', HINT = 'it becomes part of a topic''s name';
   ELSIF aggregate_id IS NULL OR aggregate_id = '' THEN
@@ -131,8 +213,21 @@ BEGIN
   ELSIF id IS NULL OR jsonb_typeof(headers) <> 'object' OR headers ? 'id' THEN
     RAISE EXCEPTION 'an event needs an id, and headers that are an object without "id"'
       USING ERRCODE = 'invalid_parameter_value';
-  ELSIF headers IS NULL OR headers = '{}' THEN
-    INSERT INTO %1$s (%2$s) VALUES (%3$s);
+  ELSIF current_setting('outrider.emitted', true) <> '' THEN
+    -- A test is watching this session, through outrider/client/testing.h.
+    PERFORM set_config('outrider.emitted', (current_setting('outrider.emitted')::jsonb ||
+      jsonb_build_object('event_type', event_type, 'aggregate_id', aggregate_id, 'id', id,
+                         'payload', encode(%12$s, 'hex'), 'headers', coalesce(headers, '{}'),
+                         'aggregate_type', aggregate_type))::text, false);
+  END IF;
+
+  IF headers IS NULL OR headers = '{}' THEN
+    INSERT INTO %1$s (%2$s) VALUES (%3$s)%15$s%16$s;
+    RETURN id;
+  ELSIF json_column IS NOT NULL AND jsonb_strip_nulls(headers) = headers
+      AND jsonb_populate_record(NULL::%1$s, headers - %5$L::text[]) IS NULL THEN
+    -- No header is named like a column, so a statement with a cached plan will do.
+    INSERT INTO %1$s (%2$s%13$s) VALUES (%3$s%14$s)%15$s%16$s;
     RETURN id;
   END IF;
 
@@ -158,15 +253,24 @@ BEGIN
     in_columns := in_columns || jsonb_build_object(json_column, in_json);
   END IF;
   SELECT string_agg(quote_ident(key), ', ') INTO columns FROM jsonb_object_keys(in_columns) AS key;
-  EXECUTE %6$L || columns || %7$L || columns || %8$L USING in_columns, %3$s;
+  EXECUTE %6$L || columns || %7$L || columns || %8$L USING in_columns, %3$s%16$s;
   RETURN id;
 END
 $function$,
-  outbox, :'columns', :'arguments', outbox,
-  :'taken'::name[] || '{created_at,attempts,processed_at,number,retry_after,last_error}'::name[],
-  'INSERT INTO ' || outbox || ' (' || :'columns' || ', ', ') SELECT ' || :'places' || ', ',
-  ' FROM jsonb_populate_record(NULL::' || outbox || ', $1)', :'json_column'))
-FROM format('%I.%I', :'schema', :'table') AS outbox \gexec
+  :'outbox', :'columns', arguments, :'outbox', :'taken'::text[] || :'reserved'::text[],
+  'INSERT INTO ' || :'outbox' || ' (' || :'columns' || ', ', ') SELECT ' || :'places' || ', ',
+  concat(' FROM jsonb_populate_record(NULL::', :'outbox', ', $1)', returning_row), :'json_column',
+  :'settings', make_id, as_bytes, :'and_json_column', :'and_headers', returning_row, delete_row))
+FROM (VALUES ('emit', 'jsonb', :'jsonb_arguments', 'convert_to(payload::text, ''UTF8'')',
+              :'new_id', ''),
+             ('emit_bytes', 'bytea', :'bytea_arguments', 'payload',
+              'NULL', 'id := coalesce(id, ' || :'new_id' || ');'))
+       AS f(name, type, arguments, as_bytes, id_default, make_id)
+-- A table that is always empty invites a sequential scan, which would read all its dead rows.
+LEFT JOIN (VALUES ('SET enable_seqscan = off SET jit = off', ' RETURNING tableoid, ctid',
+                   ' INTO outrider_table, outrider_row; DELETE FROM ' || :'outbox' ||
+                   ' WHERE tableoid = outrider_table AND ctid = outrider_row'))
+       AS d(planner, returning_row, delete_row) ON :'deletes' \gexec
 
 -- Versions for integer and UUID keys, and for json. PostgreSQL prefers the type text, so a call
 -- that fits several goes to the earliest here, and an untyped argument stays text or jsonb.
@@ -193,14 +297,17 @@ BEGIN
       'headers %s DEFAULT NULL, %s) RETURNS uuid LANGUAGE sql AS %L',
       types[1], types[2], types[3], types[4],
       substring(pg_get_function_arguments(main) FROM 'aggregate_type .*'),
-      'SELECT outrider.emit($1::text, $2::text, $3::jsonb, $4::jsonb, $5, $6)');
+      format('SELECT outrider.%s, $4::jsonb, $5, $6)', CASE types[3]
+        WHEN 'json' THEN 'emit_bytes($1::text, $2::text, convert_to($3::text, ''UTF8'')'
+        ELSE 'emit($1::text, $2::text, $3' END));
     -- Where functions are not open to all, whoever may call the main one may call this one.
     FOR grantee IN
       SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
       FROM pg_catalog.pg_proc p, aclexplode(coalesce(proacl, acldefault('f', proowner))) a
       WHERE p.oid = main
     LOOP
-      EXECUTE format('GRANT EXECUTE ON FUNCTION outrider.emit(%s, text, uuid) TO %s',
+      EXECUTE format('GRANT EXECUTE ON FUNCTION outrider.emit(%s, text, uuid), '
+                     'outrider.emit_bytes TO %s',
                      array_to_string(types, ', '), grantee);
     END LOOP;
   END LOOP;
@@ -210,4 +317,7 @@ $overloads$;
 \if :{?app}
 GRANT USAGE ON SCHEMA outrider TO :"app";
 GRANT INSERT ON :"schema".:"table" TO :"app";
+\if :deletes
+GRANT SELECT, DELETE ON :"schema".:"table" TO :"app";
+\endif
 \endif

@@ -209,6 +209,18 @@ void add_import(CLI::App& app, CommandLine& line) {
   command->callback([&line] { line.code = import_command(line.flags.connector); });
 }
 
+void add_init_row_flags(CLI::App& init, InitFlags& flags) {
+  init.add_option("--payload-type", flags.payload_type,
+                  "the payload column of a new outbox (default: jsonb); bytea suits protobuf")
+      ->check(CLI::IsMember({"jsonb", "json", "text", "bytea"}))
+      ->excludes("--upgrade");
+  init.add_flag("--delete-at-once", flags.delete_at_once,
+                "with emit: delete each row in its own transaction; a lost slot then loses events")
+      ->excludes("--upgrade", "--only");
+  init.add_flag("--keep-rows", flags.keep_rows, "with emit: undo --delete-at-once")
+      ->excludes("--upgrade", "--delete-at-once");
+}
+
 void add_init(CLI::App& app, CommandLine& line) {
   CLI::App* init =
       app.add_subcommand("init", "print or apply the SQL that prepares a database for the relay");
@@ -249,6 +261,7 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_flag("--minimal-grants", flags.minimal_grants,
                  "grant SELECT on the outbox only if the running relay needs it; INSERT ... "
                  "RETURNING, verify and republish fail without it");
+  add_init_row_flags(*init, flags);
   init->add_option("--write-config", flags.write_config,
                    "write a starter configuration to this new file (see --bootstrap-servers)")
       ->excludes("--config", "--debezium", "--only", "--upgrade");

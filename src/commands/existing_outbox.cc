@@ -22,7 +22,9 @@ constexpr std::size_t kSampledTablesMax = 100;
 std::string way_to_other_table(const InitFlags& flags) {
   std::string way = "to relay it (see also docs/guides/frameworks.md), ";
   if (flags.apply && std::ranges::count(flags.with, "emit") > 0) {
-    way += "run DROP FUNCTION outrider.emit(text,text,jsonb,jsonb,text,uuid), leave out emit, ";
+    way +=
+        "run DROP FUNCTION outrider.emit_bytes,outrider.emit(text,text,jsonb,jsonb,text,uuid), "
+        "leave out emit, ";
   }
   way += flags.write_config.empty() ? "put the settings below in the configuration"
                                     : "remove " + shell_word(flags.write_config);

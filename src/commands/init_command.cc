@@ -28,6 +28,7 @@
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/schema/emit_settings.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_helpers.h"
 #include "postgres/schema/init_matches.h"
@@ -593,6 +594,14 @@ void warn_of_slots(const InitTarget& target, ServerFacts& facts) {
   }
 }
 
+void print_wal_level_advice(const PipelineConfig& pipeline, const ServerFacts& facts) {
+  if (!can_decode(facts) && pipeline.source.mode != SourceMode::polling) {
+    std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
+                check_wal_level(facts).error().hint.c_str());
+    std::printf("-- Or %s\n", kPollingOffer);
+  }
+}
+
 /// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
 Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
                             std::vector<Error>& warnings) {
@@ -612,6 +621,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   options.database = facts.database;
+  OUTRIDER_TRY(follow_installed_emit(*session, facts, pipeline, options, warnings));
   OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options, warnings));
   for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
   OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
@@ -638,6 +648,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   OUTRIDER_TRY(options.receipts, plan_receipts(*session, facts, pipeline, options));
   OUTRIDER_TRY(options.has_subscribers, has_subscribers(*session, pipeline));
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
+  if (polled && !facts.slot && flags.delete_at_once) return fail(polled_rows_must_stay());
   if (polled) {
     options.create_slot = false;
     std::printf(
@@ -653,11 +664,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));
     return polled && !facts.slot ? advice + kChangeOverFirst : advice;
   }
-  if (!can_decode(facts) && pipeline.source.mode != SourceMode::polling) {
-    std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
-                check_wal_level(facts).error().hint.c_str());
-    std::printf("-- Or %s\n", kPollingOffer);
-  }
+  print_wal_level_advice(pipeline, facts);
   options.plugin = plugin_for_script(pipeline, facts);
   OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
   return failover_advice("-- ", *session, pipeline, options, facts) +
@@ -676,6 +683,7 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
   bool polls = false;
   for (const InitTarget& target : targets) {
     polls = polls || target.pipeline.source.mode == SourceMode::polling;
+    OUTRIDER_TRY(check_row_options(target.pipeline, options));
     if (auto statements = init_statements(target.pipeline, options); !statements) {
       return fail(naming_pipeline(std::move(statements).error(), target, targets.size()));
     }
@@ -771,7 +779,7 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
     OUTRIDER_TRY(text, starter_config_text(loaded, flags, admin));
   }
   if (plan_receipts(pipeline, options).registers && suits_recovery(loaded, pipeline) &&
-      !file_has_text(flags.write_config, text)) {
+      !flags.delete_at_once && !file_has_text(flags.write_config, text)) {
     loaded.origins.try_emplace("pipelines[0].delivery.on_missed_rows");
     loaded.config.pipelines.resize(1);
     loaded.config.pipelines.front().delivery.on_missed_rows = OnMissedRows::send;
@@ -795,6 +803,8 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
   options.event_trigger = !flags.no_event_trigger;
   options.app_role = flags.app_role;
   options.minimal_grants = flags.minimal_grants;
+  options.payload_type = flags.payload_type;
+  if (flags.delete_at_once || flags.keep_rows) options.delete_at_once = flags.delete_at_once;
   options.helpers_only = !flags.only.empty();
   OUTRIDER_TRY(options.helpers, parse_helper_names(options.helpers_only ? flags.only : flags.with));
   if (!flags.write_config.empty()) {

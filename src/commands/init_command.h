@@ -31,6 +31,9 @@ struct InitFlags {
   std::vector<std::string> only;  ///< Files of sql/ to install, instead of all the rest.
   std::string app_role;
   bool minimal_grants = false;
+  std::string payload_type;
+  bool delete_at_once = false;
+  bool keep_rows = false;
   std::string write_config;       ///< Path of a starter configuration; empty: none.
   std::string bootstrap_servers;  ///< For that file.
 };

@@ -81,6 +81,7 @@ struct DoctorInput {
   std::vector<OutboxAccess> access;
   std::optional<Error> other_slots;  ///< What the clean-up waits for in vain, or fails to heed.
   std::vector<Error> near_matches;
+  std::optional<Error> emit_fault;      ///< How outrider.emit() loses this pipeline's events.
   std::vector<Error> overlooked;        ///< See existing_outbox.h.
   std::optional<Error> snapshot_fault;  ///< Why a snapshot that is due cannot read a listed table.
   std::vector<NumberedOutbox> numbered;

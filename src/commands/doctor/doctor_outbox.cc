@@ -305,6 +305,7 @@ Error sent_twice(const MovingKey& key) {
 }
 
 Outcome events_arrive(const DoctorInput& in) {
+  if (in.emit_fault) return failed(*in.emit_fault);
   std::vector<Error> warnings = event_warnings(in.known());
   warnings.insert(warnings.end(), in.overlooked.begin(), in.overlooked.end());
   if (std::optional<Error> unsent = unsent_header_column(in)) warnings.push_back(*unsent);

@@ -24,6 +24,7 @@
 #include "postgres/preflight/preflight.h"
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/replication/replication_protocol.h"
+#include "postgres/schema/emit_settings.h"
 #include "postgres/schema/event_trigger.h"
 #include "postgres/snapshot/table_pages.h"
 #include "postgres/tenants/near_matches.h"
@@ -161,6 +162,7 @@ Result<> Reader::source_facts(SqlSession& session) {
   }
   OUTRIDER_TRY(const QueryResult columns, session.query(numeric_columns_statement(in_)));
   in_.numbered = numbered_outboxes(in_, columns);
+  OUTRIDER_TRY(in_.emit_fault, find_emit_fault(session, server, in_.pipeline));
   warn_of_other_outboxes(session, in_.pipeline, server, {}, in_.overlooked);
   warn_of_older_rows(session, in_.pipeline, server, {}, in_.overlooked);
   return {};

@@ -188,6 +188,7 @@ std::vector<std::string> relay_privileges(const PipelineConfig& pipeline,
 }
 
 std::vector<std::string> app_privileges(const InitOptions& options) {
+  if (options.delete_at_once.value_or(false)) return {"SELECT", "INSERT", "DELETE"};
   if (options.minimal_grants) return {"INSERT"};
   return {"SELECT", "INSERT"};
 }

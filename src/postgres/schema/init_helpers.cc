@@ -8,6 +8,7 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/embedded_sql.h"
+#include "postgres/schema/emit_settings.h"
 #include "postgres/schema/init_grants.h"
 #include "postgres/schema/outbox_access.h"
 
@@ -62,7 +63,8 @@ ColumnMapping emit_columns(const OutboxConfig& outbox) {
   return columns;
 }
 
-Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const TableRule& rule) {
+Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const TableRule& rule,
+                                     const InitOptions& options) {
   const std::vector<QualifiedName>& tables = rule.names();
   if (tables.size() != 1 || rule.has_patterns()) {
     return fail(ErrorKind::configuration,
@@ -79,9 +81,15 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
                     {"payload_column", columns.payload},
                     {"headers_column", columns.headers},
                     {"redirect", "off"}});
+  variables.merge(emit_setting_variables(pipeline, options));
   InitStatement statement = script_statement(
       "emit", "function outrider.emit(), which writes to " + quote_table_name(tables.front()),
       std::move(variables), "emit");
+  // A function may be kept only if it has the setting that was asked for.
+  if (options.delete_at_once) {
+    statement.installed = emit_deletes_sql(*options.delete_at_once);
+    return statement;
+  }
   // The other overloads only call this one, and outlive it.
   statement.installed =
       "SELECT 1 FROM pg_catalog.pg_proc WHERE proname = 'emit' AND pronamespace = "
@@ -202,7 +210,7 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
     }
   }
   if (options.helpers.contains("emit")) {
-    OUTRIDER_TRY(InitStatement emit, emit_statement(pipeline, rule));
+    OUTRIDER_TRY(InitStatement emit, emit_statement(pipeline, rule, options));
     statements.push_back(std::move(emit));
   }
   if (options.helpers.contains("inbox")) {

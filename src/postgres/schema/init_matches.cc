@@ -43,7 +43,7 @@ std::string tenant_migration_text(std::string_view prefix, const PipelineConfig&
   const std::string name = schema + "." + table;
   const bool by_day = ends_partitions(pipeline);
   std::string always = fmt::format(
-      "CREATE TABLE {} (\n{}\n){};\n", name, outbox_definition(pipeline, by_day),
+      "CREATE TABLE {} (\n{}\n){};\n", name, outbox_definition(pipeline, options, by_day),
       by_day ? " PARTITION BY RANGE (" + quote_identifier(pipeline.cleanup.time_column) + ")" : "");
   if (by_day) {
     always += fmt::format("CREATE TABLE {}.:\"default_partition\" PARTITION OF {} DEFAULT;\n",

@@ -112,7 +112,7 @@ bool is_our_own(const std::string& column) {
   return column == "created_at" || column == "attempts" || column == "processed_at";
 }
 
-void add_native_columns(const OutboxConfig& outbox, ColumnList& list) {
+void add_native_columns(const OutboxConfig& outbox, const char* payload_type, ColumnList& list) {
   const ColumnMapping& columns = outbox.columns;
   const auto name_or = [](const std::string& mapped, const char* otherwise) {
     return mapped.empty() ? std::string(otherwise) : mapped;
@@ -126,8 +126,7 @@ void add_native_columns(const OutboxConfig& outbox, ColumnList& list) {
   add_role(name_or(columns.aggregate_id, "aggregate_id"),
            outbox.key == RecordKey::none ? "text" : kTextThere);
   add_role(name_or(columns.event_type, "event_type"), kTextThere);
-  add_role(name_or(columns.payload, "payload"),
-           outbox.payload_encoding == PayloadEncoding::none ? "jsonb" : "text");
+  add_role(name_or(columns.payload, "payload"), payload_type);
   const auto add = [&add_role](const std::string& column, const char* type) {
     if (!is_our_own(column)) {
       add_role(column, type);
@@ -145,7 +144,8 @@ void add_native_columns(const OutboxConfig& outbox, ColumnList& list) {
 }
 
 /// By the strictest of its uses.
-std::string router_column_type(const RouterColumn& column, const OutboxConfig& outbox) {
+std::string router_column_type(const RouterColumn& column, const OutboxConfig& outbox,
+                               const char* payload_type) {
   using Kind = RouterColumn::Kind;
   Kind kind = column.kind;
   for (const RouterColumn& other : outbox.router_columns) {
@@ -157,16 +157,16 @@ std::string router_column_type(const RouterColumn& column, const OutboxConfig& o
   if (kind == Kind::integer) {
     return "integer";
   }
-  return column.column == outbox.columns.payload ? "jsonb" : "text";
+  return column.column == outbox.columns.payload ? payload_type : "text";
 }
 
 // With the types that Debezium's router asks for. Its applications fill the columns by their names.
-void add_router_columns(const OutboxConfig& outbox, ColumnList& list) {
+void add_router_columns(const OutboxConfig& outbox, const char* payload_type, ColumnList& list) {
   constexpr std::string_view kAlwaysThere[] = {"route.by.field", "table.field.event.key",
                                                "table.field.event.type"};
   list.add(outbox.columns.id, kId);
   for (const RouterColumn& each : outbox.router_columns) {
-    const std::string type = router_column_type(each, outbox);
+    const std::string type = router_column_type(each, outbox, payload_type);
     const bool is_there = std::ranges::count(kAlwaysThere, each.property) > 0;
     if (type != "text" || !is_our_own(each.column)) {
       list.add(each.column, type + (is_there ? " NOT NULL" : ""));
@@ -176,14 +176,19 @@ void add_router_columns(const OutboxConfig& outbox, ColumnList& list) {
 
 }  // namespace
 
-std::string outbox_definition(const PipelineConfig& pipeline, bool partitioned) {
+std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions& options,
+                              bool partitioned) {
+  const char* payload_type = options.payload_type.c_str();
+  if (options.payload_type.empty()) {
+    payload_type = pipeline.outbox.payload_encoding == PayloadEncoding::none ? "jsonb" : "text";
+  }
   ColumnList list;
   const std::string id = pipeline.outbox.columns.id.empty() ? "id" : pipeline.outbox.columns.id;
   if (partitioned) list.add(id, "uuid NOT NULL DEFAULT gen_random_uuid()");
   if (pipeline.route.router == RouterKind::debezium) {
-    add_router_columns(pipeline.outbox, list);
+    add_router_columns(pipeline.outbox, payload_type, list);
   } else {
-    add_native_columns(pipeline.outbox, list);
+    add_native_columns(pipeline.outbox, payload_type, list);
     if (const std::optional<ColumnPath> routed = parse_column_path(pipeline.route.by)) {
       list.add(routed->column, "jsonb");
     }
@@ -243,8 +248,8 @@ std::string add_partitioned_order(const QualifiedName& table) {
 }
 
 InitStatement create_outbox(const QualifiedName& table, const PipelineConfig& pipeline,
-                            bool partitioned) {
-  const std::string definition = outbox_definition(pipeline, partitioned);
+                            const InitOptions& options, bool partitioned) {
+  const std::string definition = outbox_definition(pipeline, options, partitioned);
   const std::string time = quote_identifier(pipeline.cleanup.time_column);
   InitStatement statement{
       InitPart::table,
@@ -279,7 +284,7 @@ Result<> add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedN
     if (table.schema != "public") {
       statements.push_back(create_schema(table.schema, " of the outbox table"));
     }
-    statements.push_back(create_outbox(table, pipeline, partitioned));
+    statements.push_back(create_outbox(table, pipeline, options, partitioned));
     for (const char* file : {"outbox_table_simple", "outbox_table_debezium"}) {
       if (!options.helpers.contains(file)) continue;
       OUTRIDER_TRY(InitStatement fixed, fixed_layout_statement(file, table, pipeline));

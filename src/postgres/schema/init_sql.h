@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -55,6 +56,8 @@ struct InitOptions {
   bool minimal_grants = false;                     ///< See init_grants.h.
   ReceiptPlan receipts = {};
   bool has_subscribers = false;  ///< A publication carries each new table of ours to them.
+  std::string payload_type = {};  ///< Of a new table; empty: what suits the pipeline.
+  std::optional<bool> delete_at_once = {};  ///< Of outrider.emit(); nothing: as it is installed.
 
   /// Whether to install what that file of sql/ has.
   bool wants(std::string_view helper, bool by_default) const {
@@ -113,7 +116,8 @@ std::string relation_present(const std::string& schema, const std::string& name)
 std::string do_block(const std::string& body);
 
 /// What stands between the brackets of CREATE TABLE, one column a line.
-std::string outbox_definition(const PipelineConfig& pipeline, bool partitioned);
+std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions& options,
+                              bool partitioned);
 
 /// The view of a polled table's dead rows.
 QualifiedName refused_view(const QualifiedName& table);

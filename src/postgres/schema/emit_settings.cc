@@ -1,0 +1,151 @@
+#include "postgres/schema/emit_settings.h"
+
+#include <fmt/format.h>
+
+#include "outrider/base/text.h"
+#include "postgres/client/sql_session.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+namespace {
+
+/// Functions of 0.4.0 and earlier have no settings.
+constexpr char kFromEmitFunctions[] =
+    "FROM pg_catalog.pg_proc, "
+    "CAST(pg_catalog.substring(prosrc, '(?n)^-- settings: (.*)$') AS pg_catalog.jsonb) settings "
+    "WHERE proname IN ('emit', 'emit_bytes') "
+    "AND pronamespace = pg_catalog.to_regnamespace('outrider')";
+
+/// Returns the column by which polling tells sent rows, unless every emit() protects it.
+std::string named_mark_column(const SourceConfig& source) {
+  if (source.mode != SourceMode::polling) return {};
+  const MarkConfig& marks = source.polling;
+  const std::string& column = marks.status_column.empty() ? marks.sent_column : marks.status_column;
+  return column == "processed_at" ? std::string() : column;
+}
+
+/// Returns an array literal of the columns that decide whether and when a row is sent or removed.
+std::string reserved_emit_columns(const PipelineConfig& pipeline) {
+  const PollingConfig& polling = pipeline.source.polling;
+  std::vector<std::string> columns = {polling.sent_column, polling.status_column, polling.order_by,
+                                      pipeline.cleanup.time_column};
+  std::erase(columns, std::string());
+  const auto element = [](const std::string& name) {
+    return '"' + replace_all(replace_all(name, "\\", "\\\\"), "\"", "\\\"") + '"';
+  };
+  return "{" + join(columns, ",", element) + "}";
+}
+
+/// What the functions do that write to one of the pipeline's tables.
+struct InstalledEmit {
+  bool deletes = false;
+  std::optional<Error> open_mark;  ///< A header can fill the column that marks sent rows.
+};
+
+Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts& facts,
+                                          const PipelineConfig& pipeline) {
+  InstalledEmit installed;
+  if (facts.wanted.empty()) return installed;
+  const std::string mark = named_mark_column(pipeline.source);
+  const std::string tables = join(facts.wanted, ", ", [](const QualifiedName& name) {
+    return fmt::format("({}, {})", quote_literal(name.schema), quote_literal(name.table));
+  });
+  const std::string sql = fmt::format(
+      "SELECT settings -> 'delete_at_once' = 'true' AS deletes, "
+      "settings -> 'reserved_columns' ? {} AS protects {} AND EXISTS (SELECT FROM (VALUES {}) "
+      "o(s, t) WHERE pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', s, t)) > 0)",
+      quote_literal(mark), kFromEmitFunctions, tables);
+  OUTRIDER_TRY(const QueryResult functions, session.query(sql));
+  for (std::size_t i = 0; i < functions.rows.size(); ++i) {
+    installed.deletes |= functions.text(i, "deletes") == "t";
+    if (mark.empty() || functions.text(i, "protects") == "t") continue;
+    installed.open_mark =
+        Error{ErrorKind::configuration,
+              fmt::format("outrider.emit() writes a header \"{}\" into the column that marks sent "
+                          "rows, so an event with that header is never sent",
+                          mark),
+              "run outrider init --with emit --apply with this configuration",
+              {}};
+  }
+  return installed;
+}
+
+Result<> check_rows_may_go(const PipelineConfig& pipeline) {
+  const std::string keep = "run outrider init --with emit --keep-rows --apply, or set ";
+  if (pipeline.source.mode == SourceMode::polling) {
+    return fail(ErrorKind::configuration,
+                "polling never sees a row that outrider.emit() deletes at once, so every such "
+                "event is lost",
+                keep + "source.mode: wal");
+  }
+  if (pipeline.delivery.on_missed_rows == OnMissedRows::send) {
+    return fail(ErrorKind::configuration,
+                "delivery.on_missed_rows: send cannot recover a row that outrider.emit() deletes "
+                "at once, so a lost slot could lose events unnoticed",
+                keep + "delivery.on_missed_rows: report");
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::optional<Error>> find_emit_fault(SqlSession& session, const ServerFacts& facts,
+                                             const PipelineConfig& pipeline) {
+  OUTRIDER_TRY(const InstalledEmit installed, read_installed_emit(session, facts, pipeline));
+  const Result<> safe = installed.deletes ? check_rows_may_go(pipeline) : Result<>();
+  return safe ? installed.open_mark : std::optional(safe.error());
+}
+
+Error polled_rows_must_stay() {
+  return {ErrorKind::configuration,
+          "the outbox is set up for polling, which never sees a row that is deleted at once",
+          "leave out --delete-at-once until outrider change-over --to wal is done",
+          {}};
+}
+
+Result<> check_row_options(const PipelineConfig& pipeline, const InitOptions& options) {
+  const HelperNames& helpers = options.helpers;
+  if (!options.payload_type.empty() &&
+      (helpers.contains("outbox_table_simple") || helpers.contains("outbox_table_debezium") ||
+       pipeline.outbox.payload_encoding != PayloadEncoding::none)) {
+    return fail(ErrorKind::configuration,
+                "the table's helper or outbox.payload_encoding already decides the payload's type",
+                "leave out that, or --payload-type");
+  }
+  if (!options.delete_at_once) return {};
+  if (!helpers.contains("emit")) {
+    return fail(ErrorKind::configuration,
+                "--delete-at-once and --keep-rows are settings of outrider.emit()",
+                "add --with emit");
+  }
+  return *options.delete_at_once ? check_rows_may_go(pipeline) : Result<>();
+}
+
+Result<> follow_installed_emit(SqlSession& session, const ServerFacts& facts,
+                               const PipelineConfig& pipeline, InitOptions& options,
+                               std::vector<Error>& warnings) {
+  OUTRIDER_TRY(const InstalledEmit installed, read_installed_emit(session, facts, pipeline));
+  if (installed.open_mark && !options.helpers.contains("emit")) {
+    warnings.push_back(*installed.open_mark);
+  }
+  if (!options.delete_at_once.value_or(installed.deletes)) return {};
+  options.delete_at_once = true;
+  return check_rows_may_go(pipeline);
+}
+
+PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitOptions& options) {
+  const auto word = [](bool is_on) { return is_on ? "on" : "off"; };
+  const bool encodes = pipeline.outbox.payload_encoding == PayloadEncoding::base64;
+  // An empty value keeps what is installed: --only is often run without the configuration.
+  return {{"reserved_columns", reserved_emit_columns(pipeline)},
+          {"base64", encodes || !options.helpers_only ? word(encodes) : ""},
+          {"delete_at_once", options.delete_at_once ? word(*options.delete_at_once) : ""},
+          {"needs_rows", word(!check_rows_may_go(pipeline))}};
+}
+
+std::string emit_deletes_sql(bool deletes) {
+  return fmt::format("SELECT 1 {} AND proname = 'emit' AND settings -> 'delete_at_once' = '{}'",
+                     kFromEmitFunctions, deletes);
+}
+
+}  // namespace outrider
