@@ -50,6 +50,7 @@ prefix to CMAKE_PREFIX_PATH" PARENT_SCOPE)
 or add its prefix to CMAKE_PREFIX_PATH" PARENT_SCOPE)
   elseif(NOT TARGET Outrider::inbox)
     add_library(Outrider::inbox INTERFACE IMPORTED GLOBAL)
-    target_link_libraries(Outrider::inbox INTERFACE Outrider::emit Outrider::rdkafka)
+    target_link_libraries(Outrider::inbox INTERFACE Outrider::emit Outrider::rdkafka
+                          $<$<PLATFORM_ID:Linux,FreeBSD>:-pthread>)
   endif()
 endfunction()

@@ -98,6 +98,7 @@ const std::vector<Library>& libraries() {
       {"rapidjson/", {"base"}, true},
       {"utf8.h", {"base"}, true},
       {"libpq-fe.h", {"postgres", "client"}, false},
+      {"pqxx/", {"client"}, false},
       {"libpq/", {"postgres"}, true},
       {"mimalloc.h", {"postgres"}, true},
       {"librdkafka/", {"sinks/kafka", "client"}, false},
@@ -338,6 +339,8 @@ Findings check_threads(const SourceFile& file) {
   if (room.empty() || room == "loop" || !file.is_cpp()) return findings;
   for (const Include& include : includes_of(file)) {
     if (room == "crash" && include.name == "atomic") continue;  // Any thread may crash.
+    // The inbox is no part of the relay, and needs a thread to limit the time of its close().
+    if (room == "client" && (include.name == "thread" || include.name == "future")) continue;
     if (include.angle && banned.count(include.name) != 0) {
       findings.push_back(at(file, include.line, "<" + include.name + "> outside the loop room"));
     }

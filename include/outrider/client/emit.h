@@ -1,75 +1,92 @@
-// outrider::emit(): writes an event into the outbox, in the transaction that a libpq connection is
-// in.
+// outrider::emit_event(): writes an event into the outbox, in the transaction of the change.
 //
-// For applications, not for the relay: C++17, libpq and nothing else, all of it in this header. The
-// database has the function outrider.emit() (outrider init --with emit), which checks the event.
+// For applications, not for the relay: C++17 and libpq, or libpqxx with outrider/client/pqxx.h. The
+// database has the functions of `outrider init --with emit`, which check the event. Nothing is kept
+// in the session, so a transaction pooler may stand between.
 // Thread: the connection's. Errors are exceptions; after one of the server the transaction can only
 // be rolled back, as with any statement.
+//
+// WARNING: after `outrider init --delete-at-once` each row is deleted as soon as it is written, and
+// the event is only in the WAL. It is then LOST under polling, and when the relay's slot is lost:
+// delivery.on_missed_rows: send cannot recover it. See docs/guides/applications.md.
 #pragma once
 
-#include <libpq-fe.h>
-
-#include <initializer_list>
-#include <memory>
-#include <optional>
 #include <stdexcept>
 #include <string>
+#include <type_traits>
+#include <utility>
 #include <vector>
+
+#include "outrider/client/detail/literals.h"
+#include "outrider/client/sql.h"
 
 namespace outrider {
 
-/// A statement that failed.
-class SqlError : public std::runtime_error {
- public:
-  SqlError(const std::string& message, std::string sqlstate)
-      : std::runtime_error(message), sqlstate_(std::move(sqlstate)) {}
+/// Names and values, both text. The last of a repeated name counts.
+using EventHeaderList = std::vector<std::pair<std::string, std::string>>;
 
-  /// Five characters; empty when the connection was lost.
-  const std::string& sqlstate() const noexcept { return sqlstate_; }
-
- private:
-  std::string sqlstate_;
+struct OutgoingEvent {
+  std::string event_type;    ///< "OrderPlaced"
+  std::string aggregate_id;  ///< The record's key, which orders events within a topic.
+  /// Any bytes for a bytea column, else UTF-8; only jsonb reformats it. Nothing for a tombstone.
+  std::optional<std::string> payload;
+  EventHeaderList headers = {};
+  SqlValue aggregate_type = std::nullopt;  ///< "order"; route.by: aggregate_type needs it.
+  SqlValue id = std::nullopt;              ///< A UUID; nothing for the table's default.
 };
 
-using SqlResult = std::unique_ptr<PGresult, decltype(&PQclear)>;
-/// Text, or nothing for NULL.
-using SqlValue = std::optional<std::string>;
+namespace client_detail {
 
-/// Run one statement with parameters $1, $2, … and return its result; throws SqlError. A value with
-/// a NUL byte, which no PostgreSQL text can hold, fails like any invalid text: SQLSTATE 22021, and
-/// the transaction can only be rolled back.
-inline SqlResult run_sql(PGconn* connection, const char* sql,
-                         std::initializer_list<SqlValue> values = {}) {
-  std::vector<const char*> texts;
-  for (const SqlValue& value : values) {
-    if (value && value->find('\0') != std::string::npos) {
-      // libpq would cut the value there. The server has to fail too, or a caller that swallows the
-      // exception could commit its change without the event.
-      PQclear(PQexec(connection,
-                     "SELECT pg_catalog.convert_from(pg_catalog.decode('00', 'hex'), 'UTF8')"));
-      throw SqlError("parameter $" + std::to_string(texts.size() + 1) +
-                         " contains a NUL byte: remove it, or encode the value (hex, base64)",
-                     "22021");
-    }
-    texts.push_back(value ? value->c_str() : nullptr);
+template <typename Transaction>
+Rows run_emit(Transaction& transaction, const char* sql, std::initializer_list<SqlValue> values) {
+  using Library = Sql<std::remove_const_t<Transaction>>;
+  if (!Library::is_in_transaction(transaction)) {
+    throw std::logic_error("an event needs the transaction of the change: BEGIN first");
   }
-  SqlResult result(PQexecParams(connection, sql, static_cast<int>(texts.size()), nullptr,
-                                texts.data(), nullptr, nullptr, 0),
-                   &PQclear);
-  const ExecStatusType status = PQresultStatus(result.get());
-  if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK) {
-    // Without DETAIL, which may quote the row.
-    const char* text = PQresultErrorField(result.get(), PG_DIAG_MESSAGE_PRIMARY);
-    const char* sqlstate = PQresultErrorField(result.get(), PG_DIAG_SQLSTATE);
-    throw SqlError(text == nullptr ? PQerrorMessage(connection) : text,
-                   sqlstate == nullptr ? "" : sqlstate);
-  }
-  return result;
+  return Library::query(transaction, sql, values);
 }
+
+}  // namespace client_detail
+
+/// Returns the event's id. `transaction` is a PGconn* or a libpqxx transaction, whose exceptions
+/// pass through. Throws std::logic_error outside of a transaction.
+template <typename Transaction>
+std::string emit_event(Transaction&& transaction, const OutgoingEvent& event) {
+  return *client_detail::run_emit(
+      transaction, "SELECT outrider.emit_bytes($1, $2, $3, $4, $5, $6)",
+      {event.event_type, event.aggregate_id, client_detail::bytea_literal(event.payload),
+       client_detail::json_object(event.headers), event.aggregate_type, event.id})[0][0];
+}
+
+/// Writes the events in their order, in one round trip, and returns their ids.
+template <typename Transaction>
+std::vector<std::string> emit_events(Transaction&& transaction,
+                                     const std::vector<OutgoingEvent>& events) {
+  client_detail::ArrayLiteral types, keys, payloads, headers, aggregates, given_ids;
+  for (const OutgoingEvent& event : events) {
+    types.add(event.event_type);
+    keys.add(event.aggregate_id);
+    payloads.add(client_detail::bytea_literal(event.payload));
+    headers.add(client_detail::json_object(event.headers));
+    aggregates.add(event.aggregate_type);
+    given_ids.add(event.id);
+  }
+  client_detail::Rows rows = client_detail::run_emit(
+      transaction,
+      "SELECT outrider.emit_bytes(unnest($1::text[]), unnest($2::text[]), unnest($3::bytea[]), "
+      "unnest($4::jsonb[]), unnest($5::text[]), unnest($6::uuid[]))",
+      {types.text(), keys.text(), payloads.text(), headers.text(), aggregates.text(),
+       given_ids.text()});
+  std::vector<std::string> ids;
+  for (auto& row : rows) ids.push_back(std::move(*row[0]));
+  return ids;
+}
+
+// What follows takes only JSON, as jsonb, but works with the SQL functions of every release.
 
 struct NewEvent {
   std::string event_type;           ///< "OrderPlaced"; becomes part of the topic's name.
-  std::string aggregate_id;         ///< The record's key: events of one key stay in order.
+  std::string aggregate_id;         ///< The record's key, which orders events within a topic.
   SqlValue payload;                 ///< JSON; nothing for a tombstone.
   SqlValue headers = std::nullopt;  ///< A JSON object; each member becomes a header.
   SqlValue aggregate_type = std::nullopt;

@@ -1,5 +1,7 @@
 """A consumer that uses outrider/client/inbox.h, as a process: tests/e2e/client/inbox_driver.cc."""
 
+import fcntl
+import glob
 import os
 import signal
 import subprocess
@@ -9,10 +11,9 @@ from support.process import OwnedProcess, start_server
 from support.paths import CHECKOUT
 
 ROOT = str(CHECKOUT)
-_SOURCE = os.path.join(ROOT, "tests", "e2e", "client", "inbox_driver.cc")
 _HEADERS = os.path.join(ROOT, "include", "outrider", "client")
 #: As strict as another project may be with headers that are not the system's.
-_FLAGS = ["-std=c++17", "-O1", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
+_FLAGS = ["-std=c++17", "-O0", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
           "-Wold-style-cast", "-Werror"]
 
 EFFECTS = """
@@ -21,29 +22,39 @@ CREATE TABLE effects (number bigint GENERATED ALWAYS AS IDENTITY, event_id text 
 """
 
 
-def program():
+def program(name="inbox_driver", compiler="g++", flags=()):
     """The driver's path; compiled if it is older than what it is made from."""
-    path = os.path.join(ROOT, "build", "inbox_driver")
-    sources = [_SOURCE, *(entry.path for entry in os.scandir(_HEADERS))]
-    if os.path.exists(path) and os.path.getmtime(path) > max(map(os.path.getmtime, sources)):
-        return path
-    libraries = subprocess.run(["pkg-config", "--cflags", "--libs", "libpq", "rdkafka"], check=True,
-                               capture_output=True, text=True).stdout.split()
-    fresh = f"{path}.{os.getpid()}"
-    done = subprocess.run(["g++", *_FLAGS, "-I", os.path.join(ROOT, "include"), _SOURCE, "-o", fresh,
-                           *libraries], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
-    os.replace(fresh, path)
+    path = os.path.join(ROOT, "build", f"{name}-{compiler}")
+    source = os.path.join(ROOT, "tests", "e2e", "client", f"{name}.cc")
+    sources = [source, *glob.glob(f"{_HEADERS}/**/*.h", recursive=True)]
+    with open(f"{path}.lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # One worker compiles for all.
+        if os.path.exists(path) and os.path.getmtime(path) > max(map(os.path.getmtime, sources)):
+            return path
+        libraries = subprocess.check_output(
+            ["pkg-config", "--cflags", "--libs", "libpq", "rdkafka"], text=True).split()
+        done = subprocess.run([compiler, *_FLAGS, "-I", os.path.join(ROOT, "include"), source,
+                               "-o", f"{path}.new", *flags, *libraries],
+                              capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stderr
+        os.replace(f"{path}.new", path)
     return path
+
+
+def service_driver(compiler="g++"):
+    """The driver that uses every header, under the sanitizers."""
+    return program("service_driver", compiler,
+                   ["-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-lpqxx"])
 
 
 class InboxConsumer(OwnedProcess):
     """Owns the process; start() may be called again after any end. Its partitions come back at once."""
 
     def __init__(self, dsn, bootstrap_servers, topic, *, consumer="emails", dead_letters="",
-                 instance="one", **properties):
+                 instance="one", driver=None, **properties):
         self._command = [
-            program(), dsn, consumer, topic, dead_letters, f"bootstrap.servers={bootstrap_servers}",
+            driver or program(), dsn, consumer, topic, dead_letters,
+            f"bootstrap.servers={bootstrap_servers}",
             f"group.instance.id={instance}", "reconnect.backoff.max.ms=500",
             *(f"{name.replace('_', '.')}={value}" for name, value in properties.items())]
         self.log_path = os.path.join(cleanup.temporary_directory("outrider-inbox-"), "log")

@@ -1,0 +1,90 @@
+// Owning handles for librdkafka's objects, and a record as an InboxEvent.
+//
+// A property that librdkafka refuses is a std::invalid_argument.
+#pragma once
+
+#include <librdkafka/rdkafka.h>
+
+#include <map>
+#include <memory>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "outrider/client/inbox_event.h"
+
+namespace outrider::client_detail {
+
+template <auto kRelease>
+struct Release {
+  template <typename T>
+  void operator()(T* object) const {
+    kRelease(object);
+  }
+};
+
+using KafkaMessage = std::unique_ptr<rd_kafka_message_t, Release<&rd_kafka_message_destroy>>;
+using KafkaHandle = std::unique_ptr<rd_kafka_t, Release<&rd_kafka_destroy>>;
+using KafkaConf = std::unique_ptr<rd_kafka_conf_t, Release<&rd_kafka_conf_destroy>>;
+using PartitionList = std::unique_ptr<rd_kafka_topic_partition_list_t,
+                                      Release<&rd_kafka_topic_partition_list_destroy>>;
+using TopicPartition = std::pair<std::string, std::int32_t>;
+
+inline void set_properties(rd_kafka_conf_t* conf, const std::map<std::string, std::string>& all) {
+  char error[512];
+  for (const auto& [name, value] : all) {
+    if (rd_kafka_conf_set(conf, name.c_str(), value.c_str(), error, sizeof error) !=
+        RD_KAFKA_CONF_OK) {
+      throw std::invalid_argument(error);
+    }
+  }
+}
+
+inline KafkaHandle make_client(rd_kafka_type_t type, KafkaConf conf) {
+  char error[512];
+  rd_kafka_conf_t* given = conf.release();
+  KafkaHandle client(rd_kafka_new(type, given, error, sizeof error));
+  if (client) return client;
+  conf.reset(given);  // Only a client that was made owns it.
+  throw std::invalid_argument(error);
+}
+
+inline PartitionList list_of(const TopicPartition& place) {
+  PartitionList list(rd_kafka_topic_partition_list_new(1));
+  rd_kafka_topic_partition_list_add(list.get(), place.first.c_str(), place.second);
+  return list;
+}
+
+inline InboxEvent event_of(const rd_kafka_message_t& message) {
+  const auto view = [](const void* bytes, std::size_t size) -> std::optional<std::string_view> {
+    if (bytes == nullptr) return std::nullopt;
+    return std::string_view(static_cast<const char*>(bytes), size);
+  };
+  InboxEvent event;
+  rd_kafka_headers_t* headers = nullptr;
+  if (rd_kafka_message_headers(&message, &headers) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    for (std::size_t i = 0; i < rd_kafka_header_cnt(headers); ++i) {
+      const char* name = nullptr;
+      const void* value = nullptr;
+      std::size_t size = 0;
+      rd_kafka_header_get_all(headers, i, &name, &value, &size);
+      event.headers.emplace_back(name, view(value, size));
+    }
+  }
+  event.message = &message;
+  event.id = event.header("id").value_or("");
+  event.topic = rd_kafka_topic_name(message.rkt);
+  event.key = view(message.key, message.key_len);
+  event.payload = view(message.payload, message.len);
+  event.partition = message.partition;
+  event.offset = message.offset;
+  return event;
+}
+
+/// Names an event in the log.
+inline std::string place_of(const InboxEvent& event) {
+  return std::string(event.topic) + "/" + std::to_string(event.partition) + "/" +
+         std::to_string(event.offset) + " (event " + event.id.substr(0, event.id.find('\0')) + ")";
+}
+
+}  // namespace outrider::client_detail

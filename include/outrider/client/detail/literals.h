@@ -1,0 +1,73 @@
+// The text forms in which bytes, headers and arrays travel as parameters of a statement.
+//
+// Text parameters work alike in libpq and in every version of libpqxx. Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace outrider::client_detail {
+
+inline void append_hex(std::string& text, char byte) {
+  constexpr const char* kDigits = "0123456789abcdef";
+  text += kDigits[static_cast<unsigned char>(byte) >> 4];
+  text += kDigits[static_cast<unsigned char>(byte) & 15];
+}
+
+inline std::optional<std::string> bytea_literal(const std::optional<std::string>& bytes) {
+  if (!bytes) return std::nullopt;
+  std::string text = "\\x";
+  text.reserve(2 + 2 * bytes->size());
+  for (const char byte : *bytes) append_hex(text, byte);
+  return text;
+}
+
+inline void append_json_string(std::string& json, std::string_view text) {
+  json += '"';
+  for (const char byte : text) {
+    if (static_cast<unsigned char>(byte) < ' ' || byte == '"' || byte == '\\') {
+      append_hex(json.append("\\u00"), byte);
+    } else {
+      json += byte;
+    }
+  }
+  json += '"';
+}
+
+inline std::optional<std::string> json_object(
+    const std::vector<std::pair<std::string, std::string>>& members) {
+  if (members.empty()) return std::nullopt;
+  std::string json;
+  for (const auto& [name, value] : members) {
+    append_json_string(json.append(json.empty() ? "{" : ","), name);
+    append_json_string(json.append(":"), value);
+  }
+  return json + "}";
+}
+
+class ArrayLiteral {
+ public:
+  void add(std::optional<std::string_view> element) {
+    if (!elements_.empty()) elements_ += ',';
+    if (!element) {
+      elements_ += "NULL";
+      return;
+    }
+    elements_ += '"';
+    for (const char byte : *element) {
+      if (byte == '"' || byte == '\\') elements_ += '\\';
+      elements_ += byte;
+    }
+    elements_ += '"';
+  }
+
+  std::string text() const { return "{" + elements_ + "}"; }
+
+ private:
+  std::string elements_;
+};
+
+}  // namespace outrider::client_detail

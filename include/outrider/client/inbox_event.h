@@ -1,0 +1,81 @@
+// The event that a handler gets, and the exceptions by which a handler decides about it.
+//
+// Plain data that needs no Kafka library. An event's views are valid while its handler runs.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "outrider/client/emit.h"
+
+struct rd_kafka_message_s;
+
+namespace outrider {
+
+struct InboxEvent {
+  std::string id;
+  std::string_view topic;
+  std::optional<std::string_view> key;
+  std::optional<std::string_view> payload;  ///< Nothing: a tombstone.
+  std::int32_t partition = 0;
+  std::int64_t offset = 0;
+  const rd_kafka_message_s* message = nullptr;  ///< Null in a test without Kafka.
+  std::vector<std::pair<std::string_view, std::optional<std::string_view>>> headers = {};
+
+  /// The last header of that name.
+  std::optional<std::string_view> header(const char* name) const {
+    for (auto each = headers.rbegin(); each != headers.rend(); ++each) {
+      if (each->first == name) return each->second;
+    }
+    return std::nullopt;
+  }
+
+  /// The event's type, if the relay's own header or that of CloudEvents has it.
+  std::optional<std::string_view> type() const {
+    const auto own = header("outrider.event_type");
+    return own ? own : header("ce_type");
+  }
+
+  /// The W3C trace headers, for a propagator or for the events that the handler emits.
+  EventHeaderList trace() const {
+    EventHeaderList found;
+    for (const char* name : {"traceparent", "tracestate", "baggage"}) {
+      if (const auto value = header(name)) found.emplace_back(name, *value);
+    }
+    return found;
+  }
+};
+
+/// Thrown by a handler to get the event again. It uses up no attempt, and its partition waits.
+class RetryLater : public std::runtime_error {
+ public:
+  /// Without a delay, the inbox's own backoff applies.
+  explicit RetryLater(const std::string& reason,
+                      std::optional<std::chrono::milliseconds> after = std::nullopt)
+      : std::runtime_error(reason), delay_(after) {}
+
+  std::optional<std::chrono::milliseconds> delay() const noexcept { return delay_; }
+
+ private:
+  std::optional<std::chrono::milliseconds> delay_;
+};
+
+/// Thrown by a handler for an event that can never succeed. It becomes a dead letter at once.
+class RejectEvent : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
+enum class InboxOutcome {
+  processed,
+  duplicate,  ///< The inbox table had its id.
+  ignored,    ///< Its type has no handler. Its id is not stored.
+};
+
+}  // namespace outrider

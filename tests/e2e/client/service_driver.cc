@@ -1,0 +1,206 @@
+// A service for the tests of outrider/client, with libpq or libpqxx.
+//
+// Usage: service_driver DSN CONSUMER TOPIC,… DEAD_LETTER_TOPIC NAME=VALUE…, as inbox_driver. Beside
+// librdkafka's properties it takes library=libpqxx and batch=N. A payload is a statement to run, or
+// one of the words in obey(). It prints its statistics whenever they change.
+// `service_driver emit|deliver LIBRARY DSN` checks emit.h and testing.h, without Kafka.
+#include <csignal>
+#include <cstdio>
+#include <map>
+#include <sstream>
+#include <string>
+
+#include "outrider/client/inbox.h"
+#include "outrider/client/pqxx.h"
+#include "outrider/client/testing.h"
+
+namespace {
+
+using std::chrono::milliseconds;
+
+volatile std::sig_atomic_t stopping = 0;
+
+void execute(PGconn* connection, const std::string& sql) {
+  outrider::run_sql(connection, sql.c_str());
+}
+void execute(pqxx::work& transaction, const std::string& sql) { transaction.exec(sql); }
+void execute(pqxx::connection& connection, const std::string& sql) {
+  pqxx::nontransaction(connection).exec(sql);
+}
+
+template <typename Transaction>
+void obey(Transaction& transaction, const outrider::InboxEvent& event) {
+  static std::map<std::string, int> tries;
+  const std::string order(event.payload.value_or(""));
+  execute(transaction, "EXECUTE effect('" + event.id + "')");
+  if (order == "reject") throw outrider::RejectEvent("asked to reject");
+  if (order.rfind("throw", 0) == 0) throw std::runtime_error("asked to fail");
+  if (order == "later") {
+    if (++tries[event.id] <= 5) throw outrider::RetryLater("asked to wait", milliseconds(10));
+  } else if (order == "emit") {
+    outrider::emit_event(transaction, {"Answered", "k", "{}", event.trace()});
+  } else if (order == "swallow") {
+    try {
+      execute(transaction, "SELECT 1 / 0");
+    } catch (const std::exception&) {
+      return;
+    }
+  } else if (!order.empty()) {
+    execute(transaction, order);
+  }
+}
+
+template <typename Handlers>
+Handlers handlers() {
+  const auto handler = [](auto&& transaction, const outrider::InboxEvent& event) {
+    obey(transaction, event);
+  };
+  return Handlers()
+      .on("Placed", handler)
+      .on("Paid", handler)
+      .type_header("kind")
+      .on_connect([](auto&& connection) {
+        execute(connection, "PREPARE effect AS INSERT INTO effects (event_id) VALUES ($1)");
+      });
+}
+
+void consume(outrider::Inbox inbox) {
+  for (std::string last; stopping == 0;) {
+    inbox.work(milliseconds(100));
+    const outrider::InboxStats stats = inbox.stats();
+    std::ostringstream line;
+    line << "stats processed=" << stats.processed << " duplicates=" << stats.duplicates
+         << " ignored=" << stats.ignored << " failures=" << stats.failures
+         << " postponed=" << stats.postponed << " dead_letters=" << stats.dead_letters
+         << " lag=" << stats.lag << " blocked=" << (stats.blocked_for.count() > 0) << '\n';
+    if (std::exchange(last, line.str()) != line.str()) std::fputs(last.c_str(), stderr);
+  }
+  const auto began = std::chrono::steady_clock::now();
+  inbox.close();
+  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
+  std::fprintf(stderr, "closed in %f\n", took.count());
+}
+
+void consume_as_told(int count, char** arguments) {
+  std::signal(SIGTERM, [](int) { stopping = 1; });
+  outrider::InboxOptions options{arguments[1],    arguments[2], {}, {}, arguments[4], 3,
+                                 milliseconds(20)};
+  std::istringstream topics(arguments[3]);
+  for (std::string topic; std::getline(topics, topic, ',');) options.topics.push_back(topic);
+  options.kafka = {{"library", "libpq"}, {"batch", "1"}, {"retry.max", "100"}};
+  for (int i = 5; i < count; ++i) {
+    const std::string word = arguments[i];
+    options.kafka[word.substr(0, word.find('='))] = word.substr(word.find('=') + 1);
+  }
+  options.batch_events_max = std::stoul(options.kafka.extract("batch").mapped());
+  options.retry_max = milliseconds(std::stoi(options.kafka.extract("retry.max").mapped()));
+  if (options.kafka.extract("library").mapped() == "libpq") {
+    consume({options, handlers<outrider::InboxHandlers>()});
+  } else {
+    consume({options, handlers<outrider::PqxxHandlers>()});
+  }
+}
+
+void expect(bool holds, const char* what) {
+  if (!holds) throw std::runtime_error(std::string("expected: ") + what);
+}
+
+template <typename Exception, typename Call>
+bool throws(const Call& call) {
+  try {
+    call();
+  } catch (const Exception&) {
+    return true;
+  }
+  return false;
+}
+
+/// Emits three events one by one and then together, and prints their ids.
+template <typename Transaction>
+void emit_samples(Transaction& transaction) {
+  std::string bytes;
+  for (int byte = 0; byte < 256; ++byte) bytes += static_cast<char>(byte);
+  const std::vector<outrider::OutgoingEvent> events = {
+      {"Placed", "{\"\\,'}", bytes, {{"a\"", "\\\tü"}, {"b", ""}}, "order"},
+      {"Paid", "NULL", ""},
+      {"Gone", "17", std::nullopt}};
+  outrider::record_events(transaction);
+  execute(transaction, "SAVEPOINT before");
+  outrider::emit_event(transaction, events[0]);
+  execute(transaction, "ROLLBACK TO before");
+  expect(outrider::emit_events(transaction, {}).empty(), "no id for no event");
+  std::vector<std::string> ids;
+  for (const auto& event : events) ids.push_back(outrider::emit_event(transaction, event));
+  for (const auto& id : outrider::emit_events(transaction, events)) ids.push_back(id);
+  const auto seen = outrider::recorded_events(transaction);
+  expect(seen.size() == 6, "six recorded events");
+  for (std::size_t i = 0; i < seen.size(); ++i) {
+    const outrider::OutgoingEvent& sent = events[i % 3];
+    expect(seen[i].id == ids[i] && seen[i].event_type == sent.event_type &&
+               seen[i].aggregate_id == sent.aggregate_id && seen[i].payload == sent.payload &&
+               seen[i].headers == sent.headers && seen[i].aggregate_type == sent.aggregate_type,
+           "each is recorded as it was emitted");
+    std::puts(ids[i].c_str());
+  }
+}
+
+template <typename Transaction>
+void emit_a_key_with_nul(Transaction&& transaction) {
+  const outrider::OutgoingEvent cut{"Paid", std::string("1\0002", 3), ""};
+  expect(throws<std::exception>([&] { outrider::emit_event(transaction, cut); }), "no NUL");
+  expect(throws<std::exception>([&] { execute(transaction, "SELECT"); }), "no commit without it");
+}
+
+void emit_with(const std::string& library, const char* dsn) {
+  const auto is_refused = [](auto&& outside) {
+    return throws<std::logic_error>([&] { outrider::emit_event(outside, {"Paid", "1", ""}); });
+  };
+  if (library == "libpq") {
+    PGconn* connection = PQconnectdb(dsn);
+    expect(is_refused(connection), "a transaction is needed");
+    execute(connection, "BEGIN");
+    emit_samples(connection);
+    execute(connection, "COMMIT AND CHAIN");
+    emit_a_key_with_nul(connection);
+    PQfinish(connection);
+    return;
+  }
+  pqxx::connection connection(dsn);
+  expect(is_refused(pqxx::nontransaction(connection)), "a transaction is needed");
+  pqxx::work transaction(connection);
+  emit_samples(transaction);
+  transaction.commit();
+  emit_a_key_with_nul(pqxx::work(connection));
+}
+
+void deliver_samples(outrider::TestInbox inbox) {
+  using Outcome = outrider::InboxOutcome;
+  outrider::OutgoingEvent event{"Paid", "k", "reject", {{"traceparent", "t"}, {"x", "y"}}, {}, "1"};
+  expect(throws<outrider::RejectEvent>([&] { inbox.deliver(event); }), "the handler's exception");
+  event.payload = "emit";
+  expect(inbox.deliver(event) == Outcome::processed, "a failed event may come again");
+  const outrider::EventHeaderList trace = {{"traceparent", "t"}};
+  expect(inbox.emitted().at(0).headers == trace, "the trace goes on");
+  expect(inbox.deliver(event) == Outcome::duplicate && inbox.emitted().empty(), "a duplicate");
+  expect(inbox.deliver({"Other", "k", ""}) == Outcome::ignored, "no handler");
+}
+
+}  // namespace
+
+int main(int count, char** arguments) try {
+  if (count > 4) {
+    consume_as_told(count, arguments);
+  } else if (count != 4) {
+    return 64;
+  } else if (std::string(arguments[1]) == "emit") {
+    emit_with(arguments[2], arguments[3]);
+  } else if (std::string(arguments[2]) == "libpq") {
+    deliver_samples({arguments[3], "test", handlers<outrider::InboxHandlers>()});
+  } else {
+    deliver_samples({arguments[3], "test", handlers<outrider::PqxxHandlers>()});
+  }
+  return 0;
+} catch (const std::exception& error) {
+  std::fprintf(stderr, "%s\n", error.what());
+  return 1;
+}
