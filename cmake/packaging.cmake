@@ -55,7 +55,7 @@ install(CODE "set(OUTRIDER_CHANGELOG \"${OUTRIDER_ROOT}/docs/CHANGELOG.md\")" CO
 install(SCRIPT ${OUTRIDER_ROOT}/packaging/install-generated.cmake COMPONENT program)
 
 include(${OUTRIDER_ROOT}/packaging/client/install.cmake)
-install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples/email-service DESTINATION ${doc}-dev/examples
+install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples/order-service DESTINATION ${doc}-dev/examples
         COMPONENT dev)
 install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc}-dev COMPONENT dev)
 

@@ -12,7 +12,7 @@ libbenchmark-dev"
 readonly PACKAGES_DEMO="$PACKAGES_BUILD postgresql-MAJOR postgresql-MAJOR-wal2json kcat"
 readonly PACKAGES_TEST="$PACKAGES_DEMO $PACKAGES_BUILD_TESTS postgresql-MAJOR-repack \
 libpqxx-dev default-jre-headless maven python3 python3-psycopg2 python3-pytest \
-python3-asyncpg python3-psycopg \
+python3-asyncpg python3-psycopg libprotobuf-dev protobuf-compiler \
 dpkg-dev file rpm shellcheck systemd strace time pgbouncer python3-yaml python3-jsonschema \
 python3-pytest-xdist python3-pika postgresql-MAJOR-decoderbufs python3-confluent-kafka \
 python3-sqlalchemy python3-venv nats-server"

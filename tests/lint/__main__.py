@@ -79,7 +79,9 @@ def plan(options: argparse.Namespace) -> list[tuple[str, Check, list[str]]]:
     """Each tool with its files, the quick ones first."""
 
     def tidy(files: list[str]) -> str:
-        return clang_tidy.check(files, options.build, options.deep, options.jobs)
+        # This example is a project of its own, and includes a header that its build generates.
+        ours = [path for path in files if not path.startswith("docs/examples/order-service/")]
+        return clang_tidy.check(ours, options.build, options.deep, options.jobs)
 
     chosen = options.files or new_files(options.since)
     if unknown := [path for path in options.files if language(path) is None]:

@@ -119,6 +119,7 @@ REPETITIONS = {
     "prove_lost_slots.py": ("test_lost_slot.py", "test_operations.py"),
     "prove_messages.py": ("test_messages.py",),
     "prove_nats_audit.py": ("test_nats.py", "test_nats_cluster.py"),
+    "prove_order_service.py": ("test_inbox_handlers.py", "test_client_package.py"),
     "prove_page_load.py": ("test_incident.py", "test_http_rights.py"),
     "prove_pair_audit.py": ("test_tenures.py", "test_final_discards.py", "test_one_service.py"),
     "prove_partitions.py": ("test_schema_changes.py", "prove_ddl_sequences.py"),

@@ -58,8 +58,12 @@ def test_an_event_that_arrives_twice_is_processed_once(
     (first,) = consumer.read_until(starter.name, 1, 120)
     starter.command("republish", "--ids", first.header("id").decode())
     consumer.read_until(starter.name, 2, 120)
+    poisoned = [b"9"] if language == "python" else []  # The other examples stop at such an event.
+    if poisoned:
+        starter.as_app("SELECT outrider.emit('OrderPlaced', 9, '{}')")
     subprocess.run([*produce, "250", TRACEPARENT], check=True, timeout=180, **where)
-    assert [each.key for each in consumer.read_until(starter.name, 3, 120)] == [b"1", b"1", b"2"]
+    keys = [b"1", b"1", *poisoned, b"2"]
+    assert [each.key for each in consumer.read_until(starter.name, len(keys), 120)] == keys
 
     words = [*consume, starter.name, starter.name]
     with subprocess.Popen(words, preexec_fn=cleanup.child_setup(), **where) as process:
@@ -72,5 +76,6 @@ def test_an_event_that_arrives_twice_is_processed_once(
             cleanup.wait_until(has_second_invoice, 180, "the second invoice", 0.2)
         finally:
             process.kill()
+    assert [bytes(key) for (key,) in starter.sql("SELECT key FROM rejected_events")] == poisoned
     invoices = starter.sql("SELECT * FROM invoices ORDER BY order_id")
     assert invoices == [(1, 4990, TRACEPARENT), (2, 250, TRACEPARENT)]

@@ -9,29 +9,18 @@ import time
 
 from support import cleanup
 from support.clients.consumer import Consumer
-from support.packaging.client_project import ClientProject, run
+from support.packaging.client_project import ClientProject, run, working_tree_repository
 from support.proofs import say, stop_cleanly
 from support.rigs.relay import ROOT, Relay, binary, environment, pipeline
 from support.servers.kafka_broker import process_broker
 from support.servers.postgres_cluster import PostgresCluster
 
 
-def _repository():
-    """Its URL."""
-    folder = cleanup.temporary_directory("outrider-repository-")
-    run("git", "init", "--quiet", "--bare", "--initial-branch=main", folder)
-    git = ["git", f"--git-dir={folder}", f"--work-tree={ROOT}", "-c", "commit.gpgsign=false"]
-    git += ["-c", "user.name=test", "-c", "user.email=test@example.invalid"]
-    run(*git, "add", "--all", cwd=ROOT)
-    run(*git, "commit", "--quiet", "--no-verify", "--message=The working tree", cwd=ROOT)
-    return f"file://{folder}"
-
-
 def _build_writer():
     project = ClientProject(
         cleanup.temporary_directory("outrider-application-"),
         "include(FetchContent)\n"
-        f"FetchContent_Declare(outrider GIT_REPOSITORY {_repository()} GIT_TAG main)\n"
+        f"FetchContent_Declare(outrider GIT_REPOSITORY {working_tree_repository()} GIT_TAG main)\n"
         "FetchContent_MakeAvailable(outrider)",
     )
     began = time.monotonic()

@@ -2,6 +2,7 @@
 
 import http.server
 import os
+import re
 import subprocess
 import threading
 import time
@@ -11,10 +12,12 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
+from support.packaging import order_service
 from support.rigs.relay import ROOT, binary, pipeline
 from support.rigs.shipped_sql import run_file
 
-EXAMPLE = os.path.join(ROOT, "docs", "examples", "email-service")
+RELEASE = "13f0b04d"  # 0.4.0
+EXAMPLE = "docs/examples/email-service"  # Of that release.
 
 
 def run(*command, **options):
@@ -37,10 +40,12 @@ def prefix(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def sample(prefix, tmp_path_factory):
-    """The folder with the sample's two programs."""
+    """The folder with the release's sql/ and example, and that one's two programs."""
     folder = str(tmp_path_factory.mktemp("sample"))
-    run("cmake", "-G", "Ninja", "-S", EXAMPLE, "-B", folder, f"-DCMAKE_PREFIX_PATH={prefix}",
-        "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror")
+    run("git", "archive", "-o", f"{folder}/files.tar", RELEASE, EXAMPLE, "sql", cwd=ROOT)
+    run("tar", "xf", "files.tar", cwd=folder)
+    run("cmake", "-G", "Ninja", "-S", f"{folder}/{EXAMPLE}", "-B", folder,
+        f"-DCMAKE_PREFIX_PATH={prefix}", "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror")
     run("cmake", "--build", folder)
     return folder
 
@@ -140,6 +145,16 @@ def test_no_argument_is_cut_at_a_nul_byte(prefix, tmp_path, postgres, database):
         "dsn", "consumer", "topics", "dead_letter_topic", "kafka", "kafka"]
 
 
+@pytest.mark.full
+def test_the_code_of_the_guide_compiles(prefix):
+    with open(os.path.join(ROOT, "docs", "guides", "cpp.md"), encoding="utf-8") as guide:
+        code = "".join(re.findall(r"```cpp\n(.*?)```", guide.read(), flags=re.S))
+    assert "TestInbox" in code
+    flags = run("pkg-config", "--cflags", "libpq", "rdkafka", "libpqxx").split()
+    run("g++", "-std=c++17", "-fsyntax-only", f"-I{prefix}/include", *flags, "-xc++", "-",
+        input=code)
+
+
 class Provider:
     """Takes mails by HTTP as send-mail.sh sends them, and delivers each idempotency key once."""
 
@@ -181,13 +196,13 @@ def provider():
 
 
 class Service:
-    def __init__(self, sample, *arguments, **environment):
-        self._command = [f"{sample}/email_service", *arguments]
+    def __init__(self, program, *arguments, **environment):
+        self._command = [program, *arguments]
         self._environment = {**os.environ, **environment}
         self._process = None
 
     def start(self):
-        self._process = subprocess.Popen(self._command, env=self._environment, cwd=EXAMPLE,
+        self._process = subprocess.Popen(self._command, env=self._environment,
                                          preexec_fn=cleanup.child_setup())
 
     def kill(self):
@@ -199,17 +214,39 @@ class Service:
         return self._process.wait(30)
 
 
-def test_each_order_has_one_mail_also_when_the_service_dies_after_sending(
-        sample, provider, postgres, database, kafka, topic, relay_factory):
+def test_the_example_passes_its_tests_and_repeats_a_mail_under_the_same_key(
+        prefix, provider, postgres, database):
+    programs = order_service.build(f"-DCMAKE_PREFIX_PATH={prefix}")
+    order_service.run_its_tests(programs, postgres, database)
+    waiting = "UPDATE mails SET due_at = now() WHERE sent_at IS NULL RETURNING event_id"
+    ((event,),) = postgres.query(waiting, dbname=database)
+    service = Service(programs / "mail_service", "send", postgres.dsn(database),
+                      programs.parent / "send-mail.sh", MAIL_URL=provider.url)
+    provider.silent = True
+    service.start()
+    wait_until(lambda: provider.requests, 20, "the mail at the provider")
+    service.kill()
+    provider.silent = False
+    service.start()
+    wait_until(lambda: not postgres.query(waiting, dbname=database), 30, "the mail to be sent")
+    assert service.stop() == 0
+    assert provider.requests == [event, event]
+    assert provider.delivered[event]["text"] == "You pay 4990 cents."
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("functions", ["released", "new"])
+def test_the_released_example_sends_one_mail_for_each_order_also_when_it_dies_after_sending(
+        sample, provider, postgres, database, kafka, topic, relay_factory, functions):
     for file in ("outbox_table.sql", "emit.sql", "inbox.sql", "dead_letters.sql"):
-        run_file(postgres, database, file)
-    with open(os.path.join(EXAMPLE, "schema.sql"), encoding="utf-8") as schema:
+        run_file(postgres, database, file if functions == "new" else f"{sample}/sql/{file}")
+    with open(os.path.join(sample, EXAMPLE, "schema.sql"), encoding="utf-8") as schema:
         postgres.psql(schema.read(), database)
     dsn = postgres.dsn(database)
     kafka.create_topics(topic, partitions=1)
     relay = relay_factory(pipeline(dsn, kafka.bootstrap_servers, slot=database, topic=topic)).start()
-    service = Service(sample, dsn, kafka.bootstrap_servers, topic, "./send-mail.sh",
-                      MAIL_URL=provider.url)
+    service = Service(f"{sample}/email_service", dsn, kafka.bootstrap_servers, topic,
+                      f"{sample}/{EXAMPLE}/send-mail.sh", MAIL_URL=provider.url)
     service.start()
     events = [run(f"{sample}/place_order", dsn, f"{name}@example.com", "4990").strip()
               for name in ("anna", "bob's")]

@@ -73,10 +73,12 @@ def test_what_applications_compile_against_is_a_package_of_its_own(package):
     assert fields["Version"] == package.fields()["Version"]
     files = package.files(package.dev)
     assert {path for path in files if path.endswith(".h")} == {
-        "/usr/include/outrider/client/emit.h", "/usr/include/outrider/client/inbox.h"}
+        f"/usr/{path}"
+        for path in glob.glob("include/outrider/client/**/*.h", root_dir=ROOT, recursive=True)}
+    assert "/usr/include/outrider/client/detail/kafka.h" in files
     for path in ("/usr/share/cmake/Outrider/OutriderConfig.cmake", "/usr/share/pkgconfig/"
                  "outrider-inbox.pc", "/usr/share/doc/outrider-dev/copyright",
-                 "/usr/share/doc/outrider-dev/examples/email-service/README.md"):
+                 "/usr/share/doc/outrider-dev/examples/order-service/README.md"):
         assert path in files, sorted(files)
     assert not subprocess.run(["dpkg-deb", "--info", package.dev, "postinst"], capture_output=True,
                               check=False).stdout

@@ -3,6 +3,9 @@
 import pathlib
 import subprocess
 
+from support import cleanup
+from support.rigs.relay import ROOT
+
 _WRITER = """
 #include <cstdio>
 #include <outrider/client/emit.h>
@@ -24,6 +27,17 @@ def run(*command, **options):
     done = subprocess.run(command, capture_output=True, text=True, check=False, **options)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+def working_tree_repository():
+    """The URL of a new repository with the working tree's files."""
+    folder = cleanup.temporary_directory("outrider-repository-")
+    run("git", "init", "--quiet", "--bare", "--initial-branch=main", folder)
+    git = ["git", f"--git-dir={folder}", f"--work-tree={ROOT}", "-c", "commit.gpgsign=false"]
+    git += ["-c", "user.name=test", "-c", "user.email=test@example.invalid"]
+    run(*git, "add", "--all", cwd=ROOT)
+    run(*git, "commit", "--quiet", "--no-verify", "--message=The working tree", cwd=ROOT)
+    return f"file://{folder}"
 
 
 class ClientProject:

@@ -1,0 +1,30 @@
+# A project of its own: cmake -S . -B build && cmake --build build
+cmake_minimum_required(VERSION 3.16)
+project(order_service LANGUAGES CXX)
+
+if(OUTRIDER_URL)
+  include(FetchContent)
+  FetchContent_Declare(outrider GIT_REPOSITORY ${OUTRIDER_URL} GIT_TAG ${OUTRIDER_COMMIT})
+  FetchContent_MakeAvailable(outrider)
+else()
+  find_package(Outrider REQUIRED COMPONENTS inbox)
+endif()
+find_package(Protobuf REQUIRED)
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(PQXX REQUIRED IMPORTED_TARGET libpqxx)
+
+protobuf_generate_cpp(event_sources event_headers events.proto)
+add_library(events STATIC ${event_sources} ${event_headers})
+target_include_directories(events SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR})
+target_link_libraries(events PUBLIC Outrider::emit PkgConfig::PQXX protobuf::libprotobuf-lite)
+# libpqxx 7.10 deprecates exec_params(), which is all that 6.4 has.
+target_compile_options(events PUBLIC -Wno-deprecated-declarations)
+
+add_executable(order_service order_service.cc)
+target_link_libraries(order_service PRIVATE events)
+
+add_executable(mail_service mail_service.cc)
+target_link_libraries(mail_service PRIVATE events Outrider::inbox)
+
+add_executable(service_test service_test.cc)
+target_link_libraries(service_test PRIVATE events)
