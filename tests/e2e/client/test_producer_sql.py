@@ -188,3 +188,11 @@ def test_uninstall_keeps_ids_that_consumers_need(postgres, database, run, sql):
     assert sql("SELECT event_id FROM outrider.processed_events") == [("e1",)]
     run("uninstall.sql", drop_inbox="on")
     assert not sql("SELECT 1 FROM pg_namespace WHERE nspname = 'outrider'")
+
+
+def test_the_script_grants_what_deleting_at_once_needs(run, sql):
+    run("outbox_table.sql", "emit.sql", app="shop_app", delete_at_once="on")
+    assert sql("SET LOCAL ROLE shop_app; SELECT outrider.emit('placed', '1', '{}')")
+    assert not sql("SELECT 1 FROM outbox")
+    with pytest.raises(AssertionError, match="deletes its rows at once"):
+        run("emit.sql", needs_rows="on")
