@@ -9,6 +9,7 @@ from support.cleanup import wait_until
 from support.paths import CHECKOUT
 from support.rigs.waiting import WaitingRelays, address_of
 from support.servers.postgres_cluster import PostgresCluster
+from support.servers.postgres_majors import MajorCluster, Standby
 
 #: Otherwise the server might end the sender of a frozen relay before the test does.
 NO_TIMEOUT = {"source": {"wal_sender_timeout_ms": 600_000}}
@@ -79,3 +80,24 @@ def test_the_manuals_timeout_ends_that_of_a_lone_frozen_relay(relays):
     wait_gone(relays, terminate_once(relays))
     relays.release()
     relays.wait_delivered()
+
+
+def test_a_standby_servers_sender_gets_past_a_large_rollback(kafka):
+    """Such a sender exits on every error, also on the one by which it notices the rollback."""
+    settings = {"logical_decoding_work_mem": "64kB"}
+    with (
+        MajorCluster(17, dead_letters=False, settings=settings) as primary,
+        Standby(primary) as standby,
+        WaitingRelays(address_of(primary), kafka) as relays,
+    ):
+        relays.init_on_standby(standby)
+        relays.first.stop()
+        relays.sql(
+            "BEGIN; INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)"
+            " SELECT 'order', 0, 'made', '[0]' FROM generate_series(1, 5000); ROLLBACK"
+        )
+        relays.write(3)
+        standby.wait_replayed()
+        relays.first.start(wait_ready=False)
+        assert relays.wait_delivered() == 0
+        assert standby.log_contains("FATAL:  transaction aborted")
