@@ -82,6 +82,20 @@ std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
   return std::make_unique<DeadLetterTable>(loop, std::move(options), observer.source_notes());
 }
 
+/// Also keeps a snapshot's report of lost rows as a gap, which only an operator can close.
+NoteSink opening_gaps(NoteSink write, WalSource& source, const Clock& clock) {
+  return [write = std::move(write), &source, &clock](const SourceNote& note) {
+    write(note);
+    if (!note.events_may_be_missing) return;
+    const WallTime server_now = clock.now().wall + source.clock_ahead();
+    source.gaps().open({.table = "",
+                        .until = server_now,
+                        .found_at = server_now,
+                        .cause = note.message,
+                        .rows_may_be_gone = true});
+  };
+}
+
 }  // namespace
 
 SlotPolicy slot_policy(const PipelineConfig& config) {
@@ -387,8 +401,9 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
   if (config_.source.snapshot == SnapshotMode::never) {
     return source_.get();
   }
-  OUTRIDER_TRY(snapshot_, SnapshotSource::create(loop_, config_.source, known.outbox, known.route,
-                                                 dsn, note, *source_));
+  OUTRIDER_TRY(snapshot_,
+               SnapshotSource::create(loop_, config_.source, known.outbox, known.route, dsn,
+                                      opening_gaps(note, *source_, clock_), *source_));
   return snapshot_.get();
 }
 

@@ -95,10 +95,12 @@ void TableRows::start_reading() {
           {"total", at_.total ? std::to_string(*at_.total) : "not counted"}}});
   if (reader_->missing() > 0) {
     note_({LogLevel::warn,
-           "rows of the unfinished snapshot were deleted before they were published: they are not "
-           "in " +
+           "rows of the unfinished snapshot were deleted before they were published: unless they "
+           "were in flight, they are not in " +
                sink_name_,
-           {{"at_least", std::to_string(reader_->missing())}}});
+           {{"deleted", std::to_string(reader_->missing())}},
+           ErrorCause::other,
+           true});
   }
   for (const std::string& table : reader_->replaced()) {
     note_({LogLevel::warn,
@@ -106,7 +108,7 @@ void TableRows::start_reading() {
            "was finished: rows that were still to come and are not in it any more are not in " +
                sink_name_,
            {{"table", table},
-            {"hint", "nothing is missing if it was VACUUM FULL, CLUSTER or an ALTER TABLE"}}});
+            {"hint", "VACUUM FULL, CLUSTER and ALTER TABLE by themselves remove no row"}}});
   }
 }
 

@@ -111,6 +111,18 @@ def test_a_first_snapshot_is_warned_of_and_kept_for_its_deleted_rows(waiting, is
     wait_until(lambda: not warnings(), 30, "the warning to end", 0.3)
 
 
+def test_a_first_snapshot_that_loses_its_deleted_rows_opens_a_gap(waiting):
+    relays = waiting("snapshot").hold("paused")
+    relays.sql(f"DELETE FROM outbox WHERE number = {BACKLOG - 1}")
+    relays.sql("VACUUM FULL outbox")
+    relays.release()
+    wait_until(lambda: relays.written in relays.arrived(), PATIENCE_S, "the last event", 1)
+    assert BACKLOG - 1 not in relays.arrived()
+    relays.first.stop()
+    gaps = status_of(relays.second.start())["gaps"]
+    assert any("deleted before they were published" in gap["message"] for gap in gaps), gaps
+
+
 @pytest.mark.parametrize("state", ["paused", in_full("broker down")])
 def test_a_waiting_recovery_gives_its_snapshot_up_for_an_index(waiting, state):
     relays = waiting("recovery").hold(state)
