@@ -201,8 +201,9 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
   const std::string what =
       promoted && !from_primary
           ? " was created after the promotion of this server"
-          : (made_anew ? " was dropped and recreated, or another client has read from it"
-                       : " was advanced by somebody else");
+          : (made_anew ? " was dropped and recreated, as a relay does with a lost slot, or another "
+                         "client has read from it"
+                       : " was advanced by somebody else, or replaced after its loss");
   const Error lost = with_lost_slot(
       {ErrorKind::fatal,
        named(identity) + what + ": it is at " + start.slot_confirmed_lsn.to_string() +

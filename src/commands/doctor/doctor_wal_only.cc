@@ -73,6 +73,10 @@ Outcome check_wal_only(const DoctorInput& in) {
                   "remove the application's DELETE and set cleanup.retention_ms, or set "
                   "on_missed_rows: report; a recovery can overlook rows that were deleted");
   }
+  if (risk.is_failover_slot && risk.has_standby &&
+      check_failover_slot(in).verdict != Verdict::pass) {
+    return warned(risk.words(), "no standby is known to have a usable copy: see check 34");
+  }
   if (!risk.is_unprotected()) return passed(risk.words());
   return warned(risk.words(),
                 fmt::format("keep the events as rows, with delivery.on_missed_rows: send; or {}",

@@ -73,6 +73,7 @@ def _follow_the_advice(site):
         return standby.query("SELECT FROM pg_replication_slots WHERE NOT temporary")
 
     wait_until(is_synced, PATIENCE_S, "the slot's copy", 0.1)
+    assert site.check(39)["verdict"] == "pass"
 
 
 @contextlib.contextmanager

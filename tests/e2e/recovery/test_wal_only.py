@@ -116,14 +116,14 @@ def test_deleted_rows_beside_a_standby_are_a_warning(make_site, over):
     wait_until(lambda: not verdict_of(site), PATIENCE_S, "a kept row to count", 0.1)
 
 
-def test_messages_in_a_failover_slot_are_no_warning(make_site):
+def test_doctor_warns_of_messages_in_a_failover_slot_that_has_no_copy(make_site):
     site = make_site(MESSAGES).start()
     verdict = wait_until(lambda: verdict_of(site), PATIENCE_S, "a verdict")
     assert verdict["concern"] == "good"
     assert "logical messages" in verdict["text"]
     assert "It is a failover slot" in site.run("status")
     check = site.check(39)
-    assert (check["verdict"], check["found"]) == ("pass", verdict["text"])
+    assert (check["verdict"], check["found"]) == ("warn", verdict["text"])
 
 
 def test_doctor_fails_for_send_with_deleted_rows(make_site, victim_postgres):
