@@ -37,8 +37,13 @@ class CleanupRig {
     const auto note = [this](const SourceNote& line) {
       warnings += line.level == LogLevel::warn ? 1 : 0;
     };
+    const auto connector = [&server](EventLoop&, const ConnectionOptions& options) {
+      EXPECT_TRUE(options.pin_settings);
+      EXPECT_THAT(pin_settings_sql(options), HasSubstr("('lock_timeout', '1000')"));
+      return server.connection();
+    };
     cleaner.emplace(DeadlineLoop::events(), config, *CleanupSql::create(config), DsnProvider(),
-                    note, polls_ ? std::nullopt : std::optional(slot), server.connector());
+                    note, polls_ ? std::nullopt : std::optional(slot), connector);
     server.handler = [this](const FakeStatement& statement) { return run(statement); };
     loop.deadline = [this] { return cleaner->deadline(); };
     loop.turn = [this] { turn(); };
@@ -78,7 +83,7 @@ class CleanupRig {
 
   Answer run(const FakeStatement& statement) {
     EXPECT_TRUE(statement.sql.starts_with("SET TRANSACTION ISOLATION LEVEL READ COMMITTED"));
-    EXPECT_TRUE(statement.has("row_security = off") && statement.has("'lock_timeout', '1000'"));
+    EXPECT_TRUE(statement.has("row_security = off"));
     Guards& guards = guards_[statement.session];
     if (statement.has("AS may_delete")) {
       guards = {true};
