@@ -453,10 +453,9 @@ Result<> SlotOpener::check_same_server() const {
 // start after the lost events and hide the gap.
 Result<> SlotOpener::require_slot(Now now) {
   // A slot that no relay has read is dropped on purpose to get a snapshot.
-  slot_.is_replaceable =
-      slot_.plan.create_slot && lost_ &&
-      (lost_->system_id.empty() ? source_.snapshot == SnapshotMode::never
-                                : lost_->system_id == slot_.identity.system_id);
+  slot_.is_replaceable = slot_.plan.create_slot && lost_ &&
+                         (lost_->system_id.empty() ? source_.snapshot == SnapshotMode::never
+                                                   : lost_->system_id == slot_.identity.system_id);
   const bool has_vanished = slot_.plan.create_slot && resume_from_ && !slot_.is_replaceable;
   const std::optional<Lsn> fork = slot_.fork_of(history_.streamed_timeline);
   if (Result<> same = check_same_server(); !same) {

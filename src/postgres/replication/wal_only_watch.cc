@@ -11,7 +11,6 @@
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/catalog/catalog_watch.h"
-#include "postgres/client/sql_text.h"
 
 namespace outrider {
 
@@ -56,14 +55,16 @@ std::string WalOnlyWatch::ask() {
     if (table.oid.empty()) continue;
     asked[table.oid] = tables_[table.oid];
     asked[table.oid].name = quote_table_name(table.name);
-    const std::string oid = table.oid + "::pg_catalog.oid";
+    // The catalog watch knows the partitions, so this query need not look for them.
+    const std::string members = join(
+        table.members, ",", [](const CatalogMember& member) { return std::to_string(member.oid); });
     columns += fmt::format(
         ", (SELECT pg_catalog.concat_ws(',', "
         "pg_catalog.sum(pg_catalog.pg_stat_get_tuples_inserted(member)), "
         "pg_catalog.sum(pg_catalog.pg_stat_get_tuples_deleted(member)), "
-        "pg_catalog.sum(pg_catalog.pg_stat_get_live_tuples(member))) FROM pg_catalog.unnest({}) "
-        "member) AS rows_{}",
-        table.leaves.empty() ? "ARRAY[" + oid + "]" : table_tree_sql(oid), table.oid);
+        "pg_catalog.sum(pg_catalog.pg_stat_get_live_tuples(member))) FROM "
+        "pg_catalog.unnest('{{{}}}'::pg_catalog.oid[]) member) AS rows_{}",
+        members.empty() ? table.oid : members, table.oid);
   }
   tables_ = std::move(asked);
   return columns;
