@@ -165,7 +165,15 @@ natsStatus connect_nats(natsConnection** connection, NatsShared& link, void* key
   OUTRIDER_NATS_TRY(natsOptions_SetLameDuckModeCB(options, on_nats_lame_duck, key));
   OUTRIDER_NATS_TRY(set_nats_login(options, link));
   OUTRIDER_NATS_TRY(set_nats_tls(options, link));
-  return natsConnection_Connect(connection, options);
+  // The library sends an empty signature if its first byte is zero, so the server refuses one
+  // signed login in 256. Each attempt signs a new nonce.
+  const NatsConfig& config = link.access.config;
+  const bool is_signed =
+      !config.nkey.empty() || !config.jwt.empty() || !config.credentials_file.empty();
+  for (int attempts_left = is_signed ? 3 : 0;; --attempts_left) {
+    const natsStatus status = natsConnection_Connect(connection, options);
+    if (status != NATS_CONNECTION_AUTH_FAILED || attempts_left == 0) return status;
+  }
 }
 
 natsStatus publish_nats(natsConnection* connection, const Message& message,
