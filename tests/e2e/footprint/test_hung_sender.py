@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 
 import pytest
 
@@ -27,6 +28,10 @@ def relays(kafka):
 
 def terminate_once(relays):
     pid = relays.sender()
+    # A sleeping sender's socket may have gained room for its last message. Waking it fills that.
+    for _ in range(4):
+        relays.sql("SELECT pg_reload_conf()")
+        time.sleep(0.3)
     relays.sql(f"SELECT pg_terminate_backend({pid})")
     return pid
 

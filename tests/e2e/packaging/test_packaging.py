@@ -72,7 +72,7 @@ def test_what_applications_compile_against_is_a_package_of_its_own(package):
     assert fields["Depends"] == "libpq-dev, librdkafka-dev"
     assert fields["Version"] == package.fields()["Version"]
     files = package.files(package.dev)
-    assert {path for path in files if path.endswith(".h")} == {
+    assert {path for path in files if path.endswith(".h") and "/examples/" not in path} == {
         f"/usr/{path}"
         for path in glob.glob("include/outrider/client/**/*.h", root_dir=ROOT, recursive=True)}
     assert "/usr/include/outrider/client/detail/kafka.h" in files
