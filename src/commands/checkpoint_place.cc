@@ -5,7 +5,7 @@
 #include "commands/admin_session.h"
 #include "pipeline/pipeline_sink.h"
 #include "postgres/checkpoints/checkpoint_commands.h"
-#include "postgres/recovery/lost_slot.h"
+#include "postgres/receipts/lost_slot.h"
 
 namespace outrider {
 namespace {

@@ -4,9 +4,9 @@
 
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/receipts/lost_slot.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/receipt_registry.h"
-#include "postgres/recovery/lost_slot.h"
 
 namespace outrider {
 

@@ -3,7 +3,7 @@
 #include <cstdio>
 
 #include "outrider/base/text.h"
-#include "postgres/schema/embedded_sql.h"
+#include "postgres/client/embedded_sql.h"
 
 namespace outrider {
 

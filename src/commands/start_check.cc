@@ -10,8 +10,8 @@
 #include "outrider/debezium/outbox_columns.h"
 #include "pipeline/pipeline.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"
-#include "postgres/schema/outbox_access.h"
 #include "postgres/snapshot/table_pages.h"
 
 namespace outrider {

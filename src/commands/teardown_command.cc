@@ -19,13 +19,13 @@
 #include "outrider/base/text.h"
 #include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/catalog/event_trigger.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
+#include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
-#include "postgres/preflight/doctor_facts.h"
-#include "postgres/schema/event_trigger.h"
+#include "postgres/schema/doctor_facts.h"
 #include "postgres/schema/init_sql.h"
-#include "postgres/schema/message_schema.h"
 #include "postgres/schema/receipt_state.h"
 
 namespace outrider {

@@ -6,7 +6,7 @@
 #include "demo/interrupt.h"
 #include "demo/real_topics.h"
 #include "demo/shop.h"
-#include "postgres/schema/embedded_sql.h"
+#include "postgres/client/embedded_sql.h"
 
 namespace outrider::demo {
 namespace {

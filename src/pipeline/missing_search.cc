@@ -7,7 +7,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/receipts/reconciler.h"
+#include "postgres/recovery/reconciler.h"
 
 namespace outrider {
 

@@ -11,7 +11,7 @@
 #include "outrider/route/source_headers.h"
 #include "pipeline/recent_timestamps.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
-#include "postgres/receipts/reconciler.h"
+#include "postgres/recovery/reconciler.h"
 #include "postgres/recovery/slot_replacer.h"
 #include "registry/framing_mapper.h"
 

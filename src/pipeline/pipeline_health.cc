@@ -10,7 +10,7 @@
 
 #include "outrider/base/text.h"
 #include "pipeline/pipeline.h"
-#include "postgres/receipts/reconciler.h"
+#include "postgres/recovery/reconciler.h"
 #include "postgres/snapshot/snapshot_reader.h"
 #include "sinks/keyed/keyed_sink.h"
 

@@ -2,9 +2,10 @@ pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decode outrider_route
                 outrider_checkpoint PkgConfig::LIBPQ)
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
-set(cold checkpoints/ preflight/ catalog/ tenants/ gaps/ peers/
+set(cold checkpoints/ preflight/ catalog/ gaps/ peers/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
-         "client/(shutdown_watch|side_connection)"
+         "client/(message_schema|shutdown_watch|side_connection)"
+         "replication/(slot_gaps|table_problems)"
          "replication/(replication_error|replication_sql|slot_opener|wal_only_watch)")
 list(JOIN cold "|" cold)
 outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})
@@ -13,6 +14,7 @@ outrider_unit(outrider_postgres cold_tables "/postgres/(dead_letters|polling|sna
               ${OUTRIDER_COLD})
 outrider_unit(outrider_postgres receipts "/postgres/(receipts|cleanup)/" ${OUTRIDER_COLD})
 outrider_unit(outrider_postgres recovery "/(postgres/recovery/|sorted_rows)" ${OUTRIDER_HOT})
+outrider_unity_group(outrider_postgres receipts "/recovery/reconciler\\.cc$")
 outrider_unit(outrider_postgres receipt_rows "/(receipt_batch|receipt_table|table_directory)\\.cc$"
               ${OUTRIDER_HOT})
 outrider_unit(outrider_postgres schema "/postgres/schema/" ${OUTRIDER_COLD})
@@ -37,5 +39,5 @@ foreach(file ${files})
   string(APPEND sql_files "{\"${name}\", ${text}},\n")
 endforeach()
 set(embedded ${CMAKE_CURRENT_BINARY_DIR}/generated/sql_files.cc)
-configure_file(schema/embedded_sql.cc.in ${embedded} @ONLY)
+configure_file(client/embedded_sql.cc.in ${embedded} @ONLY)
 target_sources(outrider_postgres PRIVATE ${embedded})

@@ -9,7 +9,7 @@
 #include "outrider/base/check.h"
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_state.h"
-#include "postgres/cleanup/noted_time.h"
+#include "postgres/catalog/noted_time.h"
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/gaps/stored_gaps.h"
 #include "postgres/receipts/receipt_definition.h"

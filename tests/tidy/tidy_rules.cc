@@ -202,6 +202,23 @@ std::optional<std::string> project_include_fault(const std::string& room, std::s
   return "room " + room + " may not include \"" + name + "\"";
 }
 
+/// The folders of src/postgres. Each may include only those before it.
+constexpr std::array<std::string_view, 14> kPostgresLayers = {
+    "client",   "gaps",        "preflight", "peers",   "catalog",  "dead_letters", "checkpoints",
+    "receipts", "replication", "snapshot",  "polling", "recovery", "cleanup",      "schema"};
+
+std::optional<std::string> layer_include_fault(const SourceFile& file, const std::string& name) {
+  if (!file.in("src/postgres/") || !name.starts_with("postgres/")) return std::nullopt;
+  const auto layer_of = [](const std::string& path) {
+    return std::ranges::find_if(kPostgresLayers, [&path](std::string_view folder) {
+      return path.starts_with("src/postgres/" + std::string(folder) + '/');
+    });
+  };
+  if (layer_of(file.path) == kPostgresLayers.end()) return "its folder is no layer of postgres";
+  if (layer_of("src/" + name) > layer_of(file.path)) return "\"" + name + "\" is in a higher layer";
+  return std::nullopt;
+}
+
 std::optional<std::string> library_include_fault(const SourceFile& file, const std::string& room,
                                                  const std::string& name) {
   if (is_system_header(name)) return std::nullopt;
@@ -327,6 +344,9 @@ Findings check_includes(const SourceFile& file) {
     const auto fault = include.angle ? library_include_fault(file, room, include.name)
                                      : project_include_fault(room, include.name);
     if (fault) findings.push_back(at(file, include.line, *fault));
+    if (const auto upward = layer_include_fault(file, include.name)) {
+      findings.push_back(at(file, include.line, *upward));
+    }
   }
   return findings;
 }

@@ -99,6 +99,13 @@ TEST(TidyRules, RefuseAHeaderOfAHigherLayer) {
   EXPECT_EQ(check_includes({"src/daemon/a.cc", "#include \"admin/a.h\"\n"}).size(), 0U);
 }
 
+TEST(TidyRules, RefuseACycleAmongTheFoldersOfPostgres) {
+  const std::string receipts = "#include \"postgres/receipts/a.h\"\n";
+  EXPECT_EQ(check_includes({"src/postgres/recovery/a.cc", receipts}).size(), 0U);
+  EXPECT_EQ(check_includes({"src/postgres/catalog/a.cc", receipts}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/postgres/unlisted/a.cc", receipts}).size(), 1U);
+}
+
 TEST(TidyRules, AllowWhatTheTableAllows) {
   EXPECT_THAT(check_includes({"src/sinks/kafka/producer.cc",
                               "#include \"sinks/kafka/producer.h\"\n"

@@ -24,9 +24,9 @@
 #include "outrider/relay/recovery_rule.h"
 #include "pipeline/pipeline.h"
 #include "postgres/catalog/catalog_state.h"
-#include "postgres/gaps/slot_gaps.h"
 #include "postgres/gaps/stored_gaps.h"
 #include "postgres/recovery/recovery_sql.h"
+#include "postgres/replication/slot_gaps.h"
 
 namespace outrider {
 namespace {

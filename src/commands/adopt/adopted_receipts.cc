@@ -7,11 +7,11 @@
 #include <functional>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/recovery/recovery_sql.h"
-#include "postgres/replication/slot_notice.h"
 #include "postgres/schema/receipt_state.h"
 
 namespace outrider {

@@ -15,11 +15,11 @@
 #include "outrider/config/config.h"
 #include "outrider/ports/position.h"
 #include "postgres/client/query_result.h"
-#include "postgres/preflight/doctor_facts.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/schema/doctor_facts.h"
 #include "postgres/schema/neighbours.h"
-#include "postgres/schema/outbox_access.h"
 #include "postgres/schema/receipt_state.h"
 #include "postgres/snapshot/table_pages.h"
 

@@ -17,6 +17,8 @@
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
+#include "postgres/catalog/event_trigger.h"
+#include "postgres/catalog/near_matches.h"
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/sql_session.h"
@@ -25,9 +27,7 @@
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/schema/emit_settings.h"
-#include "postgres/schema/event_trigger.h"
 #include "postgres/snapshot/table_pages.h"
-#include "postgres/tenants/near_matches.h"
 #include "route/topic_router.h"
 
 namespace outrider {

@@ -6,10 +6,10 @@
 
 #include "commands/init_targets.h"
 #include "outrider/route/table_rule.h"
+#include "postgres/catalog/event_trigger.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_slot.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/schema/event_trigger.h"
 
 namespace outrider {
 namespace {

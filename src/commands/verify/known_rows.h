@@ -11,7 +11,7 @@
 #include "commands/verify/database.h"
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
-#include "postgres/cleanup/coverage.h"
+#include "postgres/catalog/coverage.h"
 
 namespace outrider::verify {
 

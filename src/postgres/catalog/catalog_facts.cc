@@ -8,10 +8,10 @@
 
 #include "outrider/base/json.h"
 #include "outrider/base/parse_number.h"
+#include "postgres/catalog/event_trigger.h"
 #include "postgres/catalog/suspect_facts.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/schema/event_trigger.h"
 
 namespace outrider {
 namespace {

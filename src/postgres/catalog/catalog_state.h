@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "outrider/base/lsn.h"
-#include "postgres/cleanup/coverage.h"
+#include "postgres/catalog/coverage.h"
 
 namespace outrider {
 

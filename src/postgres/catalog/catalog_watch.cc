@@ -9,8 +9,8 @@
 #include "outrider/base/text.h"
 #include "outrider/route/event_filter.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/cleanup/coverage_update.h"
-#include "postgres/tenants/catalog_matches.h"
+#include "postgres/catalog/catalog_matches.h"
+#include "postgres/catalog/coverage_update.h"
 
 namespace outrider {
 namespace {

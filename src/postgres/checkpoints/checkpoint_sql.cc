@@ -5,8 +5,8 @@
 #include "outrider/checkpoint/position_record.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/advice.h"
+#include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/embedded_sql.h"
 
 namespace outrider {
 namespace {

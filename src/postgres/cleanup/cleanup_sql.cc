@@ -14,8 +14,8 @@
 #include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/schema/outbox_access.h"
 #include "postgres/snapshot/table_parts.h"
 
 namespace outrider {

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "outrider/config/config.h"
+#include "postgres/catalog/slot_notice.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/client/query_result.h"
-#include "postgres/replication/slot_notice.h"
 
 namespace outrider {
 

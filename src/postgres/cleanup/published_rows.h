@@ -13,9 +13,9 @@
 #include <span>
 #include <string>
 
+#include "postgres/catalog/coverage.h"
+#include "postgres/catalog/noted_time.h"
 #include "postgres/cleanup/cleanup_facts.h"
-#include "postgres/cleanup/coverage.h"
-#include "postgres/cleanup/noted_time.h"
 
 namespace outrider {
 

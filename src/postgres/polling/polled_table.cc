@@ -10,9 +10,9 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/filter_sql.h"
+#include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/message_schema.h"
-#include "postgres/schema/outbox_access.h"
+#include "postgres/preflight/outbox_access.h"
 
 namespace outrider {
 namespace {

@@ -29,6 +29,7 @@
 #include "outrider/config/config.h"
 #include "outrider/loop/event_loop.h"
 #include "outrider/ports/source.h"
+#include "postgres/catalog/near_matches.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/shutdown_watch.h"
 #include "postgres/client/side_connection.h"
@@ -40,7 +41,6 @@
 #include "postgres/polling/polling_slot.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/polling/table_rotation.h"
-#include "postgres/tenants/near_matches.h"
 
 namespace outrider {
 

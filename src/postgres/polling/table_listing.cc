@@ -8,8 +8,8 @@
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/polling/polled_table.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "postgres/schema/message_schema.h"
+#include "postgres/client/message_schema.h"
 
 namespace outrider {
 

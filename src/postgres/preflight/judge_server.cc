@@ -2,11 +2,11 @@
 #include <algorithm>
 
 #include "outrider/base/text.h"
+#include "postgres/client/message_encoding.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
-#include "postgres/replication/message_encoding.h"
 
 namespace outrider {
 

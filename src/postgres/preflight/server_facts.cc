@@ -7,9 +7,9 @@
 
 #include "outrider/base/murmur2.h"
 #include "outrider/base/parse_number.h"
+#include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/schema/message_schema.h"
 
 namespace outrider {
 

@@ -11,7 +11,7 @@
 
 #include "outrider/ports/receipt_store.h"
 #include "postgres/client/query_result.h"
-#include "postgres/replication/wal_context.h"
+#include "postgres/preflight/wal_context.h"
 
 namespace outrider {
 

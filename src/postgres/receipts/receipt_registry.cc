@@ -7,9 +7,9 @@
 
 #include "outrider/base/json.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/replication/slot_notice.h"
 
 namespace outrider {
 namespace {

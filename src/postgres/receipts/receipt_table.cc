@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
-#include "postgres/replication/slot_notice.h"
 
 namespace outrider {
 namespace {

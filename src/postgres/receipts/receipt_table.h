@@ -14,10 +14,10 @@
 
 #include "outrider/ports/receipt_store.h"
 #include "postgres/client/side_connection.h"
+#include "postgres/preflight/wal_context.h"
 #include "postgres/receipts/receipt_batch.h"
 #include "postgres/receipts/receipt_pace.h"
 #include "postgres/receipts/table_directory.h"
-#include "postgres/replication/wal_context.h"
 
 namespace outrider {
 

@@ -17,7 +17,7 @@
 #include "postgres/client/sql_runner.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/preflight/server_facts.h"
-#include "postgres/recovery/lost_slot.h"
+#include "postgres/receipts/lost_slot.h"
 
 namespace outrider {
 

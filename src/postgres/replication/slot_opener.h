@@ -14,11 +14,11 @@
 
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/sql_runner.h"
-#include "postgres/recovery/lost_slot.h"
+#include "postgres/preflight/wal_context.h"
+#include "postgres/receipts/lost_slot.h"
 #include "postgres/replication/hung_sender.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/streaming_switch.h"
-#include "postgres/replication/wal_context.h"
 
 namespace outrider {
 

@@ -20,15 +20,15 @@
 #include "outrider/config/config.h"
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_watch.h"
+#include "postgres/catalog/near_matches.h"
 #include "postgres/catalog/partition_map.h"
+#include "postgres/catalog/slot_notice.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/heartbeat.h"
 #include "postgres/replication/hung_sender.h"
-#include "postgres/replication/slot_notice.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/walsender_state.h"
-#include "postgres/tenants/near_matches.h"
 
 namespace outrider {
 

@@ -22,16 +22,16 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
-#include "postgres/gaps/slot_gaps.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/slot_claim.h"
+#include "postgres/replication/slot_gaps.h"
 #include "postgres/replication/slot_opener.h"
 #include "postgres/replication/slot_source.h"
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/stream_watch.h"
+#include "postgres/replication/table_problems.h"
 #include "postgres/replication/wal_only_watch.h"
 #include "postgres/replication/wal_stream.h"
-#include "postgres/tenants/table_problems.h"
 
 namespace outrider {
 

@@ -13,15 +13,15 @@
 
 #include "outrider/base/stage_timer.h"
 #include "outrider/decode/decoder.h"
+#include "postgres/client/message_encoding.h"
+#include "postgres/preflight/wal_context.h"
 #include "postgres/replication/commit_gate.h"
-#include "postgres/replication/message_encoding.h"
 #include "postgres/replication/planned_reconnect.h"
 #include "postgres/replication/relation_resolver.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/silence_judge.h"
 #include "postgres/replication/stream_watch.h"
-#include "postgres/replication/wal_context.h"
 
 namespace outrider {
 

@@ -1,8 +1,8 @@
 #include "postgres/schema/dead_letter_schema.h"
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/embedded_sql.h"
 
 namespace outrider {
 namespace {

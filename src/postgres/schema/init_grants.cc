@@ -4,9 +4,9 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/publish_matches.h"
-#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/embedded_sql.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/schema/emit_settings.h"
 #include "postgres/schema/init_grants.h"
-#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_polling.h"
-#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {

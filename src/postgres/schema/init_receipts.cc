@@ -6,10 +6,10 @@
 #include <functional>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/server_facts.h"
-#include "postgres/schema/embedded_sql.h"
-#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 namespace {

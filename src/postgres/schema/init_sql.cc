@@ -8,22 +8,22 @@
 #include <string_view>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/catalog/event_trigger.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
+#include "postgres/client/embedded_sql.h"
+#include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/publish_matches.h"
 #include "postgres/schema/dead_letter_schema.h"
-#include "postgres/schema/embedded_sql.h"
-#include "postgres/schema/event_trigger.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_helpers.h"
 #include "postgres/schema/init_matches.h"
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
-#include "postgres/schema/message_schema.h"
-#include "postgres/schema/outbox_access.h"
 
 namespace outrider {
 

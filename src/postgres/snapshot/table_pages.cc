@@ -7,7 +7,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/outbox_access.h"
+#include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/row_identity.h"
 

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "postgres/cleanup/coverage.h"
+#include "postgres/catalog/coverage.h"
 
 namespace outrider {
 namespace {

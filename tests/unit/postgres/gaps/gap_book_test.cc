@@ -7,7 +7,7 @@
 #include <string>
 
 #include "postgres/catalog/catalog_state.h"
-#include "postgres/gaps/slot_gaps.h"
+#include "postgres/replication/slot_gaps.h"
 
 namespace outrider {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "postgres/schema/message_schema.h"
+#include "postgres/client/message_schema.h"
 
 namespace outrider {
 namespace {

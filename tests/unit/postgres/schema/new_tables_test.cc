@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "postgres/schema/embedded_sql.h"
+#include "postgres/client/embedded_sql.h"
 
 namespace outrider {
 namespace {

@@ -1,4 +1,4 @@
-#include "postgres/cleanup/coverage.h"
+#include "postgres/catalog/coverage.h"
 
 #include <fmt/format.h>
 
@@ -8,7 +8,7 @@
 
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
-#include "postgres/cleanup/noted_time.h"
+#include "postgres/catalog/noted_time.h"
 
 namespace outrider {
 

@@ -1,4 +1,4 @@
-#include "postgres/schema/embedded_sql.h"
+#include "postgres/client/embedded_sql.h"
 
 #include "outrider/base/check.h"
 #include "outrider/base/text.h"

@@ -1,4 +1,4 @@
-#include "postgres/gaps/slot_gaps.h"
+#include "postgres/replication/slot_gaps.h"
 
 #include <chrono>
 

@@ -1,4 +1,4 @@
-#include "postgres/tenants/near_matches.h"
+#include "postgres/catalog/near_matches.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "postgres/tenants/table_problems.h"
+#include "postgres/replication/table_problems.h"
 
 #include <map>
 #include <set>

@@ -1,4 +1,4 @@
-#include "postgres/schema/outbox_access.h"
+#include "postgres/preflight/outbox_access.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "postgres/replication/message_encoding.h"
+#include "postgres/client/message_encoding.h"
 
 #include <algorithm>
 #include <cstddef>

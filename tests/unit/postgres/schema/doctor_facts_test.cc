@@ -1,4 +1,4 @@
-#include "postgres/preflight/doctor_facts.h"
+#include "postgres/schema/doctor_facts.h"
 
 #include <gtest/gtest.h>
 

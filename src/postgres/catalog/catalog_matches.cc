@@ -1,4 +1,4 @@
-#include "postgres/tenants/catalog_matches.h"
+#include "postgres/catalog/catalog_matches.h"
 
 #include <algorithm>
 #include <map>

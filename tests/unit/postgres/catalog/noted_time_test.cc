@@ -1,4 +1,4 @@
-#include "postgres/cleanup/noted_time.h"
+#include "postgres/catalog/noted_time.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "postgres/cleanup/coverage_update.h"
+#include "postgres/catalog/coverage_update.h"
 
 #include <fmt/format.h>
 

@@ -9,7 +9,7 @@
 
 #include "outrider/base/result.h"
 #include "postgres/catalog/catalog_watch.h"
-#include "postgres/replication/wal_context.h"
+#include "postgres/preflight/wal_context.h"
 
 namespace outrider {
 

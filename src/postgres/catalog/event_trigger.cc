@@ -1,10 +1,10 @@
-#include "postgres/schema/event_trigger.h"
+#include "postgres/catalog/event_trigger.h"
 
 #include <fmt/format.h>
 
+#include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/schema/embedded_sql.h"
 
 namespace outrider {
 namespace {

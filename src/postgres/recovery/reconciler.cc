@@ -1,4 +1,4 @@
-#include "postgres/receipts/reconciler.h"
+#include "postgres/recovery/reconciler.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "postgres/replication/slot_notice.h"
+#include "postgres/catalog/slot_notice.h"
 
 #include <fmt/core.h>
 

@@ -1,6 +1,6 @@
-#include "postgres/schema/message_schema.h"
+#include "postgres/client/message_schema.h"
 
-#include "postgres/schema/embedded_sql.h"
+#include "postgres/client/embedded_sql.h"
 
 namespace outrider {
 
