@@ -22,6 +22,24 @@
 #endif
 
 namespace outrider {
+namespace {
+
+// In mimalloc 2, a forced collection of the main thread's own heap adopts the segments of all ended
+// threads. One small block then keeps such a segment for good, and each restart of a sink adds one.
+// A forced collection of another heap releases the same caches, and adopts nothing.
+void collect_free_pages() {
+#if MI_MALLOC_VERSION < 300
+  mi_collect(false);
+  if (mi_heap_t* const other = mi_heap_new()) {
+    mi_heap_collect(other, true);
+    mi_heap_delete(other);
+  }
+#else
+  mi_collect(true);
+#endif
+}
+
+}  // namespace
 
 void free_promptly(const std::function<void()>& release) {
   if (&mi_collect == nullptr) return release();
@@ -34,7 +52,7 @@ void free_promptly(const std::function<void()>& release) {
   const long delay = mi_option_get(kDelay);
   mi_option_set(kDelay, 0);
   release();
-  mi_collect(true);
+  collect_free_pages();
   mi_option_set(kDelay, delay);
 }
 

@@ -19,7 +19,8 @@ from support.rigs.installation import INIT, NO_RECEIPTS, create_outbox, prepare_
 from support.rigs.relay import Relay, pipeline
 from support.servers import newest_postgres
 
-_numbers = itertools.count(1)
+# A test that runs alone gets names as long as in a whole run, and so the same allocations.
+_numbers = itertools.count(101)
 
 # A test names only the columns that it is about, and may give them any value.
 _LENIENT = """
