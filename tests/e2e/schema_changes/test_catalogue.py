@@ -8,6 +8,7 @@ import time
 import pytest
 
 from support.cleanup import TIME_SCALE, wait_until
+from support.rigs.installation import NO_RECEIPTS
 from support.rigs.log_messages import CATALOGUE_CHANGED, GAP_POSSIBLE
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 
@@ -111,16 +112,32 @@ def test_dropped_membership_stops_and_the_next_start_is_refused_until_it_is_back
     ("ALTER PUBLICATION {slot} SET TABLE outbox"
      " (id, aggregate_type, aggregate_id, event_type, payload)", "column list in publication"),
     ("ALTER PUBLICATION {slot} SET (publish = 'update')", "does not publish inserts"),
-    ("DROP PUBLICATION {slot}", "does not exist any more"),
     (SWAP, "is not in publication"),
     ("ALTER TABLE outbox RENAME TO events", "(public.outbox -> public.events)"),
     ("DROP TABLE outbox", "does not exist any more"),
-], ids=["filter", "columns", "publish", "publication", "swap", "rename", "drop"])
+], ids=["filter", "columns", "publish", "swap", "rename", "drop"])
 def test_catalogue_drift_under_pgoutput_is_loud(rig, statement, words):
     r = rig(over=FAST).start()
     looked(r)
     r.sql("BEGIN; " + statement.format(slot=r.slot) + "; COMMIT")
     stopped_for(r.relay, words, "may never arrive")
+
+
+def test_a_dropped_publication_is_loud_on_an_idle_server(rig):
+    """Before PostgreSQL 18 the next write to any table, also a receipt, ends the stream first."""
+    r = rig(over=FAST, setup=NO_RECEIPTS).start()
+    looked(r)
+    r.sql(f"DROP PUBLICATION {r.slot}")
+    stopped_for(r.relay, "does not exist any more", "may never arrive")
+
+
+def test_a_dropped_publication_is_loud_whether_the_stream_or_the_watch_meets_it_first(rig):
+    r = rig(over=FAST).start()
+    looked(r)
+    r.sql(f"DROP PUBLICATION {r.slot}; UPDATE outrider.receipt_pipelines SET format = format")
+    assert r.relay.wait(timeout_s=15) == EXIT_FATAL
+    told = "does not exist any more|was missing when rows were written"
+    assert re.search(f'publication \\\\?"{r.slot}.*({told})', r.relay.log_text())
 
 
 @pytest.mark.parametrize("statement, words", [
