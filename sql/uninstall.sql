@@ -63,7 +63,7 @@ DELETE FROM outrider.checkpoints WHERE database = current_database() AND slot = 
 
 SELECT to_regclass('outrider.receipt_pipelines') IS NOT NULL AS has_receipts \gset
 \if :has_receipts
-SELECT format('DELETE FROM %s WHERE slot = %L', name, :'slot')
+SELECT format('DELETE FROM %s WHERE slot IN (%L, %L)', name, :'slot', :'slot' || '/verified')
 FROM unnest(ARRAY['outrider.receipt_pipelines', 'outrider.receipt_tables', 'outrider.receipts']) name
 WHERE to_regclass(name) IS NOT NULL \gexec
 \endif

@@ -382,7 +382,17 @@ std::vector<Error> Pipeline::table_problems() const {
   if (writes_receipts()) {
     std::ranges::copy(reconciler_->problems(), std::back_inserter(problems));
   }
-  if (writes_receipts() && config_.delivery.receipts == Receipts::on) {
+  const std::string unsendable = "delivery.on_missed_rows: send cannot recover a lost slot: ";
+  if (writes_receipts() && recovery_) {
+    for (const Error& obstacle : receipts_->directory().recovery_obstacles()) {
+      problems.push_back(prefixed(unsendable, obstacle));
+    }
+  } else if (recovery_ && receipts_->state() == ReceiptStore::State::unused) {
+    problems.push_back({ErrorKind::configuration, unsendable + "the pipeline has no receipts",
+                        "events flow; run \"outrider init --apply\" as an administrator, after "
+                        "setting cleanup.time_column if the table's time has another name",
+                        ""});
+  } else if (writes_receipts() && config_.delivery.receipts == Receipts::on) {
     for (const Error& obstacle : receipts_->directory().obstacles()) {
       problems.push_back(prefixed("a table has no receipts: ", obstacle));
     }

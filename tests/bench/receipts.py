@@ -100,7 +100,7 @@ def _sustained(servers, rate, rows):
             ours, theirs = _wal_bytes(stage)
             events = stage.published() - before
             ((floor_age,),) = stage.sql(
-                "SELECT date_part('epoch', now()) - floor_second FROM outrider.receipt_tables"
+                "SELECT date_part('epoch', now()) - max(floor_second) FROM outrider.receipt_tables"
             )
             assert stage.gaps() == []
             # A row with another time is one that was never sent.

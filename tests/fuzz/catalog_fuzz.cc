@@ -13,6 +13,7 @@
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/gaps/stored_gaps.h"
 #include "postgres/receipts/receipt_definition.h"
+#include "postgres/receipts/verified_point.h"
 #include "postgres/snapshot/snapshot_matches.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -30,6 +31,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     OUTRIDER_CHECK(outrider::ReceiptDefinition::decode(stored).value().encode() == stored,
                    "the definition of receipts survives a round trip");
     (void)(definition->hash_sql() + definition->selected_sql());
+  }
+  if (const auto point = outrider::VerifiedPoint::decode(text)) {
+    const std::string stored = point->encode();
+    OUTRIDER_CHECK(outrider::VerifiedPoint::decode(stored).value().encode() == stored,
+                   "a verified point survives a round trip");
   }
   outrider::GapBook book;
   book.adopt(text);

@@ -11,6 +11,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/receipts/position_sql.h"
+#include "postgres/receipts/table_census.h"
 #include "postgres/recovery/recovery_sql.h"
 #include "postgres/schema/receipt_state.h"
 
@@ -64,7 +65,8 @@ std::string doubt_about_tables(const ReceiptState& state,
 }
 
 Result<> examine_table(SqlSession& session, const QualifiedName& name,
-                       const TableReceipts& receipts, AdoptedReceipts& found) {
+                       const TableReceipts& receipts, const std::string& point,
+                       AdoptedReceipts& found) {
   // A table that is newer than the relay's last look has no row in the registry yet.
   OUTRIDER_TRY(QueryResult rows,
                session.query(fmt::format(
@@ -72,8 +74,11 @@ Result<> examine_table(SqlSession& session, const QualifiedName& name,
                    "outrider.receipt_tables USING (slot, outbox)) t",
                    floor_sql(), quote_literal(receipts.slot), quote_literal(receipts.outbox))));
   const Second floor = rows.number(0, "floor").value_or(kEndOfTime);
-  OUTRIDER_TRY(rows, session.query(orphans_sql(receipts, floor)));
-  if (rows.text(0, "has_orphans") == "t") found.purged_table = receipts.outbox;
+  TableCensus census(receipts, point, false);
+  OUTRIDER_TRY(rows, session.query(census.statement()));
+  census.take(rows);
+  if (census.newly_gone_from() || census.has_habitual_deletes())
+    found.purged_table = receipts.outbox;
   OUTRIDER_TRY(const std::int64_t unsent,
                count_rows(session, name, recoverable_sql(receipts, floor)));
   found.unsent_rows += unsent;
@@ -101,8 +106,9 @@ Result<AdoptedReceipts> read_adopted_receipts(SqlSession& session, const Pipelin
     const ReceiptDefinition& rows = *table.definition;
     if (found.doubt.empty()) {
       const TableReceipts all{slot, quote_table_name(table.name), rows};
-      OUTRIDER_TRY(
-          examine_table(session, table.name, state.receipts_of(table.name).value_or(all), found));
+      const auto known = std::ranges::find(state.tables, all.outbox, &RegisteredTable::outbox);
+      OUTRIDER_TRY(examine_table(session, table.name, state.receipts_of(table.name).value_or(all),
+                                 known != state.tables.end() ? known->point : "", found));
     } else if (since) {
       OUTRIDER_TRY(const std::int64_t count, count_rows(session, table.name,
                                                         rows.between_sql(*since, kEndOfTime) +

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <vector>
 
+#include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
 
 namespace outrider {
@@ -117,6 +118,24 @@ void GapVerdicts::begin_round(std::int64_t oldest_xid, std::int64_t next_xid) {
     if (gap.kind != Gap::Kind::possible || gap.rows_may_be_gone) continue;
     Proof& proof = proofs_.try_emplace(gap.number, Proof{gap, next_xid}).first->second;
     proof.writers_ended = oldest_xid >= proof.next_xid;
+  }
+}
+
+bool GapVerdicts::awaits_census(const std::string& table) const {
+  return std::ranges::any_of(proofs_, [&table](const auto& each) {
+    return each.second.gap.table.empty() && !each.second.counted.contains(table);
+  });
+}
+
+void GapVerdicts::take_census(const std::string& table, const TableCensus& census) {
+  const std::string doubt = census.doubt();
+  for (auto& [number, proof] : proofs_) {
+    if (!proof.gap.table.empty() || !proof.counted.insert(table).second) continue;
+    std::optional<Gap> gap = find(number);
+    if (!gap || gap->rows_may_be_gone || doubt.empty()) continue;
+    gap->rows_may_be_gone = true;
+    gap->cause = one_line_of(gap->cause + "; " + doubt, GapBook::kCauseBytesMax);
+    book_.update(*gap);
   }
 }
 

@@ -15,6 +15,7 @@
 
 #include "postgres/client/notes.h"
 #include "postgres/gaps/gap_book.h"
+#include "postgres/receipts/table_census.h"
 #include "postgres/receipts/table_directory.h"
 #include "postgres/receipts/table_sweep.h"
 
@@ -33,6 +34,9 @@ class GapVerdicts {
   void forget() { proofs_.clear(); }
 
   std::optional<Gap> missing_in(const std::string& table) const;
+  /// Whether a gap of the slot has yet to be judged by what has left this table.
+  bool awaits_census(const std::string& table) const;
+  void take_census(const std::string& table, const TableCensus& census);
   /// Sets what the open gaps of its table require of a sweep.
   void prepare(TableSweep::Order& order) const;
   /// Takes a valid sweep. Returns true if it has found rows that were not known to be missing.
@@ -50,6 +54,7 @@ class GapVerdicts {
     /// Transactions before this one may have written hidden rows, which an audit cannot see yet.
     std::int64_t next_xid = 0;
     bool writers_ended = false;
+    std::set<std::string> counted = {};
     std::set<std::string> audited = {};
     std::set<std::string> complete = {};
 

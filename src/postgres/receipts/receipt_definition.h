@@ -22,6 +22,13 @@ using Second = std::int64_t;
 inline constexpr Second kUndated = -1'000'000'000'000;
 inline constexpr Second kEndOfTime = 10'000'000'000'000;
 
+/// So far the floor trails the newest receipts, and by such steps it follows them.
+inline constexpr Second kFloorTrail = 600;
+inline constexpr Second kFloorStep = 60;
+/// A time without a zone may be local time.
+inline constexpr Second kZoneAheadMax = Second{14} * 3'600;
+inline constexpr Second kZoneBehindMax = Second{12} * 3'600;
+
 /// Stands between the columns in the text of a key.
 inline constexpr char kKeySeparator = '\x1f';
 

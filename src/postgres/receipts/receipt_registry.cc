@@ -6,16 +6,22 @@
 #include <map>
 
 #include "outrider/base/json.h"
+#include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/preflight/row_key.h"
+#include "postgres/receipts/verified_point.h"
 
 namespace outrider {
 namespace {
 
 /// So many of a table's newest rows are recorded one by one when its receipts begin.
 constexpr int kEarlierRowsMax = 100'000;
+
+/// Types from this OID on are not built in, and get another OID in a dump and restore.
+constexpr std::uint32_t kFirstUserOid = 16'384;
 
 Error no_receipts(std::string message, std::string hint) {
   return {ErrorKind::configuration, std::move(message), std::move(hint), ""};
@@ -68,12 +74,47 @@ Result<ReceiptDefinition> define_receipts(const std::string& table, const JsonDo
   return definition;
 }
 
+/// A key that is only widened keeps its text.
+std::string key_types_of(const ReceiptDefinition& definition, const JsonDom& described) {
+  std::map<std::string, std::string> types;
+  for (const JsonDom& each : described.elements()) {
+    const std::vector<JsonDom> facts = each.elements();
+    const std::uint64_t oid = facts[1].as_uint64().value_or(0);
+    std::string& type = types[facts[0].text()];
+    if (oid == kInt2Oid || oid == kInt4Oid || oid == kInt8Oid) {
+      type = "integer";
+    } else if (oid == kTextOid || oid == kVarcharOid) {
+      type = "text";
+    } else {
+      type = oid >= kFirstUserOid ? "custom" : fmt::format("{}({})", oid, facts[2].text());
+    }
+  }
+  return join(definition.key, ",", [&types](const std::string& column) { return types[column]; });
+}
+
 std::string definition_literal(const std::optional<ReceiptDefinition>& definition) {
   return definition ? quote_literal(definition->encode()) : "NULL";
 }
 
 std::string registry_key_sql(const std::string& slot, const std::string& outbox) {
   return fmt::format("slot = {} AND outbox = {}", quote_literal(slot), quote_literal(outbox));
+}
+
+/// The condition on the rows of outrider.receipt_tables for a pipeline's tables and their points.
+std::string with_points_sql(const std::string& slot) {
+  return fmt::format("slot IN ({}, {})", quote_literal(slot), quote_literal(slot + kPointSuffix));
+}
+
+/// A first point has seen no receipt, so it needs no reconciliation to hold.
+std::string first_points_sql(const std::string& slot, const std::vector<std::string>& values) {
+  if (values.empty()) return {};
+  return fmt::format(
+      "INSERT INTO outrider.receipt_tables (slot, outbox, definition) SELECT {}, n.outbox, {} || "
+      "pg_catalog.jsonb_build_object('key_types', n.key_types, 'activity', n.activity, 'is_new', "
+      "n.is_new) FROM (VALUES {}) n (outbox, id, time_column, key_types, activity, is_new) ON "
+      "CONFLICT (slot, outbox) DO UPDATE SET definition = excluded.definition;\n",
+      quote_literal(slot + kPointSuffix), present_point_sql("n.id", "n.time_column"),
+      join(values, ", "));
 }
 
 /// `known` has this table's name, and `former` had its OID under another name. Either may be null.
@@ -110,8 +151,9 @@ std::string align_absent_sql(const RegisteredTable& table, bool anew) {
   const std::string key = registry_key_sql(table.slot, table.outbox);
   if (table.is_absent && table.is_audit_due) {
     return fmt::format(
-        "DELETE FROM outrider.receipts WHERE {0}; DELETE FROM outrider.receipt_tables WHERE {0};\n",
-        key);
+        "DELETE FROM outrider.receipts WHERE {0}; DELETE FROM outrider.receipt_tables WHERE {1} "
+        "AND outbox = {2};\n",
+        key, with_points_sql(table.slot), quote_literal(table.outbox));
   }
   if (table.is_absent && !anew) return {};
   return fmt::format(
@@ -166,6 +208,9 @@ std::string receipts_installed_sql(bool readable) {
 
 // A publication's column list is read through JSON, because servers before 15 lack that column.
 std::string candidate_tables_sql(const PipelineConfig& config, const TableRule& rule) {
+  constexpr std::string_view kActivity =
+      "c.relfilenode::bigint + pg_catalog.pg_stat_get_tuples_inserted(c.oid) + "
+      "pg_catalog.pg_stat_get_tuples_updated(c.oid) + pg_catalog.pg_stat_get_tuples_deleted(c.oid)";
   return fmt::format(
       R"(SELECT o.schema_name, o.table_name, c.oid,
   pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE')
@@ -176,6 +221,12 @@ std::string candidate_tables_sql(const PipelineConfig& config, const TableRule& 
       (SELECT relam FROM pg_catalog.pg_class WHERE oid = i.indexrelid), 'can_order')
     AND i.indkey[0] = (SELECT attnum FROM pg_catalog.pg_attribute
       WHERE attrelid = c.oid AND attname = {time})) AS has_time_index,
+  CASE WHEN (SELECT pg_catalog.max(atttypid) FROM pg_catalog.pg_attribute
+      WHERE attrelid = c.oid AND attnum = ANY (k.columns)) >= {user_oid}
+    THEN EXISTS ({row_key}) ELSE true END AS is_sortable,
+  CASE WHEN c.relhassubclass THEN (SELECT pg_catalog.sum({activity}) FROM (
+    SELECT oid, relfilenode FROM pg_catalog.pg_class WHERE oid = ANY ({tree})) c)
+    ELSE {activity} END AS activity,
   (SELECT pg_catalog.json_agg(pg_catalog.json_build_array(attname, atttypid::bigint, atttypmod,
       attnum = ANY (k.columns), attgenerated = '' AND (pg_catalog.jsonb_typeof(p.columns)
         IS DISTINCT FROM 'array' OR p.columns @> pg_catalog.to_jsonb(attnum))) ORDER BY attnum)
@@ -189,6 +240,8 @@ LEFT JOIN LATERAL (SELECT pg_catalog.to_jsonb(r) -> 'prattrs' AS columns
     SELECT oid FROM pg_catalog.pg_publication WHERE pubname = {publication}) OFFSET 0) p ON true
 WHERE c.relkind IN ('r', 'p'))",
       fmt::arg("time", quote_literal(config.cleanup.time_column)),
+      fmt::arg("user_oid", kFirstUserOid), fmt::arg("row_key", row_key_sql()),
+      fmt::arg("activity", kActivity), fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("tables", outbox_tables_sql(rule)), fmt::arg("class", kClassOfOutboxTableSql),
       fmt::arg("publication", quote_literal(config.source.publication)));
 }
@@ -202,8 +255,11 @@ std::vector<CandidateTable> take_candidate_tables(const QueryResult& rows,
     table.oid = rows.text(row, "oid");
     table.is_readable = rows.text(row, "is_readable") == "t";
     table.has_time_index = rows.text(row, "has_time_index") == "t";
+    table.is_sortable = rows.text(row, "is_sortable") == "t";
+    table.activity = rows.text(row, "activity");
     const JsonDom columns = JsonDom::parse(rows.text(row, "columns")).value_or(JsonDom());
     if (auto defined = define_receipts(quote_table_name(table.name), columns, config)) {
+      table.key_types = key_types_of(*defined, columns);
       table.definition = std::move(*defined);
     } else {
       table.obstacle = std::move(defined).error();
@@ -224,9 +280,11 @@ std::string registered_tables_sql(const std::string& slot) {
          "t.renamed_from, (t.audit_after > pg_catalog.now()) IS NOT TRUE AS is_audit_due, "
          "t.absent_since IS NOT NULL AS is_absent, p.position >= coalesce(s.confirmed_flush_lsn, "
          "p.position) OR (SELECT q.xmax::text <> '0' FROM outrider.receipt_pipelines q WHERE "
-         "q.slot = s.slot_name) AS is_current, t.earlier_until > p.position AS awaits_earlier "
-         "FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
-         "p USING (slot) LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot" +
+         "q.slot = s.slot_name) AS is_current, t.earlier_until > p.position AS awaits_earlier, "
+         "v.definition AS point FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
+         "p USING (slot) LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot "
+         "LEFT JOIN outrider.receipt_tables v ON v.outbox = t.outbox AND v.slot = " +
+         quote_literal(slot + kPointSuffix) +
          (slot.empty() ? "" : " WHERE t.slot = " + quote_literal(slot)) + " ORDER BY 1, 2";
 }
 
@@ -234,11 +292,12 @@ std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows) {
   std::vector<RegisteredTable> tables;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const auto is = [&](const char* column) { return rows.text(row, column) == "t"; };
-    tables.push_back(
-        {rows.text(row, "slot"), rows.text(row, "outbox"), rows.text(row, "table_oid"),
-         ReceiptDefinition::decode(rows.text(row, "definition")), rows.number(row, "first_second"),
-         rows.number(row, "floor_second").value_or(kUndated), rows.text(row, "renamed_from"),
-         is("is_audit_due"), is("is_absent"), is("is_current"), is("awaits_earlier")});
+    tables.push_back({rows.text(row, "slot"), rows.text(row, "outbox"), rows.text(row, "table_oid"),
+                      ReceiptDefinition::decode(rows.text(row, "definition")),
+                      rows.number(row, "first_second"),
+                      rows.number(row, "floor_second").value_or(kUndated),
+                      rows.text(row, "renamed_from"), is("is_audit_due"), is("is_absent"),
+                      is("is_current"), is("awaits_earlier"), rows.text(row, "point")});
   }
   return tables;
 }
@@ -290,9 +349,9 @@ std::string restart_receipts_sql(const std::string& slot) {
 std::string unregister_pipeline_sql(const std::string& slot) {
   return fmt::format(
       "DELETE FROM outrider.receipt_pipelines WHERE slot = {0};\n"
-      "DELETE FROM outrider.receipt_tables WHERE slot = {0};\n"
+      "DELETE FROM outrider.receipt_tables WHERE {1};\n"
       "DELETE FROM outrider.receipts WHERE slot = {0}",
-      quote_literal(slot));
+      quote_literal(slot), with_points_sql(slot));
 }
 
 // Recording the rows themselves, and not only a time, tells them from later rows with any date.
@@ -337,14 +396,23 @@ std::string align_registry_sql(const std::string& slot, const std::vector<Candid
     if (!table.is_absent || !by_oid.contains(table.oid)) by_oid[table.oid] = &table;
   }
   std::string sql;
+  std::vector<std::string> first_points;
   for (const CandidateTable& table : tables) {
     const auto named = by_name.extract(quote_table_name(table.name));
     const RegisteredTable* known = named ? named.mapped() : nullptr;
     const RegisteredTable* former = by_oid[table.oid];
-    sql += align_table_sql(slot, table, known, former == known ? nullptr : former, anew);
+    const auto point = VerifiedPoint::decode(known != nullptr ? known->point : "");
+    const bool is_converted = point && table.definition && point->key_types != table.key_types;
+    sql += align_table_sql(slot, table, known, former == known ? nullptr : former,
+                           anew || is_converted);
+    if (!table.definition || (point && !is_converted)) continue;
+    first_points.push_back(fmt::format(
+        "({}, {}, {}, {}, {}, {})", quote_literal(quote_table_name(table.name)), table.oid,
+        quote_literal(table.definition->time), quote_literal(table.key_types),
+        quote_literal(table.activity), !anew && known == nullptr && former == nullptr));
   }
   for (const auto& [name, table] : by_name) sql += align_absent_sql(*table, anew);
-  return sql;
+  return sql + first_points_sql(slot, first_points);
 }
 
 }  // namespace outrider

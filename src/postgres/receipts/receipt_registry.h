@@ -42,6 +42,11 @@ struct CandidateTable {
   Trouble obstacle;
   bool is_readable = false;  ///< The session's role may read all of its rows.
   bool has_time_index = false;
+  bool is_sortable = false;  ///< It has a key by which a recovery can read it.
+  /// Changes when the key is converted in a way that may change its text, and so its hash.
+  std::string key_types;
+  /// Changes with the table's storage, and with the server's statistics of its rows, which lag.
+  std::string activity;
 
   std::optional<ReceiptDefinition> usable_definition() const {
     return is_readable ? definition : std::nullopt;
@@ -69,6 +74,7 @@ struct RegisteredTable {
   bool is_current = false;
   /// The stream has yet to pass some of the earlier rows, which may therefore be unsent.
   bool awaits_earlier_rows = false;
+  std::string point = {};  ///< Its VerifiedPoint, as stored; only in the list of one pipeline.
 
   /// Nothing unless the table's receipts have begun.
   std::optional<TableReceipts> receipts() const;

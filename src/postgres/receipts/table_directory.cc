@@ -83,7 +83,11 @@ void TableDirectory::finish(std::vector<RegisteredTable> registered) {
   obstacles_.clear();
   for (const CandidateTable& candidate : std::exchange(candidates_, {})) {
     const auto table = tables_.find(quote_table_name(candidate.name));
-    if (table != tables_.end()) table->second.has_time_index = candidate.has_time_index;
+    if (table != tables_.end()) {
+      table->second.has_time_index = candidate.has_time_index;
+      table->second.is_sortable = candidate.is_sortable;
+      table->second.activity = candidate.activity;
+    }
     if (!candidate.usable_definition()) obstacles_.push_back(table_without_receipts(candidate));
   }
   // A layout that fits no definition stays until that changes, or two would refresh in turns.
@@ -98,6 +102,16 @@ void TableDirectory::finish(std::vector<RegisteredTable> registered) {
   });
   corrections_.clear();
   step_ = Step::none;
+}
+
+std::vector<Error> TableDirectory::recovery_obstacles() const {
+  std::vector<Error> found = obstacles_;
+  for (const auto& [name, table] : tables_) {
+    if (table.is_absent || !table.definition || table.is_sortable) continue;
+    found.push_back({ErrorKind::configuration, name + " has no unique key of built-in types",
+                     "add a unique index on NOT NULL columns of such types, like a counter", ""});
+  }
+  return found;
 }
 
 /// A table may have been renamed before any refresh saw the name under which its rows are streamed.

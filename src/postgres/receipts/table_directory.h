@@ -23,6 +23,8 @@ class TableDirectory {
 
   struct Table : RegisteredTable {
     bool has_time_index = false;
+    bool is_sortable = false;
+    std::string activity = {};
     /// The definition before the last change, whose columns the stream may still name.
     std::optional<ReceiptDefinition> former_definition = {};
   };
@@ -46,6 +48,8 @@ class TableDirectory {
   const std::map<std::string, Table>& tables() const { return tables_; }
   /// Why single tables have no receipts.
   const std::vector<Error>& obstacles() const { return obstacles_; }
+  /// The same, and why single tables with receipts cannot be read by a recovery.
+  std::vector<Error> recovery_obstacles() const;
 
   /// Null if the row's table or columns are new, until a refresh has looked for them.
   const IdentityColumns* columns_of(const Insert& insert);

@@ -13,9 +13,6 @@ namespace {
 constexpr std::int64_t kSliceHashes = 50'000;
 /// Above the floor, a slice with so many hashes is compared row by row only if the counts differ.
 constexpr std::int64_t kCountedHashesMin = 10'000;
-constexpr Second kFloorStep = 60;
-/// A time without a zone may be local time.
-constexpr Second kZoneAheadMax = Second{14} * 3'600;
 
 }  // namespace
 
@@ -42,7 +39,7 @@ std::string TableSweep::statement() const {
           "r.second >= {} AND r.second < {} AND NOT EXISTS (SELECT FROM (SELECT DISTINCT {} AS "
           "second {}) s WHERE s.second = r.second)",
           slice_.from, slice_.until, table.definition.second_sql(),
-          rows_until(std::min(slice_.until, new_floor_))));
+          rows_until(std::min(slice_.until, prune_until_))));
     case Step::close:
     case Step::done:
       break;
@@ -72,25 +69,54 @@ bool TableSweep::has_recent_missing() const {
   return missing_.span.last > kUndated && missing_.span.last >= floor;
 }
 
+// The floor follows the second newest receipt, so that one row with an odd time does not move it.
+// Rows that a filter withholds get no receipt, and stand in for one.
 std::string TableSweep::survey_sql() const {
+  const TableReceipts& table = order_.table;
+  const ReceiptDefinition& rows = table.definition;
+  const std::string now = receipt_second_sql("pg_catalog.now()");
+  const std::string latest = fmt::format("{} + {}", now, rows.lacks_zone() ? kZoneAheadMax : 0);
+  const std::string newest_row =
+      rows.filter.empty() || !order_.has_time_index
+          ? "NULL"
+          : fmt::format(
+                "(SELECT {0} FROM {1} o WHERE {2} <= pg_catalog.to_timestamp({3}) ORDER BY {2} "
+                "DESC OFFSET 1 LIMIT 1)",
+                rows.second_sql(), table.outbox, rows.time_sql(), latest);
   return fmt::format(
-      "SELECT now, (SELECT pg_catalog.min(r.second) FROM outrider.receipts r WHERE {0}) AS oldest, "
-      "(SELECT pg_catalog.max(r.second) FROM outrider.receipts r WHERE {0} AND r.second <= now + "
-      "{1}) AS newest FROM (SELECT {2} AS now) clock",
-      order_.table.own_sql("r"), order_.table.definition.lacks_zone() ? kZoneAheadMax : 0,
-      receipt_second_sql("pg_catalog.now()"));
+      "SELECT {now} AS now, (SELECT pg_catalog.min(r.second) FROM outrider.receipts r WHERE {own}) "
+      "AS oldest, pg_catalog.max(second) AS newest, pg_catalog.min(second) AS runner_up, {written} "
+      "AS written, {row} AS newest_row FROM (SELECT r.second, r.written_at FROM outrider.receipts "
+      "r WHERE {own} AND r.second <= {latest} ORDER BY r.second DESC LIMIT 2) newest",
+      fmt::arg("now", now), fmt::arg("own", table.own_sql("r")), fmt::arg("latest", latest),
+      fmt::arg("written", receipt_second_sql("pg_catalog.max(written_at)")),
+      fmt::arg("row", newest_row));
 }
 
 TableSweep::Step TableSweep::on_survey(const QueryResult& rows) {
-  began_ = rows.number(0, "now").value_or(0);
+  const auto second = [&rows](const char* name) { return rows.number(0, name).value_or(kUndated); };
+  const auto followed = [](Second from, Second lead) {
+    return lead - kFloorTrail >= from + kFloorStep ? lead - kFloorTrail : from;
+  };
+  began_ = second("now");
   oldest_receipt_ = rows.number(0, "oldest").value_or(kEndOfTime);
-  const Second trailing = rows.number(0, "newest").value_or(kUndated) - kFloorTrail;
-  new_floor_ = trailing >= order_.floor + kFloorStep ? trailing : order_.floor;
+  prune_until_ = second("newest") - kFloorTrail;
+  const Second receipted = second(order_.floor > kUndated ? "runner_up" : "newest");
+  const Second lead = std::max(receipted, second("newest_row"));
+  // The next row may come from any zone, so the floor stays behind the server's clock by that much.
+  const Second clock = lead > receipted ? began_ : second("written");
+  const Second zone = order_.table.definition.lacks_zone() ? kZoneBehindMax : 0;
+  new_floor_ = followed(order_.floor, std::min(lead, clock - zone));
+  order_.recent = std::max(order_.recent, order_.floor);
+  new_recent_ = std::max(followed(order_.recent, lead), new_floor_);
+
   const Second first = order_.table.first_second;
   slice_.from = order_.is_audit ? std::min(first, oldest_receipt_)
-                                : std::max(first, std::min(order_.floor, order_.gap.first));
+                                : std::max(first, std::min(order_.recent, order_.gap.first));
   // Without an index each slice would read the whole table.
-  return order_.has_time_index && oldest_receipt_ != kEndOfTime ? Step::plan : Step::search;
+  const bool is_sliced = order_.has_time_index && oldest_receipt_ != kEndOfTime &&
+                         (order_.is_audit || !order_.is_small);
+  return is_sliced ? Step::plan : Step::search;
 }
 
 // The running sum is read from the index, and stops at the first receipt that reaches the limit.
@@ -111,10 +137,10 @@ std::string TableSweep::plan_sql() const {
 TableSweep::Step TableSweep::on_plan(const QueryResult& rows) {
   slice_.until = rows.number(0, "until").value_or(kEndOfTime);
   slice_.receipted = rows.number(0, "receipted").value_or(0);
-  const bool meets_floor = slice_.from < new_floor_ && slice_.until > order_.floor;
+  const bool meets_floor = slice_.from < new_recent_ && slice_.until > order_.recent;
   const bool meets_gap = slice_.from <= order_.gap.last && slice_.until > order_.gap.first;
   const bool may_wait = !order_.is_audit && !meets_floor && !meets_gap &&
-                        slice_.until != kEndOfTime && slice_.receipted >= kCountedHashesMin;
+                        slice_.until < order_.gone_from && slice_.receipted >= kCountedHashesMin;
   return may_wait ? Step::count : Step::search;
 }
 
@@ -183,12 +209,14 @@ TableSweep::Step TableSweep::on_confirm(const QueryResult& rows) {
 }
 
 TableSweep::Step TableSweep::end_slice() {
-  const bool is_new = order_.is_audit || (new_floor_ > order_.floor && slice_.until > order_.floor);
-  const bool has_old_receipts = std::max(slice_.from, oldest_receipt_) < new_floor_;
+  const bool is_new =
+      order_.is_audit || (new_recent_ > order_.recent && slice_.until > order_.recent);
+  const bool has_old_receipts = std::max(slice_.from, oldest_receipt_) < prune_until_;
   return is_new && has_old_receipts && !order_.keeps_receipts ? Step::prune : next_slice();
 }
 
 TableSweep::Step TableSweep::next_slice() {
+  ++slices_;
   slice_.from = slice_.until;
   if (slice_.from < kEndOfTime) return Step::plan;
   return close_sql().empty() ? Step::done : Step::close;
@@ -200,7 +228,7 @@ std::string TableSweep::prune_sql(const std::string& condition) const {
   return fmt::format(
       "DELETE FROM outrider.receipts r WHERE {} AND r.second < {} AND r.second NOT BETWEEN {} AND "
       "{} AND r.written_at < pg_catalog.now() - interval '1 minute' AND {} AND {}; ",
-      order_.table.own_sql("r"), new_floor_, order_.gap.first, order_.gap.last, condition,
+      order_.table.own_sql("r"), prune_until_, order_.gap.first, order_.gap.last, condition,
       order_.unchanged_sql);
 }
 
@@ -208,7 +236,7 @@ std::string TableSweep::prune_sql(const std::string& condition) const {
 std::string TableSweep::close_sql() const {
   const TableReceipts& table = order_.table;
   std::string sql;
-  if (order_.has_time_index && oldest_receipt_ < new_floor_ && !order_.keeps_receipts) {
+  if (order_.has_time_index && oldest_receipt_ < prune_until_ && !order_.keeps_receipts) {
     sql = prune_sql(fmt::format(
         "r.second > {0} AND r.second < coalesce((SELECT {1} FROM {2} o WHERE {3} > '-infinity' "
         "ORDER BY {3} LIMIT 1), {4})",
@@ -216,9 +244,14 @@ std::string TableSweep::close_sql() const {
         kEndOfTime));
   }
   const bool waits = order_.awaits_recovery && order_.floor > kUndated && has_recent_missing();
-  if (new_floor_ > order_.floor && !waits) {
-    sql += fmt::format("UPDATE outrider.receipt_tables t SET floor_second = {} WHERE {}",
-                       new_floor_, table.own_sql("t"));
+  Second floor = new_floor_;
+  if (order_.holds_missing && has_recent_missing()) {
+    const Second latest = began_ + (table.definition.lacks_zone() ? kZoneAheadMax : 0);
+    floor = std::max(floor, std::min(missing_.span.last, latest) + 1);
+  }
+  if (floor > order_.floor && !waits) {
+    sql += fmt::format("UPDATE outrider.receipt_tables t SET floor_second = {} WHERE {}", floor,
+                       table.own_sql("t"));
   }
   return sql;
 }

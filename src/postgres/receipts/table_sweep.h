@@ -2,7 +2,7 @@
 //
 // A row without a receipt may only be in flight. So a slice first yields suspects and the end of
 // the WAL, and a suspect is missing if it still has no receipt once the stored position has passed
-// that fence. The sweep also raises the floor, and deletes the receipts below it whose rows are
+// that fence. The sweep also raises the floor, and deletes the older receipts whose rows are
 // gone. Its owner waits for fence(), runs statement() and passes the rows to take(), until
 // is_done(). Pure. Limits: kSuspectsMax hashes. Rules: docs/adr/0037-receipts.md.
 #pragma once
@@ -34,8 +34,6 @@ struct MissingRows {
 class TableSweep {
  public:
   static constexpr std::int64_t kSuspectsMax = 10'000;
-  /// So far the floor trails the newest receipt.
-  static constexpr Second kFloorTrail = 600;
 
   struct Order {
     TableReceipts table;
@@ -43,6 +41,11 @@ class TableSweep {
     std::string unchanged_sql;
     bool has_time_index = false;
     Second floor = kUndated;
+    /// Where the last sweep's recent rows began. That is above the floor if times have no zone.
+    Second recent = kUndated;
+    /// Sent rows have left from this second on, so equal counts do not put a comparison off.
+    Second gone_from = kEndOfTime;
+    bool is_small = false;  ///< The recent rows are known to fit into one slice.
     bool is_audit = false;  ///< Compare every row since the receipts began.
     SecondSpan gap;         ///< Of the rows that are known to be missing.
     bool accepts_gap = false;
@@ -50,6 +53,7 @@ class TableSweep {
     std::optional<std::string> reported = {};
     bool keeps_receipts = false;   ///< A proof still needs the receipts whose rows are gone.
     bool awaits_recovery = false;  ///< The floor does not pass missing rows, which are to be sent.
+    bool holds_missing = false;    ///< The floor rises above missing rows, which may be no events.
   };
 
   explicit TableSweep(Order order) : order_(std::move(order)) {}
@@ -66,6 +70,9 @@ class TableSweep {
   const MissingRows& missing() const { return missing_; }
   /// Whether some of them are above the floor.
   bool has_recent_missing() const;
+  /// For the next sweep's order.
+  Second recent() const { return new_recent_; }
+  bool was_small() const { return slices_ == 1; }
 
  private:
   enum class Step : std::uint8_t { survey, plan, count, search, confirm, prune, close, done };
@@ -99,6 +106,9 @@ class TableSweep {
   Second began_ = 0;  ///< The server's clock.
   Second oldest_receipt_ = kEndOfTime;
   Second new_floor_ = kUndated;
+  Second new_recent_ = kUndated;
+  Second prune_until_ = kUndated;
+  int slices_ = 0;
   Slice slice_;
   Suspects suspects_;
   MissingRows missing_;

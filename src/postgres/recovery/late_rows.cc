@@ -9,16 +9,17 @@ bool LateRows::takes(const std::string& table, MonoTime now) const {
   return rest == rests_until_.end() || now >= rest->second;
 }
 
-void LateRows::found(const std::string& table, std::size_t digest, MonoTime now) {
-  if (const auto tried = tried_.find(table); tried != tried_.end() && tried->second == digest) {
+void LateRows::found(const std::string& table, Rows rows, MonoTime now) {
+  if (const auto tried = tried_.find(table);
+      tried != tried_.end() && tried->second.digest == rows.digest) {
     rests_until_[table] = now + kRest;
   } else {
-    found_[table] = digest;
+    found_[table] = rows;
   }
 }
 
 void LateRows::round_ended(MonoTime now) {
-  Digests found = std::exchange(found_, {});
+  Tables found = std::exchange(found_, {});
   if (found.empty() || now < next_ask_) return;
   asked_ = std::move(found);
   asks_until_ = now + kPause;
@@ -36,18 +37,13 @@ void LateRows::tenure_ended(bool is_granted) {
   if (!is_granted) next_ask_ = {};
 }
 
-std::set<std::string> LateRows::due() const {
-  std::set<std::string> tables;
-  for (const auto& [table, digest] : asked_) {
-    if (is_granted_) tables.insert(table);
-  }
-  return tables;
-}
-
 void LateRows::recovery_ended(bool is_declined, MonoTime now) {
-  for (const std::string& table : due()) {
-    tried_[table] = asked_[table];
-    if (is_declined) rests_until_[table] = now + kLongRest;
+  for (const auto& [table, rows] : due()) {
+    if (is_declined) {
+      rests_until_[table] = now + kLongRest;
+    } else {
+      tried_[table] = rows;
+    }
   }
   is_granted_ = false;
   next_ask_ = now + kPause;

@@ -8,26 +8,32 @@
 #include <cstddef>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "outrider/base/clock.h"
+#include "postgres/receipts/receipt_definition.h"
 
 namespace outrider {
 
 class LateRows {
  public:
-  /// So long the stream waits for its records to be acknowledged, and so long it runs at least
-  /// between two recoveries.
+  /// So long the stream waits for its records to be acknowledged, and then for the first late row.
+  /// It runs at least as long between two recoveries.
   static constexpr std::chrono::seconds kPause{5};
   /// After a record was stuck, or a recovery left the rows missing.
   static constexpr std::chrono::minutes kRest{1};
-  /// After signs that somebody deletes rows.
+  /// After signs that somebody deletes rows, or a search that failed or took too long.
   static constexpr std::chrono::minutes kLongRest{10};
 
+  /// The missing rows of one table.
+  struct Rows {
+    std::size_t digest = 0;
+    Second first = kUndated;
+  };
+  using Tables = std::map<std::string, Rows>;
+
   bool takes(const std::string& table, MonoTime now) const;
-  /// `digest` stands for the table's missing rows.
-  void found(const std::string& table, std::size_t digest, MonoTime now);
+  void found(const std::string& table, Rows rows, MonoTime now);
   void round_ended(MonoTime now);
 
   void drive(MonoTime now);
@@ -37,15 +43,13 @@ class LateRows {
   /// `is_granted`: the next tenure is for these rows, and not after another relay's.
   void tenure_ended(bool is_granted);
   /// The tables for which this tenure was begun.
-  std::set<std::string> due() const;
+  Tables due() const { return is_granted_ ? asked_ : Tables(); }
   void recovery_ended(bool is_declined, MonoTime now);
 
  private:
-  using Digests = std::map<std::string, std::size_t>;
-
-  Digests found_;  ///< In the present round.
-  Digests asked_;
-  Digests tried_;
+  Tables found_;  ///< In the present round.
+  Tables asked_;
+  Tables tried_;
   std::map<std::string, MonoTime> rests_until_;
   std::optional<MonoTime> asks_until_;
   bool is_granted_ = false;

@@ -83,6 +83,8 @@ void Reconciler::abandon_round() {
   runner_.close();
   round_.reset();
   verdicts_.forget();
+  points_.clear();
+  for (auto& [name, table] : tables_) table.counted_activity.clear();
   next_round_ = {};
 }
 
@@ -108,8 +110,9 @@ void Reconciler::drive(Now now) {
 
 std::optional<MonoTime> Reconciler::deadline() const {
   if (!is_running() || is_suspended_) return std::nullopt;
-  if (!round_) return next_round_;
   if (!runner_.idle() && !runner_.closed()) return runner_.deadline();
+  if (has_passed_points()) return MonoTime{};
+  if (!round_) return next_round_;
   return waits() ? std::nullopt : std::optional(MonoTime{});
 }
 
@@ -150,6 +153,7 @@ Result<> Reconciler::advance(Now now) {
     unsent_settings_ = replace_all(kJoinSettings, " LOCAL", "") + "SET row_security = off; ";
   }
   OUTRIDER_TRY(runner_.drive(now));
+  if (has_passed_points()) return store_points(now);
   if (!round_ || !runner_.idle() || waits()) return {};
   if (round_->stage == Stage::prepare) return prepare_next(now);
   if (round_->stage == Stage::sweep) return sweep_next(now);
@@ -207,7 +211,7 @@ Result<> Reconciler::sweep_next(Now now) {
       end_round(now.mono);
       return {};
     }
-    begin_sweep(*table, now.mono);
+    return begin_table(*table, now);
   }
   TableSweep& sweep = *round_->sweep;
   if (!sweep.is_done()) {
@@ -227,21 +231,74 @@ Result<> Reconciler::sweep_next(Now now) {
   });
 }
 
-void Reconciler::begin_sweep(const Table& table, MonoTime now) {
+TableSweep::Order Reconciler::order_for(const Table& table, MonoTime now) {
   TableState& state = tables_[table.outbox];
   TableSweep::Order order;
   order.table = *table.receipts();
   order.unchanged_sql = unchanged_table_sql(order.table, source_.slot());
   order.has_time_index = table.has_time_index;
   order.floor = table.floor_second;
+  if (order.floor > kUndated) order.recent = state.recent;
   if (!table.is_audit_due && now >= state.audit_at) state.audit_at = now + kStoredAuditRestMin;
   order.is_audit = round_->audits || now >= state.audit_at;
   verdicts_.prepare(order);
-  order.awaits_recovery = late_rows_ != nullptr && late_rows_->takes(table.outbox, now);
+  order.awaits_recovery =
+      late_rows_ != nullptr && table.is_sortable && late_rows_->takes(table.outbox, now);
+  return order;
+}
+
+// The statistics only spare a census. If they miss a change, the next audit makes up for it.
+Result<> Reconciler::begin_table(const Table& table, Now now) {
+  TableSweep::Order order = order_for(table, now.mono);
+  const TableState& state = tables_[table.outbox];
   round_->table = table.outbox;
   round_->evidence_for = 0;
   round_->busy = {};
-  round_->sweep.emplace(std::move(order));
+  round_->census.reset();
+  const bool after_gap = verdicts_.awaits_census(table.outbox);
+  if (!after_gap && !order.is_audit && state.counted_activity == table.activity) {
+    order.is_small = state.is_small;
+    round_->sweep.emplace(std::move(order));
+    return {};
+  }
+  round_->point = table.point;
+  round_->activity = table.activity;
+  TableCensus& census = round_->census.emplace(order.table, table.point, after_gap);
+  return send(census.statement(), now,
+              [this, &census, order](const QueryResult& rows, Now) mutable {
+                census.take(rows);
+                verdicts_.take_census(round_->table, census);
+                order.gone_from = census.newly_gone_from().value_or(kEndOfTime);
+                order.holds_missing = census.is_new_table();
+                order.awaits_recovery &= !order.holds_missing;
+                round_->sweep.emplace(std::move(order));
+              });
+}
+
+// A stream that always lags by more than a round would never pass a point that is replaced.
+void Reconciler::propose_point(const TableCensus& census, bool is_clean) {
+  const std::optional<VerifiedPoint> next = census.next_point(round_->activity, is_clean);
+  tables_[round_->table].counted_activity = next ? "" : round_->activity;
+  if (!next || (points_.has(round_->table) && !round_->audits)) return;
+  points_.put(round_->table, {round_->point, next->encode(), census.fence()});
+  store_.await(census.fence());
+}
+
+// The former point may be the only evidence of a gap that is not stored yet.
+bool Reconciler::has_passed_points() const {
+  return runner_.idle() && points_.has_passed(store_.durable()) && source_.gaps().is_stored();
+}
+
+Result<> Reconciler::store_points(Now now) {
+  const OpenedSlot& slot = source_.slot();
+  return runner_.send(
+      points_.take_passed_sql(store_.durable(), slot.identity.slot, same_server_sql(slot)), now,
+      [this](const Answer&, Now) -> Result<> {
+        // The next round makes a point again if it was refused.
+        seen_activity_.reset();
+        store_.refresh();
+        return {};
+      });
 }
 
 void Reconciler::take_sweep(MonoTime now) {
@@ -252,9 +309,14 @@ void Reconciler::take_sweep(MonoTime now) {
   TableState& state = tables_[round_->table];
   state.trouble.reset();
   state.failures = 0;
+  state.recent = sweep.recent();
+  state.is_small = sweep.was_small();
+  if (round_->census) propose_point(*round_->census, sweep.missing().count == 0);
   state.missing_sql = missing_condition_sql(sweep.order().table, sweep.missing());
   if (sweep.order().awaits_recovery && sweep.has_recent_missing()) {
-    late_rows_->found(round_->table, std::hash<std::string>()(state.missing_sql), now);
+    late_rows_->found(round_->table,
+                      {std::hash<std::string>()(state.missing_sql), sweep.missing().span.first},
+                      now);
   }
   if (!verdicts_.take_sweep(sweep)) return;
   // A clean-up that goes without the receipts, such as an older release's, must keep the rows too.

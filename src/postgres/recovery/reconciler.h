@@ -1,8 +1,9 @@
 // Reconciler finds the rows that the stream has missed, by comparing the tables with their
 // receipts.
 //
-// A round begins the receipts of the tables that lack them, and then sweeps each table. It rests in
-// proportion to the server's time that it took, and does nothing while no transaction writes. Owns
+// A round begins the receipts of the tables that lack them, and then sweeps each table. A census
+// precedes the sweep of a table that has changed, and yields its next verified point. A round rests
+// in proportion to the server's time that it took, and none runs while no transaction writes. Owns
 // one connection, the schedule and the missing rows of the last sweeps. The store and the source
 // outlive it. Thread: loop; nothing blocks. Errors never end the relay: they show in problems().
 #pragma once
@@ -16,7 +17,9 @@
 
 #include "postgres/client/side_connection.h"
 #include "postgres/receipts/gap_verdicts.h"
+#include "postgres/receipts/pending_points.h"
 #include "postgres/receipts/receipt_table.h"
+#include "postgres/receipts/table_census.h"
 #include "postgres/receipts/table_sweep.h"
 
 namespace outrider {
@@ -57,6 +60,9 @@ class Reconciler {
     Lsn wal_end;
     Lsn fence;          ///< The next statement waits until this position is stored.
     std::string table;  ///< The one that is being worked on.
+    std::optional<TableCensus> census;
+    std::string point;     ///< The table's, as it was stored when the census began.
+    std::string activity;  ///< Likewise.
     std::optional<TableSweep> sweep;
     std::int64_t evidence_for = 0;
     Duration busy{};      ///< The time of the statements about the present table.
@@ -66,6 +72,9 @@ class Reconciler {
   struct TableState {
     MonoTime audit_at{};
     std::optional<std::uint64_t> audited_activity;
+    std::string counted_activity;  ///< The table's, at its last census.
+    Second recent = kUndated;
+    bool is_small = false;
     std::string missing_sql;
     Trouble trouble;
     int failures = 0;
@@ -79,8 +88,12 @@ class Reconciler {
   const Table* next_table() const;
   Result<> prepare_next(Now now);
   Result<> sweep_next(Now now);
-  void begin_sweep(const Table& table, MonoTime now);
+  TableSweep::Order order_for(const Table& table, MonoTime now);
+  Result<> begin_table(const Table& table, Now now);
   void take_sweep(MonoTime now);
+  void propose_point(const TableCensus& census, bool is_clean);
+  bool has_passed_points() const;
+  Result<> store_points(Now now);
   void abandon_round();
   Result<> end_sweep(Now now);
   void end_round(MonoTime now);
@@ -98,6 +111,7 @@ class Reconciler {
   /// The settings go with a connection's first statement, whose failure closes the connection.
   std::string unsent_settings_;
   GapVerdicts verdicts_;
+  PendingPoints points_;
 
   std::optional<Round> round_;
   /// By their names. The empty name has the failures that concern all tables.

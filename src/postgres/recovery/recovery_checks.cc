@@ -34,12 +34,27 @@ std::string fix_floors_sql(const std::string& slot, const RecoveryProgress& prog
 }  // namespace
 
 RecoveryChecks::RecoveryChecks(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn,
-                               NoteSink note, std::vector<TableReceipts> tables,
-                               const RecoveryProgress& progress)
-    : runner_(loop, SideConnection::Purpose::recovery, source, dsn),
+                               NoteSink note, const TableDirectory& directory,
+                               LateRows::Tables late, const RecoveryProgress& progress,
+                               const Connector& connector)
+    : runner_(loop, SideConnection::Purpose::recovery, source, dsn, connector),
       note_(std::move(note)),
-      tables_(std::move(tables)),
-      floors_sql_(fix_floors_sql(source.slot, progress)) {}
+      late_(std::move(late)),
+      floors_sql_(fix_floors_sql(source.slot, progress)) {
+  for (const auto& [name, table] : directory.tables()) {
+    const std::optional<TableReceipts> receipts = table.receipts();
+    if (!receipts || table.is_absent || !table.renamed_from.empty() || !table.is_sortable) continue;
+    if (is_for_late_rows() && !late_.contains(name)) continue;
+    tables_.push_back(*receipts);
+    censuses_.emplace_back(*receipts, table.point, progress.gap_from.is_valid());
+  }
+}
+
+void RecoveryChecks::object(std::string objection) {
+  objection_ = std::move(objection);
+  step_ = Step::done;
+  runner_.close();
+}
 
 Result<> RecoveryChecks::drive(Now now) {
   if (!is_done()) OUTRIDER_TRY(runner_.drive(now));
@@ -49,8 +64,7 @@ Result<> RecoveryChecks::drive(Now now) {
   if (step_ == Step::writers) {
     return send(open_writers_sql(tables_), now, &RecoveryChecks::take_writers);
   }
-  const TableReceipts& table = tables_[checked_];
-  return send(orphans_sql(table, floor_of(table.outbox)), now, &RecoveryChecks::take_orphans);
+  return send(censuses_[checked_].statement(), now, &RecoveryChecks::take_census);
 }
 
 std::optional<MonoTime> RecoveryChecks::deadline() const {
@@ -59,7 +73,7 @@ std::optional<MonoTime> RecoveryChecks::deadline() const {
 }
 
 void RecoveryChecks::snapshot_is_taken() {
-  if (step_ == Step::snapshot) step_ = tables_.empty() ? Step::done : Step::orphans;
+  if (step_ == Step::snapshot) step_ = tables_.empty() ? Step::done : Step::census;
 }
 
 Second RecoveryChecks::floor_of(const std::string& table) const {
@@ -82,11 +96,15 @@ Result<> RecoveryChecks::send(const std::string& sql, Now now,
 
 void RecoveryChecks::take_floors(const QueryResult& rows, Now now) {
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    floors_[rows.text(row, "outbox")] = rows.number(row, "floor_second").value_or(kEndOfTime);
-    if (rows.text(row, "is_dropped") == "t") dropped_.push_back(rows.text(row, "outbox"));
+    const std::string table = rows.text(row, "outbox");
+    Second& floor = floors_[table] = rows.number(row, "floor_second").value_or(kEndOfTime);
+    if (late_.contains(table)) floor = std::max(floor, late_.at(table).first - 1);
+    if (rows.text(row, "is_dropped") == "t") {
+      doubts_[table] = "table " + table + " was dropped while the slot was lost";
+    }
   }
   awaited_since_ = now.mono;
-  step_ = Step::writers;
+  step_ = is_for_late_rows() ? Step::snapshot : Step::writers;
 }
 
 void RecoveryChecks::take_writers(const QueryResult& rows, Now now) {
@@ -116,14 +134,12 @@ void RecoveryChecks::take_writers(const QueryResult& rows, Now now) {
   wait_ = std::move(wait);
 }
 
-void RecoveryChecks::take_orphans(const QueryResult& rows, Now /*now*/) {
-  if (rows.text(0, "has_marker") != "t") {
-    objection_ = "the receipts were deleted";
-  } else if (rows.text(0, "has_orphans") == "t") {
-    objection_ = fmt::format(
-        "somebody deletes rows of {}, or changes their key or time, so the missed ones may be gone "
-        "too",
-        tables_[checked_].outbox);
+void RecoveryChecks::take_census(const QueryResult& rows, Now /*now*/) {
+  TableCensus& census = censuses_[checked_];
+  census.take(rows);
+  objection_ = census.objection();
+  if (const std::string doubt = census.doubt(); !doubt.empty()) {
+    doubts_[tables_[checked_].outbox] = "the slot was lost or moved, and " + doubt;
   }
   if (++checked_ == tables_.size() || !objection_.empty()) step_ = Step::done;
 }

@@ -1,8 +1,9 @@
 // RecoveryChecks runs the statements before and after a recovery takes its snapshot.
 //
 // Before, it fixes the floors and waits for the open writers: a commit that the slot has passed may
-// not be visible yet. After, it looks for signs that rows have left the tables. Owns one
-// connection. Thread: loop; nothing blocks. Errors end the recovery's attempt.
+// not be visible yet. Late rows need no such wait, since the reconciliation has seen them. After,
+// it takes a census of each table. Owns one connection. Thread: loop; nothing blocks. Errors end
+// the recovery's attempt.
 #pragma once
 
 #include <cstddef>
@@ -17,18 +18,25 @@
 #include "outrider/checkpoint/recovery_progress.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/side_connection.h"
-#include "postgres/receipts/receipt_definition.h"
+#include "postgres/receipts/table_census.h"
+#include "postgres/receipts/table_directory.h"
+#include "postgres/recovery/late_rows.h"
 
 namespace outrider {
 
 class RecoveryChecks {
  public:
+  /// `late`: the tables to read; empty: all that have receipts.
   RecoveryChecks(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn, NoteSink note,
-                 std::vector<TableReceipts> tables, const RecoveryProgress& progress);
+                 const TableDirectory& directory, LateRows::Tables late,
+                 const RecoveryProgress& progress, const Connector& connector = libpq_connector);
 
   Result<> drive(Now now);
   std::optional<MonoTime> deadline() const;
   void close() { runner_.close(); }
+  /// Ends the checks with this objection.
+  void object(std::string objection);
+  bool is_for_late_rows() const { return !late_.empty(); }
 
   /// The snapshot may be taken, and floor_of() is valid.
   bool is_prepared() const { return step_ > Step::writers; }
@@ -41,26 +49,28 @@ class RecoveryChecks {
   const Trouble& wait() const { return wait_; }
   /// Once done: why nothing may be sent, as a clause; or empty.
   const std::string& objection() const { return objection_; }
-  /// The outbox tables that went during the gap, with whatever rows they had.
-  const std::vector<std::string>& dropped() const { return dropped_; }
+  /// By the table, why rows of the gap may be lost although the others are sent, as a clause.
+  const std::map<std::string, std::string>& doubts() const { return doubts_; }
 
  private:
-  enum class Step : std::uint8_t { floors, writers, snapshot, orphans, done };
+  enum class Step : std::uint8_t { floors, writers, snapshot, census, done };
 
   Result<> send(const std::string& sql, Now now,
                 void (RecoveryChecks::*take)(const QueryResult&, Now));
   void take_floors(const QueryResult& rows, Now now);
   void take_writers(const QueryResult& rows, Now now);
-  void take_orphans(const QueryResult& rows, Now now);
+  void take_census(const QueryResult& rows, Now now);
 
   SideConnection runner_;
   const NoteSink note_;
-  const std::vector<TableReceipts> tables_;
+  const LateRows::Tables late_;
+  std::vector<TableReceipts> tables_;
+  std::vector<TableCensus> censuses_;  ///< One for each of those.
   const std::string floors_sql_;
   Step step_ = Step::floors;
   MonoTime due_{};
   std::map<std::string, Second> floors_;
-  std::vector<std::string> dropped_;
+  std::map<std::string, std::string> doubts_;
   std::optional<std::set<std::string>> awaited_;
   MonoTime awaited_since_{};
   Trouble wait_;

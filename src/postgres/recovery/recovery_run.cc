@@ -18,25 +18,13 @@ namespace {
 constexpr char kSearchSettings[] =
     "SET LOCAL statement_timeout = '1h'; SET LOCAL work_mem = '32MB'";
 
-std::vector<TableReceipts> tables_to_recover(const TableDirectory& directory,
-                                             const std::set<std::string>& only) {
-  std::vector<TableReceipts> tables;
-  for (const auto& [name, table] : directory.tables()) {
-    const std::optional<TableReceipts> receipts = table.receipts();
-    if (!receipts || table.is_absent || !table.renamed_from.empty()) continue;
-    if (only.empty() || only.contains(name)) tables.push_back(*receipts);
-  }
-  return tables;
-}
-
 }  // namespace
 
-RecoveryRun::RecoveryRun(const Parts& parts, RecoveryProgress progress,
-                         const std::set<std::string>& only)
+RecoveryRun::RecoveryRun(const Parts& parts, RecoveryProgress progress, LateRows::Tables late)
     : parts_(parts),
       progress_(std::move(progress)),
-      checks_(parts.loop, parts.config.source, parts.dsn, parts.note,
-              tables_to_recover(parts.receipts.directory(), only), progress_),
+      checks_(parts.loop, parts.config.source, parts.dsn, parts.note, parts.receipts.directory(),
+              std::move(late), progress_),
       rows_(make_reader(), parts.note, parts.config.sink()) {}
 
 std::unique_ptr<RowReader> RecoveryRun::make_reader() const {
@@ -101,13 +89,26 @@ void RecoveryRun::break_off() {
 }
 
 Result<> RecoveryRun::drive(Now now) {
-  if (is_broken_ || stage_ >= Stage::closing) return {};
+  const bool is_declined = stage_ == Stage::checked && !checks_.objection().empty();
+  if (is_broken_ || is_declined || stage_ >= Stage::closing) return {};
   if (!is_joined_) rows_.reader().wake();
+  if (!gives_up_at_) gives_up_at_ = now.mono + LateRows::kPause;
   Result<> advanced = advance(now);
+  if (holds_up_healthy_stream() && (!advanced || now.mono >= *gives_up_at_)) {
+    checks_.object(advanced ? "the search for them would hold up new events for too long"
+                            : "they cannot be read: " + advanced.error().message);
+    look_.reset();
+    stage_ = Stage::checked;
+    return {};
+  }
   if (stage_ == Stage::checking || rows_.reader().asking()) moved_at_ = now.mono;
   const bool is_idle = rows_.reader().should_give_up(now.mono - moved_at_);
   if (!advanced || is_idle || rows_.reader().closed()) break_off();
   return advanced;
+}
+
+bool RecoveryRun::holds_up_healthy_stream() const {
+  return checks_.is_for_late_rows() && stage_ < Stage::rows;
 }
 
 Result<> RecoveryRun::advance(Now now) {
@@ -124,8 +125,9 @@ Result<> RecoveryRun::advance(Now now) {
 
 std::optional<MonoTime> RecoveryRun::deadline() const {
   if (is_broken_ || (stage_ == Stage::checking && parts_.receipts.has_unwritten())) return {};
-  return earliest(checks_.deadline(),
-                  checks_.is_prepared() ? rows_.reader().deadline() : std::nullopt);
+  return earliest(
+      earliest(checks_.deadline(), holds_up_healthy_stream() ? gives_up_at_ : std::nullopt),
+      checks_.is_prepared() ? rows_.reader().deadline() : std::nullopt);
 }
 
 void RecoveryRun::send_rows(Now now) {

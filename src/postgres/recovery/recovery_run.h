@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "outrider/checkpoint/recovery_progress.h"
@@ -44,8 +43,8 @@ class RecoveryRun {
     const ReceiptTable& receipts;
   };
 
-  /// `only`: the tables to read; empty: all that have receipts.
-  RecoveryRun(const Parts& parts, RecoveryProgress progress, const std::set<std::string>& only);
+  /// `late`: the tables to read; empty: all that have receipts.
+  RecoveryRun(const Parts& parts, RecoveryProgress progress, LateRows::Tables late);
 
   /// As ChangeSource::join(). The first call takes the slot's position from `start`.
   void join(std::optional<StoredPosition>& stored, StreamStart& start);
@@ -76,6 +75,7 @@ class RecoveryRun {
   Result<> advance(Now now);
   Result<bool> look_ahead(Change& change, Now now);
   Result<bool> next_row(Change& change, Now now);
+  bool holds_up_healthy_stream() const;
   bool is_interrupted() const;
   bool awaits_receipts() const;
   bool exactly_once() const { return parts_.config.delivery.guarantee == Delivery::exactly_once; }
@@ -91,6 +91,7 @@ class RecoveryRun {
   Lsn until_;
   Lsn given_until_;  ///< The end of the last whole page of this stream.
   MonoTime moved_at_{};
+  std::optional<MonoTime> gives_up_at_;
   bool is_in_page_ = false;
   bool is_settled_ = false;
   bool is_joined_ = false;

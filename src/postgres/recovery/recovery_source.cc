@@ -43,7 +43,7 @@ std::string RecoverySource::obstacle() const {
   if (!has_receipts) return "the pipeline has no receipts on this server";
   if (state() == SourceState::asking) return {};
   const TableDirectory& directory = receipts_.directory();
-  if (!directory.obstacles().empty()) return directory.obstacles().front().message;
+  if (const auto found = directory.recovery_obstacles(); !found.empty()) return found[0].message;
   for (const auto& [name, table] : directory.tables()) {
     if (std::string doubt = receipts_doubt(table); !doubt.empty()) return doubt;
   }
@@ -55,9 +55,10 @@ void RecoverySource::replace_slot() { wal_.allow_replacement(); }
 void RecoverySource::begin(RecoveryProgress progress, Trouble loss) {
   drop_run();
   loss_ = std::move(loss);
+  has_reported_doubts_ = false;
   run_ = std::make_unique<RecoveryRun>(
       RecoveryRun::Parts{loop_, config_, dsn_, note_, wal_, receipts_}, std::move(progress),
-      loss_ ? std::set<std::string>() : late_rows_.due());
+      loss_ ? LateRows::Tables() : late_rows_.due());
   note_({loss_ ? LogLevel::warn : LogLevel::info,
          "a recovery begins: rows without a receipt are sent from the table",
          {{"cause", loss_ ? "the slot was lost or moved" : "the slot has passed such rows"}}});
@@ -122,12 +123,19 @@ Result<bool> RecoverySource::next_of_run(Change& change, Now now) {
   return given;
 }
 
+// The receipts of recovered rows can displace the evidence of a gap from the next census.
+bool RecoverySource::awaits_stored_gaps() const {
+  return run_->stage() == Stage::checked && has_reported_doubts_ && !run_->is_broken() &&
+         !run_->checks().doubts().empty() && has_unstored_gaps();
+}
+
 Result<> RecoverySource::take_checks(Now now) {
   const std::string& objection = run_->checks().objection();
   if (objection.empty()) {
-    for (const std::string& table : run_->checks().dropped()) {
-      open_gap(table, "table " + table + " was dropped while the slot was lost", now);
+    if (!std::exchange(has_reported_doubts_, true)) {
+      for (const auto& [table, doubt] : run_->checks().doubts()) open_gap(table, doubt, now);
     }
+    if (awaits_stored_gaps()) return {};
     next_note_ = now.mono + kRecoveryNoteInterval;
     run_->send_rows(now);
     return {};
@@ -186,7 +194,7 @@ void RecoverySource::drop_run() {
 }
 
 bool RecoverySource::has_buffered() const {
-  return gives_changes() ? run_->has_buffered() : inner_.has_buffered();
+  return gives_changes() ? run_->has_buffered() && !awaits_stored_gaps() : inner_.has_buffered();
 }
 
 bool RecoverySource::awaits_acknowledgement() const {

@@ -116,6 +116,7 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
 
  private:
   bool gives_changes() const;
+  bool awaits_stored_gaps() const;
   Result<bool> next_of_run(Change& change, Now now);
   Result<> take_checks(Now now);
   void open_gap(const std::string& table, const std::string& cause, Now now);
@@ -132,7 +133,8 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
 
   LateRows late_rows_;
   std::unique_ptr<RecoveryRun> run_;
-  Trouble loss_;  ///< Of the run.
+  Trouble loss_;                      ///< Of the run.
+  bool has_reported_doubts_ = false;  ///< Likewise.
   Lsn joint_;
   MonoTime next_note_{};
   std::uint64_t finished_ = 0;

@@ -6,15 +6,8 @@
 
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/receipts/table_sweep.h"
 
 namespace outrider {
-namespace {
-
-/// A purge by age that has reached the gap has taken the newest sent rows, so those suffice.
-constexpr int kOrphanHashes = 100'000;
-
-}  // namespace
 
 std::string receipts_doubt(const RegisteredTable& table) {
   if (table.is_absent) return {};
@@ -26,17 +19,22 @@ std::string receipts_doubt(const RegisteredTable& table) {
 
 // A table without any receipt goes by its neighbours, or by the time at which the marker was made.
 std::string floor_sql() {
+  const std::string zone =
+      fmt::format("CASE WHEN t.definition::json ->> 'time_type' LIKE '{}(%' THEN {} ELSE 0 END",
+                  static_cast<unsigned>(kTimestampOid), kZoneBehindMax);
   return fmt::format(
-      "coalesce(t.floor_second, (SELECT pg_catalog.max(r.second) - {trail} FROM outrider.receipts "
-      "r "
-      "WHERE r.slot = t.slot AND r.outbox = t.outbox AND r.second BETWEEN {dated} AND {now}), "
-      "coalesce((SELECT pg_catalog.max(n.floor_second) FROM outrider.receipt_tables n WHERE n.slot "
-      "= t.slot), (SELECT pg_catalog.min(r.second) - {trail} FROM outrider.receipts r WHERE r.slot "
-      "= t.slot AND r.outbox = ''), {now}) - CASE WHEN t.definition::json ->> 'time_type' LIKE "
-      "'{zoneless}(%' THEN {zone} ELSE 0 END)",
-      fmt::arg("trail", TableSweep::kFloorTrail), fmt::arg("dated", kUndated + 1),
+      R"(coalesce(t.floor_second,
+  (SELECT least(r.second, {written} - {zone}) - {trail} FROM outrider.receipts r
+   WHERE r.slot = t.slot AND r.outbox = t.outbox AND r.second BETWEEN {dated} AND {now}
+   ORDER BY r.second DESC LIMIT 1),
+  coalesce(
+    (SELECT pg_catalog.max(n.floor_second) FROM outrider.receipt_tables n WHERE n.slot = t.slot),
+    (SELECT pg_catalog.min(r.second) - {trail} FROM outrider.receipts r
+     WHERE r.slot = t.slot AND r.outbox = ''),
+    {now}) - {zone}))",
+      fmt::arg("trail", kFloorTrail), fmt::arg("dated", kUndated + 1), fmt::arg("zone", zone),
       fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
-      fmt::arg("zoneless", static_cast<unsigned>(kTimestampOid)), fmt::arg("zone", kZoneBehindMax));
+      fmt::arg("written", receipt_second_sql("r.written_at")));
 }
 
 std::string recoverable_sql(const TableReceipts& table, Second floor) {
@@ -61,24 +59,6 @@ std::string write_carried_receipts_sql(const std::string& slot, const RecoveryPr
       "':', 2)::bigint AS hash FROM pg_catalog.string_to_table({}, ',') entry WHERE entry <> ''",
       quote_literal(progress.receipts));
   return TableReceipts{slot, progress.table, {}}.insert_sql('f', rows) + "; ";
-}
-
-std::string orphans_sql(const TableReceipts& table, Second floor) {
-  const ReceiptDefinition& rows = table.definition;
-  return fmt::format(
-      "WITH newest AS MATERIALIZED (SELECT second, hashes FROM (SELECT r.second, r.hashes, "
-      "pg_catalog.sum(pg_catalog.cardinality(r.hashes)) OVER (ORDER BY r.second DESC ROWS "
-      "UNBOUNDED PRECEDING) - pg_catalog.cardinality(r.hashes) AS newer FROM outrider.receipts r "
-      "WHERE {own} AND r.kind = 's' AND r.second >= greatest({floor}, (SELECT t.cleaned_second + 1 "
-      "FROM outrider.receipt_tables t WHERE {registered}))) s WHERE newer < {hashes}) "
-      "SELECT {marker} AS has_marker, EXISTS (SELECT pg_catalog.unnest(hashes) FROM newest EXCEPT "
-      "SELECT {hash} FROM {table} o WHERE {time} >= (SELECT "
-      "pg_catalog.to_timestamp(pg_catalog.min(second)) FROM newest) AND {time} < (SELECT "
-      "pg_catalog.to_timestamp(pg_catalog.max(second) + 1) FROM newest)) AS has_orphans",
-      fmt::arg("own", table.own_sql("r")), fmt::arg("registered", table.own_sql("t")),
-      fmt::arg("floor", floor), fmt::arg("hashes", kOrphanHashes),
-      fmt::arg("marker", has_marker_sql(table.slot)), fmt::arg("hash", rows.hash_sql()),
-      fmt::arg("table", table.outbox), fmt::arg("time", rows.time_sql()));
 }
 
 // A transaction keeps its locks until its commit is visible. Any role can see them.

@@ -13,9 +13,6 @@
 
 namespace outrider {
 
-/// A time without a zone may be local time.
-inline constexpr Second kZoneBehindMax = Second{12} * 3'600;
-
 /// Why the table's receipts do not tell which rows of a gap are unsent, as a clause; or empty.
 std::string receipts_doubt(const RegisteredTable& table);
 
@@ -31,10 +28,6 @@ std::string receipt_entry_sql(const ReceiptDefinition& definition);
 
 /// Writes the receipts that a checkpoint has brought along. Ends with a semicolon, or is empty.
 std::string write_carried_receipts_sql(const std::string& slot, const RecoveryProgress& progress);
-
-/// A query for `has_orphans`: whether rows of the newest receipts have gone, and not by a clean-up.
-/// `has_marker` comes with it.
-std::string orphans_sql(const TableReceipts& table, Second floor);
 
 /// Lists the open transactions that have written to these tables: `id`, `pid` and `application`.
 std::string open_writers_sql(const std::vector<TableReceipts>& tables);

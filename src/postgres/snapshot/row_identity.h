@@ -14,10 +14,6 @@
 
 namespace outrider {
 
-/// Returns a subquery for the unique key of pg_class row `c`. Its row, if any, has `columns`, the
-/// key's column names, and `covers_all`, whether it is unique across partitions and children.
-std::string row_key_sql();
-
 /// Returns the SQL names of the columns that identify a row.
 std::vector<std::string> identity_columns(const PagedTable& table);
 

@@ -9,6 +9,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/preflight/row_key.h"
 #include "postgres/snapshot/row_identity.h"
 
 namespace outrider {

@@ -15,10 +15,11 @@ DELETES = "somebody deletes rows of public.outbox"
 OLD = "now() - interval '1 hour'"
 
 
-def test_an_application_that_deletes_its_rows_stops_until_the_gap_is_accepted(sending):
+def test_a_delete_in_the_gap_stops_until_the_gap_is_accepted(sending):
     r = sending()
-    r.sql(f"{rows_sql(1, 'gone')}; DELETE FROM outbox WHERE payload = 'gone1'")
-    r.lose().assert_stops(NOTHING, DELETES, "on_slot_lost=recreate")
+    r.write("gone1")
+    r.lose().sql("DELETE FROM outbox WHERE payload = 'gone1'")
+    r.assert_stops(NOTHING, DELETES, "on_slot_lost=recreate")
     r.configure(ACCEPTING).start().wait_missing(1)
     r.relay.wait_for_log("missing rows are not sent from the table", PATIENCE_S)
     assert r.read_all() == ["before", "gone1"]

@@ -174,7 +174,8 @@ def test_off_and_teardown_remove_only_the_pipelines_own_receipts(shop):
     assert sorted(shop.registered()) == [shop.name, second]
     for slot in (second, third):
         shop.run("teardown", "--tables", "--yes", slot=slot)
-    assert shop.sql("SELECT slot FROM outrider.receipt_tables") == [(shop.name,)]
+    slots = shop.sql("SELECT slot FROM outrider.receipt_tables ORDER BY 1")
+    assert slots == [(shop.name,), (f"{shop.name}/verified",)]
     shop.run("teardown", "--yes")
     assert shop.registered() == []
     shop.run("teardown", "--tables", "--yes")

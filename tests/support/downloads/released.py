@@ -22,6 +22,8 @@ FIRST = "4cbaf54"
 SECOND = "3226b44"
 THIRD = "6409c65"
 LATEST = "1cc161b1"
+#: 0.4.0, the first release with receipts. Only tests that are marked `full` build it.
+WITH_RECEIPTS = "13f0b04d"
 #: What each calls itself, oldest first.
 VERSIONS = {
     FIRST: f"0.1.0-{FIRST}",

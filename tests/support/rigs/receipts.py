@@ -52,6 +52,15 @@ class ReceiptRig(InitRig):
         """The answer of an audit that begins now."""
         return obeyed(self.relay, "republish", "--missing", "--dry-run")["matched"]
 
+    def wait_verified(self):
+        """Until each table has a verified point that is newer than all that was written so far."""
+        for _round in range(2):  # The first may follow a point that is being replaced.
+            self.wait_confirmed(60)
+            self.count_missing()
+        self.wait_confirmed(60)
+        self.count_missing()
+        return self
+
     def send_missing(self):
         return obeyed(self.relay, "republish", "--missing")["delivered"]
 

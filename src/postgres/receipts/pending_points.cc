@@ -1,0 +1,41 @@
+#include "postgres/receipts/pending_points.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "outrider/base/text.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/receipts/verified_point.h"
+
+namespace outrider {
+
+void PendingPoints::put(const std::string& table, Change change) {
+  changes_[table] = std::move(change);
+  find_first_fence();
+}
+
+void PendingPoints::find_first_fence() {
+  first_fence_ = Lsn::max();
+  for (const auto& [table, change] : changes_) first_fence_ = std::min(first_fence_, change.fence);
+}
+
+std::string PendingPoints::take_passed_sql(Lsn position, const std::string& slot,
+                                           const std::string& condition) {
+  std::vector<std::string> values;
+  for (const auto& [table, change] : changes_) {
+    if (change.fence > position) continue;
+    values.push_back(fmt::format("({}, {}, {})", quote_literal(table), quote_literal(change.from),
+                                 quote_literal(change.to)));
+  }
+  std::erase_if(changes_, [position](const auto& each) { return each.second.fence <= position; });
+  find_first_fence();
+  return fmt::format(
+      "UPDATE outrider.receipt_tables t SET definition = c.next FROM (VALUES {}) c (outbox, last, "
+      "next) WHERE t.slot = {} AND t.outbox = c.outbox AND t.definition = c.last AND {}",
+      join(values, ", "), quote_literal(slot + kPointSuffix), condition);
+}
+
+}  // namespace outrider

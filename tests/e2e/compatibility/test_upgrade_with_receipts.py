@@ -1,0 +1,52 @@
+"""Relays of 0.4.0 and of this release take turns on the same receipts, gaps and verified points."""
+
+import contextlib
+import subprocess
+
+import pytest
+
+from support.cleanup import wait_until
+from support.downloads import released
+from support.rigs.control import socket_in
+from support.rigs.receipts import active_of
+from support.rigs.recovering import PATIENCE_S
+from support.rigs.relay import EXIT_OK
+from support.rigs.sending import SendingRig
+
+
+def roll_to(r, program):
+    successor = r.another_relay()
+    socket_in(successor)
+    r.wait_confirmed(PATIENCE_S)
+    with r.relay as former:
+        r.relay = successor.start(program=program)
+        assert former.stop() == EXIT_OK
+    active_of(r.relay)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("runs_init", [False, True])
+def test_a_rolling_upgrade_and_its_rollback_keep_gaps_and_recover(
+    victim_postgres, victim_kafka, runs_init
+):
+    old = released.binary(released.WITH_RECEIPTS)
+    with contextlib.closing(SendingRig(victim_postgres, victim_kafka)) as r:
+        admin = ["--role", r.slot, "--dsn", r.cluster.dsn(r.dbname)]
+        subprocess.run([old, "init", "--apply", "-c", r.relay.config_path, *admin], check=True)
+        r.start(program=old).write("before")
+        r.lose("INSERT INTO outbox (payload, created_at) VALUES ('undated', NULL)")
+        r.start(program=old).wait_missing(1)
+        expected = ["before"]
+        for turn, program in enumerate([None, old, None]):
+            gaps = [gap["number"] for gap in r.gaps()]
+            roll_to(r, program)
+            if runs_init and program is None:
+                r.init()
+            r.write(f"streamed{turn}")
+            r.wait_verified().lose(f"INSERT INTO outbox (payload) VALUES ('missed{turn}')")
+            r.start(program=program)
+            expected += [f"streamed{turn}", f"missed{turn}"]
+            wait_until(lambda last=expected[-1]: last in r.read(), PATIENCE_S, "the recovery", 0.2)
+            assert [gap["number"] for gap in r.wait_verified().gaps()] == gaps
+        assert r.send_missing() == 1
+        assert r.read_all() == [*expected, "undated"]

@@ -1,0 +1,23 @@
+"""The manual's procedures on an outbox table, as SQL for a rig."""
+
+import re
+from pathlib import Path
+
+from support.rigs.published import plain
+from support.rigs.receipts import INDEX
+
+_MIGRATIONS = Path(__file__).resolve().parents[3] / "docs/guides/schema-changes.md"
+
+BY_TIME = f"""{plain().replace("(id, part)", "(id, created_at)")} PARTITION BY RANGE (created_at);
+CREATE TABLE past PARTITION OF outbox FOR VALUES FROM ('2020-01-01') TO ('2020-01-02');
+CREATE TABLE present PARTITION OF outbox FOR VALUES FROM ('2020-01-02') TO ('2999-01-01');
+CREATE TABLE others PARTITION OF outbox DEFAULT; {INDEX}"""
+
+
+def swap_sql(r):
+    """The manual's swap without its BEGIN and COMMIT, and with the grants that it asks for."""
+    sql = re.search(r"Swap the table.*?BEGIN;(.*?)COMMIT;", _MIGRATIONS.read_text(), re.S)[1]
+    if r.pipeline["source"]["plugin"] == "wal2json":
+        sql = re.sub("ALTER PUBLICATION.*", "", sql)
+    sql = sql.replace("PUBLICATION outrider", f"PUBLICATION {r.slot}")
+    return f"{sql} GRANT SELECT, DELETE ON outbox TO {r.slot}"
