@@ -16,10 +16,10 @@ constexpr std::chrono::milliseconds kHolderPollInterval{100};
 }  // namespace
 
 PauseChange::PauseChange(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn,
-                         bool pauses)
+                         bool pauses, const Connector& connector)
     : slot_(source.slot),
       pauses_(pauses),
-      runner_(loop, SideConnection::Purpose::pause, source, dsn) {}
+      runner_(loop, SideConnection::Purpose::pause, source, dsn, connector) {}
 
 Result<bool> PauseChange::drive(Now now) {
   OUTRIDER_TRY(runner_.drive(now));

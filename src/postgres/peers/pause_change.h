@@ -15,7 +15,8 @@ namespace outrider {
 
 class PauseChange {
  public:
-  PauseChange(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn, bool pauses);
+  PauseChange(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn, bool pauses,
+              const Connector& connector = libpq_connector);
 
   /// Returns true once it is done.
   Result<bool> drive(Now now);

@@ -48,11 +48,11 @@ Error receipts_unavailable(bool on_standby) {
 }  // namespace
 
 ReceiptTable::ReceiptTable(EventLoop& loop, PipelineConfig config, const DsnProvider& dsn,
-                           NoteSink note, const OpenedSlot* slot)
+                           NoteSink note, const OpenedSlot* slot, const Connector& connector)
     : config_(std::move(config)),
       note_(std::move(note)),
       slot_(slot),
-      runner_(loop, SideConnection::Purpose::receipts, config_.source, dsn),
+      runner_(loop, SideConnection::Purpose::receipts, config_.source, dsn, connector),
       directory_(config_),
       pace_(config_.source) {}
 

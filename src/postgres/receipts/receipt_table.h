@@ -28,7 +28,7 @@ class ReceiptTable final : public ReceiptStore {
   /// `slot` describes the present stream, and outlives the store. It is null for `republish`, which
   /// writes receipts and no position. `config` has passed with_native_columns().
   ReceiptTable(EventLoop& loop, PipelineConfig config, const DsnProvider& dsn, NoteSink note,
-               const OpenedSlot* slot);
+               const OpenedSlot* slot, const Connector& connector = libpq_connector);
 
   void open(const SlotIdentity& identity, Now now) override;
   const StoredReceipts& loaded() const override { return use_.loaded; }
