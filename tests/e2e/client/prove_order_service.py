@@ -34,6 +34,9 @@ class Shop:
         self.kafka = stack.enter_context(KafkaBroker())
         self.server = stack.enter_context(MajorCluster(INSTALLED, fsync=True, dead_letters=False))
         self.standby = stack.enter_context(Standby(self.server, fsync=True))
+        # The standby gets the slot only at the switchover, and must still have its WAL then.
+        self.standby.query("ALTER SYSTEM SET wal_keep_size = '1GB'")
+        self.standby.query("SELECT pg_reload_conf()")
         self.folder = cleanup.temporary_directory("outrider-shop-")
         self.dice = random.Random(batch)
         self.expected, self.poisoned, self.running = [], set(), {}
