@@ -48,8 +48,8 @@ struct InboxStats {
   std::uint64_t postponed = 0;  ///< Attempts that did not: outages, locks and RetryLater.
   std::uint64_t dead_letters = 0;
 
-  /// Records left in this process's partitions, as of the last fetch. A partition is not fetched
-  /// while it waits for a retry, so watch `blocked_for` too.
+  /// Records left in this process's partitions, as of the last fetch. The end of a partition that
+  /// waits for a retry is looked up every five seconds.
   std::int64_t lag = 0;
   /// How long ago the oldest event that waits for a retry first failed; zero if none waits.
   std::chrono::milliseconds blocked_for{0};

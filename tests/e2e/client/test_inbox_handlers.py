@@ -4,6 +4,7 @@ import contextlib
 import random
 import re
 import subprocess
+import time
 
 import pytest
 
@@ -156,6 +157,24 @@ def test_a_handler_that_fails_for_everything_does_not_empty_the_topic(service):
     service.sql("UPDATE divisor SET n = 1")
     assert service.reach(processed=17)["dead_letters"] == 3
     assert service.effects() == [1, 3, *range(5, 20)]
+
+
+@pytest.mark.parametrize("outage", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_the_lag_of_a_blocked_partition_grows(service, outage):
+    service.send("SELECT FROM migrated")
+    service.start()
+    service.reach(postponed=5)
+    if outage:
+        service.kafka.freeze()
+        time.sleep(9)  # Long enough for a look-up to time out.
+        service.kafka.thaw()
+    # A fetch that was under way at the pause may bring news of the first round.
+    for lag in (11, 21):
+        service.send(*[""] * 10)
+        assert service.reach(lag=lag)["lag"] == lag
+    service.sql("CREATE TABLE migrated ()")
+    assert service.reach(processed=21)["lag"] == 0
+    assert service.process.stop() == 0
 
 
 def test_a_run_of_bad_events_does_not_block_for_good(service):

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "outrider/client/detail/kafka.h"
+#include "outrider/client/detail/paused_ends.h"
 #include "outrider/client/inbox_options.h"
 
 namespace outrider::client_detail {
@@ -48,10 +49,14 @@ class GroupMember {
   }
   GroupMember(const GroupMember&) = delete;
   GroupMember& operator=(const GroupMember&) = delete;
-  ~GroupMember() { rd_kafka_consumer_close(client_.get()); }
+  ~GroupMember() {
+    paused_.finish();
+    rd_kafka_consumer_close(client_.get());
+  }
 
   Polled poll(std::chrono::milliseconds wait) {
     if (has_joined_ && std::exchange(may_lack_topics_, false)) rejoin_if_topics_lack();
+    paused_.refresh(client_.get());
     KafkaMessage message(rd_kafka_consumer_poll(client_.get(), static_cast<int>(wait.count())));
     if (message && message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
       look_at_error(*message);
@@ -62,10 +67,12 @@ class GroupMember {
   }
 
   void pause(const TopicPartition& place) {
+    paused_.add(place);
     rd_kafka_pause_partitions(client_.get(), list_of(place).get());
   }
 
   void resume(const TopicPartition& place) {
+    paused_.remove(place);
     rd_kafka_resume_partitions(client_.get(), list_of(place).get());
   }
 
@@ -86,6 +93,7 @@ class GroupMember {
       std::int64_t high = 0;
       rd_kafka_position(client_.get(), list.get());
       rd_kafka_get_watermark_offsets(client_.get(), place.first.c_str(), place.second, &low, &high);
+      high = std::max(high, paused_.end_of(place));
       const std::int64_t next = list->elems[0].offset;
       if (next >= 0 && high > next) count += high - next;
     }
@@ -129,6 +137,7 @@ class GroupMember {
       const TopicPartition place(list->elems[i].topic, list->elems[i].partition);
       member.polled_.moved.push_back(place);
       member.assigned_.erase(place);
+      member.paused_.remove(place);
       if (assigns) member.assigned_.insert(place);
     }
     if (protocol == nullptr || std::strcmp(protocol, "COOPERATIVE") != 0) {
@@ -156,6 +165,7 @@ class GroupMember {
   bool has_joined_ = false;
   std::set<TopicPartition> assigned_;
   Polled polled_;
+  PausedEnds paused_;
   KafkaHandle client_;  // Last, because its callback uses the other members.
 };
 

@@ -126,8 +126,8 @@ class Processor {
         tasks.push_back({i, &handler->second, identity_of(events[i])});
       } else if (!type_of(events[i])) {
         throw std::runtime_error(
-            "the record has no header with its event type: add a handler with otherwise(), or add "
-            "event_type:outrider.event_type to the relay's outbox.headers");
+            "the record has no header with its event type: add a handler with otherwise(), or name "
+            "the header that has the type with type_header()");
       }
     }
     return tasks;
