@@ -18,8 +18,11 @@
 SELECT format('CREATE SCHEMA IF NOT EXISTS %I', :'schema')
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = :'schema') \gexec
 
--- PostgreSQL 12 has no gen_random_uuid().
-SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid()'
+-- The id is a UUIDv7, which keeps the writes to its index together. Built-in functions make it, so
+-- that an INSERT needs no further grant. PostgreSQL 12 has no gen_random_uuid(), and random ids.
+SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL
+            THEN 'concat(lpad(to_hex((date_part(''epoch'', clock_timestamp()) * 1000)::bigint), '
+                 '12, ''0''), ''7'', substr(gen_random_uuid()::text, 16))::uuid'
             ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
        END AS new_id \gset
 

@@ -1,6 +1,6 @@
 -- outrider.uuidv7(): event ids that grow with time, so that the table's primary key stays compact.
 --
--- Who:   a role with CREATE on the database; once. Optional: any unique id will do.
+-- Who:   a role with CREATE on the database; once. For your own tables: ours have such ids.
 -- How:   psql -d app -f sql/uuidv7.sql
 --        then ALTER TABLE outbox ALTER COLUMN id SET DEFAULT outrider.uuidv7();
 -- Again: replaces the function.

@@ -70,6 +70,33 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
   return installed;
 }
 
+/// A header can fill such a column, and some applications rely on that, so it is not refused.
+Result<> warn_of_required_headers(SqlSession& session, const QualifiedName& table,
+                                  const OutboxConfig& outbox, std::vector<Error>& warnings) {
+  const ColumnMapping columns = emit_columns(outbox);
+  const std::vector<std::string> mapped = {columns.id, columns.event_type, columns.aggregate_id,
+                                           columns.aggregate_type, columns.payload};
+  const std::string sql = fmt::format(
+      "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = pg_catalog.to_regclass({}) "
+      "AND attnum > 0 AND attnotnull AND NOT atthasdef AND attidentity = '' AND attname NOT IN "
+      "({}) AND attname !~* '^(id|(event_?)?type|aggregate_?(id|type)|payload)$' AND NOT EXISTS "
+      "(SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = attrelid AND tgtype & 7 = 7) "
+      "ORDER BY attnum",  // A BEFORE INSERT trigger for each row may fill any column.
+      quote_literal(quote_table_name(table)),
+      join(mapped, ", ", [](const std::string& name) { return quote_literal(name); }));
+  OUTRIDER_TRY(const QueryResult required, session.query(sql));
+  for (std::size_t i = 0; i < required.rows.size(); ++i) {
+    warnings.push_back(
+        {ErrorKind::configuration,
+         fmt::format("column \"{}\" of {} is NOT NULL and has no default, so each call of "
+                     "outrider.emit() fails unless a header fills it",
+                     required.text(i, "attname"), quote_table_name(table)),
+         "give the column a default, or pass a header of that name with every event",
+         {}});
+  }
+  return {};
+}
+
 Result<> check_rows_may_go(const PipelineConfig& pipeline) {
   const std::string keep = "run outrider init --with emit --keep-rows --apply, or set ";
   if (pipeline.source.mode == SourceMode::polling) {
@@ -128,9 +155,23 @@ Result<> follow_installed_emit(SqlSession& session, const ServerFacts& facts,
   if (installed.open_mark && !options.helpers.contains("emit")) {
     warnings.push_back(*installed.open_mark);
   }
+  if (options.helpers.contains("emit") && !facts.tables.empty()) {
+    const QualifiedName& table = facts.tables.front().name;
+    OUTRIDER_TRY(warn_of_required_headers(session, table, pipeline.outbox, warnings));
+  }
   if (!options.delete_at_once.value_or(installed.deletes)) return {};
   options.delete_at_once = true;
   return check_rows_may_go(pipeline);
+}
+
+ColumnMapping emit_columns(const OutboxConfig& outbox) {
+  ColumnMapping columns = outbox.columns;
+  for (const RouterColumn& each : outbox.router_columns) {
+    if (each.property != "table.field.event.type") continue;
+    columns.event_type = each.column == "type" ? std::string() : each.column;
+    if (columns.aggregate_type == each.column) columns.aggregate_type.clear();
+  }
+  return columns;
 }
 
 PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitOptions& options) {

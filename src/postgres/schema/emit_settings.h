@@ -31,6 +31,10 @@ Result<> follow_installed_emit(SqlSession& session, const ServerFacts& facts,
                                const PipelineConfig& pipeline, InitOptions& options,
                                std::vector<Error>& warnings);
 
+/// Returns the outbox column names to pass to sql/emit.sql. An empty name lets the script detect
+/// that column itself.
+ColumnMapping emit_columns(const OutboxConfig& outbox);
+
 /// Returns the settings as variables of sql/emit.sql.
 PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitOptions& options);
 

@@ -51,18 +51,6 @@ std::vector<Column> columns_created_by(std::string_view file) {
   return columns;
 }
 
-/// Returns the outbox column names to pass to sql/emit.sql. An empty name lets the script detect
-/// that column itself.
-ColumnMapping emit_columns(const OutboxConfig& outbox) {
-  ColumnMapping columns = outbox.columns;
-  for (const RouterColumn& each : outbox.router_columns) {
-    if (each.property != "table.field.event.type") continue;
-    columns.event_type = each.column == "type" ? std::string() : each.column;
-    if (columns.aggregate_type == each.column) columns.aggregate_type.clear();
-  }
-  return columns;
-}
-
 Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const TableRule& rule,
                                      const InitOptions& options) {
   const std::vector<QualifiedName>& tables = rule.names();

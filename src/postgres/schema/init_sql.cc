@@ -105,7 +105,13 @@ class ColumnList {
   std::string sql_;
 };
 
-constexpr char kId[] = "uuid PRIMARY KEY DEFAULT gen_random_uuid()";
+/// The default is a UUIDv7 from built-in functions, so that an INSERT needs no further grant.
+std::string id_definition(const std::string& constraint) {
+  return "uuid " + constraint +
+         " DEFAULT concat(lpad(to_hex((date_part('epoch', clock_timestamp()) * 1000)::bigint), "
+         "12, '0'), '7', substr(gen_random_uuid()::text, 16))::uuid";
+}
+
 constexpr char kTextThere[] = "text NOT NULL";
 
 bool is_our_own(const std::string& column) {
@@ -121,7 +127,7 @@ void add_native_columns(const OutboxConfig& outbox, const char* payload_type, Co
     const std::optional<ColumnPath> path = parse_column_path(column);
     list.add(path ? path->column : column, path ? "jsonb" : type);
   };
-  list.add(name_or(columns.id, "id"), kId);
+  list.add(name_or(columns.id, "id"), id_definition("PRIMARY KEY"));
   add_role(name_or(columns.aggregate_type, "aggregate_type"), kTextThere);
   add_role(name_or(columns.aggregate_id, "aggregate_id"),
            outbox.key == RecordKey::none ? "text" : kTextThere);
@@ -164,7 +170,7 @@ std::string router_column_type(const RouterColumn& column, const OutboxConfig& o
 void add_router_columns(const OutboxConfig& outbox, const char* payload_type, ColumnList& list) {
   constexpr std::string_view kAlwaysThere[] = {"route.by.field", "table.field.event.key",
                                                "table.field.event.type"};
-  list.add(outbox.columns.id, kId);
+  list.add(outbox.columns.id, id_definition("PRIMARY KEY"));
   for (const RouterColumn& each : outbox.router_columns) {
     const std::string type = router_column_type(each, outbox, payload_type);
     const bool is_there = std::ranges::count(kAlwaysThere, each.property) > 0;
@@ -184,7 +190,7 @@ std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions&
   }
   ColumnList list;
   const std::string id = pipeline.outbox.columns.id.empty() ? "id" : pipeline.outbox.columns.id;
-  if (partitioned) list.add(id, "uuid NOT NULL DEFAULT gen_random_uuid()");
+  if (partitioned) list.add(id, id_definition("NOT NULL"));
   if (pipeline.route.router == RouterKind::debezium) {
     add_router_columns(pipeline.outbox, payload_type, list);
   } else {

@@ -2,6 +2,8 @@
 
 import json
 import subprocess
+import time
+import uuid
 
 import pytest
 
@@ -67,9 +69,10 @@ def test_a_payload_keeps_its_bytes(starter, consumer, flags):
     starter.as_app("SELECT outrider.emit('e', 1, %s::json)", DOCUMENT)
     starter.as_app("""SELECT outrider.emit_bytes('e', '1', %s, '{"a": "b"}')""", long)
     starter.as_app("SELECT outrider.emit('e', 1, jsonb_build_object('a', 1))")
+    starter.as_app("SELECT outrider.emit('e', 1, %s)", DOCUMENT)  # Untyped, it counts as jsonb.
     starter.start()
-    values = [each.value for each in consumer.read_until(starter.name, 3, 120)]
-    assert values == [DOCUMENT.encode(), long, b'{"a": 1}']
+    values = [each.value for each in consumer.read_until(starter.name, 4, 120)]
+    assert values == [DOCUMENT.encode(), long, b'{"a": 1}', b'{"id": 17, "total": 1000}']
 
 
 @pytest.mark.parametrize(
@@ -140,3 +143,37 @@ def test_deleting_is_refused_where_it_loses_events(starter):
     admin = starter.cluster.dsn(starter.database)
     forgetful = ("init", "--apply", "--dsn", admin, "--slot", starter.name, *DELETING)
     assert "set up for polling" in starter.run(*forgetful, code=78).stderr
+
+
+def test_a_column_that_only_a_header_can_fill_is_warned_of(starter):
+    starter.sql(TABLE.format("payload jsonb NOT NULL, tenant text NOT NULL, n serial"))
+    admin = starter.cluster.dsn(starter.database)
+    told = starter.run("init", "--dsn", admin, "--only", "emit", "--apply").stderr
+    assert 'column "tenant"' in told and told.count("unless a header fills it") == 1
+    starter.sql("""SELECT outrider.emit('e', 1, '{}', '{"tenant": "acme"}')""")
+    assert starter.sql("SELECT tenant FROM outbox") == [("acme",)]
+
+
+@pytest.mark.parametrize("layout", ["outbox_table", "outbox_table_partitioned"])
+def test_a_new_table_makes_uuidv7_ids_for_a_role_that_may_only_insert(starter, layout):
+    starter.sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
+    starter.init("--with", layout, "--minimal-grants")
+    began = time.time()
+    starter.as_app(
+        "INSERT INTO outbox (aggregate_type, aggregate_id, event_type)"
+        " SELECT 'a', 'k', 'e' FROM generate_series(1, 2000)"
+    )
+    reinstall_without_configuration(starter)
+    starter.sql("SELECT outrider.emit('e', 1, '1'), outrider.emit_bytes('e', '1', '1')")
+    ids = {uuid.UUID(text) for (text,) in starter.sql("SELECT id::text FROM outbox")}
+    assert len(ids) == 2002 and {each.version for each in ids} == {7}
+    assert all(began - 1 < (each.int >> 80) / 1000 < time.time() + 1 for each in ids)
+
+
+def test_an_existing_table_gets_uuidv7_ids_only_on_request(starter):
+    starter.sql(TABLE.format("payload jsonb").replace("KEY", "KEY DEFAULT gen_random_uuid()"))
+    admin = starter.cluster.dsn(starter.database)
+    for helpers, version in (("outbox_table,emit", 4), ("emit,uuidv7", 7)):
+        starter.run("init", "--dsn", admin, "--only", helpers, "--apply")
+        ((event,),) = starter.sql("SELECT outrider.emit('e', 1, '1')::text")
+        assert uuid.UUID(event).version == version

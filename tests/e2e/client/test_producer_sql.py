@@ -58,7 +58,9 @@ def test_an_application_emits_into_each_layout(postgres, database, run, sql, fil
 
 
 def test_emit_takes_the_arguments_of_emit_message(run, sql):
-    run("outbox_table.sql", "emit.sql", "messages.sql")
+    run("outbox_table.sql")
+    sql("ALTER TABLE outbox ALTER id SET DEFAULT gen_random_uuid()")  # emit() copies the default.
+    run("emit.sql", "messages.sql")
     (one,), (other,) = sql("SELECT array_agg(DISTINCT pg_get_function_arguments(oid)) FROM pg_proc"
                            " WHERE proname IN ('emit', 'emit_message') GROUP BY proname")
     assert one == other

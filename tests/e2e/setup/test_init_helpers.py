@@ -53,7 +53,6 @@ def test_init_installs_what_psql_does_and_can_be_repeated(postgres, make_databas
     for _attempt in range(2):
         for name in first:
             run_file(postgres, by_psql, f"{name}.sql", role="helped")
-        postgres.psql("ALTER TABLE outbox ALTER id SET DEFAULT outrider.uuidv7()", by_psql)
         for name in rest:
             run_file(postgres, by_psql, f"{name}.sql", role="helped")
         run_init("--dsn", postgres.dsn(applied), "--apply", *flags)
