@@ -8,6 +8,7 @@
 
 #include "outrider/base/murmur2.h"
 #include "outrider/base/text.h"
+#include "outrider/model/record_headers.h"
 #include "outrider/relay/origins.h"
 #include "outrider/relay/recent_events.h"
 #include "outrider/route/topic_name.h"
@@ -187,7 +188,10 @@ ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, b
   options.divisible = divisible;
   const RowDetails details = details_of(row);
   options.row = &details;
-  return ports_.sink.produce(record, row.sequence, options, now);
+  ProduceResult produced = ports_.sink.produce(record, row.sequence, options, now);
+  if (produced || produced.error().reason != RejectReason::too_large) return produced;
+  const std::optional<Record> smaller = without_type_header(record);
+  return smaller ? ports_.sink.produce(*smaller, row.sequence, options, now) : produced;
 }
 
 /// Returns the topic, partitioning and send time to track for an in-flight record.

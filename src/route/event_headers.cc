@@ -11,14 +11,26 @@ Result<> EventHeaders::add(const OutboxEvent& event, const RowContext& context, 
                            KafkaRecord& record) {
   if (!cloudevents_.source.empty()) {
     OUTRIDER_TRY(add_cloudevent(event, record));
-  } else if (with_type_ && !has_type && !event.event_type.empty()) {
-    record.headers.push_back({"outrider.event_type", event.event_type});
+  } else if (!has_type && needs_type_header(event.event_type, record)) {
+    record.headers.push_back({kEventTypeHeader, event.event_type});
   }
   if (with_position_) {
     add_position(context, record);
   }
   keep_last_headers(record.headers);
   return {};
+}
+
+bool EventHeaders::needs_type_header(std::string_view type, const KafkaRecord& record) const {
+  if (type.empty()) return false;
+  if (by_aggregate_) return true;
+  // Only the default topic gives the type to a consumer that does not know the configuration.
+  constexpr std::string_view kPrefix = "outbox.event.";
+  if (record.topic.starts_with(kPrefix) && record.topic.substr(kPrefix.size()) == type) {
+    return false;
+  }
+  return !sink_sends_type_ &&
+         std::ranges::count(record.headers, kEventTypeHeader, &RecordHeader::name) == 0;
 }
 
 void EventHeaders::add_trace(std::string_view context_text, KafkaRecord& record) {

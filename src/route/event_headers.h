@@ -21,7 +21,8 @@ class EventHeaders {
  public:
   EventHeaders(const OutboxConfig& outbox, const RouteConfig& route)
       : cloudevents_(outbox.cloudevents),
-        with_type_(route.topic.empty() && route.by == "aggregate_type"),
+        by_aggregate_(route.topic.empty() && route.by == "aggregate_type"),
+        sink_sends_type_(route.sink == SinkKind::webhook),
         with_position_(outbox.position_headers) {}
 
   /// Completes the headers, and leaves one of each name. `has_type`: the record already carries
@@ -31,11 +32,13 @@ class EventHeaders {
   void add_trace(std::string_view context_text, KafkaRecord& record);
 
  private:
+  bool needs_type_header(std::string_view type, const KafkaRecord& record) const;
   Result<> add_cloudevent(const OutboxEvent& event, KafkaRecord& record);
   void add_position(const RowContext& context, KafkaRecord& record);
 
   CloudEventsConfig cloudevents_;
-  bool with_type_;  ///< The topic names the aggregate, so a header has to name the type.
+  bool by_aggregate_;     ///< The type header is always sent, and replaces a row's own.
+  bool sink_sends_type_;  ///< Its messages have a field of their own for the type.
   bool with_position_;
   TraceHeaders trace_;
   std::optional<std::string> time_;

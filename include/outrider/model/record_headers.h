@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
 #include <string_view>
 #include <unordered_set>
 #include <vector>
@@ -14,8 +15,19 @@
 
 namespace outrider {
 
+inline constexpr std::string_view kEventTypeHeader = "outrider.event_type";
+
 inline void remove_header(std::vector<RecordHeader>& headers, std::string_view name) {
   std::erase_if(headers, [name](const RecordHeader& each) { return each.name == name; });
+}
+
+/// Returns the record without its type header, if it has one. The relay adds that header unasked,
+/// so a record that is too large with it is tried without.
+inline std::optional<Record> without_type_header(Record record) {
+  const std::size_t count = record.headers.size();
+  remove_header(record.headers, kEventTypeHeader);
+  if (record.headers.size() == count) return std::nullopt;
+  return record;
 }
 
 /// Appends `header`, and removes any other of its name.

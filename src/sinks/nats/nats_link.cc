@@ -13,6 +13,7 @@
 #include "outrider/base/parse_number.h"
 #include "outrider/loop/detached.h"
 #include "outrider/loop/mailbox.h"
+#include "outrider/model/record_headers.h"
 #include "sinks/nats/nats_message.h"
 
 namespace outrider {
@@ -192,6 +193,19 @@ natsStatus publish_nats(natsConnection* connection, const Message& message,
   return added == NATS_OK ? natsConnection_PublishMsg(connection, raw) : added;
 }
 
+/// Leaves out the type header if the message exceeds max_payload with it.
+natsStatus publish_fitting_nats(natsConnection* connection, const Message& message,
+                                const std::string& reply, const NatsConfig& config) {
+  const natsStatus status = publish_nats(connection, message, reply, config);
+  if (status != NATS_MAX_PAYLOAD) return status;
+  std::optional<Record> record = without_type_header(message.record);
+  if (!record) return status;
+  Message smaller;
+  smaller.record = std::move(*record);
+  smaller.identity = message.identity;
+  return publish_nats(connection, smaller, reply, config);
+}
+
 /// Returns NATS_OK once the link is destroyed.
 natsStatus serve_nats(natsConnection* connection, NatsShared& link, void* key) {
   const NatsConfig& config = link.access.config;
@@ -210,7 +224,7 @@ natsStatus serve_nats(natsConnection* connection, NatsShared& link, void* key) {
       for (const auto& [ticket, message] : requests) {
         if (!link.requests.is_open()) return NATS_OK;
         const natsStatus status =
-            publish_nats(connection, *message, inbox + std::to_string(ticket), config);
+            publish_fitting_nats(connection, *message, inbox + std::to_string(ticket), config);
         if (status == NATS_OK) continue;
         if (status != NATS_MAX_PAYLOAD) return status;
         report_nats(key,

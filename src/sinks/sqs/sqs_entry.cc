@@ -12,6 +12,7 @@
 #include "outrider/base/json.h"
 #include "outrider/base/text.h"
 #include "outrider/base/utf8.h"
+#include "outrider/model/record_headers.h"
 
 namespace outrider {
 namespace {
@@ -88,7 +89,10 @@ void write_bytes(JsonWriter& json, const std::string& name, std::string_view byt
 
 /// Converts headers to message attributes, in order, up to SQS's limit. Headers that do not fit are
 /// packed as JSON into the last attribute.
-void add_headers(const std::vector<RecordHeader>& headers, AttributeWriter& attributes) {
+void add_headers(std::vector<RecordHeader> headers, bool type_yields, AttributeWriter& attributes) {
+  const auto type = std::ranges::find(headers, kEventTypeHeader, &RecordHeader::name);
+  const bool last_yields = type_yields && type != headers.end();
+  if (last_yields) std::rotate(type, type + 1, headers.end());
   std::vector<const RecordHeader*> plain;
   for (auto header = headers.begin(); header != headers.end(); ++header) {
     if (plain.size() == attributes.room()) break;
@@ -98,6 +102,11 @@ void add_headers(const std::vector<RecordHeader>& headers, AttributeWriter& attr
         std::ranges::find(headers.begin(), header, header->name, &RecordHeader::name) == header) {
       plain.push_back(&*header);
     }
+  }
+  // If only the type is left over, packing it would cost another header its attribute.
+  if (last_yields && plain.size() + 1 == headers.size() &&
+      std::ranges::count(plain, &headers.back()) == 0) {
+    headers.pop_back();
   }
   const bool all_plain = plain.size() == headers.size();
   if (!all_plain && plain.size() == attributes.room()) plain.pop_back();
@@ -161,7 +170,7 @@ SqsEntry make_sqs_entry(const Record& record, std::string_view identity, const S
   }
   const bool queue_names_topic = target.per_topic && is_alnum_or(record.topic, "._-");
   if (!queue_names_topic && !record.topic.empty()) attributes.add(kTopicAttribute, record.topic);
-  add_headers(record.headers, attributes);
+  add_headers(record.headers, target.type_header_yields, attributes);
   attributes.append_to(entry);
   return entry;
 }

@@ -65,8 +65,10 @@ def test_an_orm_and_emit_send_trace_context_without_any_set_up(starter, consumer
     ]
     starter.start()
     records = consumer.read_until(starter.name, 4, 120)
+    types = ["Placed", "e", "Placed", "e"]
     assert [{name: value.decode() for name, value in each.headers} for each in records] == [
-        {"id": event, **sent} for event, sent in zip(ids, [headers, headers, {}, {}], strict=True)
+        {"id": event, "outrider.event_type": kind, **sent}
+        for event, kind, sent in zip(ids, types, [headers, headers, {}, {}], strict=True)
     ]
 
 

@@ -124,6 +124,13 @@ def test_an_event_that_can_never_be_stored_is_a_dead_letter_until_it_can(relay_t
         assert r.values(2) == ["sound", "stream"]
 
 
+def test_the_type_is_left_out_of_a_message_that_fits_only_without_it(relay_to):
+    r = start(relay_to())
+    for size in (199_000, 199_700):
+        emit(r, "T" * 400, "x" * size)
+    assert [each.headers.get("outrider.event_type") for each in r.records(2)] == ["T" * 400, None]
+
+
 def test_a_full_stream_is_waited_for_whatever_the_policy(relay_to, nats):
     r = relay_to(dead_letters=TO_LETTERS)
     nats.change(r.topic, max_msgs=30)

@@ -83,6 +83,7 @@ def test_pika_reads_body_id_and_headers_and_nothing_is_cut(make):
         "empty": "",
         "outrider.CC": "a",
         "outrider.BCC": "b",
+        "outrider.event_type": "made",
     }
     assert second.headers["wide"] == "w" * 130_000
     codes = ["HEADERS_TOO_LARGE", "MESSAGE_TOO_LARGE", "NAME_TOO_LONG", "NAME_TOO_LONG"]

@@ -78,10 +78,11 @@ def test_headers_tell_equal_ids_apart_on_every_path(rig, plugin):
     assert [one for one in found if one[2] != "duplicate"] == [('"B".events', "3", "missing")]
 
 
-def test_records_are_as_before_without_the_option(rig):
+def test_records_name_no_source_without_the_option(rig):
     r = tenants(rig).start()
     write(r, "1")
-    assert [list(record.headers) for record in r.records(2)] == [[("id", b"1")]] * 2
+    headers = [("id", b"1"), ("outrider.event_type", b"made")]
+    assert [list(record.headers) for record in r.records(2)] == [headers] * 2
 
 
 def test_headers_follow_those_of_debeziums_router(rig):

@@ -16,6 +16,7 @@ TABLE = f"{plain()}; ALTER TABLE outbox ADD headers text, ADD trace text, ADD a 
 OWN_TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 COLUMN_TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 NO_HEADERS = ["[]", " [ ]\n", '""', '"{}"', '"[]"', '"null"', "a:0:{}", "N;", "--- {}\n", "null"]
+TYPED = ("outrider.event_type", b"made")
 SOURCES = {
     "stream": {},
     "snapshot": {"snapshot": "initial"},
@@ -125,7 +126,7 @@ def test_an_empty_map_in_any_spelling_is_no_headers(init_rig, source):
     for number, text in enumerate(NO_HEADERS):
         insert(r, number, headers=text, a=text)
     assert sorted(map(int, r.start().values(len(NO_HEADERS)))) == list(range(len(NO_HEADERS)))
-    assert all(record.headers[1:] == [("tenant", b"NULL")] for record in r.records())
+    assert all(record.headers[1:] == [("tenant", b"NULL"), TYPED] for record in r.records())
 
 
 def test_the_functions_and_messages_take_an_empty_map(init_rig):
@@ -139,7 +140,7 @@ def test_the_functions_and_messages_take_an_empty_map(init_rig):
             {"map": text},
         )
     r.expect([1, 2, 3] * len(spellings))
-    assert all(len(record.headers) == 1 for record in r.records())
+    assert all(record.headers[1:] == [TYPED] for record in r.records())
 
 
 @pytest.mark.parametrize("source", SOURCES)
@@ -187,3 +188,19 @@ def test_an_optional_suffix_of_a_topic_may_be_empty(init_rig):
     r.configure({"route": route}).init().start()
     r.write("1")
     r.expect([1])
+
+
+@pytest.mark.parametrize("limited_by", ["client", "topic"])
+def test_the_type_is_left_out_of_a_record_that_fits_only_without_it(init_rig, limited_by):
+    own = {"client": {"message.max.bytes": "20000"}, "topic": {"compression.codec": "none"}}
+    r = init_rig(plain(), over={"kafka": {"properties": own[limited_by]}})
+    if limited_by == "topic":
+        r.topic += "-small"
+        r.kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": "20000"})
+        r.configure({"route": {"topic": r.topic}})
+    r.init().start()
+    for size in (19_000, 19_700, 20_000):
+        insert(r, "x" * size, event_type="T" * 400)
+    sent = [(len(each.value), each.header("outrider.event_type")) for each in r.records(2)]
+    assert sent == [(19_000, b"T" * 400), (19_700, None)]
+    assert [reason for reason, _message in wait_letters(r, 1)] == ["too_large"]

@@ -48,11 +48,12 @@ def test_a_message_is_the_record_that_a_row_would_be(rig, plugin):
     value = '{"b": 1, "é": "\\"\\\\"}'.encode()
     assert (first.key, first.value) == (second.key, second.value) == (b"17", value)
     assert first.timestamp_ms == second.timestamp_ms == third.timestamp_ms
-    assert first.headers == [("id", b"11111111-1111-4111-8111-111111111111")]
-    assert second.headers == first.headers + [("tenant", b"own"), ("actor", b"anna")]
-    assert third.headers == [("id", b"22222222-2222-4222-8222-222222222222"), ("actor", b"anna"),
-                             ("tenant", b"7")]
-    assert (last.key, last.value, len(last.headers)) == (None, None, 1)
+    typed = ("outrider.event_type", b"made")
+    assert first.headers == [("id", b"11111111-1111-4111-8111-111111111111"), typed]
+    assert second.headers == [first.headers[0], ("tenant", b"own"), typed, ("actor", b"anna")]
+    assert third.headers == [("id", b"22222222-2222-4222-8222-222222222222"), typed,
+                             ("actor", b"anna"), ("tenant", b"7")]
+    assert (last.key, last.value, last.headers[1:]) == (None, None, [typed])
     assert r.relay.stop() == EXIT_OK
 
 

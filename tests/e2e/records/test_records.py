@@ -113,6 +113,7 @@ DECLARED = {"enum": "mood", "composite": "pair", "domain over text": "short_text
             "domain over boolean": "flag", "domain over bytea": "blob",
             "domain over numeric": "amount"}
 
+TYPED = b",outrider.event_type=T"
 OUTBOX = {"headers": ["extra:copy"]}
 
 
@@ -195,7 +196,7 @@ def test_each_value_arrives_as_documented(seen, plugin):
         assert record.key == case.expected, case
         assert record.value == case.expected, case
         shown = b"NULL" if case.header is None else case.header
-        assert record.headers_raw == f"id={identity(case)},copy=".encode() + shown, case
+        assert record.headers_raw == f"id={identity(case)},copy=".encode() + shown + TYPED, case
 
 
 def test_both_plugins_give_identical_records(seen):
@@ -246,7 +247,7 @@ def examples(seen):
     lines = ["| type | SQL value | key, value and header |", "|---|---|---|"]
     for case in CASES:
         record = seen.records["pgoutput"][case.number]
-        header = record.headers_raw.partition(b",copy=")[2]
+        header = record.headers_raw.partition(b",copy=")[2].removesuffix(TYPED)
         sent = shown(record.value)
         if record.value is not None and header != record.value:
             sent += f"; header {shown(header)}"

@@ -157,7 +157,7 @@ def test_odd_identifiers_are_not_silently_empty(rig, plugin):
     r.sql(f"INSERT INTO {table} VALUES (1, 'k', 't', 'one', 'h', NULL)")
     (record,) = r.records(1)
     assert (record.key, record.value) == (b"k", b"one")
-    assert record.headers_raw == b"id=1,Kind, of=h,z=NULL"
+    assert record.headers_raw == b"id=1,Kind, of=h,z=NULL,outrider.event_type=t"
 
 
 @PLUGINS
@@ -265,7 +265,7 @@ def test_values_keep_their_text_whatever_server_role_and_process_prefer(rig, plu
               'big=9223372036854775807,cash=$1,234.50,list={"a,b","c\\"d",NULL,""}')
     if floats:
         wanted += ",f8=0.30000000000000004,f4=0.3,num=12345678901234567890.1230"
-    assert text.partition(",")[2] == wanted
+    assert text.partition(",")[2] == wanted + ",outrider.event_type=made"
 
 
 @PLUGINS
@@ -297,7 +297,7 @@ def test_null_header_is_null_and_an_empty_one_is_empty(rig, plugin):
     r.start()
     for value in (None, "", "v"):
         r.sql("INSERT INTO outbox (payload, h) VALUES ('p', %s)", (value,))
-    ends = [record.headers_raw.rsplit(b",", 1)[1] for record in r.records(3)]
+    ends = [record.headers_raw.split(b",")[1] for record in r.records(3)]
     assert ends == [b"trace=NULL", b"trace=", b"trace=v"]
 
 

@@ -64,6 +64,8 @@ def test_boto3_reads_body_id_and_headers_and_nothing_is_cut(sink_rig, elasticmq)
     rig.sql("ALTER TABLE outbox ADD meta jsonb")
     started(rig)
     many = {f"h{number:02}": str(number) for number in range(12)}
+    nine = dict(list(many.items())[:9])
+    typed = {"outrider.event_type": "made"}
     long_key = "ключ " * 40
     fits = b"x" * 960_000 + b'"' * 60_000  # Its request is over 1 MiB.
     insert = "INSERT INTO outbox (id, aggregate_id, payload, meta) VALUES (%s, %s, %s, %s)"
@@ -76,6 +78,8 @@ def test_boto3_reads_body_id_and_headers_and_nothing_is_cut(sink_rig, elasticmq)
         (long_key, b"l", {}),
         ("large", b"x" * 2**20, {}),
         ("large", fits, {}),
+        ("full", b"f", nine),
+        ("brim", b"x" * (2**20 - 50), {}),
     ]
     for number, (key, payload, meta) in enumerate(rows):
         rig.sql(insert, (EVENT_ID[:-1] + str(number), key, payload, json.dumps(meta)))
@@ -86,11 +90,13 @@ def test_boto3_reads_body_id_and_headers_and_nothing_is_cut(sink_rig, elasticmq)
     assert len(messages) == len(read)
     assert {key: each.value for key, each in read.items()} == {key: v for key, v, _meta in rows}
     assert read["plain"].body == '{"é": "😀"}\r\n'
-    assert read["plain"].attributes == {"id": EVENT_ID[:-1] + "0", "tenant": "a b"}
+    assert read["plain"].attributes == {"id": EVENT_ID[:-1] + "0", "tenant": "a b", **typed}
+    assert read["full"].attributes == {"id": EVENT_ID[:-1] + "8", **nine}
+    assert read["brim"].attributes == {"id": EVENT_ID[:-1] + "9"}
     assert read[long_key].group == "sha256:" + hashlib.sha256(long_key.encode()).hexdigest()
     headers = dict(read["many"].attributes)
     headers |= {each["name"]: each["value"] for each in json.loads(headers.pop("outrider.headers"))}
-    assert headers == {"id": EVENT_ID[:-1] + "4", **many}
+    assert headers == {"id": EVENT_ID[:-1] + "4", **many, **typed}
     ((letter, reason),) = rig.sql("SELECT event_id, reason FROM outrider.dead_letters")
     assert (bytes(letter).decode(), reason) == (EVENT_ID[:-1] + "6", "too_large")
 

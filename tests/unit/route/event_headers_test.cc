@@ -31,6 +31,28 @@ TEST(EventHeaders, MakesACloudEvent) {
   EXPECT_TRUE(has(outbox.refused({{"event_type", text("")}}), "a CloudEvent needs one"));
 }
 
+std::string type_sent(const RouteConfig& route, const OutboxConfig& config = {}) {
+  Outbox outbox(config, route);
+  EXPECT_TRUE(outbox.map());
+  return header_of(outbox.row.record, "outrider.event_type");
+}
+
+TEST(EventHeaders, TellsTheTypeUnlessTheDefaultTopicDoes) {
+  EXPECT_EQ(type_sent({}), "missing");
+  EXPECT_EQ(type_sent({.topic = "events"}), "UserCreated");
+  EXPECT_EQ(type_sent({.topic = "", .by = "tenant"}), "UserCreated");
+  EXPECT_EQ(type_sent({.topic = "", .by = "aggregate_type"}), "UserCreated");
+  EXPECT_EQ(type_sent({.topic = "", .pattern = "(?<routedByValue>User).*"}), "UserCreated");
+  EXPECT_EQ(type_sent({.topic = "", .replacement = "shop.$1"}), "UserCreated");
+}
+
+TEST(EventHeaders, TheTypeIsNotRepeatedAndDisplacesNoHeader) {
+  const RouteConfig route{.topic = "events"};
+  EXPECT_EQ(type_sent(route, with_headers({{"event_type", "kind"}})), "missing");
+  EXPECT_EQ(type_sent(route, with_headers({{"tenant", "outrider.event_type"}})), "acme");
+  EXPECT_EQ(type_sent({.topic = "events", .sink = SinkKind::webhook}), "missing");
+}
+
 TEST(EventHeaders, TellsThePosition) {
   OutboxConfig config;
   config.position_headers = true;

@@ -41,6 +41,23 @@ class SqsEntryTest : public ::testing::Test {
   Record record_;
 };
 
+TEST_F(SqsEntryTest, AYieldingTypeTakesNoOtherHeadersAttribute) {
+  target_.type_header_yields = true;
+  constexpr std::string_view kNames = "abcdefghijkl";
+  for (std::size_t count = 1; count <= kNames.size(); ++count) {
+    record_.headers.push_back({kNames.substr(count - 1, 1), "v"});
+    Attributes expected = attributes();
+    if (count < 10) expected["outrider.event_type"] = "Paid";
+    if (count > 10) {
+      std::string& packed = expected["outrider.headers"];
+      packed.insert(packed.size() - 1, R"(,{"name":"outrider.event_type","value":"Paid"})");
+    }
+    record_.headers.insert(record_.headers.begin(), {"outrider.event_type", "Paid"});
+    EXPECT_EQ(attributes(), expected) << count;
+    record_.headers.erase(record_.headers.begin());
+  }
+}
+
 TEST_F(SqsEntryTest, TextGoesAsItIs) {
   const std::string text = "{\"a\":\"\\\"}\t\r\n\x7F\xC2\x85\xEF\xBF\xBD\xF0\x9F\x98\x80";
   record_.value = text;
