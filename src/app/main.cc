@@ -30,6 +30,7 @@
 #include "commands/doctor/doctor_command.h"
 #include "commands/forget_command.h"
 #include "commands/init_command.h"
+#include "commands/repair/repair_command.h"
 #include "commands/sql_command.h"
 #include "commands/take_over/take_over_command.h"
 #include "commands/teardown_command.h"
@@ -126,6 +127,7 @@ struct CommandLine {
   InitFlags init;
   std::string sql_file;
   AdoptFlags adopt;
+  RepairFlags repair;
   ForgetFlags forget;
   std::string cleanup_pipeline;
   ChangeOverFlags change_over;
@@ -342,6 +344,30 @@ void add_verify(CLI::App& app, CommandLine& line) {
   check->callback([&line] { line.code = verify::run_verify(request_of(line.flags), line.verify); });
 }
 
+void add_repair(CLI::App& app, CommandLine& line) {
+  CLI::App* repair =
+      app.add_subcommand("repair", "send the rows that a lost slot or a gap has left unsent");
+  RepairFlags& flags = line.repair;
+  add_source_flags(*repair, line.flags);
+  repair->add_option("--pipeline", flags.pipeline, "the pipeline, if the file has several");
+  repair->add_option("--socket", flags.socket, "the relay's socket (default: control.socket)");
+  repair->add_flag("--apply", flags.apply, "do it; otherwise only show the plan");
+  repair->add_option("--allow", flags.allow, "your answer, if it asks: repeats, or late rows")
+      ->check(CLI::IsMember({"repeats", "late"}));
+  as_duration(repair->add_option("--timeout", flags.timeout_seconds))
+      ->description("exit with 69 after waiting this long without progress")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 86'400));
+  repair->footer(
+      "The relay may run or be stopped. The command gives no event up, and can be repeated.\n"
+      "Exit code 0: nothing is left to do. 2: the plan needs --apply. 3: it names a decision\n"
+      "that is yours. See docs/operations/lost-slot.md.\n");
+  repair->callback([&line] {
+    const Result<ExitCode> code = repair_command(request_of(line.flags), line.repair);
+    line.code = code ? static_cast<int>(*code) : static_cast<int>(report_error(code.error()));
+  });
+}
+
 void add_teardown(CLI::App& app, CommandLine& line) {
   CLI::App* teardown = app.add_subcommand(
       "teardown", "drop the slot and the publication of a stopped relay, after confirmation");
@@ -357,6 +383,8 @@ void add_teardown(CLI::App& app, CommandLine& line) {
   teardown->add_flag("--tables", flags.tables,
                      "also drop the outbox tables, and the dead-letter table if it is empty");
   teardown->add_flag("--yes", flags.yes, "do not ask for confirmation");
+  teardown->add_flag("--accept-loss", flags.accept_loss,
+                     "give up the unsent rows that a lost slot has skipped");
   teardown->footer(
       "Run this when you stop using Outrider: an unused slot retains WAL until the disk is full.\n"
       "Events that have not been published when the slot is dropped will not be published.\n");
@@ -394,6 +422,8 @@ void add_forget(CLI::App& app, CommandLine& line) {
                      "database name (default: from source.dsn)");
   forget->add_flag("--force", line.forget.force,
                    "delete it even if a relay of another server may still use it");
+  forget->add_flag("--accept-loss", line.forget.accept_loss,
+                   "give up open gaps, and the unsent rows that the slot has skipped");
   forget->footer(
       "Stop the relay first. Its next start accepts the slot's position unchecked, and cannot\n"
       "detect missed events, so do this only if you know why slot and checkpoint differ.\n");
@@ -753,6 +783,7 @@ void add_commands(CLI::App& app, CommandLine& line) {
   add_sql(app, line);
   add_doctor(app, line);
   add_verify(app, line);
+  add_repair(app, line);
   add_teardown(app, line);
   add_adopt(app, line);
   add_forget(app, line);

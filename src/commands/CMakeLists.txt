@@ -5,7 +5,7 @@ outrider_unit(outrider_commands doctor
               "/((doctor|take_over)/[a-z_]+|teardown_command|change_over)\\.cc$"
               ${OUTRIDER_COLD})
 outrider_unit(outrider_commands text "/(control|reload|status)_text\\.cc$" ${OUTRIDER_COLD})
-outrider_unit(outrider_commands adopt "/commands/adopt/" ${OUTRIDER_COLD})
+outrider_unit(outrider_commands adopt "/commands/(adopt|repair)/" ${OUTRIDER_COLD})
 # These read whole tables and topics.
 outrider_unit(outrider_commands verify "/commands/(verify|trace)/" -O1)
 outrider_unit(outrider_commands flags "/command_flags\\.cc$" ${OUTRIDER_CLI11})

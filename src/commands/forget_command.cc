@@ -4,11 +4,15 @@
 #include <cstdio>
 
 #include "commands/admin_session.h"
+#include "commands/adopt/stranded_letters.h"
 #include "commands/checkpoint_place.h"
 #include "commands/receipt_changes.h"
+#include "commands/repair/loss_check.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "outrider/base/text.h"
+#include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/config/secrets.h"
+#include "outrider/model/remedy.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/receipts/receipt_registry.h"
 
@@ -90,13 +94,47 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool forc
               "stop every relay of this slot, then run the command again", "55006");
 }
 
-/// The receipts hold a position too.
-Result<> forget_position_of_receipts(const PipelineConfig& pipeline, const std::string& database) {
-  if (!wants_receipts(pipeline)) return {};
-  OUTRIDER_TRY(const auto session, open_dsn(pipeline.source.dsn, {.application_name = kName}));
-  OUTRIDER_TRY(const ServerFacts facts, read_server(*session, kName));
-  if (facts.in_recovery || facts.database != database) return {};
-  return restart_receipts(*session, pipeline.source.slot);
+/// Null if source.dsn does not answer, or leads to another database.
+std::unique_ptr<SqlSession> open_source(const PipelineConfig& pipeline,
+                                        const std::string& database) {
+  const auto open = [&]() -> Result<std::unique_ptr<SqlSession>> {
+    OUTRIDER_TRY(auto session, open_dsn(pipeline.source.dsn, {.application_name = kName}));
+    OUTRIDER_TRY(const ServerFacts facts, read_server(*session, kName));
+    if (facts.in_recovery || facts.database != database) session.reset();
+    return session;
+  };
+  Result<std::unique_ptr<SqlSession>> opened = open();
+  if (opened) return std::move(*opened);
+  if (wants_receipts(pipeline)) {
+    std::fprintf(stderr,
+                 "outrider: warning: if the pipeline has receipts, run the command again when "
+                 "source.dsn answers, since they hold a position too: %s\n",
+                 opened.error().message.c_str());
+  }
+  return nullptr;
+}
+
+/// This command is also the way out of a checkpoint that cannot be read.
+Result<std::optional<StoredPosition>> read_if_readable(CheckpointPlace& place,
+                                                       const SlotIdentity& identity,
+                                                       bool accepts_loss) {
+  Result<std::optional<StoredPosition>> stored = place.read(identity);
+  if (stored || (stored.error().kind == ErrorKind::transient && !accepts_loss)) return stored;
+  std::fprintf(stderr, "outrider: warning: could not check for open gaps: %s\n",
+               stored.error().message.c_str());
+  return std::nullopt;
+}
+
+Result<> add_stranded_letters(Losses& losses, SqlSession& session, const PipelineConfig& pipeline,
+                              const SlotIdentity& here, const Damage& damage) {
+  if (!damage.is_other_server) return {};
+  const std::string former = damage.checkpoint ? damage.checkpoint->identity.system_id : "";
+  OUTRIDER_TRY(const StrandedLetters found, StrandedLetters::find(session, pipeline, here, former));
+  if (found.letters() == 0) return {};
+  losses.push_back(transient(std::to_string(found.letters()) +
+                                 " dead letter(s) of the former server cannot be listed or retried",
+                             kAdoptAdvice));
+  return {};
 }
 
 }  // namespace
@@ -109,12 +147,33 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
   identity.slot = pipeline->source.slot;
   OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline, flags.force));
+  OUTRIDER_TRY(const auto checkpoint, read_if_readable(*place, identity, flags.accept_loss));
+  const std::unique_ptr<SqlSession> session = open_source(*pipeline, identity.database);
+  Damage damage;
+  Losses losses;
+  if (session) {
+    OUTRIDER_TRY(damage, examine_damage(*session, *pipeline, checkpoint));
+    OUTRIDER_TRY(add_skipped_rows(losses, *session, damage));
+    OUTRIDER_TRY(add_stranded_letters(losses, *session, *pipeline, identity, damage));
+  }
+  add_open_gaps(losses, checkpoint);
+  OUTRIDER_TRY(refuse_losses(losses, flags.accept_loss));
   OUTRIDER_TRY(place->forget(identity, flags.force));
-  if (const Result<> done = forget_position_of_receipts(*pipeline, identity.database); !done) {
+  // Receipts that agree with the slot stop no start, and still protect the rows that wait in it.
+  if (damage.receipts_fit_slot && losses.empty() && snapshot_of(checkpoint).empty()) {
+    std::printf("the position of slot \"%s\" in database \"%s\" is forgotten: the next start goes "
+                "on from the slot, and the receipts stay\n",
+                identity.slot.c_str(), identity.database.c_str());
+    return {};
+  }
+  if (session && wants_receipts(*pipeline)) {
+    OUTRIDER_TRY(restart_receipts(*session, identity.slot));
+  }
+  if (!damage.slot_loss.empty() && losses.empty()) {
     std::fprintf(stderr,
-                 "outrider: warning: if the pipeline has receipts, run the command again when "
-                 "source.dsn answers, since they hold a position too: %s\n",
-                 done.error().message.c_str());
+                 "outrider: warning: %s: any event that was written while no slot saw it is now "
+                 "neither sent nor reported\n",
+                 damage.slot_loss.c_str());
   }
   std::printf(
       "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "

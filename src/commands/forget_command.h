@@ -14,6 +14,7 @@ struct ForgetFlags {
   std::string pipeline;  ///< Needed if the configuration has several.
   std::string database;  ///< Empty: the one that source.dsn names.
   bool force = false;    ///< Do not ask whether the position is in use.
+  bool accept_loss = false;
 };
 
 /// The only one, if `name` is empty.

@@ -14,6 +14,7 @@
 #include "commands/doctor/doctor_input.h"
 #include "commands/forget_command.h"
 #include "commands/init_targets.h"
+#include "commands/repair/loss_check.h"
 #include "commands/sharing/other_users.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "outrider/base/text.h"
@@ -376,6 +377,16 @@ Result<> run(SqlSession& session, const std::vector<Step>& steps) {
   return {};
 }
 
+/// Only the receipts know these rows. Open gaps stay in the checkpoint.
+Result<> check_skipped_rows(SqlSession& session, const PipelineConfig& pipeline, const Found& found,
+                            bool accepts_loss) {
+  if (!found.receipts.is_registered || !found.receipts.is_writable) return {};
+  OUTRIDER_TRY(const Damage damage, examine_damage(session, pipeline, std::nullopt));
+  Losses losses;
+  OUTRIDER_TRY(add_skipped_rows(losses, session, damage));
+  return refuse_losses(losses, accepts_loss);
+}
+
 /// A relay learns of the teardown from the end of its receipts, or else from its checkpoint.
 Result<> run_and_note(SqlSession& session, const std::vector<Step>& steps, const Found& found,
                       const PipelineConfig& pipeline) {
@@ -428,6 +439,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
                 pipeline.source.publication.c_str());
     return {};
   }
+  OUTRIDER_TRY(check_skipped_rows(*session, pipeline, found, flags.accept_loss));
   tell(found, steps, pipeline.sink(), flags.tables);
   if (flags.yes) return run_and_note(*session, steps, found, pipeline);
   OUTRIDER_TRY(confirm(pipeline));

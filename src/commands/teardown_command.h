@@ -21,6 +21,7 @@ struct TeardownFlags {
   std::string publication;
   bool yes = false;
   bool tables = false;
+  bool accept_loss = false;
 };
 
 Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags);

@@ -34,35 +34,6 @@ constexpr const char* kRepublishHint =
     "\"outrider forget-position\" instead; Patroni drops a slot that is not listed under "
     "\"slots:\" (\"outrider doctor\" prints the setting)";
 
-/// A position of another server, or of a history that this server does not have.
-Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
-                      SinkKind sink) {
-  OUTRIDER_TRY(check_same_cluster(identity, stored, sink));
-  if (identity.timeline < stored.identity.timeline) {
-    return fail(ErrorKind::fatal,
-                "the server is on timeline " + std::to_string(identity.timeline) +
-                    ", but the relay has already followed timeline " +
-                    std::to_string(stored.identity.timeline),
-                "this is an old primary or a restored backup: point source.dsn at the server that "
-                "was promoted",
-                "OLD_TIMELINE");
-  }
-  if (identity.timeline == stored.identity.timeline && wal_end < stored.flushed) {
-    return fail(ErrorKind::fatal,
-                "the server's WAL ends at " + wal_end.to_string() + ", before position " +
-                    stored.flushed.to_string() +
-                    " that was relayed already: it was restored from "
-                    "an older copy",
-                "records of " + between(wal_end, stored.flushed) + " are in " +
-                    words_of(sink).name +
-                    " and not in the database; decide how consumers should treat them, run "
-                    "\"outrider adopt\", or without receipts \"outrider forget-position\", and "
-                    "start again",
-                "SERVER_RESTORED");
-  }
-  return {};
-}
-
 std::string promotion_warning(const SlotIdentity& identity, Lsn from, const StoredPosition& stored,
                               SinkKind sink) {
   return "the server was promoted: timeline " + std::to_string(stored.identity.timeline) + " -> " +
@@ -99,6 +70,34 @@ Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& 
                 "\"outrider adopt\", or without receipts \"outrider forget-position\", and start "
                 "again",
                 "OTHER_CLUSTER");
+  }
+  return {};
+}
+
+Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
+                      SinkKind sink) {
+  OUTRIDER_TRY(check_same_cluster(identity, stored, sink));
+  if (identity.timeline < stored.identity.timeline) {
+    return fail(ErrorKind::fatal,
+                "the server is on timeline " + std::to_string(identity.timeline) +
+                    ", but the relay has already followed timeline " +
+                    std::to_string(stored.identity.timeline),
+                "this is an old primary or a restored backup: point source.dsn at the server that "
+                "was promoted",
+                "OLD_TIMELINE");
+  }
+  if (identity.timeline == stored.identity.timeline && wal_end < stored.flushed) {
+    return fail(ErrorKind::fatal,
+                "the server's WAL ends at " + wal_end.to_string() + ", before position " +
+                    stored.flushed.to_string() +
+                    " that was relayed already: it was restored from "
+                    "an older copy",
+                "records of " + between(wal_end, stored.flushed) + " are in " +
+                    words_of(sink).name +
+                    " and not in the database; decide how consumers should treat them, run "
+                    "\"outrider adopt\", or without receipts \"outrider forget-position\", and "
+                    "start again",
+                "SERVER_RESTORED");
   }
   return {};
 }

@@ -13,6 +13,7 @@ enum ExitCode : int {
   kExitOk = 0,
   kExitChecksFailed = 1,
   kExitIncomplete = 2,
+  kExitDecision = 3,
   kExitUsage = 64,
   kExitPoison = 65,
   kExitFatal = 69,
@@ -27,12 +28,13 @@ struct ExitCodeHelp {
   const char* meaning;
 };
 
-inline constexpr std::array<ExitCodeHelp, 11> kExitCodes = {{
+inline constexpr std::array<ExitCodeHelp, 12> kExitCodes = {{
     {kExitOk, "success; for run: all records sent were acknowledged and confirmed"},
     {kExitChecksFailed, "doctor and verify only: a check failed"},
     {kExitIncomplete,
      "verify: some events are not yet relayed, dead-lettered or undecidable; reload: some changes "
-     "are not applied yet"},
+     "are not applied yet; repair: the plan needs --apply"},
+    {kExitDecision, "repair only: it names a decision that is the operator's"},
     {kExitUsage, "the command line is wrong, or names an event that does not exist"},
     {kExitPoison, "a row cannot be decoded, routed or sent; nothing after it was confirmed"},
     {kExitFatal, "a slot, table or server needs an operator's attention, or a command timed out"},

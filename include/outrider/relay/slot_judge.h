@@ -50,6 +50,10 @@ Result<Error> tolerate_loss(const Error& loss, OnSlotLost policy);
 Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,
                             SinkKind sink);
 
+/// Fails for a position of another server, or of a history that this server does not have.
+Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
+                      SinkKind sink);
+
 /// The slot is missing; may a new one be made? `wal_end`: the server's.
 Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end,
                                        const std::optional<StoredPosition>& stored,

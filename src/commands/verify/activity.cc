@@ -28,6 +28,7 @@ Result<> Activity::advance(std::uint64_t items) {
 }
 
 Result<> Activity::wait(std::optional<MonoTime> deadline) {
+  if (companion) deadline = earliest(deadline, companion_due_);
   loop_.wait(std::min(deadline.value_or(MonoTime::max()), now().mono + kLongestWait));
   return check();
 }
@@ -36,6 +37,9 @@ Result<> Activity::check() {
   if (loop_.take_signals().stop > 0) {
     return fail(ErrorKind::transient, "interrupted while " + step_, "run the command again",
                 kInterruptedCode);
+  }
+  if (companion) {
+    OUTRIDER_TRY(companion_due_, companion());
   }
   if (now().mono - printed_at_ >= kProgressInterval) {
     const std::string of = total_ < done_ ? "" : " of " + std::to_string(total_);

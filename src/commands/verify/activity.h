@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -35,6 +36,10 @@ class Activity {
   const Clock& clock() const { return clock_; }
   Now now() const { return clock_.now(); }
 
+  /// Other work on the same loop, which is turned at each wait. It returns when it is due again,
+  /// and its error ends the wait.
+  std::function<Result<std::optional<MonoTime>>()> companion;
+
  private:
   Result<> check();
   void print(const std::string& text, bool is_new_step);
@@ -47,6 +52,7 @@ class Activity {
   std::uint64_t total_ = 0;
   std::uint64_t done_ = 0;
   std::uint64_t calls_ = 0;
+  std::optional<MonoTime> companion_due_;
   MonoTime printed_at_;
   ProgressLine line_;
 };

@@ -115,8 +115,7 @@ Result<ExitCode> verify_receipts(const PipelineConfig& config, const Options& op
 }
 
 Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& options,
-                                 EventLoop& loop, Log& log, Report& report) {
-  Activity activity(loop, config.name, options.quiet);
+                                 Activity& activity, Log& log, Report& report) {
   if (reads_receipts(config, options))
     return verify_receipts(config, options, activity, log, report);
   Comparison comparison(options.spill_directory,
@@ -143,9 +142,14 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
       verdict = judge(row.facts, mismatch.kind, known);
     }
     activity.clear_progress();
-    report.add({verdict, row.event_id, quote_table_name(found.scanned.tables[row.facts.table].name),
-                topic != nullptr ? topic->name : std::string_view(), mismatch,
-                is_known_published(row.facts, found.progress)});
+    const std::string table = quote_table_name(found.scanned.tables[row.facts.table].name);
+    report.add({verdict, row.event_id, table, topic != nullptr ? topic->name : std::string_view(),
+                mismatch, is_known_published(row.facts, found.progress)});
+    const auto scoped = options.scope.find(table);
+    if (scoped != options.scope.end() && !scoped->second.is_bounded &&
+        (!known.first_delivered || row.facts.write_order < *known.first_delivered)) {
+      return {};
+    }
     return topic != nullptr ? repair.consider(row, verdict, topic->may_compact()) : Result<>();
   };
   activity.begin("comparing", comparison.size());
@@ -196,7 +200,8 @@ Result<ExitCode> verify_pipelines(const LoadRequest& request, const Options& opt
   for (const PipelineConfig& config : loaded.config.pipelines) {
     if (!options.pipeline.empty() && config.name != options.pipeline) continue;
     Report report(config, options);
-    const Result<ExitCode> result = verify_pipeline(config, options, *loop, log, report);
+    Activity activity(*loop, config.name, options.quiet);
+    const Result<ExitCode> result = verify_pipeline(config, options, activity, log, report);
     code = worse_of(code, result ? *result : report.print_error(result.error()));
     if (code == kExitInterrupted) return code;
   }
@@ -208,6 +213,12 @@ Result<ExitCode> verify_pipelines(const LoadRequest& request, const Options& opt
 }
 
 }  // namespace
+
+Result<ExitCode> verify_one(const PipelineConfig& config, const Options& options,
+                            Activity& activity, Log& log) {
+  Report report(config, options);
+  return verify_pipeline(config, options, activity, log, report);
+}
 
 int run_verify(const LoadRequest& request, Options options) {
   if (const Result<> valid = complete_options(options); !valid) {

@@ -2,11 +2,20 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 namespace outrider::verify {
+
+struct ScopedRows {
+  std::string condition;
+  /// If not, the rows may be older than the pipeline, and none before its first event is sent.
+  bool is_bounded = false;
+};
+/// By the quoted names of the tables.
+using Scope = std::map<std::string, ScopedRows>;
 
 struct Options {
   std::string pipeline;     ///< The pipeline to verify; empty means all.
@@ -16,6 +25,7 @@ struct Options {
   /// For `outrider trace`: read only the rows with these ids, and their dead letters or the key's.
   std::optional<std::vector<std::string>> event_ids;
   std::string event_key;
+  Scope scope;  ///< For `outrider repair`: read only these rows, unless it is empty.
   std::string spill_directory;
   /// How long to wait for the relay to catch up, and for open Kafka transactions to end.
   std::int64_t wait_seconds = 30;

@@ -204,6 +204,11 @@ class TableScan {
     };
     bound(" >= ", options_.since);
     bound(" < ", options_.until);
+    if (const Scope& scope = options_.scope; !scope.empty()) {
+      const auto rows = scope.find(quote_table_name(plan.relation.name));
+      plan.conditions.push_back(rows != scope.end() ? rows->second.condition : "false");
+      return {};
+    }
     if (plan.time_column || (plan.conditions.empty() && options_.time_column.empty())) return {};
     return fail(ErrorKind::configuration,
                 "table " + quote_table_name(plan.relation.name) + " has no timestamp column \"" +

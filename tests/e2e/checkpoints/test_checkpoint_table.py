@@ -78,7 +78,7 @@ def test_a_slot_advanced_by_one_row_is_noticed_until_the_checkpoint_is_forgotten
     assert "rows committed between" in rig.relay.log_text()
     assert check_69(rig)["verdict"] == "fail"
     wait_until(lambda: not rig.slot_state()["active"], TIMEOUT_S, "the slot to be free")
-    done = forget_position(rig.relay)
+    done = forget_position(rig.relay, "--accept-loss")
     assert done.returncode == EXIT_OK, done.stderr
     relay_one(rig, "3")
     rig.expect([1, 3])

@@ -11,6 +11,7 @@ import yaml
 
 from support.cleanup import temporary_directory, wait_until
 from support.clients.consumer import Consumer
+from support.rigs.recovering import drop_sql
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_POISON, binary, environment
 
 COLUMNS = "(id text PRIMARY KEY, aggregatetype text, aggregateid text, type text, payload jsonb)"
@@ -94,6 +95,27 @@ def test_status_and_doctor_tell_why_the_relay_exited(postgres, database, kafka, 
     file = ("--debezium", relay.config_path, "--bootstrap-servers", kafka.bootstrap_servers)
     assert "exited on an error" in outrider("status", *file, code=EXIT_FATAL)
     assert "the last one said" in outrider("doctor", *file, code=None)
+
+
+def test_the_advice_for_a_lost_slot_takes_no_second_snapshot(
+    postgres, database, kafka, settings, relay_factory, read
+):
+    brokers = ["--bootstrap-servers", kafka.bootstrap_servers]
+    postgres.psql(INSERT, database)
+    relay = relay_factory(connector=settings, arguments=brokers).start(timeout_s=90)
+    postgres.psql(INSERT.replace("e1", "streamed"), database)
+    read(2)
+    assert relay.stop() == 0
+    postgres.psql(drop_sql(settings["slot.name"]), database)
+    postgres.psql(INSERT.replace("e1", "missed"), database)
+    assert relay.start(wait_ready=False).wait(90) == EXIT_FATAL
+    file = ("--debezium", relay.config_path, *brokers)
+    told = outrider("repair", "--apply", *file, code=None)
+    relay.start(timeout_s=90)
+    outrider(*re.search(r"outrider (gaps accept .*)", told)[1].split(), *file)
+    outrider("repair", *file)
+    postgres.psql(INSERT.replace("e1", "last"), database)
+    assert [dict(each.headers)["id"] for each in read(4)] == [b"e1", b"streamed", b"missed", b"last"]
 
 
 def test_two_relays_of_one_file_start_and_no_command_guesses(settings, relay_of):

@@ -92,7 +92,7 @@ def test_rows_that_another_files_pipeline_has_missed_stay(shared, fault):
         make_slot(r, "bills")
     advance(r, "bills")
     r.start().wait_held("has no relay")
-    assert forget_position(bills).returncode == EXIT_OK
+    assert forget_position(bills, "--accept-loss").returncode == EXIT_OK
     bills.start()
     r.wait_cleaned()
     assert r.left() == ["BillMissed"]

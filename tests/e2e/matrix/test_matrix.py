@@ -32,7 +32,7 @@ SNAPSHOT_PAGE_ROWS = 1_000
 COMMANDS = {
     **dict.fromkeys(
         """init check-config doctor run status pause resume restart reload log-level republish
-        verify cleanup change-over forget-position teardown trace tail skip adopt""".split(),
+        verify repair cleanup change-over forget-position teardown trace tail skip adopt""".split(),
         lambda _setup: True,
     ),
     **{f"dead-letters {verb}": lambda _setup: True for verb in ("list", "show", "discard")},
@@ -247,6 +247,7 @@ def change_over(s):
 def tear_down(s):
     assert s.relay.stop() == 0
     s.expect_arrival()
+    s.run("repair")
     s.run("adopt")
     s.run("forget-position")
     s.run("teardown", "--dsn", s.dsn(), "--tables", "--yes")

@@ -24,7 +24,7 @@ SELECTING_FLAGS = {
     "init": "pipeline table only",
     "teardown": "pipeline slot publication",
     "forget-position": "pipeline database",
-    **dict.fromkeys(("pause", "resume", "restart"), "pipeline"),
+    **dict.fromkeys(("pause", "resume", "restart", "repair"), "pipeline"),
 }
 
 

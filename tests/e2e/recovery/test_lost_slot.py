@@ -13,7 +13,7 @@ from support.rigs.neighbours import outrider
 from support.rigs.pair import PARKING, TOO_LARGE
 from support.rigs.receipts import PARTITIONED, PLAIN, payloads, rows_sql, status_of
 from support.rigs.recovering import PATIENCE_S, Bank, EveryRequest, advance_sql, drop_sql
-from support.rigs.sending import COMPLETE, REPORTING
+from support.rigs.sending import COMPLETE, REPORTING, receipts_held
 from support.servers.postgres_majors import MajorCluster
 from support.servers.webhook_receiver import WebhookReceiver
 
@@ -127,14 +127,6 @@ def test_recovered_rows_pass_the_filter_and_follow_a_parked_key(sending, guarant
     assert r.read()[5:] == ["a1", "a2", "b2", "b3"]
 
 
-@contextlib.contextmanager
-def receipts_held(r):
-    """No receipt for a sent row can be written, but a recovery can begin."""
-    r.sql("ALTER TABLE outrider.receipts ADD CONSTRAINT held CHECK (kind <> 's') NOT VALID")
-    yield
-    r.sql("ALTER TABLE outrider.receipts DROP CONSTRAINT held")
-
-
 @pytest.mark.parametrize("loses_again", [False, True])
 def test_exactly_once_resumes_after_a_kill_between_commit_and_receipt(sending, loses_again):
     r = sending(EXACTLY_ONCE).lose(rows_sql(2_500))
@@ -203,7 +195,7 @@ def test_no_slot_is_made_while_kafka_is_down_or_after_teardown(sending, victim_k
         with pytest.raises(TimeoutError):
             wait_until(lambda: r.slot_state() or not r.relay.running(), 8, "a slot", 0.2)
         admin = ["--dsn", r.cluster.dsn(r.dbname)]
-        outrider("teardown", "--yes", *admin, "-c", r.relay.config_path)
+        outrider("teardown", "--yes", "--accept-loss", *admin, "-c", r.relay.config_path)
         proxy.script = None
         assert r.relay.wait(PATIENCE_S) != 0
         assert r.slot_state() is None

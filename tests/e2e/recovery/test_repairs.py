@@ -106,13 +106,16 @@ def test_the_order_column_can_be_named_and_doctor_tells_the_order(init_rig):
 
 
 @contextlib.contextmanager
-def moved_by_hand(r):
+def moved_by_hand(r, has_letters=False):
     """A drained move by `forget-position` and `init`. Yields the server and init's warnings."""
     r.stop()
     with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
         r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
         file = ["-c", r.relay.config_path]
-        outrider("forget-position", *file)
+        if has_letters:
+            refusal = outrider("forget-position", *file, code=78).stderr
+            assert "1 dead letter(s)" in refusal and "outrider adopt" in refusal
+        outrider("forget-position", *file, *["--accept-loss"] * has_letters)
         done = outrider("init", *file, "--apply", "--role", r.slot, "--dsn", new.dsn(r.dbname))
         yield new, done.stderr
 
@@ -122,7 +125,7 @@ def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
     r.pipeline["route"] = {"replacement": "${routedByValue}"}
     r.configure({"dead_letters": {"automatic_retry": "off"}}).init().start()
     r.write("poison", event_type="'no topic'")
-    with moved_by_hand(r) as (new, _warnings):
+    with moved_by_hand(r, has_letters=True) as (new, _warnings):
         assert check_of(r, 124).get("verdict") == "fail", "doctor passes over the dead letters"
         outrider("adopt", "--apply", "-c", r.relay.config_path)
         assert check_of(r, 124)["verdict"] == "pass"

@@ -401,7 +401,7 @@ def test_an_advanced_slot_stops_the_relay_until_the_position_is_forgotten(broker
     assert f"may be missing in {broker.name}" in r.relay.log_text()
 
     wait_until(lambda: not r.slot_state()["active"], PATIENCE_S, "the slot to be free")
-    assert "is forgotten" in outrider(r, "forget-position")
+    assert "is forgotten" in outrider(r, "forget-position", "--accept-loss")
     start(r).insert("2")
     r.expect([1, 2])
     assert_no_kafka(r.relay.log_text())

@@ -32,8 +32,8 @@ def obeyed(relay, *words):
     return lines[-1] if lines else {}
 
 
-def forget_position(relay):
+def forget_position(relay, *flags):
     """The finished `outrider forget-position` for that relay's configuration."""
-    return subprocess.run([binary(), "forget-position", "-c", relay.config_path],
+    return subprocess.run([binary(), "forget-position", *flags, "-c", relay.config_path],
                           capture_output=True, text=True, timeout=60, check=False,
                           env=environment())

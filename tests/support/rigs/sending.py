@@ -1,5 +1,7 @@
 """One relay with `on_missed_rows: send`, and the verbs of tests about a single lost slot."""
 
+import contextlib
+
 from support.cleanup import wait_until
 from support.rigs.failovers import refused_start
 from support.rigs.positions import committed
@@ -9,6 +11,14 @@ from support.rigs.rig import merged
 
 REPORTING = {"delivery": {"on_missed_rows": "report"}}
 COMPLETE = "the recovery is complete"
+
+
+@contextlib.contextmanager
+def receipts_held(r):
+    """No receipt for a sent row can be written, but a recovery can begin."""
+    r.sql("ALTER TABLE outrider.receipts ADD CONSTRAINT held CHECK (kind <> 's') NOT VALID")
+    yield
+    r.sql("ALTER TABLE outrider.receipts DROP CONSTRAINT held")
 
 
 class SendingRig(ReceiptRig):

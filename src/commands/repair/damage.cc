@@ -1,0 +1,152 @@
+#include "commands/repair/damage.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+
+#include "commands/admin_session.h"
+#include "commands/forget_command.h"
+#include "outrider/checkpoint/recovery_progress.h"
+#include "outrider/debezium/outbox_columns.h"
+#include "outrider/route/outbox_layout.h"
+#include "postgres/catalog/catalog_state.h"
+#include "postgres/client/sqlstate.h"
+#include "postgres/gaps/stored_gaps.h"
+#include "postgres/receipts/lost_slot.h"
+#include "postgres/receipts/position_sql.h"
+#include "postgres/recovery/recovery_sql.h"
+#include "postgres/schema/receipt_state.h"
+
+namespace outrider {
+namespace {
+
+Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pipeline,
+                                  const ReceiptState& state, Damage& damage) {
+  OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
+  if (rule.empty()) return {};
+  OUTRIDER_TRY(const QueryResult rows, session.query(candidate_tables_sql(pipeline, rule)));
+  for (const CandidateTable& table : take_candidate_tables(rows, pipeline)) {
+    const std::string name = quote_table_name(table.name);
+    const std::optional<ReceiptDefinition> definition = table.usable_definition();
+    const std::optional<TableReceipts> receipts = state.receipts_of(table.name);
+    const auto known = std::ranges::find_if(state.tables, [&](const RegisteredTable& each) {
+      return each.outbox == name || each.oid == table.oid;
+    });
+    if (definition && known == state.tables.end()) {
+      // No relay has seen this table yet, so all of its rows are unsent.
+      damage.tables.push_back({pipeline.source.slot, name, *definition});
+    } else if (definition && receipts && receipts->definition.encode() == definition->encode()) {
+      damage.tables.push_back(*receipts);
+      if (damage.doubt.empty()) damage.doubt = receipts_doubt(*known);
+    } else {
+      damage.doubt = name + " has no receipts from before the gap";
+    }
+  }
+  return {};
+}
+
+Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
+                          const std::string& system_id, Damage& damage) {
+  damage.doubt = "the pipeline has no receipts";
+  if (!wants_receipts(pipeline)) return {};
+  const std::string& slot = pipeline.source.slot;
+  OUTRIDER_TRY(const ReceiptState state,
+               read_receipt_state(std::bind_front(&SqlSession::query, &session), slot));
+  if (!state.is_registered) return {};
+  OUTRIDER_TRY(const QueryResult rows, session.query(load_position_sql(slot, false)));
+  const std::optional<LostSlot> stored = LostSlot::take(rows);
+  if (!stored) return {};
+  const bool was_read = !stored->system_id.empty();
+  // A slot that no relay has read is dropped on purpose to get a snapshot.
+  damage.has_begun |= was_read || pipeline.source.snapshot == SnapshotMode::never;
+  const std::optional<StoredPosition>& checkpoint = damage.checkpoint;
+  if (!checkpoint && was_read && !system_id.empty()) {
+    damage.is_other_server = stored->system_id != system_id;
+  }
+  if (checkpoint && std::min(checkpoint->receipts_from, checkpoint->flushed) > stored->position) {
+    damage.doubt = "a relay has run without receipts";
+    return {};
+  }
+  damage.receipts_position = stored->position;
+  damage.receipts_were_deleted = rows.text(0, "has_marker") != "t";
+  damage.doubt = damage.receipts_were_deleted ? "the receipts were deleted" : "";
+  if (damage.receipts_were_deleted) return {};
+  return examine_receipted_tables(session, pipeline, state, damage);
+}
+
+std::string slot_loss_of(const std::optional<SlotFacts>& slot, const Damage& damage) {
+  if (slot && slot->is_invalidated()) return "was invalidated by the server";
+  if (!damage.has_begun) return {};
+  if (damage.is_other_server) return "was on another server";
+  if (!slot) return "is missing";
+  const std::optional<StoredPosition>& stored = damage.checkpoint;
+  if (RecoveryProgress::of(stored).value_or(RecoveryProgress()).gap_from.is_valid()) {
+    return "was lost, and its rows are not all recovered";
+  }
+  Lsn left_at = stored ? stored->point.lsn : Lsn::max();
+  if (damage.receipts_position.is_valid()) left_at = std::min(left_at, damage.receipts_position);
+  if (slot->confirmed_flush_lsn <= left_at) return {};
+  return fmt::format("was replaced or advanced, and has skipped from {} to {}", left_at.to_string(),
+                     slot->confirmed_flush_lsn.to_string());
+}
+
+}  // namespace
+
+Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
+                              const std::optional<StoredPosition>& checkpoint) {
+  const PipelineConfig pipeline = with_native_columns(given);
+  OUTRIDER_TRY(const ServerFacts server,
+               read_server(session, "outrider_repair", pipeline.source.slot));
+  const std::string system_id = system_identifier_of(session);
+  Damage damage;
+  damage.checkpoint = checkpoint;
+  damage.has_begun = checkpoint && checkpoint->point.snapshot != kSnapshotPending;
+  damage.has_slot = server.slot.has_value();
+  damage.is_other_server =
+      checkpoint && !system_id.empty() && checkpoint->identity.system_id != system_id;
+  damage.doubt = "a standby server has no receipts";
+  if (!server.in_recovery) OUTRIDER_TRY(examine_receipts(session, pipeline, system_id, damage));
+  if (const std::string loss = slot_loss_of(server.slot, damage); !loss.empty()) {
+    damage.slot_loss = fmt::format("slot \"{}\" {}", pipeline.source.slot, loss);
+  }
+  const Lsn position = damage.receipts_position;
+  damage.receipts_fit_slot = server.slot && !server.slot->is_invalidated() &&
+                             !damage.is_other_server && !damage.receipts_were_deleted &&
+                             position.is_valid() && server.slot->confirmed_flush_lsn <= position &&
+                             position <= server.slot->server_wal_end;
+  return damage;
+}
+
+std::vector<Gap> gaps_of(const std::optional<StoredPosition>& checkpoint) {
+  if (!checkpoint) return {};
+  return StoredGaps::decode(CatalogState::decode(checkpoint->catalog).gaps).gaps;
+}
+
+Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage) {
+  UnsentRows counts;
+  for (const TableReceipts& table : damage.tables) {
+    OUTRIDER_TRY(
+        session.send(fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent", kJoinSettings,
+                                 table.unsent_rows_sql(kUndated, kEndOfTime)),
+                     std::chrono::hours(1)));
+    OUTRIDER_TRY(const Answer answer, session.receive());
+    if (answer.error) {
+      return fail(classify_server_error("cannot count the unsent rows", *answer.error));
+    }
+    const std::int64_t count = answer.rows.number(0, "count").value_or(0);
+    if (count > 0) counts[table.outbox] = count;
+  }
+  return counts;
+}
+
+std::string unsent_rows_words(const UnsentRows& rows) {
+  if (rows.empty()) return "no row";
+  std::int64_t sum = 0;
+  for (const auto& [table, count] : rows) sum += count;
+  return fmt::format("{} row(s) of {}{}", sum, rows.begin()->first,
+                     rows.size() > 1 ? fmt::format(" and {} more table(s)", rows.size() - 1) : "");
+}
+
+}  // namespace outrider

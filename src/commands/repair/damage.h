@@ -1,0 +1,50 @@
+// Damage is what the slot, the checkpoint and the receipts say about a pipeline's unsent rows.
+//
+// `repair` plans by it, and the commands that erase those records ask it first. Nothing here needs
+// a relay or changes anything. Blocks; errors are those of the session.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "outrider/ports/position.h"
+#include "postgres/client/sql_session.h"
+#include "postgres/gaps/gap_book.h"
+#include "postgres/receipts/receipt_definition.h"
+
+namespace outrider {
+
+struct Damage {
+  std::optional<StoredPosition> checkpoint;
+  /// The checkpoint or the receipts show that the pipeline has had a slot.
+  bool has_begun = false;
+  bool has_slot = false;
+  bool is_other_server = false;
+  /// Why the slot lacks rows, as a clause; empty if nothing shows that.
+  std::string slot_loss;
+
+  /// Invalid unless the receipts record all that was sent.
+  Lsn receipts_position;
+  /// The slot still has every commit after that position.
+  bool receipts_fit_slot = false;
+  bool receipts_were_deleted = false;
+  std::vector<TableReceipts> tables;  ///< Those whose receipts name their present rows.
+  /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
+  std::string doubt;
+};
+
+Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
+                              const std::optional<StoredPosition>& checkpoint);
+
+std::vector<Gap> gaps_of(const std::optional<StoredPosition>& checkpoint);
+
+/// The number of rows without a receipt, for each table that has some. It reads the tables.
+using UnsentRows = std::map<std::string, std::int64_t>;
+Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage);
+/// Such as "12 row(s) of public.outbox".
+std::string unsent_rows_words(const UnsentRows& rows);
+
+}  // namespace outrider

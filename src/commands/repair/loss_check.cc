@@ -1,0 +1,50 @@
+#include "commands/repair/loss_check.h"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+
+#include "admin/gap_words.h"
+#include "commands/control_text.h"
+#include "outrider/base/text.h"
+#include "outrider/checkpoint/recovery_progress.h"
+#include "outrider/model/remedy.h"
+
+namespace outrider {
+
+void add_open_gaps(Losses& losses, const std::optional<StoredPosition>& checkpoint) {
+  for (const Gap& gap : gaps_of(checkpoint)) {
+    if (gap.is_accepted) continue;
+    losses.push_back(
+        transient(fmt::format("gap {} is open: {}", gap.number, shown_text(gap_message(gap))),
+                  kRepairAdvice));
+  }
+}
+
+Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& damage) {
+  // The rows of an unfinished snapshot never were in the slot.
+  if (damage.slot_loss.empty() || damage.receipts_fit_slot ||
+      !snapshot_of(damage.checkpoint).empty()) {
+    return {};
+  }
+  OUTRIDER_TRY(const UnsentRows rows, count_unsent_rows(session, damage));
+  if (rows.empty()) return {};
+  losses.push_back(
+      transient(fmt::format("{} are unsent, and {}", unsent_rows_words(rows), damage.slot_loss),
+                damage.is_other_server ? kAdoptAdvice : kRepairAdvice));
+  return {};
+}
+
+Result<> refuse_losses(const Losses& losses, bool are_accepted) {
+  if (!losses.empty() && !are_accepted) {
+    return fail(
+        ErrorKind::configuration, join(losses, "; ", &Error::message) + "; nothing was changed",
+        losses.front().hint + "; or add --accept-loss to give these events up", "UNSENT_EVENTS");
+  }
+  for (const Error& loss : losses) {
+    fmt::print(stderr, "outrider: warning: events are given up: {}\n", loss.message);
+  }
+  return {};
+}
+
+}  // namespace outrider

@@ -1,0 +1,24 @@
+// The check of the commands that erase a checkpoint or receipts: would unsent events be forgotten?
+//
+// Such a command refuses, unless --accept-loss gives the events up. Blocks; errors are those of the
+// session, or the refusal.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "commands/repair/damage.h"
+
+namespace outrider {
+
+/// Each names events of which no record would remain. Its hint says how to save them.
+using Losses = std::vector<Error>;
+
+void add_open_gaps(Losses& losses, const std::optional<StoredPosition>& checkpoint);
+/// Adds the rows that have no receipt, if the slot cannot bring them any more.
+Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& damage);
+
+/// Fails if there is a loss, or prints each one if they are accepted.
+Result<> refuse_losses(const Losses& losses, bool are_accepted);
+
+}  // namespace outrider

@@ -1,0 +1,82 @@
+#include "commands/repair/repair_text.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "admin/gap_words.h"
+#include "commands/control_text.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+namespace {
+
+void print_gap_lines(const char* label, const std::vector<Gap>& gaps) {
+  for (const Gap& gap : gaps) {
+    print_repair_line(label, fmt::format("gap {}: {}", gap.number, gap_message(gap)));
+  }
+}
+
+std::string planned_repeats(const RepairPlan& plan, bool goes_by_time) {
+  if (goes_by_time) return "every delivered row that is sent by its time, at each --apply";
+  if (!plan.may_repeat || plan.unsent.empty()) return "none";
+  return "only rows whose receipt was lost, as in the last second before a crash or failover";
+}
+
+}  // namespace
+
+void print_repair_line(const char* label, const std::string& text) {
+  fmt::print("  {:<10} {}\n", label, shown_text(text));
+  std::fflush(stdout);
+}
+
+void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
+  if (!plan.has_damage()) {
+    print_repair_line("found", "no lost slot and no open gap");
+    if (!plan.unsent.empty()) print_repair_line("waiting", plan.unsent + " without a receipt");
+    return;
+  }
+  if (!plan.slot_loss.empty()) print_repair_line("found", plan.slot_loss);
+  print_gap_lines("found", plan.gaps);
+  if (!plan.unsent.empty() || plan.doubt.empty()) {
+    print_repair_line("to send",
+                      (plan.unsent.empty() ? "no row" : plan.unsent) + " without a receipt");
+  }
+  const bool asks_kafka = capabilities_of(config.sink()).verifiable;
+  const std::string by_other_means =
+      asks_kafka ? "the gap's rows that Kafka lacks"
+                 : "all rows that are dated in the gap or within ten minutes of it";
+  if (!plan.doubt.empty()) {
+    print_repair_line("to send", by_other_means + ", because " + plan.doubt);
+  } else if (std::ranges::count(plan.gaps, Gap::Kind::possible, &Gap::kind) > 0) {
+    print_repair_line("to send", "if the receipts began after the gap did, " + by_other_means);
+  }
+  print_repair_line("order", plan.keeps_order
+                                 ? "in order and ahead of newer events; backdated rows come late"
+                                 : "late, after newer events of their keys");
+  print_repair_line("repeats", planned_repeats(plan, !plan.doubt.empty() && !asks_kafka));
+  print_repair_line("beyond it", config.outbox.messages.prefixes.empty()
+                                     ? "any rows of the gap that have left the outbox"
+                                     : "the gap's logical messages, and rows that were deleted");
+}
+
+ExitCode print_decision(const std::string& text) {
+  fmt::print("\nOne decision is yours. {}\n", text);
+  return kExitDecision;
+}
+
+ExitCode print_gap_decision(const std::vector<Gap>& gaps, const std::string& withheld) {
+  print_gap_lines("still open", gaps);
+  const std::string accept = "outrider gaps accept " + join(gaps, " ", [](const Gap& gap) {
+                               return fmt::format("--number {}", gap.number);
+                             });
+  const char* const all_sent =
+      "The rows that could be found are delivered, but nothing proves that they were all.\nIf rows "
+      "were deleted, moved away or backdated, have the application write those events again.";
+  return print_decision(
+      fmt::format("{}\nTo give up what is still missing, run beside the running relay: {}",
+                  withheld.empty() ? all_sent : withheld, accept));
+}
+
+}  // namespace outrider

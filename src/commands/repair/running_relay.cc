@@ -1,0 +1,98 @@
+#include "commands/repair/running_relay.h"
+
+#include <optional>
+
+#include "commands/admin_session.h"
+#include "commands/control_client.h"
+#include "commands/control_text.h"
+#include "config/time_argument.h"
+#include "outrider/base/parse_number.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::chrono::milliseconds kStatusPollInterval{200};
+
+Gap gap_from_status(const JsonDom& json, WallTime now) {
+  return {.number = parse_number(json["number"].text()).value_or(0),
+          .kind = json["kind"].text() == "missing" ? Gap::Kind::missing : Gap::Kind::possible,
+          .table = json["table"].text(),
+          .from = parse_time(json["from"].text(), now).value_or(WallTime()),
+          .until = parse_time(json["until"].text(), now).value_or(now),
+          .rows = parse_number(json["rows"].text()).value_or(0),
+          .cause = json["cause"].text(),
+          .rows_may_be_gone = json["rows_may_be_gone"].is_true(),
+          .is_accepted = json["accepted"].is_true()};
+}
+
+}  // namespace
+
+Result<> RunningRelay::read_status() {
+  status_ = JsonDom();
+  if (socket_.empty()) return {};
+  OUTRIDER_TRY(const std::optional<JsonDom> process, relay_status(socket_));
+  for (const JsonDom& each : process.value_or(JsonDom())["pipelines"].elements()) {
+    if (each["name"].text() == pipeline_.name) status_ = each;
+  }
+  return {};
+}
+
+Result<RunningRelay::Presence> RunningRelay::await_presence() {
+  std::string published;
+  for (MonoTime progress_at = activity_.now().mono;;) {
+    OUTRIDER_TRY(read_status());
+    if (!status_.has("name")) return Presence::absent;
+    if (status_["failed"].is_true() && status_["phase"].text() == "stopped")
+      return Presence::failed;
+    if (const std::string active = status_["active_relay"].text(); !active.empty()) {
+      return fail(ErrorKind::fatal, "the relay at this control socket is a standby",
+                  "run the command beside the relay that holds the slot: " + shown_text(active));
+    }
+    if (status_["ready"].is_true() && status_["role"].text() == "active" &&
+        !status_["recovery"]["running"].is_true()) {
+      return Presence::streaming;
+    }
+    const std::string count = status_["counters"]["events_published"].text();
+    if (std::exchange(published, count) != count) progress_at = activity_.now().mono;
+    if (status_["paused_by_operator"].is_true() || activity_.now().mono - progress_at >= timeout_) {
+      return fail(repair_stalled(shown_text(status_["reason"].text())));
+    }
+    OUTRIDER_TRY(rest_for(activity_, kStatusPollInterval));
+  }
+}
+
+Result<> RunningRelay::restart() {
+  OUTRIDER_TRY(query_relay(socket_, "restart", {{"pipeline", {pipeline_.name}}}, MonoTime::max()));
+  OUTRIDER_TRY(await_stream());
+  return {};
+}
+
+Result<SlotHolder::State> RunningRelay::await_stream() {
+  OUTRIDER_TRY(const Presence presence, await_presence());
+  if (presence != Presence::streaming) {
+    return fail(ErrorKind::fatal, "the relay has stopped during the repair",
+                "run the command again; \"outrider status\" tells why it stopped");
+  }
+  State state{
+      status_["receipts"].is_true(), pipeline_.delivery.on_missed_rows == OnMissedRows::send, {}};
+  for (const JsonDom& gap : status_["gaps"].elements()) {
+    state.gaps.push_back(gap_from_status(gap, activity_.now().wall));
+  }
+  return state;
+}
+
+Result<RepublishProgress> RunningRelay::republish_missing(bool only_counts) {
+  ControlArguments arguments = {{"pipeline", {pipeline_.name}}, {"missing", {"true"}}};
+  if (only_counts) arguments["dry_run"] = {"true"};
+  // The wait for the answer is outside the loop, which would keep Ctrl-C to itself.
+  unblock_signals();
+  OUTRIDER_TRY(const RelayReply reply,
+               query_relay(socket_, "republish", arguments, MonoTime::max(), 0));
+  RepublishProgress progress;
+  progress.matched = reply.result["matched"].as_uint64();
+  progress.delivered = reply.result["delivered"].as_uint64().value_or(0);
+  progress.refused = reply.result["refused"].as_uint64().value_or(0);
+  return progress;
+}
+
+}  // namespace outrider

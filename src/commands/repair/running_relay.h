@@ -1,0 +1,40 @@
+// RunningRelay is the operator's own relay as the holder of the slot, asked at its control socket.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "commands/repair/slot_holder.h"
+#include "outrider/base/json.h"
+
+namespace outrider {
+
+class RunningRelay final : public SlotHolder {
+ public:
+  /// `socket` is empty if the configuration leads to none.
+  RunningRelay(std::string socket, const PipelineConfig& pipeline, verify::Activity& activity,
+               std::chrono::seconds timeout)
+      : socket_(std::move(socket)), pipeline_(pipeline), activity_(activity), timeout_(timeout) {}
+
+  enum class Presence : std::uint8_t { absent, failed, streaming };
+  /// Waits while the relay connects or recovers, since it may mend the slot by itself.
+  Result<Presence> await_presence();
+  /// Starts the pipeline again in a process that has outlived its failure.
+  Result<> restart();
+
+  Result<State> await_stream() override;
+  Result<RepublishProgress> republish_missing(bool only_counts) override;
+
+ private:
+  Result<> read_status();
+
+  const std::string socket_;
+  const PipelineConfig& pipeline_;
+  verify::Activity& activity_;
+  const std::chrono::seconds timeout_;
+  JsonDom status_;  ///< Of the pipeline; null if no relay runs it.
+};
+
+}  // namespace outrider

@@ -1,0 +1,44 @@
+// SlotHolder is the relay through which a repair works: one that runs, or one of its own.
+//
+// Only the holder of the slot can tell a missed row from one in flight, and only it ends gaps.
+// Calls block in the Activity, which must outlive the holder. They fail if the relay stops, or is
+// not ready and sends nothing for the timeout.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "commands/repair/damage.h"
+#include "commands/verify/activity.h"
+#include "pipeline/republish.h"
+
+namespace outrider {
+
+class SlotHolder {
+ public:
+  virtual ~SlotHolder() = default;
+
+  struct State {
+    bool has_receipts = false;
+    bool recovers = false;  ///< It sends recent missed rows by itself.
+    std::vector<Gap> gaps;
+  };
+  /// Waits until the relay streams, and is in no recovery.
+  virtual Result<State> await_stream() = 0;
+  /// `republish --missing`, which audits every table first.
+  virtual Result<RepublishProgress> republish_missing(bool only_counts) = 0;
+};
+
+/// Turns a republish until it is done. It fails if it has waited on some trouble for `timeout`.
+Result<RepublishProgress> run_republish(Republish& republish, verify::Activity& activity,
+                                        std::chrono::seconds timeout);
+
+Result<> rest_for(verify::Activity& activity, std::chrono::milliseconds time);
+
+/// The error of a repair whose relay does not get on, for this reason.
+Error repair_stalled(const std::string& reason);
+
+}  // namespace outrider

@@ -1,0 +1,46 @@
+"""A command that erases the record of unsent events refuses, and names what saves them."""
+
+import pytest
+
+from support.rigs.neighbours import outrider
+from support.rigs.receipts import payloads, rows_sql
+from support.rigs.relay import EXIT_CONFIGURATION
+from support.rigs.sending import REPORTING
+
+
+def run(r, *words, code=0):
+    return outrider(*words, "-c", r.relay.config_path, code=code)
+
+
+def test_the_rows_of_a_lost_slot_are_sent_before_they_can_be_forgotten(sending):
+    r = sending().lose(rows_sql(10))
+    for words in (
+        ["forget-position", "--force"],
+        ["teardown", "--yes", "--dsn", r.cluster.dsn(r.dbname)],
+    ):
+        refusal = run(r, *words, code=EXIT_CONFIGURATION).stderr
+        assert "10 row(s) of public.outbox" in refusal and "outrider repair --apply" in refusal
+    run(r, "repair", "--apply")
+    assert r.read() == ["before", *payloads(10)]
+
+
+def test_an_open_gap_is_forgotten_only_by_giving_it_up(sending):
+    r = sending(REPORTING)
+    r.hide(rows_sql(3))
+    r.wait_missing(3)
+    r.stop()
+    assert "3 rows are missing" in run(r, "forget-position", code=EXIT_CONFIGURATION).stderr
+    assert "3 rows are missing" in run(r, "forget-position", "--accept-loss").stderr
+    assert r.start().read_all() == ["before"]
+    assert (r.count_missing(), r.gaps()) == (0, [])
+
+
+@pytest.mark.parametrize("backlog", [0, pytest.param(5, marks=pytest.mark.full)])
+def test_a_slot_that_is_lost_after_a_change_of_broker_is_recovered(sending, backlog):
+    r = sending()
+    r.stop()
+    r.sql(rows_sql(backlog))
+    run(r, "forget-position")
+    r.write("missed")
+    r.drop_slot()
+    assert r.start().read_all() == ["before", *payloads(backlog), "missed"]
