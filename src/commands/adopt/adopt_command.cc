@@ -21,6 +21,7 @@
 #include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
+#include "outrider/model/remedy.h"
 #include "outrider/relay/recovery_rule.h"
 #include "pipeline/pipeline.h"
 #include "postgres/catalog/catalog_state.h"
@@ -171,6 +172,12 @@ class Adoption {
   /// What only the checkpoint knows, or what no table can make up for.
   std::vector<std::string> risks() const {
     std::vector<std::string> found;
+    if (receipts_.are_far_behind()) {
+      found.push_back(fmt::format(
+          "the receipts are far behind the checkpoint, so about {} delivered rows would be sent "
+          "again; to choose the rows by time instead, give --since {}",
+          receipts_.delivered_rows, safe_time().empty() ? "TIME" : safe_time()));
+    }
     if (!receipts_.purged_table.empty()) {
       found.push_back("somebody deletes rows of " + receipts_.purged_table +
                       ", so unsent ones may be gone");
@@ -242,9 +249,10 @@ class Adoption {
       return "At its next start the relay makes a slot if there is none,\nand sends the unsent "
              "rows first. If it runs with this pipeline failed, run: outrider restart";
     }
-    const std::string rows = knows_unsent_rows()   ? "--missing"
-                             : safe_time().empty() ? "--since TIME"
-                                                   : "--since " + safe_time() + kLocalTimeAdvice;
+    if (knows_unsent_rows()) return fmt::format("Before you start the relay, {}.", kRepairAdvice);
+    // The checkpoint is forgotten, and so only this message knows the time.
+    const std::string rows =
+        safe_time().empty() ? "--since TIME" : "--since " + safe_time() + kLocalTimeAdvice;
     return fmt::format(
         "With delivery.on_missed_rows: report, the relay sends no older row by itself.\n{}Start "
         "the relay and, unless the former slot was drained, run: outrider republish {}",

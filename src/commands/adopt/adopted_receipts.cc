@@ -13,6 +13,7 @@
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"
 #include "postgres/recovery/recovery_sql.h"
+#include "postgres/replication/slot_gaps.h"
 #include "postgres/schema/receipt_state.h"
 
 namespace outrider {
@@ -64,9 +65,18 @@ std::string doubt_about_tables(const ReceiptState& state,
   return {};
 }
 
+/// The second up to which rows were delivered, if the checkpoint knows more than the receipts.
+std::optional<Second> delivered_beyond(const AdoptedReceipts& found,
+                                       const std::optional<StoredPosition>& checkpoint) {
+  if (!checkpoint || checkpoint->flushed <= found.position) return std::nullopt;
+  const WallTime until = known_delivered_until(*checkpoint);
+  if (until == WallTime()) return kEndOfTime;
+  return std::chrono::ceil<std::chrono::seconds>(until).time_since_epoch().count();
+}
+
 Result<> examine_table(SqlSession& session, const QualifiedName& name,
                        const TableReceipts& receipts, const std::string& point,
-                       AdoptedReceipts& found) {
+                       std::optional<Second> delivered_until, AdoptedReceipts& found) {
   // A table that is newer than the relay's last look has no row in the registry yet.
   OUTRIDER_TRY(QueryResult rows,
                session.query(fmt::format(
@@ -82,6 +92,12 @@ Result<> examine_table(SqlSession& session, const QualifiedName& name,
   OUTRIDER_TRY(const std::int64_t unsent,
                count_rows(session, name, recoverable_sql(receipts, floor)));
   found.unsent_rows += unsent;
+  if (!delivered_until || unsent == 0) return {};
+  OUTRIDER_TRY(const std::int64_t delivered,
+               count_rows(session, name,
+                          recoverable_sql(receipts, floor) + " AND " +
+                              receipts.definition.between_sql(kUndated, *delivered_until)));
+  found.delivered_rows += delivered;
   return {};
 }
 
@@ -102,19 +118,23 @@ Result<AdoptedReceipts> read_adopted_receipts(SqlSession& session, const Pipelin
   OUTRIDER_TRY(found.doubt, read_position(session, pipeline, checkpoint, found));
   if (found.doubt.empty()) found.doubt = doubt_about_tables(state, tables);
   for (const CandidateTable& table : tables) {
+    if (!table.definition || !found.doubt.empty()) continue;
+    const TableReceipts all{slot, quote_table_name(table.name), *table.definition};
+    const auto known = std::ranges::find(state.tables, all.outbox, &RegisteredTable::outbox);
+    OUTRIDER_TRY(examine_table(session, table.name, state.receipts_of(table.name).value_or(all),
+                               known != state.tables.end() ? known->point : "",
+                               delivered_beyond(found, checkpoint), found));
+  }
+  if (since && found.are_far_behind()) found.doubt = "they are far behind the checkpoint";
+  if (!since || found.doubt.empty()) return found;
+  found.unsent_rows = found.delivered_rows = 0;
+  for (const CandidateTable& table : tables) {
     if (!table.definition) continue;
     const ReceiptDefinition& rows = *table.definition;
-    if (found.doubt.empty()) {
-      const TableReceipts all{slot, quote_table_name(table.name), rows};
-      const auto known = std::ranges::find(state.tables, all.outbox, &RegisteredTable::outbox);
-      OUTRIDER_TRY(examine_table(session, table.name, state.receipts_of(table.name).value_or(all),
-                                 known != state.tables.end() ? known->point : "", found));
-    } else if (since) {
-      OUTRIDER_TRY(const std::int64_t count, count_rows(session, table.name,
-                                                        rows.between_sql(*since, kEndOfTime) +
-                                                            " AND " + rows.selected_sql()));
-      found.unsent_rows += count;
-    }
+    OUTRIDER_TRY(const std::int64_t count,
+                 count_rows(session, table.name,
+                            rows.between_sql(*since, kEndOfTime) + " AND " + rows.selected_sql()));
+    found.unsent_rows += count;
   }
   return found;
 }

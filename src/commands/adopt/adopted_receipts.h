@@ -21,6 +21,12 @@ struct AdoptedReceipts {
   std::string doubt;
   std::string purged_table;  ///< One whose sent rows somebody has deleted.
   std::int64_t unsent_rows = 0;
+  /// Those of them that the checkpoint, being newer than the receipts, shows to be delivered.
+  std::int64_t delivered_rows = 0;
+
+  /// More is missing than the last write, as when the receipts were copied but not replicated.
+  bool are_far_behind() const { return delivered_rows > kLastWriteRows; }
+  static constexpr std::int64_t kLastWriteRows = 100;
 };
 
 /// With a doubt, the rows from `since` on are counted instead.

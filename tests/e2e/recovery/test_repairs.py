@@ -141,6 +141,24 @@ def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
         ]
 
 
+def test_adopt_does_not_trust_receipts_that_are_far_behind_the_checkpoint(sending):
+    r = sending()
+    r.stop()
+    delivered = rows_sql(500, created_at="now() - interval '5 minutes'")
+    with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
+        r.start().sql(delivered)
+        r.stop()
+        new.psql(delivered, r.dbname)
+        r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
+        adopt = ("adopt", "--apply", "-c", r.relay.config_path)
+        assert "500 delivered rows" in outrider(*adopt, code=78).stderr
+        new.psql(rows_sql(1, "missed"), r.dbname)
+        outrider(*adopt, "--since", "4m")
+        r.start()
+        wait_until(lambda: "missed1" in r.read(), 60, "the unsent row", 0.2)
+        assert [each for each in r.read() if each != "before"] == [*payloads(500), "missed1"]
+
+
 @pytest.mark.parametrize("receipts", [True, False])
 def test_no_advice_sends_a_delivered_table_again(init_rig, receipts):
     r = init_rig("SELECT", receipts=receipts).init().start()
