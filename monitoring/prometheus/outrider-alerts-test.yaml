@@ -361,15 +361,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: lost}
             exp_annotations:
-              summary: the slot of lost is lost; rows may be missing
+              summary: the slot of lost is lost; rows may be missing; run outrider repair
               runbook: docs/operations/alerts.md#outriderslotlost
           - exp_labels: {severity: critical, job: outrider, pipeline: idle}
             exp_annotations:
-              summary: the slot of idle is lost; rows may be missing
+              summary: the slot of idle is lost; rows may be missing; run outrider repair
               runbook: docs/operations/alerts.md#outriderslotlost
           - exp_labels: {severity: critical, job: outrider, pipeline: gone}
             exp_annotations:
-              summary: the slot of gone is lost; rows may be missing
+              summary: the slot of gone is lost; rows may be missing; run outrider repair
               runbook: docs/operations/alerts.md#outriderslotlost
 
   - name: what the slot keeps
@@ -485,14 +485,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
-              summary: events of pipeline shop may be missing
+              summary: events of pipeline shop may be missing; run outrider repair
               runbook: docs/operations/alerts.md#outriderpossiblegap
       - eval_time: 7m
         alertname: OutriderRowsMissing
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: pay}
             exp_annotations:
-              summary: rows of pipeline pay were never sent
+              summary: rows of pipeline pay were never sent; run outrider repair
               runbook: docs/operations/alerts.md#outriderrowsmissing
       - {eval_time: 11m, alertname: OutriderPossibleGap, exp_alerts: []}
       - {eval_time: 11m, alertname: OutriderRowsMissing, exp_alerts: []}

@@ -6,7 +6,6 @@
 #include "admin/letter_jobs.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/base/text.h"
-#include "outrider/relay/slot_judge.h"
 
 namespace outrider {
 namespace {
@@ -95,10 +94,11 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
     set_unknown(fault);
   }
   if (error.cause == ErrorCause::slot_lost) {
-    fault.remedy = fmt::format(
-        "set delivery.on_slot_lost: recreate for one start, {}, then resend the missed rows with "
-        "outrider republish --since {} (see \"Lost slot\" in the troubleshooting guide)",
-        how_to_start(facts), error.since.empty() ? "TIME" : error.since + kLocalTimeAdvice);
+    const Remedy remedy = lost_slot_remedy();
+    fault.steps = remedy.steps;
+    // A repair restarts the pipeline of a process that still runs.
+    const bool waits = facts.after_stop == FaultFacts::AfterStop::waits;
+    fault.remedy = waits ? remedy.text : remedy.text + "; then " + how_to_start(facts);
   }
   if (facts.after_stop == FaultFacts::AfterStop::restarts) {
     fault.remedy = "wait for the pipeline to restart by itself, then read the log's warnings";
@@ -182,7 +182,7 @@ PipelineFault gaps_fault(const FaultFacts::Gaps& gaps, const FaultFacts& facts) 
   fault.cause = gaps.summary + (facts.dead_letters ? "; there are dead letters too" : "");
   fault.events = EventSafety::may_be_missing;
   fault.safety = "New events are relayed, and the clean-up keeps the rows of a gap";
-  fault.remedy = "follow outrider gaps list --pipeline " + shell_word(facts.pipeline);
+  fault.remedy = gaps.remedy;
   fault.code = "GAP";
   fault.side = ErrorSide::database;
   return fault;

@@ -9,10 +9,12 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
+#include "outrider/model/remedy.h"
 #include "outrider/model/slot_health.h"
 
 namespace outrider {
@@ -54,6 +56,7 @@ struct FaultFacts {
   struct Gaps {
     WallTime since;
     std::string summary;
+    std::string remedy = {};  ///< Of the oldest.
   };
   std::optional<Gaps> gaps;
 };
@@ -71,6 +74,7 @@ struct PipelineFault {
   EventSafety events = EventSafety::unknown;
   std::string safety;  ///< A sentence that tells the operator whether events are safe.
   std::string remedy;
+  std::vector<RemedyStep> steps;  ///< The commands of the remedy, where those are known.
   std::string code;
   ErrorSide side = ErrorSide::unknown;
   std::string detail;  ///< The original error text, which may quote the client library.

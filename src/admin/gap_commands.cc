@@ -41,7 +41,7 @@ class AcceptGapsJob final : public LetterJob {
     }
     if (closed_in_ && book.stored_revision() >= *closed_in_) {
       finish_with([&](JsonWriter& json) {
-        append_gaps(json, gaps_, book.is_reconciled());
+        append_gaps(json, gaps_);
         json.name("receipts").boolean(book.is_reconciled());
       });
       return true;

@@ -31,37 +31,19 @@ std::string gap_message(const Gap& gap) {
   return fmt::format("events of {} may be missing, written {}: {}", table, span, gap.cause);
 }
 
-std::string gap_remedy(const Gap& gap, bool is_reconciled) {
-  if (gap.is_accepted) return "nothing: it is accepted, and ends once the receipts record that";
-  const std::string accept = fmt::format("outrider gaps accept --number {}", gap.number);
-  if (gap.kind == Gap::Kind::missing && gap.rows_may_be_gone) {
-    return "insert the rows again from a backup, or accept their loss with " + accept;
+Remedy gap_remedy(const Gap& gap) {
+  if (gap.is_accepted) return {"nothing: it is accepted, and ends once the receipts record that"};
+  return open_gap_remedy(gap.number, gap.kind == Gap::Kind::missing && gap.rows_may_be_gone);
+}
+
+void append_steps(JsonWriter& json, std::span<const RemedyStep> steps) {
+  json.name("steps").open_array();
+  for (const RemedyStep& step : steps) {
+    json.open_object().name("purpose").text(step.purpose).name("command").open_array();
+    for (const std::string& word : step.command) json.text(word);
+    json.close_array().name("gives_up").boolean(step.gives_up).close_object();
   }
-  if (gap.kind == Gap::Kind::missing && is_reconciled) {
-    return fmt::format(
-        "send them with outrider republish --missing; or give them up with {}, after which the "
-        "clean-up may delete them unsent",
-        accept);
-  }
-  if (is_reconciled && !gap.rows_may_be_gone) {
-    return "wait for the receipts to settle it; if it stays, send the rows from before the "
-           "receipts began with outrider republish --where, have the application write deleted "
-           "events again, then run " +
-           accept;
-  }
-  const std::string by_time =
-      "outrider republish" +
-      (has_known_start(gap) ? " --since " + safe_since(gap.from) + kLocalTimeAdvice : "");
-  const std::string send =
-      is_reconciled
-          ? "outrider republish --missing if there are receipts from before the gap, or else " +
-                by_time
-          : "outrider verify --republish-missing (Kafka) or " + by_time;
-  return fmt::format("send the rows that are still in the outbox with {}{}; then run {}", send,
-                     gap.rows_may_be_gone
-                         ? "; other events may be in no outbox table, and have to be written again"
-                         : "",
-                     accept);
+  json.close_array();
 }
 
 std::string gaps_summary(std::span<const Gap> gaps) {
@@ -73,7 +55,7 @@ std::string gaps_summary(std::span<const Gap> gaps) {
                                : (has_possible ? "at least " : "") + missing_rows_words(rows));
 }
 
-void append_gaps(JsonWriter& json, std::span<const Gap> gaps, bool is_reconciled) {
+void append_gaps(JsonWriter& json, std::span<const Gap> gaps) {
   json.name("gaps").open_array();
   for (const Gap& gap : gaps) {
     json.open_object().name("number").number(gap.number).name("kind").text(to_string(gap.kind));
@@ -85,17 +67,15 @@ void append_gaps(JsonWriter& json, std::span<const Gap> gaps, bool is_reconciled
     json.name("rows").number(gap.rows).name("rows_found").number(gap.rows_found);
     json.name("cause").text(gap.cause).name("rows_may_be_gone").boolean(gap.rows_may_be_gone);
     json.name("accepted").boolean(gap.is_accepted).name("message").text(gap_message(gap));
-    json.name("hint").text(gap_remedy(gap, is_reconciled)).close_object();
+    const Remedy remedy = gap_remedy(gap);
+    append_steps(json, remedy.steps);
+    json.name("hint").text(remedy.text).close_object();
   }
   json.close_array();
 }
 
 void append_gaps(JsonWriter& json, const GapBook* book) {
-  if (book == nullptr) {
-    append_gaps(json, {}, false);
-  } else {
-    append_gaps(json, book->gaps(), book->is_reconciled());
-  }
+  append_gaps(json, book != nullptr ? std::span(book->gaps()) : std::span<const Gap>());
 }
 
 std::string readiness_gap_words(const GapBook* book) {

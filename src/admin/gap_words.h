@@ -7,19 +7,21 @@
 #include <string>
 
 #include "outrider/base/json.h"
+#include "outrider/model/remedy.h"
 #include "postgres/gaps/gap_book.h"
 
 namespace outrider {
 
 /// What is or may be missing, where, when and why.
 std::string gap_message(const Gap& gap);
-/// `is_reconciled`: as in GapBook.
-std::string gap_remedy(const Gap& gap, bool is_reconciled);
+Remedy gap_remedy(const Gap& gap);
+/// Writes the array `steps` into the open JSON object.
+void append_steps(JsonWriter& json, std::span<const RemedyStep> steps);
 /// Such as "2 open gaps, in which at least 5 rows are missing".
 std::string gaps_summary(std::span<const Gap> gaps);
 
 /// Writes the array `gaps` into the open JSON object.
-void append_gaps(JsonWriter& json, std::span<const Gap> gaps, bool is_reconciled);
+void append_gaps(JsonWriter& json, std::span<const Gap> gaps);
 /// Likewise for a book, which may be null.
 void append_gaps(JsonWriter& json, const GapBook* book);
 /// Returns the suffix for the pipeline's line in /readyz; empty if no gap is open.

@@ -79,8 +79,9 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
   if (supervised.isolated()) facts.after_stop = FaultFacts::AfterStop::waits;
   if (supervised.restarting()) facts.after_stop = FaultFacts::AfterStop::restarts;
   if (const GapBook* book = pipeline.shown_gaps(); book != nullptr && !book->gaps().empty()) {
-    const WallTime first = std::ranges::min_element(book->gaps(), {}, &Gap::found_at)->found_at;
-    facts.gaps = {std::min(first, now.wall), gaps_summary(book->gaps())};
+    const Gap& first = *std::ranges::min_element(book->gaps(), {}, &Gap::found_at);
+    facts.gaps = {std::min(first.found_at, now.wall), gaps_summary(book->gaps()),
+                  gap_remedy(first).text};
   }
   if (facts.ready) {
     facts.dead_letters = dead_letter_facts(pipeline, now);
@@ -139,6 +140,7 @@ void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now no
   json.name("cause").text(fault->cause).name("code").text(fault->code);
   json.name("events").text(to_string(fault->events)).name("safety").text(fault->safety);
   json.name("side").text(supervised.current().observer().name_of(fault->side));
+  append_steps(json, fault->steps);
   json.name("remedy").text(fault->remedy).close_object();
 }
 

@@ -152,7 +152,7 @@ class DryRun {
     if (!server.slot || stored.empty()) {
       return std::string();
     }
-    CatalogWatch watch(config_.source, config_.outbox, config_.sink());
+    CatalogWatch watch(config_.source, config_.outbox);
     watch.begin({server.slot->plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput,
                  server.version_num, server.slot->confirmed_flush_lsn});
     watch.clean_up_by(config_.cleanup.time_column);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "outrider/base/check.h"
+#include "outrider/model/remedy.h"
 
 namespace outrider {
 namespace {
@@ -28,9 +29,7 @@ Result<> AckTracker::stream_started(Lsn flushed, const char* sink_name) {
              ", ahead of this relay's own " + flushed_lsn_.to_string(),
          std::string("somebody else advanced the slot; rows between the two positions may be "
                      "missing in ") +
-             sink_name +
-             "; start once with delivery.on_slot_lost: recreate, then resend them "
-             "(docs/operations/troubleshooting.md, \"Lost slot\")",
+             sink_name + "; " + kRepairAdvice,
          "SLOT_ADVANCED"}));
   }
   return {};

@@ -176,9 +176,8 @@ void Recovery::add_gap_time(Error& error) const {
   const std::optional<StoredPosition> known = known_position();
   if (known) error.since = safe_since(slot_->delivered_until(*known));
   if (error.since.empty()) return;
-  error.hint +=
-      "; without receipts from before the gap, this covers it: outrider republish --since " +
-      error.since + kLocalTimeAdvice;
+  error.summary = error.headline();
+  error.message += "; the gap begins after " + error.since;
 }
 
 bool Recovery::recovers_rows() const { return tables_ != nullptr && tables_->is_running(); }

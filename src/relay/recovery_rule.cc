@@ -40,7 +40,7 @@ Result<> RecoveryRule::may_replace_slot(const Trouble& sink, bool has_in_flight,
                                         MonoTime now) {
   const bool is_patient = time_since(missing_since_, now) <
                           (has_in_flight ? kRefusingSinkPatience : policy_.reconnect_time);
-  const char* const hint = "no event is lost: the rows wait in the table, and are sent from there";
+  const char* const hint = "wait: the missed rows are then sent from the table";
   if (sink && sink->side != ErrorSide::checkpoints && (is_outage(*sink) || is_patient)) {
     sink_up_since_.reset();
     return fail(transient("the slot is lost, and a new one is made when the sink is back", hint));
@@ -94,13 +94,7 @@ Result<RecoveryRule::Decision> RecoveryRule::decide(const Facts& facts, MonoTime
     obstacle = "the last events in Kafka have no receipt, and would be sent twice";
     if (decision.loss && time_since(unaccounted_since_, now) < 2 * policy_.reconnect_time) {
       return fail(transient("the slot was lost, and the last events in Kafka have no receipt yet",
-                            "no event is lost; waiting for the relay that has sent them"));
-    }
-    if (decision.loss) {
-      decision.loss->hint =
-          "the rows are safe in the table; to recover them in order, and repeat the events of the "
-          "last second, start once with --set delivery.guarantee=at_least_once; to repeat none, "
-          "see docs/operations/lost-slot.md";
+                            "wait for the relay that has sent them"));
     }
   }
   if (obstacle.empty()) {

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "outrider/model/remedy.h"
 #include "outrider/ports/slot_replacement.h"
 
 namespace outrider {
@@ -14,13 +15,8 @@ void tell_of_new_slot(Error& loss, Lsn new_slot) {
   const std::string words = "a new slot keeps later events, and retains WAL until a relay reads it";
   loss.summary = loss.headline() + "; " + words;
   loss.message += "; the gap ends at " + new_slot.to_string() + ", where " + words;
-  loss.hint =
-      "do not drop that slot; start once with --set delivery.on_slot_lost=recreate, then resend "
-      "the rows of the gap that the table still has (docs/operations/troubleshooting.md, \"Lost "
-      "slot\"); the application has to write deleted rows and logical messages again";
-  // Both belong to the former hint.
-  loss.fix.clear();
-  loss.since.clear();
+  loss.hint = std::string("do not drop that slot; ") + kRepairAdvice;
+  loss.fix.clear();  // It belongs to the former hint.
 }
 
 }  // namespace

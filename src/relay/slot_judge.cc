@@ -4,6 +4,7 @@
 
 #include "outrider/base/timestamp_text.h"
 #include "outrider/checkpoint/recovery_progress.h"
+#include "outrider/model/remedy.h"
 
 namespace outrider {
 namespace {
@@ -23,16 +24,11 @@ Lsn unrecovered_from(const StoredPosition& stored) {
   return RecoveryProgress::decode(stored.point.snapshot).value_or(RecoveryProgress()).gap_from;
 }
 
-// The slot first: what is written again before there is one to see it would be lost a second time.
-constexpr const char* kRepublishHint =
-    "if rows stay in the table and have receipts, delivery.on_missed_rows: send recovers them in "
-    "order; otherwise start once with --set delivery.on_slot_lost=recreate, which creates a new "
-    "slot if there is "
-    "none; wait until the relay streams, then resend the rows of the gap (\"outrider republish\", "
-    "with --missing only if there are receipts from before the gap; "
-    "docs/operations/troubleshooting.md, \"Lost slot\"); to start afresh after a teardown, run "
-    "\"outrider forget-position\" instead; Patroni drops a slot that is not listed under "
-    "\"slots:\" (\"outrider doctor\" prints the setting)";
+// A slot that is made again after a teardown looks lost too.
+std::string lost_slot_hint() {
+  return std::string(kRepairAdvice) +
+         "; after a teardown, run \"outrider forget-position\" instead";
+}
 
 std::string promotion_warning(const SlotIdentity& identity, Lsn from, const StoredPosition& stored,
                               SinkKind sink) {
@@ -134,7 +130,7 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
            (identity.timeline > stored->identity.timeline
                 ? ", or the server was promoted without it"
                 : ""),
-       kRepublishHint, "SLOT_MISSING"},
+       lost_slot_hint(), "SLOT_MISSING"},
       "; " + gap + missing_in(policy.sink) + ", and all later ones until there is a new slot");
   if (policy.on_slot_lost == OnSlotLost::stop) return fail(lost);
   verdict.warnings.push_back(gap_warning(
@@ -170,7 +166,7 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
   if (const Lsn from = unrecovered_from(*stored); from.is_valid()) {
     const Error lost = with_lost_slot(
         {ErrorKind::fatal, named(identity) + " was lost, and its rows are not all recovered",
-         kRepublishHint, "SLOT_RECREATED"},
+         lost_slot_hint(), "SLOT_RECREATED"},
         "; " + between(from, start.slot_confirmed_lsn) + missing_in(policy.sink));
     OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(lost, policy.on_slot_lost));
     return verdict;
@@ -207,7 +203,7 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
       {ErrorKind::fatal,
        named(identity) + what + ": it is at " + start.slot_confirmed_lsn.to_string() +
            ", the relay confirmed nothing past " + stored->point.lsn.to_string(),
-       kRepublishHint, made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED"},
+       lost_slot_hint(), made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED"},
       "; " + between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink));
   OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(lost, policy.on_slot_lost));
   return verdict;

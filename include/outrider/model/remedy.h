@@ -31,10 +31,9 @@ inline Remedy lost_slot_remedy() {
   return {kRepairAdvice, {{"Send the missed rows", {"repair", "--apply"}}}};
 }
 
-/// `are_rows_gone`: the gap is known to have no row left in the outbox. `number` is 0 if the gap
-/// has none yet.
+/// `are_rows_gone`: the gap is known to have no row left in the outbox.
 inline Remedy open_gap_remedy(std::int64_t number, bool are_rows_gone) {
-  const std::string name = number > 0 ? std::to_string(number) : "N";
+  const std::string name = std::to_string(number);
   Remedy remedy = are_rows_gone ? Remedy{"write these events again, as from a backup"}
                                 : lost_slot_remedy();
   remedy.text += "; \"outrider gaps accept --number " + name + "\" gives up what is still missing";

@@ -4,7 +4,7 @@
 
 const PROBLEMS_SHOWN = 5;   // The others are folded.
 const ACTIONS = { "Show them": (names) => goToLetters(names[0]),
-                  "Accept": (names, gap) => acceptGap(names[0], gap),
+                  "Give the events up": (names, gap) => acceptGap(names[0], gap),
                   "Skip it": (names) => skipStuckEvent(names[0]),
                   "Resume": (names) => names.forEach((name) => setPaused(name, false)) };
 
@@ -21,6 +21,10 @@ function commandsFor(status, p) {
     reload: socket && commandLine("reload", "--socket", socket),
   };
 }
+// The relay computes the steps for missed events. An admin has a button for giving them up.
+const remedySteps = (steps, run) => steps.filter((step) => !(step.gives_up && access.admin))
+  .map(({ purpose, command, gives_up: givesUp }) =>
+    [purpose, givesUp ? run.control(...command) : run.offline(command)]);
 function flowProblems(p, run) {
   const doctor = ["Check the database and the broker", run.offline("doctor")];
   const fault = p.fault;
@@ -32,7 +36,8 @@ function flowProblems(p, run) {
     problems.push({ level: "act", title, side: fault.side === "relay" ? "" : fault.side,
       since: fault.seconds > 0 && "for " + duration(fault.seconds), text: fault.cause,
       safety: fault.safety, hint: fault.remedy, detail: p.detail,
-      steps: p.restarting ? [] : [doctor, ...restart] });
+      steps: p.restarting ? []
+        : fault.steps?.length ? remedySteps(fault.steps, run) : [doctor, ...restart] });
   }
   if (p.paused_by_operator) {
     problems.push({ level: "watch", title: "Paused by an operator",
@@ -95,24 +100,18 @@ function tableProblems({ table_problems: { count, first } }, run) {
     text: `${whole(count)} outbox tables have a problem.`, steps }];
 }
 function gapProblems(p, run) {
-  return p.gaps.map(({ number, kind, republish_since: since, message, hint, accepted }) => {
-    const rows = since ? ["--since", since] : ["--where", "true"];
-    const repair = kind === "missing" ? ["Send them", run.control("republish", "--missing")]
-      : p.sink === "kafka" ? ["Compare the outbox with Kafka", run.offline("verify")]
-      : ["Count the rows to send again",
-         run.control("republish", "--dry-run", ...rows)];
-    const accept = ["Close the gap", run.control("gaps", "accept", "--number", String(number))];
-    return { level: "act", text: `Gap ${number}: ${message}`, hint,
-      title: kind === "missing" ? "Events are missing" : "Events may be missing",
-      action: access.admin && !accepted && "Accept", subject: { number, kind },
-      steps: access.admin ? [repair] : [repair, accept] };
-  });
+  return p.gaps.map(({ number, kind, message, hint, steps }) => ({
+    level: "act", text: `Gap ${number}: ${message}`, hint,
+    title: kind === "missing" ? "Events are missing" : "Events may be missing",
+    action: access.admin && steps.some((step) => step.gives_up) && "Give the events up",
+    subject: { number, kind }, steps: remedySteps(steps, run) }));
 }
 async function acceptGap(pipeline, { number, kind }) {
   const consequence = kind === "missing"
     ? "Its rows are not sent, and the clean-up may then delete them."
     : "This ends the alarm and sends nothing. Events that were missed stay missing.";
-  if (!await confirmed(`Accept gap ${number} of ${pipeline}?`, consequence, "Accept")) return;
+  const question = `Give up the events of gap ${number} of ${pipeline}?`;
+  if (!await confirmed(question, consequence, "Give them up")) return;
   say(byId("said"), "");
   await command("gaps.accept", { pipeline, number: String(number) }).catch((error) =>
     say(byId("said"), `Gap ${number} of ${pipeline}: ${error.message}`, "act"));

@@ -4,6 +4,7 @@
 
 #include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_input.h"
+#include "outrider/model/remedy.h"
 #include "outrider/relay/slot_judge.h"
 #include "pipeline/pipeline.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
@@ -48,9 +49,9 @@ Outcome checkpoint_fits(const DoctorInput& in) {
     return skipped(kNoSlot);
   const Result<SlotVerdict> verdict = judge_start(in, *in.checkpoint);
   if (!verdict && verdict.error().cause == ErrorCause::slot_lost && may_recover(in)) {
-    return warned(verdict.error().message,
-                  "start the relay, or let it run: it sends those rows from the table, or says why "
-                  "it cannot");
+    return warned(
+        verdict.error().message,
+        std::string("the relay sends those rows by itself; if it has stopped, ") + kRepairAdvice);
   }
   if (!verdict) return failed(verdict.error());
   if (!verdict->warnings.empty()) return as_warning(failed(verdict->warnings.back()));

@@ -10,20 +10,16 @@
 #include "admin/gap_words.h"
 #include "commands/control_text.h"
 #include "commands/doctor/doctor_input.h"
-#include "postgres/catalog/catalog_state.h"
-#include "postgres/gaps/stored_gaps.h"
+#include "commands/repair/damage.h"
 
 namespace outrider {
 namespace {
 
-Outcome gaps_outcome(std::size_t count, bool are_rows_missing, const std::string& first) {
-  if (count == 0) return {Verdict::pass, "no gap is open"};
+Outcome gaps_outcome(std::size_t count, bool are_rows_missing, const std::string& first,
+                     const std::string& advice) {
   const std::string found =
       (count == 1 ? "a gap is open: " : fmt::format("{} gaps are open, the first: ", count)) +
       shown_text(first);
-  const char* advice =
-      "outrider gaps list, beside the relay that holds the slot, has the remedy for each gap "
-      "(docs/operations/gaps.md)";
   return are_rows_missing ? failed(found, advice) : warned(found, advice);
 }
 
@@ -34,13 +30,14 @@ Outcome check_open_gaps(const DoctorInput& in) {
       in.relay.running && !gaps.empty()) {
     const auto is_missing = [](const JsonDom& gap) { return gap["kind"].text() == "missing"; };
     return gaps_outcome(gaps.size(), std::ranges::any_of(gaps, is_missing),
-                        gaps.front()["message"].text());
+                        gaps.front()["message"].text(), shown_text(gaps.front()["hint"].text()));
   }
   const std::optional<StoredPosition> stored = in.checkpoint.value_or(std::nullopt);
   if (!stored) return skipped("not checked: no checkpoint was read");
-  const std::vector<Gap> gaps = StoredGaps::decode(CatalogState::decode(stored->catalog).gaps).gaps;
+  const std::vector<Gap> gaps = gaps_of(stored);
+  if (gaps.empty()) return {Verdict::pass, "no gap is open"};
   return gaps_outcome(gaps.size(), std::ranges::count(gaps, Gap::Kind::missing, &Gap::kind) > 0,
-                      gaps.empty() ? "" : gap_message(gaps.front()));
+                      gap_message(gaps.front()), gap_remedy(gaps.front()).text);
 }
 
 constexpr std::array kGapRows = {CheckRow{110, "Gaps", "open gaps", check_open_gaps}};

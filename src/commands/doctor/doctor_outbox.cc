@@ -6,6 +6,7 @@
 #include "commands/doctor/doctor_input.h"
 #include "config/suggest.h"
 #include "outrider/base/text.h"
+#include "outrider/model/remedy.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
@@ -63,11 +64,11 @@ Outcome slot_exists(const DoctorInput& in) {
     if (is_new && idle) return as_warning(failed(*idle));
     return passed(in.slot_name() + " does not exist yet; the relay creates it when it starts");
   }
-  if (!is_new && in.pipeline.delivery.on_missed_rows == OnMissedRows::send) {
+  if (!is_new) {
     return failed(in.slot_name() + " does not exist",
                   "make none by hand; check 69 says what to do");
   }
-  if (is_new && !others.empty()) {
+  if (!others.empty()) {
     const std::string near = nearest(in.pipeline.source.slot, others);
     return failed(in.slot_name() + " does not exist",
                   other_slots_hint(near.empty() ? others : std::vector{near}) +
@@ -77,7 +78,7 @@ Outcome slot_exists(const DoctorInput& in) {
           in.slot_name() + " does not exist",
           {FixKind::sql, create_sql(in, plugin_by_hand(in)),
            "a new slot sees only what is committed after it was made; if there was one before, see "
-           "docs/operations/troubleshooting.md, \"Lost slot\""}};
+           "docs/operations/lost-slot.md"}};
 }
 
 Outcome slot_fits(const DoctorInput& in) {
@@ -122,11 +123,11 @@ Outcome slot_health(const DoctorInput& in) {
     const Case known{facts, in.pipeline.source, in.pipeline.outbox, in.pipeline.route};
     Outcome outcome{Verdict::fail, in.slot_name() + " was invalidated by the server"};
     if (auto judged = check_slot(known); !judged) outcome.found = judged.error().message;
+    if (in.checkpoint && *in.checkpoint) return failed(outcome.found, kRepairAdvice);
     const Plugin plugin = slot.plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
     outcome.fix = {FixKind::sql,
                    drop_slot_sql(in.pipeline.source.slot) + "; " + create_sql(in, plugin),
-                   "then send what was committed and not relayed again: "
-                   "docs/operations/troubleshooting.md, \"Lost slot\""};
+                   std::string("if the slot may have held events, instead ") + kRepairAdvice};
     return outcome;
   }
   if (in.more.holder_wait_event == kBlockingWrite) {

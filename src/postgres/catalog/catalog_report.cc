@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <vector>
 
 #include "outrider/base/text.h"
+#include "outrider/model/remedy.h"
 #include "outrider/route/outbox_layout.h"
 
 namespace outrider {
@@ -24,58 +24,17 @@ std::string first_few(const std::vector<std::string>& texts) {
   return join(shown, "; ") + (more > 0 ? fmt::format("; and {} more", more) : "");
 }
 
-// Rows are selected by their transaction, since a row does not know its position. To write them
-// again, with their ids, is right whether they arrived or not: consumers know ids.
-std::string republish_sql(const std::set<QualifiedName>& tables, const std::string& where) {
-  return join(tables, "; ", [&where](const QualifiedName& table) {
-    return fmt::format(
-        "WITH gone AS (DELETE FROM {0} WHERE {1} RETURNING *) INSERT INTO {0} "
-        "OVERRIDING SYSTEM VALUE SELECT * FROM gone",
-        quote_table_name(table), where);
-  });
-}
-
-/// One command for each table, or one for all if they are many or have no name.
-std::string republish_commands(std::span<const TableDoubt> doubts, const DoubtSpan& span) {
-  std::map<QualifiedName, bool> any_age;
-  for (const TableDoubt& each : doubts) {
-    any_age[each.table] |= each.finding.older_rows;
-  }
-  if (any_age.size() > kFindingsShown || any_age.contains({})) {
-    return "\"outrider republish --where true\"";
-  }
-  const std::string recent = fmt::format("age(xmin) <= age({}::text::xid)", span.from_xid);
-  return join(any_age, " and ", [&recent](const auto& each) {
-    return fmt::format("\"outrider republish --table {} --where {}\"",
-                       shell_word(quote_table_name(each.first)),
-                       shell_word(each.second ? "true" : recent));
-  });
-}
-
-std::string sending_hint(std::span<const TableDoubt> doubts, const DoubtSpan& span, bool in_force,
-                         bool verifiable) {
-  std::set<QualifiedName> tables;
-  bool any_age = false;
-  bool rewritten = false;
-  for (const TableDoubt& each : doubts) {
-    tables.insert(each.table);
-    any_age |= each.finding.older_rows || each.table.table.empty();
-    rewritten |= each.is_rewritten;
-  }
-  std::string hint = verifiable ? "run \"outrider verify --republish-missing\""
-                                : "run " + republish_commands(doubts, span) +
-                                      " (rows that have arrived are sent again, with their ids)";
-  // No statement is offered for rows of any age, or for a great many tables.
-  if (!any_age && tables.size() <= kFindingsShown) {
-    hint += rewritten ? ", or send again what may be every row, since a rewrite renews xmin: "
-                      : ", or send again what the table still has: ";
-    const std::string until = fmt::format(" AND age(xmin) > age('{}'::xid)", span.until_xid);
-    hint += republish_sql(
-        tables, fmt::format("age(xmin) <= age('{}'::xid){}", span.from_xid, in_force ? "" : until));
-  }
-  return hint +
-         " (docs/operations/troubleshooting.md, \"Missing rows\"); with receipts from before the "
-         "gap, republish --missing sends exactly the missed rows instead";
+/// A row does not know its position, so this names the rows by their transactions. It is empty if
+/// they can be of any age, or a rewrite has renewed their xmin.
+std::string transactions_words(std::span<const TableDoubt> doubts, const DoubtSpan& span,
+                               bool in_force) {
+  const auto hides_age = [](const TableDoubt& each) {
+    return each.finding.older_rows || each.table.table.empty() || each.is_rewritten;
+  };
+  if (std::ranges::any_of(doubts, hides_age)) return {};
+  return fmt::format(
+      "; unless updated since, they have age(xmin) <= age('{}'::xid){}", span.from_xid,
+      in_force ? "" : fmt::format(" AND age(xmin) > age('{}'::xid)", span.until_xid));
 }
 
 }  // namespace
@@ -86,8 +45,7 @@ std::string findings_text(const Findings& findings) {
   return first_few(texts);
 }
 
-CatalogReport report_on(CatalogReport::Kind kind, std::span<const TableDoubt> doubts,
-                        bool verifiable) {
+CatalogReport report_on(CatalogReport::Kind kind, std::span<const TableDoubt> doubts) {
   if (doubts.empty()) return {};
   DoubtSpan span = doubts.front().span;
   std::vector<std::string> found;
@@ -110,7 +68,8 @@ CatalogReport report_on(CatalogReport::Kind kind, std::span<const TableDoubt> do
               ? "rows written after {} and before {} may never arrive"
               : "rows written after {} may never arrive (the change was still in force at {})"),
       span.from.to_string(), span.until.to_string());
-  report.hint = sending_hint(doubts, span, !repair.empty(), verifiable);
+  report.rows += transactions_words(doubts, span, !repair.empty());
+  report.hint = kRepairAdvice;
   if (!repair.empty()) {
     report.hint = "put it back: " + repair + "; start the relay, then " + report.hint;
   } else if (kind == CatalogReport::Kind::drift) {
@@ -134,17 +93,15 @@ Result<> tell_report(const CatalogReport& report, const NoteSink& note) {
   return {};
 }
 
-void tell_doubts(std::span<const TableDoubt> doubts, bool verifiable, const NoteSink& note) {
+void tell_doubts(std::span<const TableDoubt> doubts, const NoteSink& note) {
   while (!doubts.empty()) {
     const std::size_t count = std::min(doubts.size(), kFindingsShown);
-    const CatalogReport report =
-        report_on(CatalogReport::Kind::doubt, doubts.first(count), verifiable);
+    const CatalogReport report = report_on(CatalogReport::Kind::doubt, doubts.first(count));
     note({.level = LogLevel::warn,
           .message = "cannot rule out missing rows; the clean-up keeps them",
           .fields = {{"what", report.what},
                      {"rows", report.rows},
-                     {"hint", "while \"outrider gaps list\" shows this gap, " + report.hint +
-                                  "; then run \"outrider gaps accept\""}},
+                     {"hint", "while \"outrider gaps list\" shows this gap, " + report.hint}},
           .events_may_be_missing = true});
     doubts = doubts.subspan(count);
   }

@@ -32,12 +32,10 @@ struct CatalogReport {
 /// Names the first few findings.
 std::string findings_text(const Findings& findings);
 
-/// `verifiable`: `outrider verify` can read the sink.
-CatalogReport report_on(CatalogReport::Kind kind, std::span<const TableDoubt> doubts,
-                        bool verifiable);
+CatalogReport report_on(CatalogReport::Kind kind, std::span<const TableDoubt> doubts);
 
 /// Warns of the doubts, in as many messages as it takes to name every table.
-void tell_doubts(std::span<const TableDoubt> doubts, bool verifiable, const NoteSink& note);
+void tell_doubts(std::span<const TableDoubt> doubts, const NoteSink& note);
 
 /// Logs a harmless change. Errors: `fatal` for drift.
 Result<> tell_report(const CatalogReport& report, const NoteSink& note);

@@ -71,9 +71,8 @@ Findings find_repairs(const Traces& old, const CatalogFacts& seen, const Finding
 
 }  // namespace
 
-CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink)
+CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox)
     : slot_(source.slot),
-      verifiable_(capabilities_of(sink).verifiable),
       snapshots_(source.snapshot != SnapshotMode::never),
       rule_(TableRule::create(outbox).value_or(TableRule())),
       rule_trace_(trace_of(
@@ -179,7 +178,7 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
       }
     }
     encode();
-    return report_on(CatalogReport::Kind::drift, doubts, verifiable_);
+    return report_on(CatalogReport::Kind::drift, doubts);
   }
   const bool continues = !state_.identity.empty() && !fresh;
   const std::vector<std::string> left_out = tables_to_leave_out(state_, seen);

@@ -25,7 +25,7 @@ namespace outrider {
 class CatalogWatch {
  public:
   /// The rule of `outbox` must be valid.
-  CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox, SinkKind sink);
+  CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox);
 
   struct Stream {
     Plugin plugin = Plugin::pgoutput;
@@ -126,7 +126,6 @@ class CatalogWatch {
   void store(CatalogCheckpoint checkpoint);
 
   std::string slot_;
-  bool verifiable_;  ///< `outrider verify` can read the sink.
   bool snapshots_;   ///< A slot that the relay makes comes with a snapshot.
   TableRule rule_;
   std::string rule_trace_;

@@ -391,7 +391,7 @@ Result<> Connection::watch_locks(Now now) {
   if (!lock_watch_->is_in_the_way()) return {};
   close();
   return fail(transient("a slow query gave way to a session that waits for its table",
-                        "nothing to do: no event is lost, and the query is repeated",
+                        "wait: the query is repeated",
                         kLockNotAvailable));
 }
 

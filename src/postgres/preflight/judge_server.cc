@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "outrider/base/text.h"
+#include "outrider/model/remedy.h"
 #include "postgres/client/message_encoding.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
@@ -46,11 +47,7 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
     const std::string why =
         slot.invalidation_reason.empty() ? "wal_status lost" : slot.invalidation_reason;
     const Advice advice =
-        Advice::words(
-            "start once with --set delivery.on_slot_lost=recreate, which replaces the slot, then "
-            "look into the table for events that were not relayed; so that it does not happen "
-            "again " +
-            prevention(why));
+        Advice::words(kRepairAdvice + ("; so that it does not happen again " + prevention(why)));
     return fail(with_lost_slot(
         advice.error(ErrorKind::fatal, name + " was invalidated by the server (" + why + ")",
                      "55000"),
@@ -345,17 +342,18 @@ void add_warnings(const Case& known, StartPlan& plan) {
         "disk is full; set a limit above the longest outage you want to survive");
   }
   if (const std::optional<Error> idle = idle_slots_warning(facts, known.source)) {
-    plan.warnings.push_back(idle->message + "; " + idle->hint);
+    plan.first_slot_warnings.push_back(idle->message + "; " + idle->hint);
   }
   const bool has_named_marks = known.source.polling.is_named();
   if (!facts.slot && known.source.snapshot == SnapshotMode::never &&
       (has_named_marks || may_be_polled(known))) {
-    plan.first_slot_warning = plan.warnings.emplace_back(
+    plan.first_slot_warnings.push_back(
         "the outbox table has the columns of one that is polled, and a new slot does not see rows "
         "that polling has left: make the slot with outrider change-over --to wal, or send them "
         "with outrider republish --where " +
         std::string(has_named_marks ? "and their condition" : "\"processed_at IS NULL\""));
   }
+  for (const std::string& each : plan.first_slot_warnings) plan.warnings.push_back(each);
   if (MessageEncoding(facts.encoding, known.outbox, known.route).unsupported()) {
     plan.warnings.push_back(
         "this system cannot convert messages from encoding " + facts.encoding +

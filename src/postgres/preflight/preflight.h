@@ -72,8 +72,8 @@ struct StartPlan {
   bool follows_all_tables = false;     ///< wal2json sends every table: an outbox is partitioned.
 
   std::vector<std::string> warnings;  ///< Worth a log line each.
-  /// The one among them that concerns only a pipeline's first slot, if any.
-  std::string first_slot_warning;
+  /// Those among them that concern only a pipeline's first slot.
+  std::vector<std::string> first_slot_warnings;
 };
 
 class Preflight {

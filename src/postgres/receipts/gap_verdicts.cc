@@ -8,6 +8,7 @@
 
 #include "outrider/base/text.h"
 #include "outrider/base/timestamp_text.h"
+#include "outrider/model/remedy.h"
 
 namespace outrider {
 namespace {
@@ -191,7 +192,7 @@ bool GapVerdicts::take_sweep(const TableSweep& sweep) {
   reported_[known ? gap.number : book_.gaps().back().number] = found.hashes;
   if (more > 0) {
     note_(gap_alarm(gap, "rows are missing: the slot has passed them, and they have no receipt",
-                    "they stay in the table; send them with \"outrider republish --missing\""));
+                    kRepairAdvice));
   }
   return more > 0;
 }
@@ -238,8 +239,7 @@ void GapVerdicts::take_repair(Gap gap, std::int64_t repaired) {
   gap.cause = "rows without a receipt have left the table";
   if (!std::exchange(gap.rows_may_be_gone, true)) {
     note_(gap_alarm(gap, "missing rows were deleted or changed before they were sent",
-                    "insert them again from a backup, or accept their loss with \"outrider gaps "
-                    "accept\""));
+                    open_gap_remedy(gap.number, true).text));
   }
   book_.update(gap);
 }

@@ -86,7 +86,7 @@ Result<> RecoveryChecks::send(const std::string& sql, Now now,
   const auto on_answer = [this, take](const Answer& answer, Now at) -> Result<> {
     if (answer.error) {
       const Error error = classify_server_error("cannot prepare the recovery", *answer.error);
-      return fail(transient(error.message, "no event is lost; the relay keeps trying", error.code));
+      return fail(transient(error.message, "wait: the relay keeps trying", error.code));
     }
     (this->*take)(answer.rows, at);
     return {};
@@ -128,7 +128,7 @@ void RecoveryChecks::take_writers(const QueryResult& rows, Now now) {
   const MonoTime::duration waited = now.mono - awaited_since_;
   due_ = now.mono + std::clamp<MonoTime::duration>(waited, kWriterPollMin, kWriterPatience);
   Error wait = transient("the recovery waits for " + who + ", which has written to the outbox",
-                         "no event is lost; events flow when that transaction ends");
+                         "wait, or end that transaction; events flow when it ends");
   if (waited < kWriterPatience || describe(wait) == describe(wait_)) return;
   note_({LogLevel::warn, wait.message, {{"hint", wait.hint}}});
   wait_ = std::move(wait);

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "outrider/base/text.h"
+#include "outrider/model/remedy.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/preflight/preflight.h"
@@ -46,7 +47,7 @@ struct Refusal {
     return "keep the slot unless its wal_status is lost; then it holds nothing: remove it (SELECT "
            "pg_drop_replication_slot(" +
            quote_literal(source.slot) +
-           ")) and let it be made again; events it has not relayed must be looked for in the table";
+           ")), and " + kRepairAdvice;
   }
   /// Our words first, the server's behind them.
   Error error(ErrorKind kind, const std::string& what, std::string hint) const {

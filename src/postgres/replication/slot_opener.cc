@@ -9,6 +9,7 @@
 
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "outrider/model/remedy.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
@@ -204,7 +205,7 @@ Result<> SlotOpener::drop_invalidated_slot(Now now) {
   return control_.submit(sql, now, kQueryTimeout, [this](const Answer& answer, Now at) -> Result<> {
     if (!answer.error) return begin_preflight(at);
     return fail(transient("cannot drop the invalidated slot: " + answer.error->message,
-                          "no event is lost; the relay keeps trying", answer.error->sqlstate));
+                          "wait: the relay keeps trying", answer.error->sqlstate));
   });
 }
 
@@ -348,7 +349,9 @@ Result<> SlotOpener::prepare(Now now) {
       untested && !std::exchange(history_.has_warned_of_version, true)) {
     settings_.note({LogLevel::warn, untested->message, {{"hint", untested->hint}}});
   }
-  if (lost_ || resume_from_) std::erase(plan.warnings, plan.first_slot_warning);
+  for (const std::string& warning : plan.first_slot_warnings) {
+    if (lost_ || resume_from_) std::erase(plan.warnings, warning);
+  }
   for (const std::string& warning : plan.warnings) {
     settings_.note({LogLevel::warn, warning, {}});
   }
@@ -468,19 +471,14 @@ Result<> SlotOpener::require_slot(Now now) {
   }
   if (has_vanished) {
     const Lsn from = std::min(resume_from_.value_or(Lsn()), fork.value_or(Lsn::max()));
-    return fail(with_lost_slot(
-        {ErrorKind::fatal,
-         "slot \"" + source_.slot + "\" has disappeared while the relay was running",
-         "find out who dropped it (Patroni drops a slot that is not listed under "
-         "\"slots:\"; a failover slot that was still temporary goes at a promotion), start "
-         "once with --set delivery.on_slot_lost=recreate, wait until the relay streams, then "
-         "resend the rows of the gap (\"outrider republish\"); or, if rows stay in the table and "
-         "have receipts, set delivery.on_missed_rows: send",
-         "SLOT_MISSING"},
-        "; rows committed between " + from.to_string() + " and " +
-            slot_.server_wal_end.to_string() + " may be missing in " +
-            words_of(settings_.route.sink).name +
-            ", and all later ones until there is a new slot"));
+    return fail(
+        with_lost_slot({ErrorKind::fatal,
+                        "slot \"" + source_.slot + "\" has disappeared while the relay was running",
+                        kRepairAdvice, "SLOT_MISSING"},
+                       "; rows committed between " + from.to_string() + " and " +
+                           slot_.server_wal_end.to_string() + " may be missing in " +
+                           words_of(settings_.route.sink).name +
+                           ", and all later ones until there is a new slot"));
   }
   phase_ = Phase::asking;
   creation_allowed_ = settings_.dry_run;
@@ -600,8 +598,7 @@ Result<> SlotOpener::recheck(Now now) {
         {ErrorKind::fatal,
          "slot \"" + source_.slot + "\" was made with " + to_string(*history_.plugin) +
              " when the relay started and is now one of " + to_string(plugin),
-         "find out who dropped and recreated the slot, then start the relay again",
-         "SLOT_RECREATED"}));
+         kRepairAdvice, "SLOT_RECREATED"}));
   }
   history_.plugin = plugin;
   phase_ = Phase::preparing;

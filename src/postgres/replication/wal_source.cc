@@ -74,7 +74,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
                                                                settings_.source, dsn)),
              settings_.source.slot, settings_.note),
       shutdown_(loop, settings_.source, dsn, settings_.note),
-      catalog_(settings_.source, settings_.outbox, settings_.route.sink),
+      catalog_(settings_.source, settings_.outbox),
       slot_gaps_(catalog_.gaps(), !settings_.outbox.messages.prefixes.empty()),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
                   settings_.note),
@@ -88,7 +88,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
   watch_.on_look = [this] {
     problems_.update(catalog_, settings_);
     const std::vector<TableDoubt> doubts = catalog_.take_doubts();
-    tell_doubts(doubts, capabilities_of(settings_.route.sink).verifiable, settings_.note);
+    tell_doubts(doubts, settings_.note);
     if (!doubts.empty() && may_miss_added_tables(slot_.plan) && !settings_.dry_run) {
       stream_->reconnect();
     }

@@ -65,7 +65,7 @@ Result<std::optional<std::size_t>> RowOrder::column_of(const PagedTable& table) 
   return fail(ErrorKind::configuration,
               fmt::format("table {} has no column \"{}\" that is a number, a time, a UUID or text",
                           quote_table_name(table.name), named),
-              "correct delivery.order_by, or remove it; no event is lost");
+              "correct delivery.order_by, or remove it");
 }
 
 Result<std::string> RowOrder::sort_sql(const PagedTable& table) const {

@@ -109,6 +109,7 @@ def test_the_advice_for_a_lost_slot_takes_no_second_snapshot(
     postgres.psql(drop_sql(settings["slot.name"]), database)
     postgres.psql(INSERT.replace("e1", "missed"), database)
     assert relay.start(wait_ready=False).wait(90) == EXIT_FATAL
+    assert "outrider repair --apply" in relay.log_text() and "=recreate" not in relay.log_text()
     file = ("--debezium", relay.config_path, *brokers)
     told = outrider("repair", "--apply", *file, code=None)
     relay.start(timeout_s=90)

@@ -136,10 +136,12 @@ def test_an_admin_accepts_a_gap_on_the_page(watched, browser):
     r.relay.write_config()
     r.begin().hide()
     browser.open(f"http://127.0.0.1:{r.relay.http_port}/")
-    assert "gaps accept --number 1" in browser.wait_text("#problems", "Events may be missing")
+    shown = browser.wait_text("#problems", "Events may be missing")
+    assert "Give the events up" in shown and "gaps accept --number 1 --socket" in shown
+    assert "outrider repair --apply -" in shown
     click(browser, "#sign-in")
     enter(browser, "#token", ADMIN)
-    browser.wait_text("#problems button", "Accept")
+    browser.wait_text("#problems button", "Give the events up")
     click(browser, "#problems button")
     browser.wait_text("#confirm p", "sends nothing")
     assert open_gaps(r.relay)

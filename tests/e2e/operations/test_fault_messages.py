@@ -235,7 +235,7 @@ def expect_lost_slot(r, start):
         r,
         cause=f'slot "{r.slot}" is missing',
         events="MAY BE MISSING in Kafka",
-        remedy=f"on_slot_lost: recreate.*{start}.*outrider republish",
+        remedy=f"outrider repair --apply.*{start}",
     )
     assert "safe" not in line
 
@@ -261,7 +261,7 @@ def test_lost_slot_while_the_process_lives_on(init_rig):
     r.relay.config.update(on_pipeline_failure="isolate", pipelines=[other.pipeline, r.pipeline])
     r.relay.write_config()
     r.start(wait_ready=False)
-    expect_lost_slot(r, "outrider restart --pipeline test")
+    expect_lost_slot(r, "")  # The repair restarts the pipeline.
 
 
 def test_lost_slot_that_the_server_has_invalidated(init_rig):
@@ -279,7 +279,7 @@ def test_lost_slot_that_the_server_has_invalidated(init_rig):
 
     wait_until(invalidated, PATIENCE_S, "the slot to be invalidated")
     assert r.relay.start(wait_ready=False).wait(PATIENCE_S) == EXIT_FATAL
-    expect_first_line(r, cause="was invalidated", events="MAY BE MISSING", remedy="^set delivery")
+    expect_first_line(r, cause="was invalidated", events="MAY BE MISSING", remedy="outrider repair")
 
 
 def test_doctor_accepts_no_relay_and_a_standby_and_is_brief(init_rig):

@@ -157,7 +157,7 @@ def test_exactly_once_stops_if_streamed_events_lack_their_receipts(sending):
         r.kill()
     r.drop_slot()
     r.write("missed")
-    r.assert_stops("would be sent twice", "delivery.guarantee=at_least_once")
+    r.assert_stops("would be sent twice", "outrider repair --apply")
     r.configure({"delivery": {"on_slot_lost": "recreate"}}).start(timeout_s=PATIENCE_S)
     r.wait_missing(2)
     assert r.count_missing() == 2

@@ -2,7 +2,8 @@
 
 import pytest
 
-from support.rigs.control import command, obeyed
+from support.rigs.control import command
+from support.rigs.neighbours import outrider
 from support.rigs.published import COLUMNS, NOW
 from support.rigs.receipts import ACCEPTING, PARTITIONED, PLAIN, rows_sql
 from support.rigs.recovering import PATIENCE_S, SENDING
@@ -19,7 +20,7 @@ def test_a_delete_in_the_gap_stops_until_the_gap_is_accepted(sending):
     r = sending()
     r.write("gone1")
     r.lose().sql("DELETE FROM outbox WHERE payload = 'gone1'")
-    r.assert_stops(NOTHING, DELETES, "on_slot_lost=recreate")
+    r.assert_stops(NOTHING, DELETES, "outrider repair --apply")
     r.configure(ACCEPTING).start().wait_missing(1)
     r.relay.wait_for_log("missing rows are not sent from the table", PATIENCE_S)
     assert r.read_all() == ["before", "gone1"]
@@ -56,9 +57,9 @@ def test_the_advice_for_a_gap_from_before_the_receipts_fills_it(sending):
     _code, lines, warning = command(r.relay, "republish", "--missing")
     assert lines[-1]["delivered"] == 0
     (gap,) = [each for each in r.gaps() if each["rows_may_be_gone"]]
-    assert f"republish --since {gap['republish_since']}" in gap["hint"]
-    obeyed(r.relay, "republish", "--since", gap["republish_since"])
-    assert "missed" in r.read_all()
+    assert "outrider repair --apply" in gap["hint"]
+    outrider("repair", "--apply", "-c", r.relay.config_path, code=3)
+    assert r.read_all() == ["before", "missed"]
     assert "leaves out rows from before the receipts" in warning
 
 

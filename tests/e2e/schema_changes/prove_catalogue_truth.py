@@ -125,7 +125,7 @@ class _Case:
             writer.end()
             wait_caught_up(self._cluster, "outrider", relay=relay)
             self._check(writer.rows, bounds)
-            self._send_again((stop or gap)["hint"], writer.rows)
+            self._send_again(stop["error"] if stop else gap["rows"], writer.rows)
             stop_cleanly(relay)
 
     def _look_is_stored(self):
@@ -166,12 +166,13 @@ class _Case:
         assert missing, "the case lost nothing, so it proves nothing"
         assert not outside, outside[:5]
 
-    def _send_again(self, hint, rows):
-        sql = re.search(r"(WITH gone AS .* SELECT \* FROM gone) \(docs", hint).group(1)
-        self._cluster.query(sql)
+    def _send_again(self, report, rows):
+        where = re.search(r"they have (age\(xmin\).*::xid\))", report).group(1)
+        self._cluster.query(f"WITH gone AS (DELETE FROM outbox WHERE {where} RETURNING *)"
+                            " INSERT INTO outbox OVERRIDING SYSTEM VALUE SELECT * FROM gone")
         wait_caught_up(self._cluster, "outrider", relay=self._relay)
         left = {row[0] for row in rows} - self._arrived()
-        say(f"{self.title}: after the printed statement {len(left)} rows are missing")
+        say(f"{self.title}: after resending by the condition {len(left)} rows are missing")
         assert not left
 
 

@@ -326,9 +326,10 @@ def test_membership_made_anew_while_stopped_is_reported_at_the_start(rig):
     lower, upper = re.search(r"after (\S+) and before (\S+) may", text).groups()
     assert r.sql("SELECT %s::pg_lsn < %s::pg_lsn AND %s::pg_lsn <= %s::pg_lsn",
                  (lower, place, place, upper)) == [(True,)]
-    # Sent again with the printed statement.
-    sql = re.search(r"(WITH gone AS .*? SELECT \* FROM gone)", text).group(1)
-    r.sql(sql)
+    # Sent again by the printed condition.
+    rows = re.search(r"they have (age\(xmin\).*::xid\))", text).group(1)
+    r.sql(f"WITH gone AS (DELETE FROM outbox WHERE {rows} RETURNING *)"
+          " INSERT INTO outbox OVERRIDING SYSTEM VALUE SELECT * FROM gone")
     wait_until(lambda: "lost" in r.values(), 15, "the lost row")
 
 

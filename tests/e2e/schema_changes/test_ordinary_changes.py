@@ -291,7 +291,7 @@ def test_no_statement_is_offered_for_the_rows_of_an_attached_table(outbox, trigg
     r.sql("CREATE TABLE loaded (LIKE outbox INCLUDING ALL); INSERT INTO loaded (part) VALUES (1)")
     checked(r.start())
     r.sql("ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (1)")
-    r.relay.wait_for_log("verify --republish-missing")
+    r.relay.wait_for_log("cannot rule out missing rows")
     assert "age(xmin)" not in r.relay.log_text()
 
 

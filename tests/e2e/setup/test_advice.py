@@ -92,10 +92,10 @@ def test_the_flag_in_the_hint_of_a_lost_slot_is_accepted(shop):
     shop.command(*DRAIN)
     wait_until(lambda: not shop.cluster.slot(shop.name)["active"], 30, "the slot to be free")
     shop.sql("SELECT pg_drop_replication_slot(%s)", shop.name)
-    advice = advised_set(shop.command(*DRAIN, code=EXIT_FATAL).stderr)
-    assert advised_set(verdicts(shop, "fail")[69]["fix"]["note"]) == advice
-    assert "may be missing" in shop.command(*DRAIN, *advice).stderr
     emit(shop, 2)
+    advice = advised_command(shop.command(*DRAIN, code=EXIT_FATAL).stderr, "repair")
+    assert advised_command(verdicts(shop, "fail")[69]["fix"]["note"], "repair") == advice
+    shop.command(*advice)
     assert not verdicts(shop, "fail")
     shop.command(*DRAIN)
     assert arrived(shop) == [1, 2]

@@ -63,10 +63,10 @@ TEST(SlotJudge, EachDisagreementHasItsOwnVerdictAndNamesTheBounds) {
   EXPECT_EQ(code_of(missing), "SLOT_MISSING");
   EXPECT_NE(missing.error().message.find("between 0/226 and 0/384"), std::string::npos)
       << missing.error().message;
-  // Rows written again before there is a slot would be lost a second time.
+  // A start with `recreate` would send no missed row, or take a second snapshot.
   for (const Error& error : {missing.error(), advanced.error()}) {
-    EXPECT_LT(error.hint.find("recreate"), error.hint.find("send the rows")) << error.hint;
-    EXPECT_NE(error.hint.find("send the rows"), std::string::npos) << error.hint;
+    EXPECT_EQ(error.hint.find("recreate"), std::string::npos) << error.hint;
+    EXPECT_NE(error.hint.find("outrider repair --apply"), std::string::npos) << error.hint;
   }
   SlotIdentity other = kSlot;
   other.system_id = "99";

@@ -188,7 +188,7 @@ groups:
         expr: max by (job, pipeline) (outbox_gaps{kind="missing"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: rows of pipeline {{ $labels.pipeline }} were never sent
+          summary: rows of pipeline {{ $labels.pipeline }} were never sent; run outrider repair
           runbook: docs/operations/alerts.md#outriderrowsmissing
 
       - alert: OutriderPossibleGap
@@ -197,7 +197,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: events of pipeline {{ $labels.pipeline }} may be missing
+          summary: events of pipeline {{ $labels.pipeline }} may be missing; run outrider repair
           runbook: docs/operations/alerts.md#outriderpossiblegap
 
       - alert: OutriderCleanupBlocked
@@ -236,7 +236,7 @@ groups:
           or max by (job, pipeline) (outbox_slot_exists) == 0
         labels: {severity: critical}
         annotations:
-          summary: the slot of {{ $labels.pipeline }} is lost; rows may be missing
+          summary: the slot of {{ $labels.pipeline }} is lost; rows may be missing; run outrider repair
           runbook: docs/operations/alerts.md#outriderslotlost
 
       - alert: OutriderSlotNearItsLimit

@@ -34,12 +34,12 @@ CatalogReport take_and_settle(CatalogWatch& watch, const QueryResult& rows) {
     report = watch.take(rows);
   }
   const std::vector<TableDoubt> doubts = watch.take_doubts();
-  return doubts.empty() ? report : report_on(Kind::doubt, doubts, true);
+  return doubts.empty() ? report : report_on(Kind::doubt, doubts);
 }
 
 class CatalogWatchTest : public ::testing::Test {
  protected:
-  CatalogWatchTest() : watch_(source_config(), outbox_config(), SinkKind::kafka) {
+  CatalogWatchTest() : watch_(source_config(), outbox_config()) {
     begin(Plugin::pgoutput);
   }
 
@@ -73,8 +73,7 @@ TEST_F(CatalogWatchTest, NamesBoundsAndRepairWhenTheTableLeftThePublication) {
   EXPECT_THAT(report.rows, HasSubstr("written after 0/1000 may never arrive"));
   EXPECT_THAT(report.rows, HasSubstr("still in force at 0/2000"));
   EXPECT_THAT(report.hint, HasSubstr("ALTER PUBLICATION orders ADD TABLE public.outbox"));
-  EXPECT_THAT(report.hint, HasSubstr("DELETE FROM public.outbox WHERE age(xmin) <= "
-                                     "age('900'::xid) RETURNING *"));
+  EXPECT_THAT(report.rows, testing::EndsWith("age(xmin) <= age('900'::xid)"));
   EXPECT_EQ(watch_.last_good(), Lsn::from_wire(0x1000));
 }
 
@@ -87,7 +86,7 @@ TEST_F(CatalogWatchTest, FindsATableThatWasOutAndBackBetweenTwoLooks) {
   EXPECT_THAT(report.what, HasSubstr("taken out of publication \"orders\" and added again "
                                      "(16501 -> 16502)"));
   EXPECT_THAT(report.rows, HasSubstr("after 0/1000 and before 0/2000 may never arrive"));
-  EXPECT_THAT(report.hint,
+  EXPECT_THAT(report.rows,
               HasSubstr("age(xmin) <= age('900'::xid) AND age(xmin) > age('951'::xid)"));
 }
 
@@ -118,7 +117,7 @@ TEST_F(CatalogWatchTest, StopsForARowFilterAndPrintsTheTransactionThatTakesItAwa
 TEST(CatalogWatchOfAFilteredTable, AcceptsTheFilterAndDoubtsItsReplacement) {
   SourceConfig source = source_config();
   source.allow_row_filter = true;
-  CatalogWatch watch(source, outbox_config(), SinkKind::kafka);
+  CatalogWatch watch(source, outbox_config());
   watch.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), false});
   Row row = healthy();
   row["has_filter"] = "t";
@@ -173,7 +172,7 @@ TEST_F(CatalogWatchTest, ASwapUnderAPublicationOfAllTablesMissesNothing) {
 
 TEST_F(CatalogWatchTest, RenamedAwayAndBackLeavesATrace) {
   for (Plugin plugin : {Plugin::pgoutput, Plugin::wal2json}) {
-    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+    watch_ = CatalogWatch(source_config(), outbox_config());
     begin(plugin);
     Row row = healthy();
     row["type_xmin"] = "940";
@@ -215,7 +214,7 @@ TEST_F(CatalogWatchTest, Wal2jsonDoesNotCareForPublications) {
 TEST_F(CatalogWatchTest, AnotherOwnerMayCoverARenameOnlyUnderWal2json) {
   for (const auto& [plugin, kind] :
        {std::pair(Plugin::pgoutput, Kind::changed), std::pair(Plugin::wal2json, Kind::doubt)}) {
-    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+    watch_ = CatalogWatch(source_config(), outbox_config());
     begin(plugin);
     Row row = healthy();
     row["owner"] = "11";
@@ -350,7 +349,7 @@ TEST_F(CatalogWatchTest, WarnsAtTheStartOfAMembershipYoungerThanTheSlotsCatalogu
   EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.what, HasSubstr("added to publication \"orders\" by transaction 710"));
   EXPECT_THAT(report.rows, HasSubstr("after 0/400 and before 0/1000"));
-  EXPECT_THAT(report.hint, HasSubstr("age('705'::xid)"));
+  EXPECT_THAT(report.rows, HasSubstr("age('705'::xid)"));
   EXPECT_EQ(look(row).kind, Kind::nothing);
 }
 
@@ -363,12 +362,12 @@ TEST_F(CatalogWatchTest, DoesNotWarnOfWhatTheProcessBeforeHasSeenGood) {
   const std::string seen(watch_.seen());
   EXPECT_FALSE(seen.empty());
 
-  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+  watch_ = CatalogWatch(source_config(), outbox_config());
   begin(Plugin::pgoutput);
   watch_.remember(seen, false, {});
   EXPECT_EQ(look(row).kind, Kind::nothing);
 
-  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+  watch_ = CatalogWatch(source_config(), outbox_config());
   begin(Plugin::pgoutput);
   watch_.remember(seen, false, {});
   row["member"] = "16502";  // Out and back, while no relay ran.
@@ -396,7 +395,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
     EXPECT_EQ(watch_.seen(), seen);
     EXPECT_EQ(CatalogState::decode(watch_.seen()).coverage.rows_after, "2026-02-03 04:05:06+00");
   }
-  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+  watch_ = CatalogWatch(source_config(), outbox_config());
   watch_.begin(known);
   watch_.remember(seen, false, {begin, begin});
   look(healthy());
@@ -411,7 +410,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
   EXPECT_EQ(watch_.state().coverage.rows_after, "");
 
   // So is the beginning after a gap, whatever is still noted elsewhere.
-  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+  watch_ = CatalogWatch(source_config(), outbox_config());
   watch_.begin(known);
   watch_.remember(seen, false, {begin, begin});
   Row row = healthy();
@@ -425,7 +424,7 @@ TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
 TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMayBeInherited) {
   for (const bool unused : {true, false}) {
     for (const bool added_later : {false, true}) {
-      watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+      watch_ = CatalogWatch(source_config(), outbox_config());
       begin(Plugin::pgoutput);
       watch_.remember("", unused, {});
       Row row = healthy();
@@ -439,7 +438,7 @@ TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMay
 
 TEST_F(CatalogWatchTest, TakesOverWhatAnotherRelayHasSeenSince) {
   look(healthy());
-  CatalogWatch other(source_config(), outbox_config(), SinkKind::kafka);
+  CatalogWatch other(source_config(), outbox_config());
   other.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x2000), false});
   Row row = healthy();
   row["lsn"] = "0/3000";
@@ -481,7 +480,7 @@ TEST_F(CatalogWatchTest, ComparesTransactionsAsTheServerDoes) {
   row["type_xmin"] = row["publication_xmin"] = "3000000000";
   row["member_xmin"] = "1";
   EXPECT_EQ(look(row).kind, Kind::nothing);
-  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+  watch_ = CatalogWatch(source_config(), outbox_config());
   begin(Plugin::pgoutput);
   row["next_xid"] = "4294967310";
   row["member_xmin"] = "4";
@@ -516,7 +515,7 @@ TEST_F(CatalogWatchTest, AsksFourteenOnlyForWhatItHas) {
 TEST_F(CatalogWatchTest, AGapThatTheSlotHasPassedBeginsAtTheStoredCheckpoint) {
   look(healthy());
   const std::string seen(watch_.seen());
-  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+  watch_ = CatalogWatch(source_config(), outbox_config());
   watch_.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x3000), false});
   watch_.remember(seen, false, {});
   Row row = healthy();
@@ -526,14 +525,14 @@ TEST_F(CatalogWatchTest, AGapThatTheSlotHasPassedBeginsAtTheStoredCheckpoint) {
   const CatalogReport report = look(row);
   EXPECT_EQ(report.kind, Kind::doubt);
   EXPECT_THAT(report.rows, HasSubstr("after 0/1000 and before 0/3000"));
-  EXPECT_THAT(report.hint, HasSubstr("age(xmin) <= age('900'::xid)"));
+  EXPECT_THAT(report.rows, HasSubstr("age(xmin) <= age('900'::xid)"));
 }
 
 TEST_F(CatalogWatchTest, KeepsWhatWasStoredUntilItsFirstLook) {
   watch_.remember("", true, {});
   look(healthy());
   const std::string seen(watch_.seen());
-  watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+  watch_ = CatalogWatch(source_config(), outbox_config());
   begin(Plugin::pgoutput);
   watch_.remember(seen, false, {});
   EXPECT_EQ(watch_.seen(), seen);
@@ -542,7 +541,7 @@ TEST_F(CatalogWatchTest, KeepsWhatWasStoredUntilItsFirstLook) {
 TEST_F(CatalogWatchTest, KeepsACoverageStoredWithoutCheckpointUnlessThereAreChildren) {
   const std::string stored = identity_of(take_catalog(rows_of({healthy()}))) + "@0/100=@at=then";
   for (const bool children : {false, true}) {
-    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+    watch_ = CatalogWatch(source_config(), outbox_config());
     begin(Plugin::pgoutput);
     watch_.remember(stored, false, {});
     Row row = healthy();
@@ -603,7 +602,7 @@ TEST(CatalogState, KeepsTheBytesOfEarlierReleases) {
 
 class CatalogPatternTest : public ::testing::Test {
  protected:
-  CatalogPatternTest() : watch_(source_config(), pattern_config(), SinkKind::kafka) {
+  CatalogPatternTest() : watch_(source_config(), pattern_config()) {
     watch_.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), true});
     watch_.remember("", true, {});
     EXPECT_EQ(look({}).kind, Kind::nothing);
@@ -673,7 +672,7 @@ TEST_F(CatalogPatternTest, TheNextProcessHasTheGapAndRaisesNoSecond) {
   EXPECT_EQ(look({seeded}).kind, Kind::doubt);
   ASSERT_EQ(watch_.gaps().gaps().size(), 1U);
 
-  CatalogWatch next(source_config(), pattern_config(), SinkKind::kafka);
+  CatalogWatch next(source_config(), pattern_config());
   next.begin({Plugin::pgoutput, 150020, Lsn::from_wire(0x500), false});
   next.remember(watch_.seen(), false, {});
   EXPECT_EQ(take_and_settle(next, rows_of({seeded})).kind, Kind::nothing);
@@ -707,7 +706,7 @@ TEST_F(CatalogWatchTest, ARewriteAtAHandOverEmptiesNoTableWithoutACrash) {
   row["lsn"] = "0/2000";
   row["traces"] = "t16400,r940";
   for (const bool has_crashed : {false, true}) {
-    watch_ = CatalogWatch(source_config(), outbox_config(), SinkKind::kafka);
+    watch_ = CatalogWatch(source_config(), outbox_config());
     begin(Plugin::wal2json);
     watch_.remember(seen, false, {});
     row["server_run"] = has_crashed ? "8" : "7";
@@ -733,16 +732,15 @@ TEST_F(CatalogWatchTest, ATableThatAPublicationOfAllTablesExceptsIsDrift) {
   EXPECT_EQ(watch_.gaps().gaps().size(), 1U);
 }
 
-TEST(CatalogReport, GivesEachTableACommandThatRunsAsPrinted) {
+TEST(CatalogReport, NamesNoTransactionsForRowsOfAnyAge) {
   std::vector<TableDoubt> settled(2);
   settled[0].table = {"a", "outbox"};
   settled[0].finding.older_rows = true;
   settled[1].table = {"b", "outbox"};
   for (TableDoubt& each : settled) each.span.from_xid = 900;
-  const std::string hint = report_on(Kind::doubt, settled, false).hint;
-  EXPECT_THAT(hint, HasSubstr("republish --table a.outbox --where true"));
-  EXPECT_THAT(hint, HasSubstr("--table b.outbox --where 'age(xmin) <= age(900::text::xid)'"));
-  EXPECT_THAT(hint, Not(HasSubstr("verify")));
+  const CatalogReport report = report_on(Kind::doubt, settled);
+  EXPECT_THAT(report.rows, Not(HasSubstr("xmin")));
+  EXPECT_THAT(report.hint, HasSubstr("outrider repair --apply"));
 }
 
 TEST_F(CatalogPatternTest, KeptRowsOfOneTableLeaveTheOthersCovered) {

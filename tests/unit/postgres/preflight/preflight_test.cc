@@ -87,7 +87,7 @@ const std::vector<RefusalCase>& invalidation_cases() {
          (*s.catalog.slot)["wal_status"] = "lost";
        },
        kFatal, "was invalidated by the server (wal_status lost)",
-       "delivery.on_slot_lost=recreate, which replaces the slot"},
+       "outrider repair --apply"},
       {"SlotInvalidated",
        [](FakeSetup& s) {
          s.catalog.server["version_num"] = "180000";
