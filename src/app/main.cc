@@ -272,7 +272,8 @@ void add_init(CLI::App& app, CommandLine& line) {
       "database of --dsn, and each of several in that of its source.dsn.\n"
       "outrider sql lists the helpers, such as emit (a function that writes events) and inbox\n"
       "(a table with which consumers skip duplicates). See docs/guides/applications.md.\n");
-  init->callback([&line] {
+  init->callback([&line, init] {
+    line.init.names_role = init->count("--role") > 0;
     line.flags.connector.tables = line.init.tables;
     line.flags.connector.needs_kafka = false;
     line.flags.connector.makes_tables = true;

@@ -18,8 +18,10 @@
 #include "commands/init_targets.h"
 #include "commands/start_check.h"
 #include "commands/starter_config.h"
+#include "outrider/config/secrets.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/polled_overlap.h"
+#include "postgres/client/conninfo.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
@@ -795,6 +797,19 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
   return create_config_file(flags.write_config, text);
 }
 
+/// A connector's file logs in as its database.user, so receipts are of use only to that role.
+std::string role_for_connector(const PipelineConfig& pipeline, const InitOptions& options) {
+  if (pipeline.delivery.receipts != Receipts::on && !options.helpers.contains("receipts")) {
+    return options.role;
+  }
+  // An administrator may lack the connector's password.
+  const SecretText& dsn = pipeline.source.dsn;
+  const auto parameters = connection_parameters(resolve_conninfo(dsn).value_or(dsn.raw), {}, 0);
+  if (!parameters || !parameters->contains("user")) return options.role;
+  const std::string& user = parameters->at("user");
+  return user.empty() || user.find("${") != std::string::npos ? options.role : user;
+}
+
 }  // namespace
 
 Result<> init_command(LoadRequest request, InitFlags flags) {
@@ -818,7 +833,11 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
       request.sets.push_back("pipelines.0.name=" + std::exchange(flags.pipeline, {}));
     }
   }
+  const bool is_connector = static_cast<bool>(request.translate);
   OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
+  if (is_connector && !flags.names_role && !loaded.config.pipelines.empty()) {
+    flags.role = options.role = role_for_connector(loaded.config.pipelines.front(), options);
+  }
   OUTRIDER_TRY(check_polled_tables_apart(loaded.config));
   OUTRIDER_TRY(std::vector<InitTarget> targets, init_targets(loaded.config, flags));
   OUTRIDER_TRY(check_targets(targets, options, flags));

@@ -18,6 +18,7 @@ struct InitFlags {
   std::string dsn;
   std::string pipeline;
   std::string role = "outrider_relay";
+  bool names_role = false;  ///< --role was given.
   std::string slot;  ///< Empty, like publication and tables: the configuration's.
   std::string publication;
   std::vector<std::string> tables;

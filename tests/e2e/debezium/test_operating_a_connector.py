@@ -119,6 +119,16 @@ def test_the_advice_for_a_lost_slot_takes_no_second_snapshot(
     assert [dict(each.headers)["id"] for each in read(4)] == [b"e1", b"streamed", b"missed", b"last"]
 
 
+def test_receipts_are_granted_to_the_connectors_user(postgres, database, settings, relay_of):
+    user = settings["slot.name"]
+    postgres.psql("ALTER TABLE outbox ADD created_at timestamptz DEFAULT now()", database)
+    relay = relay_of(settings | {"database.user": user})
+    postgres.psql(f"CREATE ROLE {user} LOGIN REPLICATION", database)
+    flags = ("--apply", "--dsn", postgres.dsn(database), "--set", "delivery.receipts=on")
+    outrider("init", "--debezium", relay.config_path, *flags)
+    relay.start(timeout_s=90).wait_for_log("receipts record which rows are sent")
+
+
 def test_two_relays_of_one_file_start_and_no_command_guesses(settings, relay_of):
     first, second = relay_of(settings).start(timeout_s=90), relay_of(settings)
     second.config_path = first.config_path
