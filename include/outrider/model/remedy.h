@@ -34,8 +34,8 @@ inline Remedy lost_slot_remedy() {
 /// `are_rows_gone`: the gap is known to have no row left in the outbox.
 inline Remedy open_gap_remedy(std::int64_t number, bool are_rows_gone) {
   const std::string name = std::to_string(number);
-  Remedy remedy = are_rows_gone ? Remedy{"write these events again, as from a backup"}
-                                : lost_slot_remedy();
+  Remedy remedy =
+      are_rows_gone ? Remedy{"write these events again, as from a backup"} : lost_slot_remedy();
   remedy.text += "; \"outrider gaps accept --number " + name + "\" gives up what is still missing";
   remedy.steps.push_back({"Give the events up", {"gaps", "accept", "--number", name}, true});
   return remedy;

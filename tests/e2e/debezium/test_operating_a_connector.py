@@ -116,7 +116,12 @@ def test_the_advice_for_a_lost_slot_takes_no_second_snapshot(
     outrider(*re.search(r"outrider (gaps accept .*)", told)[1].split(), *file)
     outrider("repair", *file)
     postgres.psql(INSERT.replace("e1", "last"), database)
-    assert [dict(each.headers)["id"] for each in read(4)] == [b"e1", b"streamed", b"missed", b"last"]
+    assert [dict(each.headers)["id"] for each in read(4)] == [
+        b"e1",
+        b"streamed",
+        b"missed",
+        b"last",
+    ]
 
 
 def test_receipts_are_granted_to_the_connectors_user(postgres, database, settings, relay_of):

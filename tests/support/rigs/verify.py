@@ -55,6 +55,8 @@ def withhold(rig, statement):
     rows = rig.sql(statement)
     rig.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (rig.slot,))
     # Otherwise the relay would notice the gap and stop.
-    run([binary(), "forget-position", "--accept-loss", "-c", rig.relay.config_path]).check_returncode()
+    run(
+        [binary(), "forget-position", "--accept-loss", "-c", rig.relay.config_path]
+    ).check_returncode()
     rig.start(timeout_s=120)
     return rows
