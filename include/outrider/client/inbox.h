@@ -19,6 +19,7 @@
 #include <future>
 #include <map>
 #include <memory>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <system_error>
@@ -141,7 +142,7 @@ class Inbox {
 
   static InboxOptions checked(InboxOptions options) {
     if (options.dsn.empty() || options.consumer.empty() || options.topics.empty() ||
-        options.kafka.count("bootstrap.servers") == 0) {
+        options.kafka["bootstrap.servers"].empty()) {
       throw std::invalid_argument(
           "an inbox needs dsn, consumer, topics, kafka[\"bootstrap.servers\"] and a handler");
     }
@@ -228,9 +229,22 @@ class Inbox {
       if (outcomes[i] == InboxOutcome::processed) {
         ++stats_.processed;
         brake_.count_success(processor_.handler_name(events[i]));
+      } else if (outcomes[i] == InboxOutcome::duplicate) {
+        ++stats_.duplicates;
       } else {
-        ++(outcomes[i] == InboxOutcome::duplicate ? stats_.duplicates : stats_.ignored);
+        count_ignored(events[i]);
       }
+    }
+  }
+
+  /// The first event of each type is logged, since a misspelt type would go unnoticed.
+  void count_ignored(const InboxEvent& event) {
+    constexpr std::size_t kTypesMax = 100;
+    constexpr std::size_t kTypeBytesMax = 250;
+    ++stats_.ignored;
+    const std::string type(processor_.type_of(event).value_or("").substr(0, kTypeBytesMax));
+    if (ignored_types_.size() < kTypesMax && ignored_types_.insert(type).second) {
+      options_.log("events of type \"" + type + "\" have no handler, and are skipped");
     }
   }
 
@@ -255,7 +269,11 @@ class Inbox {
 
   bool settle_failure(Partition& partition, const InboxEvent& event, const std::exception& thrown) {
     const SqlError error = processor_.session().describe(thrown);
-    const std::string what = client_detail::place_of(event) + ": " + error.what();
+    std::string what = client_detail::place_of(event) + ": " + error.what();
+    if (processor_.stage() == client_detail::Processor::Stage::noting &&
+        client_detail::is_one_of(error.sqlstate(), {"3F", "42"})) {
+      what += "; run \"outrider init --only inbox --app-role ROLE --apply\" in this database";
+    }
     Tries& tries = partition.first;
     if (!counts_as_attempt(tries, error.sqlstate())) {
       ++stats_.postponed;
@@ -317,6 +335,7 @@ class Inbox {
   Partitions partitions_;  // Behind the client, so that its messages go first.
   Time next_connect_{};
   InboxStats stats_;
+  std::set<std::string> ignored_types_;
 };
 
 }  // namespace outrider

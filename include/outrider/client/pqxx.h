@@ -91,7 +91,11 @@ class PqxxSession final : public Session {
   void commit() override {
     // libpqxx does not notice that the server answers COMMIT with ROLLBACK. A savepoint fails if
     // the handler has swallowed an error or ended the transaction.
-    transaction_->exec("SAVEPOINT outrider_done");
+    try {
+      transaction_->exec("SAVEPOINT outrider_done");
+    } catch (const pqxx::usage_error&) {
+      throw std::runtime_error("the handler ended the transaction, or went on after an SQL error");
+    }
     transaction_->commit();
     transaction_.reset();
   }

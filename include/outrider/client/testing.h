@@ -4,6 +4,8 @@
 // Kafka nor a relay. They suit any test framework. Errors are exceptions.
 #pragma once
 
+#include <ostream>
+#include <stdexcept>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -19,6 +21,8 @@ namespace client_detail {
 /// sql/emit.sql appends each event to this setting. So a rollback takes an event back, and one
 /// whose row is deleted at once is seen too.
 inline constexpr char kRecordEventsSql[] = "SET outrider.emitted = '[]'";
+inline constexpr char kIsRecordingSql[] =
+    "SELECT 1 WHERE current_setting('outrider.emitted', true) <> ''";
 inline constexpr char kRecordedEventsSql[] =
     "SELECT n, e ->> 'event_type', e ->> 'aggregate_id', e ->> 'payload', e ->> 'aggregate_type', "
     "e ->> 'id', key, value "
@@ -59,8 +63,17 @@ void record_events(Transaction&& transaction) {
 /// headers sorted by name. Throws if nothing is being recorded.
 template <typename Transaction>
 std::vector<OutgoingEvent> recorded_events(Transaction&& transaction) {
-  return client_detail::events_of(client_detail::Sql<std::decay_t<Transaction>>::query(
-      transaction, client_detail::kRecordedEventsSql, {}));
+  using Sql = client_detail::Sql<std::decay_t<Transaction>>;
+  if (Sql::query(transaction, client_detail::kIsRecordingSql, {}).empty()) {
+    throw std::logic_error("call record_events() first, and again after a rollback");
+  }
+  return client_detail::events_of(Sql::query(transaction, client_detail::kRecordedEventsSql, {}));
+}
+
+/// Lets a test framework print an outcome by its name.
+inline std::ostream& operator<<(std::ostream& out, InboxOutcome outcome) {
+  if (outcome == InboxOutcome::processed) return out << "processed";
+  return out << (outcome == InboxOutcome::duplicate ? "duplicate" : "ignored");
 }
 
 /// Hands events to a service's handlers as Inbox does, through the real inbox table.

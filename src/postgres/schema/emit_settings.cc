@@ -97,6 +97,24 @@ Result<> warn_of_required_headers(SqlSession& session, const QualifiedName& tabl
   return {};
 }
 
+Result<> warn_of_other_payload_type(SqlSession& session, const QualifiedName& table,
+                                    const OutboxConfig& outbox, const std::string& wanted,
+                                    std::vector<Error>& warnings) {
+  const std::string sql = fmt::format(
+      "SELECT atttypid::pg_catalog.regtype AS type FROM pg_catalog.pg_attribute WHERE attrelid = "
+      "pg_catalog.to_regclass({}) AND attname = {}",
+      quote_literal(quote_table_name(table)),
+      quote_literal(outbox.columns.payload.empty() ? "payload" : outbox.columns.payload));
+  OUTRIDER_TRY(const QueryResult found, session.query(sql));
+  if (found.rows.empty() || found.text(0, "type") == wanted) return {};
+  warnings.push_back({ErrorKind::configuration,
+                      fmt::format("--payload-type {} has no effect: {} exists, and its payload is {}",
+                                  wanted, quote_table_name(table), found.text(0, "type")),
+                      "convert that column and run this again, or name a new outbox with --table",
+                      {}});
+  return {};
+}
+
 Result<> check_rows_may_go(const PipelineConfig& pipeline) {
   const std::string keep = "run outrider init --with emit --keep-rows --apply, or set ";
   if (pipeline.source.mode == SourceMode::polling) {
@@ -158,6 +176,10 @@ Result<> follow_installed_emit(SqlSession& session, const ServerFacts& facts,
   if (options.helpers.contains("emit") && !facts.tables.empty()) {
     const QualifiedName& table = facts.tables.front().name;
     OUTRIDER_TRY(warn_of_required_headers(session, table, pipeline.outbox, warnings));
+  }
+  if (!options.payload_type.empty() && !facts.tables.empty()) {
+    OUTRIDER_TRY(warn_of_other_payload_type(session, facts.tables.front().name, pipeline.outbox,
+                                            options.payload_type, warnings));
   }
   if (!options.delete_at_once.value_or(installed.deletes)) return {};
   options.delete_at_once = true;

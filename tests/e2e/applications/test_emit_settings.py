@@ -177,3 +177,10 @@ def test_an_existing_table_gets_uuidv7_ids_only_on_request(starter):
         starter.run("init", "--dsn", admin, "--only", helpers, "--apply")
         ((event,),) = starter.sql("SELECT outrider.emit('e', 1, '1')::text")
         assert uuid.UUID(event).version == version
+
+
+def test_a_payload_type_that_the_table_does_not_have_is_warned_of(starter):
+    starter.sql(TABLE.format("payload jsonb"))
+    init = ("init", "--dsn", starter.cluster.dsn(starter.database), "--only", "emit")
+    assert "its payload is jsonb" in starter.run(*init, "--payload-type", "bytea").stderr
+    assert "has no effect" not in starter.run(*init, "--payload-type", "jsonb").stderr

@@ -268,3 +268,17 @@ def test_a_test_feeds_its_handlers_without_kafka(postgres, database, library, co
     subprocess.run(command, check=True)
     for table in ("effects", "outrider.processed_events"):
         assert postgres.query(f"SELECT event_id FROM {table}", dbname=database) == [("1",)]
+
+
+def test_the_log_says_what_to_do_about_a_newcomers_mistakes(service):
+    service.sql("ALTER TABLE outrider.processed_events RENAME TO elsewhere")
+    service.send("", "", headers={"outrider.event_type": "Plaecd"})
+    service.send("swallow")
+    service.start(library="libpqxx")
+    service.reach(ignored=2, postponed=1)
+    service.sql("ALTER TABLE outrider.elsewhere RENAME TO processed_events")
+    service.reach(dead_letters=1)
+    log = service.process.log_text()
+    assert log.count('type "Plaecd" have no handler') == 1
+    assert "outrider init --only inbox" in log
+    assert re.search("went on after an SQL error|transaction is aborted", log)

@@ -68,6 +68,11 @@ class Processor {
     return outcomes;
   }
 
+  std::optional<std::string_view> type_of(const InboxEvent& event) const {
+    const auto named = type_header_.empty() ? std::nullopt : event.header(type_header_.c_str());
+    return named ? named : event.type();
+  }
+
   /// Returns the type under which the event's handler was given, or else the empty name.
   std::string_view handler_name(const InboxEvent& event) const {
     // The default topic ends with the type, but another may look alike. So a topic can select a
@@ -112,11 +117,6 @@ class Processor {
   /// runs the query of a held cursor, so it fails while this one is open.
   static constexpr const char* kCommitGuard =
       "DECLARE outrider_commit_guard CURSOR WITH HOLD FOR SELECT 1 / (0 * pg_catalog.random())";
-
-  std::optional<std::string_view> type_of(const InboxEvent& event) const {
-    const auto named = type_header_.empty() ? std::nullopt : event.header(type_header_.c_str());
-    return named ? named : event.type();
-  }
 
   std::vector<Task> tasks_of(const std::vector<InboxEvent>& events) const {
     std::vector<Task> tasks;
