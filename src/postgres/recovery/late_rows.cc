@@ -40,8 +40,10 @@ void LateRows::tenure_ended(bool is_granted) {
 void LateRows::recovery_ended(bool is_declined, MonoTime now) {
   for (const auto& [table, rows] : due()) {
     if (is_declined) {
-      rests_until_[table] = now + kLongRest;
+      const bool has_rested = rests_until_.contains(table);
+      rests_until_[table] = now + (has_rested ? kLongRest : kRest);
     } else {
+      rests_until_.erase(table);
       tried_[table] = rows;
     }
   }

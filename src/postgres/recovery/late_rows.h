@@ -22,7 +22,7 @@ class LateRows {
   static constexpr std::chrono::seconds kPause{5};
   /// After a record was stuck, or a recovery left the rows missing.
   static constexpr std::chrono::minutes kRest{1};
-  /// After signs that somebody deletes rows, or a search that failed or took too long.
+  /// After the next recovery was declined too, as for deleted rows or a slow search.
   static constexpr std::chrono::minutes kLongRest{10};
 
   /// The missing rows of one table.

@@ -107,8 +107,9 @@ Result<> RecoveryRun::drive(Now now) {
   return advanced;
 }
 
+// Receipts that a checkpoint has brought along must be written, however long that takes.
 bool RecoveryRun::holds_up_healthy_stream() const {
-  return checks_.is_for_late_rows() && stage_ < Stage::rows;
+  return checks_.is_for_late_rows() && stage_ < Stage::rows && progress_.receipts.empty();
 }
 
 Result<> RecoveryRun::advance(Now now) {

@@ -107,11 +107,12 @@ Result<> warn_of_other_payload_type(SqlSession& session, const QualifiedName& ta
       quote_literal(outbox.columns.payload.empty() ? "payload" : outbox.columns.payload));
   OUTRIDER_TRY(const QueryResult found, session.query(sql));
   if (found.rows.empty() || found.text(0, "type") == wanted) return {};
-  warnings.push_back({ErrorKind::configuration,
-                      fmt::format("--payload-type {} has no effect: {} exists, and its payload is {}",
-                                  wanted, quote_table_name(table), found.text(0, "type")),
-                      "convert that column and run this again, or name a new outbox with --table",
-                      {}});
+  warnings.push_back(
+      {ErrorKind::configuration,
+       fmt::format("--payload-type {} has no effect: {} exists, and its payload is {}", wanted,
+                   quote_table_name(table), found.text(0, "type")),
+       "convert that column and run this again, or name a new outbox with --table",
+       {}});
   return {};
 }
 

@@ -37,8 +37,9 @@ class DeadLetterSender {
     }
     if (outcome == RD_KAFKA_RESP_ERR_NO_ERROR) return true;
     producer_.reset();  // It may have given up for good.
-    options_.log("the dead letter of " + place_of(event) +
-                 " was not acknowledged: " + rd_kafka_err2str(outcome) + "; its partition waits, so check that topic " + options_.dead_letter_topic + " exists and may be written");
+    options_.log("the dead letter of " + place_of(event) + " was not acknowledged: " +
+                 rd_kafka_err2str(outcome) + "; its partition waits, so check that topic " +
+                 options_.dead_letter_topic + " exists and may be written");
     return false;
   }
 
