@@ -154,6 +154,7 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   if (session) {
     OUTRIDER_TRY(damage, examine_damage(*session, *pipeline, checkpoint));
     OUTRIDER_TRY(add_skipped_rows(losses, *session, damage));
+    OUTRIDER_TRY(add_departed_rows(losses, *session, damage));
     OUTRIDER_TRY(add_stranded_letters(losses, *session, *pipeline, identity, damage));
   }
   add_open_gaps(losses, checkpoint);

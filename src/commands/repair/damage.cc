@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <utility>
 
 #include "commands/admin_session.h"
 #include "commands/forget_command.h"
@@ -16,11 +17,19 @@
 #include "postgres/gaps/stored_gaps.h"
 #include "postgres/receipts/lost_slot.h"
 #include "postgres/receipts/position_sql.h"
+#include "postgres/receipts/table_census.h"
 #include "postgres/recovery/recovery_sql.h"
 #include "postgres/schema/receipt_state.h"
 
 namespace outrider {
 namespace {
+
+Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql) {
+  OUTRIDER_TRY(session.send(sql, std::chrono::hours(1)));
+  OUTRIDER_TRY(Answer answer, session.receive());
+  if (answer.error) return fail(classify_server_error("cannot count the unsent rows", *answer.error));
+  return std::move(answer.rows);
+}
 
 Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pipeline,
                                   const ReceiptState& state, Damage& damage) {
@@ -37,8 +46,9 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
     if (definition && known == state.tables.end()) {
       // No relay has seen this table yet, so all of its rows are unsent.
       damage.tables.push_back({pipeline.source.slot, name, *definition});
-    } else if (definition && receipts && receipts->definition.encode() == definition->encode()) {
+    } else if (definition && receipts && receipts->definition.encode() == definition->encode() && !has_converted_key(table, *known)) {
       damage.tables.push_back(*receipts);
+      damage.points[name] = known->point;
       if (damage.doubt.empty()) damage.doubt = receipts_doubt(*known);
     } else {
       damage.doubt = name + " has no receipts from before the gap";
@@ -124,18 +134,24 @@ std::vector<Gap> gaps_of(const std::optional<StoredPosition>& checkpoint) {
   return StoredGaps::decode(CatalogState::decode(checkpoint->catalog).gaps).gaps;
 }
 
+Result<Departures> find_departures(SqlSession& session, const Damage& damage) {
+  Departures found;
+  for (const TableReceipts& table : damage.tables) {
+    if (!damage.points.contains(table.outbox)) continue;
+    TableCensus census(table, damage.points.at(table.outbox), !damage.slot_loss.empty());
+    OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, census.statement()));
+    census.take(rows);
+    if (found.objection.empty()) found.objection = census.objection();
+    if (found.doubt.empty()) found.doubt = census.doubt();
+  }
+  return found;
+}
+
 Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage) {
   UnsentRows counts;
   for (const TableReceipts& table : damage.tables) {
-    OUTRIDER_TRY(
-        session.send(fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent", kJoinSettings,
-                                 table.unsent_rows_sql(kUndated, kEndOfTime)),
-                     std::chrono::hours(1)));
-    OUTRIDER_TRY(const Answer answer, session.receive());
-    if (answer.error) {
-      return fail(classify_server_error("cannot count the unsent rows", *answer.error));
-    }
-    const std::int64_t count = answer.rows.number(0, "count").value_or(0);
+    OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent", kJoinSettings, table.unsent_rows_sql(kUndated, kEndOfTime))));
+    const std::int64_t count = rows.number(0, "count").value_or(0);
     if (count > 0) counts[table.outbox] = count;
   }
   return counts;

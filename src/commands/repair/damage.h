@@ -32,6 +32,7 @@ struct Damage {
   bool receipts_fit_slot = false;
   bool receipts_were_deleted = false;
   std::vector<TableReceipts> tables;  ///< Those whose receipts name their present rows.
+  std::map<std::string, std::string> points;  ///< The verified points of those, by their names.
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
   std::string doubt;
 };
@@ -40,6 +41,15 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
                               const std::optional<StoredPosition>& checkpoint);
 
 std::vector<Gap> gaps_of(const std::optional<StoredPosition>& checkpoint);
+
+/// What a recovery would say about the rows that have left the tables. Each is a clause, or empty.
+struct Departures {
+  std::string objection;  ///< A row without a receipt may be a sent one that was updated.
+  std::string doubt;      ///< Rows of a lost slot may be out of reach.
+
+  const std::string& clause() const { return objection.empty() ? doubt : objection; }
+};
+Result<Departures> find_departures(SqlSession& session, const Damage& damage);
 
 /// The number of rows without a receipt, for each table that has some. It reads the tables.
 using UnsentRows = std::map<std::string, std::int64_t>;

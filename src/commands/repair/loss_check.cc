@@ -35,6 +35,15 @@ Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& dam
   return {};
 }
 
+// A move to another server begins with a drain, after which deleted rows are no sign of a loss.
+Result<> add_departed_rows(Losses& losses, SqlSession& session, const Damage& damage) {
+  if (damage.slot_loss.empty() || damage.receipts_fit_slot || damage.is_other_server) return {};
+  OUTRIDER_TRY(const Departures found, find_departures(session, damage));
+  if (found.clause().empty()) return {};
+  losses.push_back(transient(damage.slot_loss + ", and " + found.clause(), kRepairAdvice));
+  return {};
+}
+
 Result<> refuse_losses(const Losses& losses, bool are_accepted) {
   if (!losses.empty() && !are_accepted) {
     return fail(

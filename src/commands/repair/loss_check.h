@@ -17,6 +17,8 @@ using Losses = std::vector<Error>;
 void add_open_gaps(Losses& losses, const std::optional<StoredPosition>& checkpoint);
 /// Adds the rows that have no receipt, if the slot cannot bring them any more.
 Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& damage);
+/// The same for rows that may have left the outbox, and so cannot be counted.
+Result<> add_departed_rows(Losses& losses, SqlSession& session, const Damage& damage);
 
 /// Fails if there is a loss, or prints each one if they are accepted.
 Result<> refuse_losses(const Losses& losses, bool are_accepted);

@@ -71,6 +71,7 @@ class PipelineRepair {
   Result<ExitCode> with_running_relay() {
     OUTRIDER_TRY(damage_, examine_damage(*session_, config_, std::nullopt));
     OUTRIDER_TRY(const SlotHolder::State state, running_.await_stream());
+    OUTRIDER_TRY(departures_, find_departures(*session_, damage_));
     UnsentRows missing;
     for (const Gap& gap : state.gaps) {
       if (gap.rows > 0 && !gap.rows_may_be_gone) missing[gap.table] += gap.rows;
@@ -99,6 +100,7 @@ class PipelineRepair {
       return kExitOk;
     }
     OUTRIDER_TRY(const UnsentRows unsent, count_unsent_rows(*session_, damage_));
+    OUTRIDER_TRY(departures_, find_departures(*session_, damage_));
     RepairPlan plan = plan_of(damage_.slot_loss, gaps_of(damage_.checkpoint), unsent);
     const bool must_choose = plan.keeps_order && !unsent.empty() && recovery_would_repeat();
     if (must_choose && allows_repeats()) config_.delivery.guarantee = Delivery::at_least_once;
@@ -154,7 +156,7 @@ class PipelineRepair {
   bool allows_repeats() const { return flags_.allow == "repeats"; }
   bool is_exactly_once() const { return config_.delivery.guarantee == Delivery::exactly_once; }
   bool trusts_receipts() const {
-    return allows_repeats() || (!is_exactly_once() && !damage_.receipts_were_deleted);
+    return allows_repeats() || (!is_exactly_once() && !damage_.receipts_were_deleted && departures_.objection.empty());
   }
 
   bool recovery_would_repeat() const {
@@ -169,9 +171,10 @@ class PipelineRepair {
             .gaps = gaps,
             .unsent = unsent.empty() ? "" : unsent_rows_words(unsent),
             .doubt = damage_.doubt,
-            .keeps_order = !slot_loss.empty() && damage_.doubt.empty() &&
+            .keeps_order = !slot_loss.empty() && damage_.doubt.empty() && departures_.objection.empty() &&
                            config_.outbox.messages.prefixes.empty(),
-            .may_repeat = trusts_receipts()};
+            .may_repeat = trusts_receipts(),
+.departure = departures_.clause()};
   }
 
   static ExitCode end_of_plan(const RepairPlan& plan) {
@@ -227,6 +230,7 @@ class PipelineRepair {
   RunningRelay running_;
   std::unique_ptr<SqlSession> session_;
   Damage damage_;
+  Departures departures_;
 };
 
 }  // namespace

@@ -38,6 +38,7 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
     return;
   }
   if (!plan.slot_loss.empty()) print_repair_line("found", plan.slot_loss);
+  if (!plan.departure.empty()) print_repair_line("found", plan.departure);
   print_gap_lines("found", plan.gaps);
   if (!plan.unsent.empty() || plan.doubt.empty()) {
     print_repair_line("to send",

@@ -273,6 +273,11 @@ std::optional<TableReceipts> RegisteredTable::receipts() const {
   return TableReceipts{slot, outbox, *definition, *first_second};
 }
 
+bool has_converted_key(const CandidateTable& table, const RegisteredTable& known) {
+  const std::optional<VerifiedPoint> point = VerifiedPoint::decode(known.point);
+  return point && table.definition && point->key_types != table.key_types;
+}
+
 // The slot is read after the statement's snapshot was taken, so it can be ahead of a position that
 // was updated since. The row's xmax, which is read after the slot, shows that.
 std::string registered_tables_sql(const std::string& slot) {
@@ -401,11 +406,11 @@ std::string align_registry_sql(const std::string& slot, const std::vector<Candid
     const auto named = by_name.extract(quote_table_name(table.name));
     const RegisteredTable* known = named ? named.mapped() : nullptr;
     const RegisteredTable* former = by_oid[table.oid];
-    const auto point = VerifiedPoint::decode(known != nullptr ? known->point : "");
-    const bool is_converted = point && table.definition && point->key_types != table.key_types;
+    const bool has_point = known != nullptr && VerifiedPoint::decode(known->point);
+    const bool is_converted = has_point && has_converted_key(table, *known);
     sql += align_table_sql(slot, table, known, former == known ? nullptr : former,
                            anew || is_converted);
-    if (!table.definition || (point && !is_converted)) continue;
+    if (!table.definition || (has_point && !is_converted)) continue;
     first_points.push_back(fmt::format(
         "({}, {}, {}, {}, {}, {})", quote_literal(quote_table_name(table.name)), table.oid,
         quote_literal(table.definition->time), quote_literal(table.key_types),

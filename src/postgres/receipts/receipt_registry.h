@@ -80,6 +80,9 @@ struct RegisteredTable {
   std::optional<TableReceipts> receipts() const;
 };
 
+/// Whether the key has got another type since the verified point, so that no receipt may match.
+bool has_converted_key(const CandidateTable& table, const RegisteredTable& known);
+
 /// Lists the tables of one pipeline, or of all if `slot` is empty.
 std::string registered_tables_sql(const std::string& slot);
 std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows);

@@ -214,3 +214,19 @@ def test_without_receipts_or_kafka_the_rows_go_by_their_time(victim_postgres):
         bank.sql(bank.burst(5))
         assert "may be a repeat" in bank.run("repair", "--apply", code=DECISION).stdout
         assert bank.arrived() == dict.fromkeys(range(10), 1)
+
+
+def test_sent_rows_whose_time_was_updated_are_not_sent_again(sending):
+    r = sending().lose()
+    r.sql("UPDATE outbox SET created_at = created_at + interval '1 ms'")
+    assert "changes their key or time" in repair(r, "--apply", code=DECISION)
+    assert r.read() == ["before", "missed"]
+
+
+def test_rows_that_left_with_their_storage_are_neither_forgotten_nor_called_repaired(sending):
+    r = sending(REPORTING).lose()
+    r.sql("TRUNCATE outbox")
+    refusal = outrider("forget-position", "-c", r.relay.config_path, code=78).stderr
+    assert "was truncated" in refusal
+    assert "was truncated" in repair(r, code=NEEDS_APPLY)
+    repair(r, "--apply", code=DECISION)
