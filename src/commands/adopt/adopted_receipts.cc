@@ -58,7 +58,8 @@ std::string doubt_about_tables(const ReceiptState& state,
     if (known == state.tables.end()) continue;
     if (std::string doubt = receipts_doubt(*known); !doubt.empty()) return doubt;
     if (table.definition && known->definition &&
-        (table.definition->encode() != known->definition->encode() || has_converted_key(table, *known))) {
+        (table.definition->encode() != known->definition->encode() ||
+         has_converted_key(table, *known))) {
       return "the key or the time column of " + known->outbox + " has changed";
     }
   }

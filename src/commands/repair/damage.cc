@@ -27,7 +27,8 @@ namespace {
 Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql) {
   OUTRIDER_TRY(session.send(sql, std::chrono::hours(1)));
   OUTRIDER_TRY(Answer answer, session.receive());
-  if (answer.error) return fail(classify_server_error("cannot count the unsent rows", *answer.error));
+  if (answer.error)
+    return fail(classify_server_error("cannot count the unsent rows", *answer.error));
   return std::move(answer.rows);
 }
 
@@ -46,7 +47,8 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
     if (definition && known == state.tables.end()) {
       // No relay has seen this table yet, so all of its rows are unsent.
       damage.tables.push_back({pipeline.source.slot, name, *definition});
-    } else if (definition && receipts && receipts->definition.encode() == definition->encode() && !has_converted_key(table, *known)) {
+    } else if (definition && receipts && receipts->definition.encode() == definition->encode() &&
+               !has_converted_key(table, *known)) {
       damage.tables.push_back(*receipts);
       damage.points[name] = known->point;
       if (damage.doubt.empty()) damage.doubt = receipts_doubt(*known);
@@ -150,7 +152,10 @@ Result<Departures> find_departures(SqlSession& session, const Damage& damage) {
 Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage) {
   UnsentRows counts;
   for (const TableReceipts& table : damage.tables) {
-    OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent", kJoinSettings, table.unsent_rows_sql(kUndated, kEndOfTime))));
+    OUTRIDER_TRY(const QueryResult rows,
+                 scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent",
+                                                  kJoinSettings,
+                                                  table.unsent_rows_sql(kUndated, kEndOfTime))));
     const std::int64_t count = rows.number(0, "count").value_or(0);
     if (count > 0) counts[table.outbox] = count;
   }

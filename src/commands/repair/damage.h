@@ -31,7 +31,7 @@ struct Damage {
   /// The slot still has every commit after that position.
   bool receipts_fit_slot = false;
   bool receipts_were_deleted = false;
-  std::vector<TableReceipts> tables;  ///< Those whose receipts name their present rows.
+  std::vector<TableReceipts> tables;          ///< Those whose receipts name their present rows.
   std::map<std::string, std::string> points;  ///< The verified points of those, by their names.
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
   std::string doubt;

@@ -108,7 +108,7 @@ Result<> GapFiller::send_missing() {
   if (!capabilities_of(config_.sink()).verifiable) {
     withheld_ =
         "Receipts or sent rows were deleted or changed, so delivered rows may look missing too. "
- "To send them all, run: outrider repair --apply --allow repeats";
+        "To send them all, run: outrider repair --apply --allow repeats";
     return {};
   }
   verify::Database database(activity_, config_.source, config_.source.dsn, "source.dsn");

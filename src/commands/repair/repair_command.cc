@@ -156,7 +156,8 @@ class PipelineRepair {
   bool allows_repeats() const { return flags_.allow == "repeats"; }
   bool is_exactly_once() const { return config_.delivery.guarantee == Delivery::exactly_once; }
   bool trusts_receipts() const {
-    return allows_repeats() || (!is_exactly_once() && !damage_.receipts_were_deleted && departures_.objection.empty());
+    return allows_repeats() ||
+           (!is_exactly_once() && !damage_.receipts_were_deleted && departures_.objection.empty());
   }
 
   bool recovery_would_repeat() const {
@@ -171,10 +172,11 @@ class PipelineRepair {
             .gaps = gaps,
             .unsent = unsent.empty() ? "" : unsent_rows_words(unsent),
             .doubt = damage_.doubt,
-            .keeps_order = !slot_loss.empty() && damage_.doubt.empty() && departures_.objection.empty() &&
+            .keeps_order = !slot_loss.empty() && damage_.doubt.empty() &&
+                           departures_.objection.empty() &&
                            config_.outbox.messages.prefixes.empty(),
             .may_repeat = trusts_receipts(),
-.departure = departures_.clause()};
+            .departure = departures_.clause()};
   }
 
   static ExitCode end_of_plan(const RepairPlan& plan) {

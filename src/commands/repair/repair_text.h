@@ -18,7 +18,7 @@ struct RepairPlan {
   std::string doubt;   ///< Why receipts do not tell all unsent rows; or empty.
   bool keeps_order = false;
   bool may_repeat = false;  ///< A row is sent again if only its receipt was lost.
-  std::string departure;  ///< What has left the tables, as a clause; or empty.
+  std::string departure;    ///< What has left the tables, as a clause; or empty.
 
   bool has_damage() const { return !slot_loss.empty() || !gaps.empty(); }
 };

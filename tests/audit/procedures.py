@@ -1,0 +1,261 @@
+"""One seeded history in which a procedure of the manual meets a lost slot.
+
+A ledger notes each event in its own transaction, and each procedure notes the rows that it has
+removed. The judge reads that ledger, the table and the topic.
+"""
+
+import collections
+import contextlib
+import datetime
+import itertools
+import random
+import threading
+
+from support.cleanup import wait_until
+from support.proofs import PLUGINS
+from support.rigs.field_faults import EXACTLY_ONCE
+from support.rigs.neighbours import outrider
+from support.rigs.procedures import BY_TIME, swap_sql
+from support.rigs.published import CLEANING
+from support.rigs.recovering import PATIENCE_S, drop_sql
+from support.rigs.relay import EXIT_FATAL
+from support.rigs.sending import REPORTING, SendingRig
+
+EXIT_DECISION = 3
+MOMENTS = ("before", "during", "after")
+
+_ON_ANY_TABLE = {
+    "add a column": "ALTER TABLE outbox ADD note text",
+    "rewrite": "ALTER TABLE outbox ADD salt float8 DEFAULT random()",
+    "truncate": "TRUNCATE outbox",
+    "erase a customer": "DELETE FROM outbox WHERE aggregate_id = 'k1'",
+    "purge": "DELETE FROM outbox",
+}
+_ON_PARTITIONS = {
+    "drop an old partition": "DROP TABLE past",
+    "detach the present partition": "ALTER TABLE outbox DETACH PARTITION present",
+}
+_STATEMENTS = _ON_ANY_TABLE | _ON_PARTITIONS
+_METHODS = (
+    "swap",
+    "vacuum_full",
+    "publish_again",
+    "convert_the_key",
+    "change_the_filter",
+    "add_a_table",
+    "change_the_guarantee",
+    "change_the_broker",
+    "run_init",
+)
+PROCEDURES = (*_STATEMENTS, *_METHODS)
+
+_EMIT = """WITH event AS (
+  INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
+  VALUES ('order', 'k' || %(token)s::int %% 3, 'made', %(token)s) RETURNING created_at)
+INSERT INTO ledger SELECT %(token)s, created_at FROM event"""
+_DELETE_AT_ONCE = """; DELETE FROM outbox WHERE payload = %(token)s;
+UPDATE ledger SET was_removed = true WHERE token = %(token)s"""
+_NOTING_REMOVED_ROWS = """LOCK outbox;
+CREATE TEMP TABLE had ON COMMIT DROP AS SELECT payload::text FROM outbox; {statement};
+UPDATE ledger SET was_removed = true
+WHERE token IN (TABLE had EXCEPT SELECT payload::text FROM outbox)"""
+
+
+class History:
+    """Consecutive seeds go through each procedure at each moment of the loss."""
+
+    def __init__(self, seed):
+        chance = random.Random(seed)
+        self.procedure = PROCEDURES[seed // len(MOMENTS) % len(PROCEDURES)]
+        self.moment = MOMENTS[seed % len(MOMENTS)]
+        self.plugin = chance.choice(PLUGINS)
+        self.rows = chance.choice(["kept", "kept", "cleaned", "cleaned", "deleted"])
+        self.is_busy, self.is_exact = chance.random() < 0.4, chance.random() < 0.5
+        self.sends = chance.random() < 0.8
+        self.name = f"seed {seed}: {vars(self)}"
+        self.counts = collections.Counter(histories=1)
+        self._tokens = map(str, itertools.count())
+        self._settled = set()
+        self.r = None
+
+    def run(self, cluster, kafka):
+        overs = [
+            CLEANING if self.rows == "cleaned" else {},
+            EXACTLY_ONCE if self.is_exact else {},
+            {} if self.sends else REPORTING,
+        ]
+        sql = BY_TIME if self.procedure in _ON_PARTITIONS else "SELECT"
+        r = self.r = SendingRig(cluster, kafka, *overs, sql=sql, plugin=self.plugin)
+        with contextlib.closing(r):
+            r.sql("CREATE TABLE ledger (token text, at timestamptz, was_removed bool)")
+            r.init().start(timeout_s=PATIENCE_S)
+            self._emit(6)
+            r.wait_verified()
+            if self.rows == "cleaned":
+                wait_until(lambda: not self._in_table(), PATIENCE_S, "the clean-up", 0.2)
+            with self._writer():
+                self._meet()
+                has_started = self._start()
+            if has_started or self._repair():
+                self._judge()
+            self._judge_repeats()
+        return self.counts
+
+    def _emit(self, count, connection=None):
+        sql = _EMIT + (_DELETE_AT_ONCE if self.rows == "deleted" else "")
+        for token in itertools.islice(self._tokens, count):
+            (connection or self.r.connection).cursor().execute(sql, {"token": token})
+
+    @contextlib.contextmanager
+    def _writer(self):
+        def write():
+            with contextlib.closing(self.r.cluster.connect(self.r.dbname)) as connection:
+                while self.is_busy and not is_over.wait(0.05):
+                    self._emit(1, connection)
+
+        is_over = threading.Event()
+        thread = threading.Thread(target=write)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_over.set()
+            thread.join()
+
+    def _meet(self):
+        """At the moment "during", events wait in the slot while the procedure runs."""
+        r = self.r
+        if self.moment == "after":
+            self._follow_procedure()
+            self._emit(3)
+            r.wait_verified()
+        self._settled = {token for (token,) in r.sql("SELECT token FROM ledger")}
+        r.stop()
+        if self.moment == "before":
+            r.sql(drop_sql(r.slot))
+        self._emit(6)
+        if self.moment != "after":
+            self._follow_procedure()
+        r.sql(drop_sql(r.slot))
+        self._emit(3)
+
+    def _follow_procedure(self):
+        if self.procedure in _STATEMENTS:
+            self._migrate(_STATEMENTS[self.procedure])
+        else:
+            getattr(self, f"_{self.procedure}")()
+
+    def _migrate(self, statement):
+        self.r.sql(_NOTING_REMOVED_ROWS.format(statement=statement))
+
+    @contextlib.contextmanager
+    def _stopped(self):
+        was_running = self.r.relay.running()
+        if was_running:
+            self.r.stop()
+        yield self.r
+        if was_running:
+            self.r.start(timeout_s=PATIENCE_S)
+
+    def _command(self, *words):
+        return outrider(*words, "-c", self.r.relay.config_path, code=None)
+
+    def _swap(self):
+        self._migrate(swap_sql(self.r))
+
+    def _vacuum_full(self):
+        self.r.sql("VACUUM FULL outbox")
+
+    def _publish_again(self):
+        for (name,) in self.r.sql("SELECT pubname FROM pg_publication"):
+            alter = f"ALTER PUBLICATION {name}"
+            self._migrate(f"{alter} DROP TABLE outbox; {alter} ADD TABLE outbox")
+
+    def _convert_the_key(self):
+        with self._stopped():
+            self._migrate("ALTER TABLE outbox ALTER id TYPE text USING replace(id::text, '-', '')")
+
+    def _change_the_filter(self):
+        with self._stopped() as r:
+            r.configure({"filter": {"exclude": ["audit"]}, "cleanup": {"other_slots": []}})
+
+    def _add_a_table(self):
+        with self._stopped() as r:
+            r.sql("CREATE TABLE second (LIKE outbox INCLUDING ALL)")
+            r.configure({"outbox": {"tables": ["public.outbox", "public.second"]}})
+            self._run_init()
+
+    def _change_the_guarantee(self):
+        with self._stopped() as r:
+            guarantee = "at_least_once" if self.is_exact else "exactly_once"
+            r.configure({"delivery": {"guarantee": guarantee}})
+
+    def _change_the_broker(self):
+        """An operator whom the command refuses goes no further."""
+        with self._stopped() as r:
+            if self._command("forget-position").returncode == 0:
+                r.configure({"delivery": {"position_topic": f"{r.topic}.positions"}})
+
+    def _run_init(self):
+        self.r.init()
+
+    def _start(self):
+        relay = self.r.relay.start(wait_ready=False)
+        wait_until(lambda: not relay.running() or relay.ready(), PATIENCE_S, "an outcome")
+        return relay.running()
+
+    def _repair(self):
+        """Returns whether the relay runs again."""
+        assert self.r.relay.exit_code() == EXIT_FATAL
+        assert not (self.moment == "after" and self.sends and self.rows != "deleted"), "a stop"
+        done = self._command("repair", "--apply")
+        print(done.stdout, done.stderr)
+        assert done.returncode in (0, EXIT_DECISION)
+        is_whole = self._in_table() <= set(self.r.read())
+        assert is_whole or done.returncode == EXIT_DECISION, "the repair has left rows out"
+        self.counts["stops"] += 1
+        self.counts["repairs that sent every row in the outbox"] += is_whole
+        self.counts["repairs that named a decision"] += done.returncode == EXIT_DECISION
+        has_started = self._start()
+        assert has_started or done.returncode == EXIT_DECISION
+        return has_started
+
+    def _in_table(self):
+        return {token for (token,) in self.r.sql("SELECT payload::text FROM outbox")}
+
+    def _judge(self):
+        """Later events give the relay every reason to close its gaps, and to clean up."""
+        r = self.r
+        self._emit(3)
+        ledger = r.wait_verified().sql("TABLE ledger")
+        if self.rows == "cleaned":
+            newest = r.sql("SELECT max(token::int)::text FROM ledger")[0][0]
+            wait_until(lambda: newest not in self._in_table(), PATIENCE_S, "the clean-up", 0.2)
+        kept, gaps, arrived = self._in_table(), r.gaps(), set(r.read())
+        # The manual lists this loss: a DELETE takes unsent rows, and no sent row with them.
+        has_left_no_trace = _STATEMENTS.get(self.procedure, "").startswith("DELETE") and (
+            self.rows == "cleaned" and self.moment != "after"
+        )
+        for token, time, was_removed in ledger:
+            self.counts["events"] += 1
+            if token in arrived:
+                continue
+            assert was_removed or token in kept, f"event {token} was cleaned up unsent"
+            is_reported = any(_covers(gap, time) for gap in gaps)
+            assert is_reported or (was_removed and has_left_no_trace), f"{token} is lost: {gaps}"
+            self.counts["events in an open gap" if is_reported else "events deleted unnoticed"] += 1
+
+    def _judge_repeats(self):
+        """Every stop of the relay was clean, so no event has a reason to come twice."""
+        arrivals = collections.Counter(self.r.read())
+        assert not [token for token, count in arrivals.items() if count > 1]
+        assert self._settled <= arrivals.keys()
+
+
+def _covers(gap, time):
+    """The span of missing rows is in whole seconds."""
+    first, last = (
+        datetime.datetime.fromisoformat(gap[end]) if gap[end] else time for end in ("from", "until")
+    )
+    second = datetime.timedelta(seconds=1)
+    return first - second <= time <= last + second
