@@ -86,9 +86,11 @@ class DryRun {
   Result<> read_receipts() {
     OUTRIDER_TRY(QueryResult rows, session_->query("SELECT WHERE " + receipts_usable_sql()));
     if (rows.rows.empty()) return {};
+    OUTRIDER_TRY(rows, session_->query(other_patterns_sql(config_.source.slot)));
+    const std::vector<SelectedTables> others = take_other_patterns(rows, config_.cleanup);
     OUTRIDER_TRY(rows, session_->query(registered_tables_sql({})));
-    add_receipt_readers(facts_, take_registered_tables(rows), config_.source.slot, config_.cleanup,
-                        wants_receipts(config_));
+    add_receipt_readers(facts_, take_registered_tables(rows), others, config_.source.slot,
+                        config_.cleanup, wants_receipts(config_));
     return {};
   }
 

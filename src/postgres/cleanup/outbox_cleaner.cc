@@ -292,12 +292,17 @@ Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(facts_, sql_.take_facts(rows));
   if (slot_) trust_examined_memberships(facts_, slot_->examined_since());
   return slot_ && slot_->has_receipts()
-             ? query(registered_tables_sql({}), &OutboxCleaner::on_readers, now)
+             ? query(other_patterns_sql(slot_name_), &OutboxCleaner::on_patterns, now)
              : begin_round(now);
 }
 
+Result<> OutboxCleaner::on_patterns(const QueryResult& rows, Now now) {
+  other_patterns_ = take_other_patterns(rows, config_);
+  return query(registered_tables_sql({}), &OutboxCleaner::on_readers, now);
+}
+
 Result<> OutboxCleaner::on_readers(const QueryResult& rows, Now now) {
-  add_receipt_readers(facts_, take_registered_tables(rows), slot_name_, config_,
+  add_receipt_readers(facts_, take_registered_tables(rows), other_patterns_, slot_name_, config_,
                       slot_->writes_receipts());
   return begin_round(now);
 }

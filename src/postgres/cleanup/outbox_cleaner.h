@@ -27,6 +27,7 @@
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/side_connection.h"
+#include "postgres/receipts/table_patterns.h"
 #include "postgres/replication/wal_source.h"
 
 namespace outrider {
@@ -106,6 +107,7 @@ class OutboxCleaner {
 
   Result<> advance(Now now);
   Result<> on_facts(const QueryResult& rows, Now now);
+  Result<> on_patterns(const QueryResult& rows, Now now);
   Result<> on_readers(const QueryResult& rows, Now now);
   Result<> begin_round(Now now);
   Result<> ask_others(Now now);
@@ -166,6 +168,7 @@ class OutboxCleaner {
   Resume resume_ = nullptr;
   MonoTime next_{};  ///< Of the next statement, or round.
   CleanupFacts facts_;
+  std::vector<SelectedTables> other_patterns_;
   CleanupMark mark_;
   Lsn mark_lsn_;
   MonoTime marked_at_{};

@@ -23,10 +23,25 @@ ReceiptReader reader_of(const RegisteredTable& table, bool is_heeded, bool is_ow
   return reader;
 }
 
+/// Whether the pipeline has decided if this table gets receipts.
+bool has_registered(const std::string& slot, const std::vector<const RegisteredTable*>& entries) {
+  return std::ranges::any_of(entries, [&slot](const RegisteredTable* each) {
+    return each->slot == slot && (each->definition || (!each->oid.empty() && !each->is_absent));
+  });
+}
+
+/// A pipeline that has yet to register the table owes all its rows, and has no receipt for any.
+ReceiptReader future_reader(const std::string& slot, const CleanupTable& table) {
+  ReceiptDefinition all_rows;
+  all_rows.time = table.time.name;
+  return {{slot, quote_table_name(table.name), all_rows}};
+}
+
 }  // namespace
 
 void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>& registered,
-                         const std::string& slot, const CleanupConfig& cleanup, bool has_own) {
+                         const std::vector<SelectedTables>& others, const std::string& slot,
+                         const CleanupConfig& cleanup, bool has_own) {
   std::map<std::string, std::vector<const RegisteredTable*>> by_name;
   for (const RegisteredTable& each : registered) by_name[each.outbox].push_back(&each);
   std::map<std::string, std::optional<TableRule>> heeded = {{slot, std::nullopt}};
@@ -38,11 +53,18 @@ void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>
   }
   for (CleanupTable& table : facts.tables) {
     table.awaits_receipts = has_own;
-    for (const RegisteredTable* each : by_name[quote_table_name(table.name)]) {
+    const std::vector<const RegisteredTable*>& entries = by_name[quote_table_name(table.name)];
+    for (const RegisteredTable* each : entries) {
       const bool is_own = each->slot == slot;
       if (is_own && !each->oid.empty()) table.awaits_receipts = false;
       if (!each->definition || (is_own && !has_own)) continue;
       table.readers.push_back(reader_of(*each, heeded.contains(each->slot), is_own));
+    }
+    for (const auto& [other, rule] : others) {
+      // The inferred rule protects a listed slot, whose relay need not write receipts.
+      if (!heeded.contains(other) && !has_registered(other, entries) && rule.matches(table.name)) {
+        table.readers.push_back(future_reader(other, table));
+      }
     }
     table.needs_inference = std::ranges::any_of(heeded, [&table](const auto& each) {
       const auto is_it = [&](const ReceiptReader& one) { return one.receipts.slot == each.first; };

@@ -11,12 +11,14 @@
 #include "outrider/config/config.h"
 #include "postgres/cleanup/cleanup_facts.h"
 #include "postgres/receipts/receipt_registry.h"
+#include "postgres/receipts/table_patterns.h"
 
 namespace outrider {
 
 /// Sets CleanupTable::readers. `has_own`: the pipeline of `slot`, which cleans up, writes receipts.
 void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>& registered,
-                         const std::string& slot, const CleanupConfig& cleanup, bool has_own);
+                         const std::vector<SelectedTables>& others, const std::string& slot,
+                         const CleanupConfig& cleanup, bool has_own);
 
 /// `rows` is what follows FROM, with the alias `o` and a WHERE clause. Returns the same, joined
 /// with the receipts of those that satisfy `judged`. The statement needs kJoinSettings.

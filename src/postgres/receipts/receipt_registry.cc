@@ -12,6 +12,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/row_key.h"
+#include "postgres/receipts/table_patterns.h"
 #include "postgres/receipts/verified_point.h"
 
 namespace outrider {
@@ -315,7 +316,7 @@ std::string register_pipeline_sql(const PipelineConfig& config,
       "{1}, {2}, "
       "(SELECT confirmed_flush_lsn FROM pg_catalog.pg_replication_slots WHERE slot_name = {0}));\n",
       quote_literal(slot), selection_digest(config.outbox), slot_kind_sql(slot));
-  sql += write_marker_sql(slot);
+  sql += write_marker_sql(slot) + record_patterns_sql(config);
   sql += align_registry_sql(slot, tables, {}, true);
   for (const CandidateTable& table : tables) {
     if (const std::optional<ReceiptDefinition> definition = table.usable_definition()) {

@@ -8,6 +8,7 @@
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
+#include "postgres/receipts/table_patterns.h"
 
 namespace outrider {
 namespace {
@@ -211,9 +212,9 @@ Result<> ReceiptTable::on_claimed(const QueryResult& rows) {
     directory_.begin_refresh(
         TableDirectory::Refresh::anew,
         write_selection_sql(config_.source.slot, selection_digest(config_.outbox)) +
-            write_marker_sql(config_.source.slot));
+            write_marker_sql(config_.source.slot) + record_patterns_sql(config_));
   } else {
-    refresh();
+    directory_.begin_refresh(TableDirectory::Refresh::align, record_patterns_sql(config_));
   }
   return {};
 }

@@ -13,6 +13,7 @@ from support.rigs.matrix_site import KafkaDestination
 from support.rigs.neighbours import outrider
 from support.rigs.published import CLEANING, plain
 from support.rigs.receipts import PARTITIONED, PLAIN, payloads, rows_sql
+from support.rigs.recovering import SENDING, drop_sql
 from support.rigs.relay import Relay
 from support.rigs.rig import merged
 
@@ -152,7 +153,7 @@ def test_a_partition_is_dropped_only_against_receipts(receipts):
 
 
 @contextlib.contextmanager
-def neighbour(r, types):
+def neighbour(r, types, **over):
     """A second pipeline on the same table, in a file of its own."""
     slot = f"{r.slot}_b"
     own = {
@@ -160,6 +161,7 @@ def neighbour(r, types):
         "route": {"topic": f"{r.topic}-b"},
         "filter": {"include": types},
         "cleanup": {"retention_ms": 0, "other_slots": []},
+        **over,
     }
     with Relay(merged(r.pipeline, own)) as relay:
         socket_in(relay)
@@ -199,3 +201,50 @@ def test_the_advice_after_a_widened_filter_loses_no_event(receipts):
         obeyed(other, "republish", "--where", "true")
         r.wait_left([])
     assert [each.value for each in r.consumer.read(f"{r.topic}-b")] == [b"paid", b"wanted later"]
+
+
+@pytest.mark.parametrize(
+    "known_by",
+    [
+        "its start",
+        pytest.param("the file", marks=pytest.mark.full),
+        pytest.param("the list", marks=pytest.mark.full),
+    ],
+)
+def test_a_new_tenant_waits_for_a_pipeline_that_is_down_without_its_slot(receipts, known_by):
+    r = receipts(over=merged(CLEANING, {"outbox": {"tables": ["public.outbox*"]}}))
+    slot = f"{r.slot}_b"
+    forget_patterns = "DELETE FROM outrider.receipt_tables WHERE outbox = '' RETURNING slot"
+    narrower = {"exclude_tables": ["public.outbox_own"]}
+    with neighbour(r, ["made"], outbox=narrower, **SENDING) as other:
+        recorded_by_init = r.sql(forget_patterns)
+        other.start()
+        if known_by == "the list":
+            r.configure({"cleanup": {"other_slots": [slot]}})
+        r.start().write("before")
+        r.wait_left([])
+        other.stop()
+        r.sql(drop_sql(slot))
+        if known_by == "the file":  # An earlier release ran it last, and it cannot connect now.
+            r.sql(forget_patterns)
+            r.stop()
+            down = {"name": "b", "source": {"dsn": "host=127.0.0.1 port=1 dbname=down"}}
+            r.relay.config["pipelines"].append(merged(other.config["pipelines"][0], down))
+            r.relay.write_config()
+            r.start(wait_ready=False)
+        for table in ("outbox_new", "outbox_own"):
+            r.sql(f"{plain(table=table)}; GRANT SELECT, DELETE ON {table} TO {r.slot}")
+        r.sql(rows_sql(20, "new", table="outbox_new"))
+        r.records(21)
+        if known_by == "the list":
+            r.wait_blocked("other_slot")
+        else:
+            r.wait_cleaned("outbox_own")
+        assert r.left("outbox_new") == sorted(payloads(20, "new"))
+        if known_by != "the list":
+            assert slot in r.wait_blocked("not_known_published")["not_known_published"]
+        other.start()
+        r.wait_left([], "outbox_new")
+    arrived = [each.value.decode() for each in r.consumer.read(f"{r.topic}-b")]
+    assert arrived == ["before", *payloads(20, "new")]
+    assert (f"{slot}/verified",) in recorded_by_init
