@@ -13,11 +13,14 @@ import time
 from audit.report import machine, today
 from bench.receipt_stage import ReceiptStage, insert_sql
 from bench.sink_runs import all_hold
+from support.cleanup import wait_until
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 
 OURS = ("outrider_receipts", "outrider_reconcile")
+CLEANED = "outbox_cleanup_removed_rows_total"
 BACKLOG = 300_000
+BACKFILL = 1_000_000
 FLOOR_TRAIL_S = 600
 #: pg_stat_statements leaves out a transaction's commit record.
 COMMIT_BYTES = 48
@@ -166,6 +169,28 @@ def retained(servers, _rounds):
     return {f"{line} (at most twice)": many <= 2 * few}
 
 
+def backfill(servers, _rounds):
+    def measure(times):
+        with ReceiptStage(*servers) as stage:
+            stage.start().sql(insert_sql(BACKFILL, times))
+            stage.wait_confirmed(1_800)
+            stage.stop()
+            stage.sql("VACUUM ANALYZE outbox")
+            stage.configure({"cleanup": {"retention_ms": 60_000, "rows_per_second": BACKFILL}})
+            stage.init().start()
+            wait_until(lambda: stage.relay.metric(CLEANED) >= BACKFILL, 1_800, "the clean-up", 0.5)
+            cpu_us = stage.server_cpu_us("outrider_cleanup")
+            assert stage.sql("SELECT count(*) FROM outbox") == [(0,)]
+            return cpu_us / BACKFILL
+
+    spread = measure("now() - interval '1 hour' + n * interval '1 ms'")
+    same = measure("now() - interval '1 hour'")
+    return {
+        f"cleaning up {BACKFILL:,} rows with one time: {same:.1f} µs of the server a row,"
+        f" {same / spread:.2f} × that of 1,000 rows a second (at most twice)": same <= 2 * spread
+    }
+
+
 def _repeats_per_kill(servers, kills, **source):
     chance = random.Random(1)
     with ReceiptStage(*servers, **source) as stage:
@@ -203,6 +228,7 @@ PARTS = {
     "stops": stops,
     "index": index,
     "retained": retained,
+    "backfill": backfill,
     "steady": lambda servers, _rounds: _sustained(servers, 1_000, 1),
     "heavy": lambda servers, _rounds: _sustained(servers, 10_000, 100),
 }

@@ -90,7 +90,8 @@ std::string published_behind(const CleanupTable& table, const CleanupLeaf& leaf,
   return fmt::format("({} AND {})", receipted_sql(table, inferred), table.selected);
 }
 
-std::string join_settings_for(const CleanupTable& table) {
+std::string join_settings_for(const CleanupTable& table, bool in_backfill = false) {
+  if (in_backfill) return std::string(kJoinSettings) + "SET LOCAL work_mem = '32MB'; ";
   return table.readers.empty() ? "" : kJoinSettings;
 }
 
@@ -424,10 +425,10 @@ std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& 
   }
   const std::string inferred = published_sql(table, leaf.members, mark.covered);
   std::string published = table.needs_inference ? inferred : "true";
-  // A row is expected to have its receipts by the time it is due, and they are read only then.
-  if (!table.readers.empty() && step.kind != DueMap::Step::Kind::survey) {
+  // A row is expected to have its receipts by the time it is due, until a DELETE has left it.
+  if (!table.readers.empty() && step.follows_removal) {
     const std::string due = old_enough(table) + " AND " + behind_mark_sql(mark.xid);
-    from = with_receipts_sql(table, from, due);
+    from = with_receipts_sql(table, from, due, step.in_backfill);
     published = fmt::format("CASE WHEN {} THEN {} ELSE {} END", due, receipted_sql(table, inferred),
                             published);
   }
@@ -457,7 +458,7 @@ std::string CleanupSql::look(const CleanupFacts& facts, const CleanupLeaf& leaf,
   const CleanupTable& table = facts.tables[leaf.table];
   const std::string kept_until =
       mark.covered.all ? "-infinity" : mark.covered.noted.times_for(table.oid).until;
-  return join_settings_for(table) + kSurveySettings +
+  return join_settings_for(table, step.in_backfill) + kSurveySettings +
          by_ranges(table, leaf, step, mark, kept_until);
 }
 
@@ -505,20 +506,21 @@ std::string CleanupSql::remove(const CleanupFacts& facts, const CleanupLeaf& lea
   OUTRIDER_CHECK(polls_ || !mark.xid.empty(), "rows are removed behind a mark");
   const CleanupTable& table = facts.tables[leaf.table];
   const std::string rows = rows_of(table, leaf) + " AND " + in_pages_sql(step.first, step.end);
-  std::string due =
-      fmt::format("{} AND ({} AND {}) IS TRUE", with_receipts_sql(table, rows, old_enough(table)),
-                  old_enough(table), published_behind(table, leaf, mark));
+  std::string due = fmt::format("{} AND ({} AND {}) IS TRUE",
+                                with_receipts_sql(table, rows, old_enough(table), step.in_backfill),
+                                old_enough(table), published_behind(table, leaf, mark));
   std::string returning = "1)";
   if (!table.readers.empty()) {
-    due = fmt::format(
-        "{} AND ((o.tableoid, o.ctid) IN (SELECT o.tableoid, o.ctid FROM {})) IS TRUE", rows, due);
+    // IS TRUE makes a subplan of the join. A large one might be scanned anew for each row.
+    due = fmt::format("{} AND ((o.tableoid, o.ctid) IN (SELECT o.tableoid, o.ctid FROM {})){}",
+                      rows, due, step.in_backfill ? "" : " IS TRUE");
     returning = fmt::format("o.{}), noted AS ({})", quote_always(table.time.name),
                             note_cleaned_sql(table, "gone o"));
   }
   return fmt::format(
       "{}WITH gone AS (DELETE FROM {} RETURNING {} "
       "SELECT pg_catalog.count(*) AS removed, {} AS due FROM gone",
-      join_settings_for(table), due, returning,
+      join_settings_for(table, step.in_backfill), due, returning,
       leaf.has_triggers ? fmt::format("(SELECT pg_catalog.count(*) FROM {})", due) : "NULL");
 }
 

@@ -22,10 +22,18 @@ constexpr std::int64_t kRoundsPerSurveyMax = 200;
 /// A row counts as future-dated only if it is this far ahead of the server's clock, to allow for
 /// clock skew.
 constexpr std::int64_t kAheadMs = 60'000;
+/// The receipts of a second with fewer rows cost a DELETE of the usual size little.
+constexpr std::int64_t kBackfillRowsMin = 20'000;
+/// One DELETE may use up cleanup.rows_per_second for so long.
+constexpr std::int64_t kBackfillStepSeconds = 30;
+constexpr int kBackfillHalvingsMax = 20;
 
 }  // namespace
 
 void DueMap::begin_round(Round round) {
+  if (std::exchange(backfill_failed_, false) || (phase_ == Phase::removal && in_backfill())) {
+    backfill_halvings_ = std::min(backfill_halvings_ + 1, kBackfillHalvingsMax);
+  }
   if (round.horizon != round_.horizon) {
     for (Range& range : ranges_) range.held = false;
   }
@@ -157,8 +165,7 @@ std::optional<DueMap::Step> DueMap::next() {
   }
   if (phase_ == Phase::room) {
     if (const std::optional<Step> step = look_for_room()) return step;
-    phase_ = Phase::sweep;
-    at_ = 0;
+    begin_sweep();
   }
   return sweep();
 }
@@ -184,28 +191,71 @@ std::optional<DueMap::Step> DueMap::look_for_room() {
   return std::nullopt;
 }
 
+// A backfill shows as many ranges whose oldest rows have the same second.
+void DueMap::begin_sweep() {
+  phase_ = Phase::sweep;
+  at_ = 0;
+  std::map<std::int64_t, std::int64_t> begun = std::exchange(backfills_, {});
+  if (!round_.has_receipts) return;
+  struct Extent {
+    std::int64_t pages = 0;
+    std::int64_t rows = 0;
+  };
+  std::map<std::int64_t, Extent> by_second;
+  for (const Range& range : ranges_) {
+    if (!is_due(range)) continue;
+    Extent& extent = by_second[range.oldest_ms / 1'000];
+    extent.pages += range_pages_;
+    extent.rows += range.rows;
+  }
+  const std::int64_t rows_max =
+      std::min(round_.rows_per_second * kBackfillStepSeconds, kBackfillStepRowsMax);
+  for (const auto& [second, extent] : by_second) {
+    // The receipts do not shrink with the rows, so the rest of a backfill keeps its large DELETEs.
+    backfills_.insert(begun.extract(second));
+    if (extent.rows < kBackfillRowsMin || extent.pages == range_pages_) continue;
+    const std::int64_t steps = std::max(kBackfillSteps, (extent.rows + rows_max - 1) / rows_max);
+    backfills_.try_emplace(second, extent.pages / steps + 1);
+  }
+  if (backfills_.empty()) backfill_halvings_ = 0;
+}
+
+// A backfill that went into reused pages lies between younger rows, so its run steps over those.
+void DueMap::begin_run() {
+  const auto backfill = backfills_.find(ranges_[at_].oldest_ms / 1'000);
+  const std::int64_t pages = backfill != backfills_.end() ? backfill->second : 0;
+  run_step_pages_ = std::max(pages >> backfill_halvings_, kRemovePagesMax);
+  const std::size_t limit = std::min(at_ + ranges_in(run_step_pages_), ranges_.size());
+  for (std::size_t i = at_; i < limit && (in_backfill() || is_due(ranges_[i])); ++i) {
+    if (is_due(ranges_[i])) run_end_ = i + 1;
+  }
+  run_page_ = static_cast<std::int64_t>(at_) * range_pages_;
+  run_removed_ = 0;
+  run_locked_ = false;
+  phase_ = Phase::removal;
+}
+
 std::optional<DueMap::Step> DueMap::sweep() {
   if (phase_ == Phase::sweep) {
     while (at_ < ranges_.size() && !is_due(ranges_[at_])) ++at_;
     if (at_ >= ranges_.size()) return std::nullopt;
-    const std::size_t limit = std::min(at_ + ranges_in(kRemovePagesMax), ranges_.size());
-    run_end_ = at_ + 1;
-    while (run_end_ < limit && is_due(ranges_[run_end_])) ++run_end_;
-    run_page_ = static_cast<std::int64_t>(at_) * range_pages_;
-    run_removed_ = 0;
-    run_locked_ = false;
-    phase_ = Phase::removal;
+    begin_run();
   }
-  const Step run = step_over(Step::Kind::look, at_, run_end_);
-  if (phase_ == Phase::remainder) return run;
-  return Step{Step::Kind::remove, run_page_, std::min(run_page_ + kRemovePagesMax, run.end),
-              range_pages_};
+  Step step = step_over(Step::Kind::look, at_, run_end_);
+  step.in_backfill = in_backfill();
+  step.follows_removal = phase_ == Phase::remainder;
+  if (step.follows_removal) return step;
+  step.kind = Step::Kind::remove;
+  step.first = run_page_;
+  step.end = std::min(run_page_ + run_step_pages_, step.end);
+  return step;
 }
 
 void DueMap::removed(const Step& step, std::optional<std::int64_t> rows) {
   run_removed_ += rows.value_or(0);
   removed_ += rows.value_or(0);
   run_locked_ = run_locked_ || !rows;
+  backfill_failed_ |= step.in_backfill && !rows;
   run_page_ = step.end;
   if (range_of(run_page_) < run_end_) return;
   std::int64_t known = 0;
@@ -238,8 +288,8 @@ void DueMap::found(const Step& step, const std::vector<Found>& ranges) {
   deleted_at_survey_ = deleted_by_others_;
   seen_pages_ = round_.pages;
   rounds_since_survey_ = unexplained_ = room_credit_ = 0;
-  at_ = room_at_ = 0;
-  phase_ = Phase::sweep;
+  room_at_ = 0;
+  begin_sweep();
 }
 
 void DueMap::take_look(std::size_t first, std::size_t end, const std::vector<Found>& ranges) {

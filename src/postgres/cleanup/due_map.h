@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,6 +21,10 @@ class DueMap {
  public:
   /// One DELETE covers at most half a megabyte, which takes the server a few milliseconds.
   static constexpr std::int64_t kRemovePagesMax = 64;
+  /// The exception is a backfill, in which many rows have the same second. Each DELETE reads all
+  /// receipts of that second, so a backfill takes only so many, of about this many rows at most.
+  static constexpr std::int64_t kBackfillSteps = 8;
+  static constexpr std::int64_t kBackfillStepRowsMax = 250'000;
   /// A table of at most this many pages is scanned in full whenever it may have changed.
   static constexpr std::int64_t kSmallPages = 16;
   /// Even if the statistics show no writes, a table is scanned in full at this interval, or once
@@ -40,6 +45,7 @@ class DueMap {
     std::int64_t deletes = 0;  ///< The server's count of deleted rows.
     /// True if a row that is not known to be published can become so, by getting its receipt.
     bool has_receipts = false;
+    std::int64_t rows_per_second = kBackfillStepRowsMax;
   };
 
   struct Step {
@@ -49,6 +55,8 @@ class DueMap {
     std::int64_t first = 0;
     std::int64_t end = 0;
     std::int64_t range_pages = 1;
+    bool follows_removal = false;  ///< True if the scan is to tell why a DELETE has left rows.
+    bool in_backfill = false;
   };
 
   /// The row counts that a scan found in one non-empty page range.
@@ -104,7 +112,10 @@ class DueMap {
   bool is_due(const Range& range) const;
   std::optional<Step> look_at_tail();
   std::optional<Step> look_for_room();
+  void begin_sweep();
+  void begin_run();
   std::optional<Step> sweep();
+  bool in_backfill() const { return run_step_pages_ > kRemovePagesMax; }
   Step step_over(Step::Kind kind, std::size_t first, std::size_t end) const;
   std::size_t ranges_in(std::int64_t pages) const;
   std::size_t range_of(std::int64_t page) const;
@@ -141,6 +152,14 @@ class DueMap {
   std::int64_t run_page_ = 0;
   std::int64_t run_removed_ = 0;
   bool run_locked_ = false;
+  std::int64_t run_step_pages_ = kRemovePagesMax;
+
+  /// By the second of each backfill that is due in this round, the pages for one DELETE.
+  std::map<std::int64_t, std::int64_t> backfills_;
+  /// A large DELETE can time out or meet a locked row every time. So each round in which one has
+  /// failed halves them, until no backfill is left.
+  int backfill_halvings_ = 0;
+  bool backfill_failed_ = false;
 };
 
 }  // namespace outrider

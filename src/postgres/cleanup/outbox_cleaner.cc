@@ -407,7 +407,8 @@ DueMap::Round OutboxCleaner::round_of(std::size_t leaf) const {
           .spot_check = (leaf + round_ * kSpotChecks) % leaves < kSpotChecks,
           .horizon = mark_.xid,
           .deletes = facts_.leaves[leaf].deletes,
-          .has_receipts = !facts_.tables[facts_.leaves[leaf].table].readers.empty()};
+          .has_receipts = !facts_.tables[facts_.leaves[leaf].table].readers.empty(),
+          .rows_per_second = config_.rows_per_second};
 }
 
 Result<> OutboxCleaner::take_mark(Now now) {

@@ -86,19 +86,26 @@ void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>
 
 // `is_settled` is NULL for a row without any receipt, and false for an earlier row.
 std::string with_receipts_sql(const CleanupTable& table, const std::string& rows,
-                              const std::string& judged) {
+                              const std::string& judged, bool in_backfill) {
   if (table.readers.empty()) return rows;
   std::string sql = fmt::format("(SELECT o.*, o.tableoid, o.ctid, o.xmin, o.cmin FROM {}) o", rows);
   for (std::size_t i = 0; i < table.readers.size(); ++i) {
     const TableReceipts& receipts = table.readers[i].receipts;
+    // The planner takes any array for short. So it hashes these rows, and streams the receipts.
+    const std::string wanted =
+        in_backfill ? fmt::format(
+                          "(hash IN (SELECT pg_catalog.unnest(ARRAY(SELECT {} FROM {} AND "
+                          "({}) IS TRUE)))) IS TRUE",
+                          receipts.definition.hash_sql(), rows, judged)
+                    : "true";
     sql += fmt::format(
         " LEFT JOIN (SELECT hash, pg_catalog.bool_or(kind IN {kinds}) AS is_settled FROM (SELECT "
         "r.kind, pg_catalog.unnest(r.hashes) AS hash FROM outrider.receipts r WHERE {own} AND "
         "r.second = ANY (ARRAY(SELECT DISTINCT {second} FROM {rows} AND ({judged}) IS TRUE))) h "
-        "GROUP BY hash) receipt{i} ON receipt{i}.hash = {hash}",
+        "WHERE {wanted} GROUP BY hash) receipt{i} ON receipt{i}.hash = {hash}",
         fmt::arg("kinds", kSettledKinds), fmt::arg("own", receipts.own_sql("r")),
         fmt::arg("second", receipts.definition.second_sql()), fmt::arg("rows", rows),
-        fmt::arg("judged", judged), fmt::arg("i", i),
+        fmt::arg("judged", judged), fmt::arg("i", i), fmt::arg("wanted", wanted),
         fmt::arg("hash", receipts.definition.hash_sql()));
   }
   return sql + " WHERE true";

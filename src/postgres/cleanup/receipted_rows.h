@@ -22,8 +22,9 @@ void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>
 
 /// `rows` is what follows FROM, with the alias `o` and a WHERE clause. Returns the same, joined
 /// with the receipts of those that satisfy `judged`. The statement needs kJoinSettings.
+/// `in_backfill`: the rows fit in the server's memory, and their seconds have far more receipts.
 std::string with_receipts_sql(const CleanupTable& table, const std::string& rows,
-                              const std::string& judged);
+                              const std::string& judged, bool in_backfill = false);
 
 /// The condition that such a row may go. `inferred` is that of published_rows.h.
 std::string receipted_sql(const CleanupTable& table, const std::string& inferred);

@@ -132,6 +132,26 @@ def test_the_rows_of_a_snapshot_go(receipts):
     assert sorted(r.arrived()) == sorted(payloads(30, "old"))
 
 
+def test_a_backfill_goes_in_few_statements_which_spare_its_unsent_row(receipts):
+    r = receipts(over={"cleanup": {"retention_ms": 1_000, "rows_per_second": 1_000_000}})
+    r.sql(
+        "CREATE SEQUENCE deletes; CREATE FUNCTION counted() RETURNS trigger SECURITY DEFINER AS"
+        " $$ BEGIN PERFORM nextval('deletes') FROM (SELECT FROM gone LIMIT 1) g; RETURN NULL;"
+        " END $$ LANGUAGE plpgsql; CREATE TRIGGER counted AFTER DELETE ON outbox"
+        " REFERENCING OLD TABLE AS gone EXECUTE FUNCTION counted();"
+        " ALTER TABLE outbox SET (fillfactor = 15)"
+    )
+    r.configure({"cleanup": {"retention_ms": 0}}).start().sql(rows_sql(21_000, "row", "now()"))
+    r.sql("UPDATE outbox SET id = gen_random_uuid() WHERE payload = 'row10000'")
+    r.wait_missing(1)
+    r.stop()
+    r.configure(CLEANING).start()
+    r.wait_left(["row10000"])
+    assert "at least 1 rows" in r.wait_blocked("not_known_published")["not_known_published"]
+    # Eight, or twice as many if the round was broken off. Of the usual size there would be 30.
+    assert r.sql("SELECT last_value FROM deletes")[0][0] <= 18
+
+
 def test_a_partition_is_dropped_only_against_receipts(receipts):
     days = (
         f"CREATE TABLE day{n} PARTITION OF outbox"

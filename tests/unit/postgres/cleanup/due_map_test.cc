@@ -44,7 +44,8 @@ class PagedModel {
     now_ms += kMinuteMs;
     const std::int64_t before = reads;
     map_.begin_round({now_ms, retention_ms_, std::ssize(pages), writes, ranges_max_, false,
-                      std::to_string(horizon_is_held ? 0 : now_ms)});
+                      std::to_string(horizon_is_held ? 0 : now_ms), 0, has_receipts,
+                      rows_per_second});
     while (steps-- > 0) {
       const std::optional<DueMap::Step> step = map_.next();
       if (!step) break;
@@ -67,6 +68,9 @@ class PagedModel {
   std::int64_t reads = 0;
   bool locked = false;
   bool horizon_is_held = false;
+  bool has_receipts = false;
+  std::int64_t rows_per_second = 10'000;
+  std::vector<std::int64_t> deletes;  ///< The pages of each.
 
  private:
   bool is_old(std::int64_t time) const {
@@ -74,7 +78,8 @@ class PagedModel {
   }
 
   void remove(const DueMap::Step& step) {
-    EXPECT_LE(step.end - step.first, DueMap::kRemovePagesMax);
+    deletes.push_back(step.end - step.first);
+    EXPECT_TRUE(has_receipts || deletes.back() <= DueMap::kRemovePagesMax);
     std::size_t removed = 0;
     for (auto page = step.first; page < std::min(step.end, std::ssize(pages)); ++page, ++reads) {
       if (locked || horizon_is_held) continue;
@@ -113,6 +118,42 @@ TEST(DueMap, ReadsNothingOfAnIdleTableUntilRowsAreDue) {
   for (int round = 2; round <= 100; ++round) ASSERT_EQ(table.round(), 0);
   EXPECT_EQ(table.round(), 1'000);
   EXPECT_EQ(table.overdue(), 0);
+}
+
+PagedModel backfilled(std::size_t rows) {
+  PagedModel table(kMinuteMs / 2, 8'192);
+  table.has_receipts = true;
+  table.insert(rows, table.now_ms);
+  return table;
+}
+
+TEST(DueMap, OnlyABackfillGoesInLargeDeletes) {
+  PagedModel table = backfilled(100'000);
+  table.round(4);
+  table.round();
+  EXPECT_EQ(std::ssize(table.deletes), DueMap::kBackfillSteps);
+  EXPECT_EQ(table.overdue(), 0);
+  table.deletes.clear();
+  for (std::int64_t n = 0; n < 10; ++n) table.insert(15'000, table.now_ms + n * 1'000);
+  table.round();
+  EXPECT_EQ(std::ranges::max(table.deletes), DueMap::kRemovePagesMax);
+}
+
+TEST(DueMap, ALowRateLimitsTheDeletesOfABackfill) {
+  PagedModel table = backfilled(90'000);
+  table.rows_per_second = 100;
+  table.round();
+  EXPECT_EQ(table.deletes.size(), 30U);
+}
+
+TEST(DueMap, TheDeletesOfABackfillShrinkWhileTheyFail) {
+  PagedModel table = backfilled(100'000);
+  table.locked = true;
+  for (const std::int64_t pages : {626, 313, 156, 78, 64}) {
+    table.deletes.clear();
+    table.round();
+    EXPECT_EQ(table.deletes.front(), pages);
+  }
 }
 
 TEST(DueMap, ReadsEachReusedPageAFewTimesHoweverManyRowsStay) {
