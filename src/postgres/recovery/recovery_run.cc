@@ -44,7 +44,8 @@ std::unique_ptr<RowReader> RecoveryRun::make_reader() const {
   };
   reader->sort({{config.delivery.order_by, config.cleanup.time_column},
                 std::string(kJoinSettings) + kSearchSettings,
-                label});
+                label,
+                /*never_resumes=*/true});
   return reader;
 }
 

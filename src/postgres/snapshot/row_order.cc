@@ -68,6 +68,11 @@ Result<std::optional<std::size_t>> RowOrder::column_of(const PagedTable& table) 
               "correct delivery.order_by, or remove it");
 }
 
+bool RowOrder::is_by_time(const PagedTable& table) const {
+  const std::optional<std::size_t> column = column_of(table).value_or(std::nullopt);
+  return column && column == find_column(table.columns, time);
+}
+
 Result<std::string> RowOrder::sort_sql(const PagedTable& table) const {
   OUTRIDER_TRY(const std::optional<std::size_t> index, column_of(table));
   if (!index) return std::string();

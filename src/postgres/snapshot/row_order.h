@@ -22,6 +22,8 @@ struct RowOrder {
   /// Nothing if only the key is left. Errors: the named column is missing or cannot sort.
   Result<std::optional<std::size_t>> column_of(const PagedTable& table) const;
 
+  bool is_by_time(const PagedTable& table) const;
+
   /// The value for PagedTable::sort; empty if only the key is left.
   Result<std::string> sort_sql(const PagedTable& table) const;
 };

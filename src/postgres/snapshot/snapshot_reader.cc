@@ -117,7 +117,7 @@ void SnapshotReader::close() {
   phase_ = Phase::closed;
   wanted_ = asking_ = unwanted_ = checking_ = false;
   page_.reset();
-  sorted_.forget_list();
+  sorted_.forget_lists();
 }
 
 void SnapshotReader::rest() {
@@ -490,6 +490,8 @@ Result<> SnapshotReader::compare(std::size_t table, const SeenTable& seen) {
   // The first child may be younger than the look at the table, which came before the slot.
   PagedTable& paged = tables_[table];
   paged.shared_keys = paged.shared_keys || (seen.has_members && !paged.partitioned);
+  paged.sorts_commands = sorting_ && sorting_->never_resumes && !paged.shared_keys &&
+                         sorting_->order.is_by_time(paged);
   if (table == progress_.table) progress_.after = cursor_for_new_snapshot(paged, progress_.after);
   TableMark& mark = progress_.tables[table].mark;
   const std::string key = key_text(tables_[table]);
@@ -583,15 +585,14 @@ Result<> SnapshotReader::read_page(std::size_t table, const PageRange& range, No
 }
 
 Result<> SnapshotReader::ask_sorted(std::size_t table, const SortedRows::Start& start, Now now) {
-  if (const std::optional<PageRange> range = sorted_.page_range(start)) {
+  if (const std::optional<std::string> sql = sorted_.read_sql(tables_[table], start)) {
     const auto take = [this, table, start](QueryResult page, Now at) {
       sorted_.take_page(tables_[table], start, page);
       return on_page(table, std::move(page), at);
     };
-    return sql_.submit("SET LOCAL enable_seqscan = off; " + page_sql(tables_[table], *range), now,
-                       kPatience, expect_rows_of(table, take, give_no_page()));
+    return sql_.submit("SET LOCAL enable_seqscan = off; " + *sql, now, kPatience,
+                       expect_rows_of(table, take, give_no_page()));
   }
-  sorted_.forget_list();
   const auto take = [this, table, start](QueryResult rows, Now at) {
     sorted_.take_list(start, std::move(rows));
     return ask_sorted(table, start, at);

@@ -43,6 +43,8 @@ struct Sorting {
   /// SET LOCAL statements for the queries that evaluate the conditions.
   std::string settings = {};
   std::function<std::string(const PagedTable&)> label_of = {};
+  /// No cursor is carried into another snapshot, which allows PagedTable::sorts_commands.
+  bool never_resumes = false;
 };
 
 class SnapshotReader final : public RowReader {

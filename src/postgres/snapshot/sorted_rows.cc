@@ -8,52 +8,61 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/base/check.h"
 #include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/row_identity.h"
 
 namespace outrider {
+namespace {
 
-std::string SortedRows::list_sql(const PagedTable& table, PageRange range) {
-  const std::vector<std::string> order = order_columns(table);
-  const SnapshotKey after = std::exchange(range.after, {});
-  if (const std::optional<std::string> value = bookmark({table.name, after}).sort_value) {
-    std::vector<std::string> compared = order;
-    compared.resize(after.size());
-    range.conditions.push_back(fmt::format("({}, {}) > ({}, {})", table.sort, join(compared, ", "),
-                                           quote_literal(*value),
-                                           join(after, ", ", quote_literal)));
-  }
+/// A list ends early rather than split the rows of one time, unless they are more than this.
+constexpr std::int64_t kTiedRowsMax = 10'000;
+
+const char* address_sql(const PagedTable& table) {
+  return table.partitioned || table.shared_keys ? "pg_catalog.concat(tableoid, ctid)"
+                                                : "pg_catalog.concat(ctid)";
+}
+
+std::string list_by_key_sql(const PagedTable& table, const PageRange& range) {
   return fmt::format(
-      "SELECT pg_catalog.string_agg(pg_catalog.concat({}ctid), '') FILTER (WHERE number <= {}), "
-      "pg_catalog.count(*) AS count FROM (SELECT tableoid, ctid, pg_catalog.row_number() OVER "
-      "(ORDER BY {}, {} ROWS CURRENT ROW) AS number{}) listed",
-      table.partitioned || table.shared_keys ? "tableoid, " : "", kListRowsMax, table.sort,
-      join(order, ", "), rows_sql(table, range));
+      "SELECT pg_catalog.string_agg({}, '') FILTER (WHERE number <= {}), pg_catalog.count(*) AS "
+      "count, NULL AS highest FROM (SELECT tableoid, ctid, pg_catalog.row_number() OVER (ORDER BY "
+      "{}, {} ROWS CURRENT ROW) AS number{}) listed",
+      address_sql(table), SortedRows::kListRowsMax, table.sort, join(order_columns(table), ", "),
+      rows_sql(table, range));
 }
 
-void SortedRows::take_list(const Start& start, QueryResult rows) {
-  is_complete_ = rows.number(0, "count").value_or(0) <= kListRowsMax;
-  addresses_ = std::move(rows.rows.front().front()).value_or("");
-  Bookmark& first = bookmark(start);
-  first.list = ++list_;
-  first.offset = 0;
+// Another session's UPDATE or DELETE overwrites the cmin of a row that this snapshot still sees. So
+// time and key alone decide which rows a list has, and cmin is read once, to arrange them. Several
+// transactions with one time go by their lowest keys, which may well be in order.
+std::string list_by_command_sql(const PagedTable& table, const PageRange& range) {
+  const std::vector<std::string> key = order_columns(table);
+  const auto literal = [](const std::string& value) {
+    return "pg_catalog.quote_literal(" + value + ")";
+  };
+  return fmt::format(
+      "WITH ranked AS MATERIALIZED (SELECT tableoid, ctid, xmin::text::bigint AS writer, "
+      "cmin::text::bigint AS command, pg_catalog.rank() OVER (ORDER BY {sort} ROWS CURRENT ROW) AS "
+      "rank, pg_catalog.row_number() OVER (ORDER BY {sort}, {key} ROWS CURRENT ROW) AS number{rows}"
+      "), listed AS NOT MATERIALIZED (SELECT * FROM ranked WHERE rank <= {ranks} AND number <= "
+      "{numbers}), last AS (SELECT * FROM listed ORDER BY number DESC LIMIT 1) "
+      "SELECT pg_catalog.string_agg({address}, '' ORDER BY first, command, ctid), (SELECT "
+      "pg_catalog.count(*) FROM ranked) AS count, (SELECT pg_catalog.concat_ws(', ', {values}) "
+      "FROM "
+      "{table} WHERE tableoid = (SELECT tableoid FROM last) AND ctid = (SELECT ctid FROM last)) AS "
+      "highest FROM (SELECT *, pg_catalog.min(number) OVER (PARTITION BY rank, writer) AS first "
+      "FROM listed) arranged",
+      fmt::arg("sort", table.sort), fmt::arg("key", join(key, ", ")),
+      fmt::arg("rows", rows_sql(table, range)), fmt::arg("numbers", SortedRows::kListRowsMax),
+      fmt::arg("ranks", SortedRows::kListRowsMax - kTiedRowsMax),
+      fmt::arg("address", address_sql(table)), fmt::arg("table", quote_table_name(table.name)),
+      fmt::arg("values", literal(table.sort) + ", " + join(key, ", ", literal)));
 }
 
-void SortedRows::forget_list() {
-  addresses_ = std::string();
-  addresses_.shrink_to_fit();
-  ++list_;
-}
-
-// A page looks at one more row than it gives, and must be the same when it is asked for again.
-std::optional<PageRange> SortedRows::page_range(const Start& start) {
-  const Bookmark& first = bookmark(start);
-  if (first.list != list_) return std::nullopt;
-  const std::size_t end = offset_behind(first.offset, kPageRowsMax + 1);
-  if (end == addresses_.size() && !is_complete_) return std::nullopt;
+PageRange range_of_addresses(std::string_view listed) {
   std::map<std::string_view, std::string> by_member;
-  const std::string_view listed = std::string_view(addresses_).substr(0, end).substr(first.offset);
   for (const std::string_view address : split_at(listed, ')')) {
     if (address.empty()) continue;
     const std::size_t bracket = address.find('(');
@@ -67,21 +76,89 @@ std::optional<PageRange> SortedRows::page_range(const Start& start) {
   return PageRange{{}, {}, {by_member.empty() ? "false" : join(by_member, " OR ", condition)}};
 }
 
-void SortedRows::take_page(const PagedTable& table, const Start& start, const QueryResult& page) {
-  if (page.rows.empty()) return;
-  const std::size_t offset = offset_behind(bookmark(start).offset, page.rows.size());
-  const Start next{table.name, cursor_of(table, page, page.rows.size() - 1)};
-  std::erase_if(bookmarks_, [&next](const Bookmark& each) { return each.start == next; });
-  bookmarks_.push_back({next, page.rows.back().back(), list_, offset});
+/// An expression for the position of a row among these addresses.
+std::string list_position_sql(const PagedTable& table, std::string_view listed) {
+  std::vector<std::string> members;
+  for (const std::string_view address : split_at(listed, ')')) {
+    if (!address.empty()) members.push_back(fmt::format("\"{})\":{}", address, members.size()));
+  }
+  return fmt::format("('{{{}}}'::jsonb -> {})::integer", join(members, ","), address_sql(table));
 }
 
-// A page that was read again has moved to the back, so only lower offsets of the same list go.
+}  // namespace
+
+std::string SortedRows::list_sql(const PagedTable& table, PageRange range) {
+  const SnapshotKey after = std::exchange(range.after, {});
+  const Bookmark& first = bookmark({table.name, after});
+  std::vector<std::string> compared = order_columns(table);
+  std::string passed;
+  if (table.sorts_commands) {
+    OUTRIDER_CHECK(first.list || after.empty(), "commands are sorted within one snapshot");
+    if (first.list) passed = first.list->highest;
+  } else if (first.sort_value) {
+    compared.resize(after.size());
+    passed = quote_literal(*first.sort_value) + ", " + join(after, ", ", quote_literal);
+  }
+  if (!passed.empty()) {
+    range.conditions.push_back(
+        fmt::format("({}, {}) > ({})", table.sort, join(compared, ", "), passed));
+  }
+  return table.sorts_commands ? list_by_command_sql(table, range) : list_by_key_sql(table, range);
+}
+
+void SortedRows::take_list(const Start& start, QueryResult rows) {
+  auto list = std::make_shared<List>();
+  list->addresses = std::move(rows.rows.front().front()).value_or("");
+  list->is_complete = rows.number(0, "count") == std::ranges::count(list->addresses, ')');
+  list->highest = rows.text(0, "highest");
+  Bookmark& first = bookmark(start);
+  first.list = std::move(list);
+  first.offset = 0;
+}
+
+bool SortedRows::has_rows() const {
+  return std::ranges::any_of(
+      bookmarks_, [](const Bookmark& each) { return each.list && !each.list->addresses.empty(); });
+}
+
+// A table's first bookmark is made anew, so that it follows the pages of the tables before it.
+void SortedRows::forget_lists() {
+  std::erase_if(bookmarks_, [](const Bookmark& each) { return each.start.after.empty(); });
+  for (Bookmark& each : bookmarks_) {
+    each.list.reset();
+    each.is_read = false;
+  }
+}
+
+// A page looks at one more row than it gives, to find twins. A list of commands has no twins, and
+// is read to its end, since no cursor within it could begin the next list.
+std::optional<std::string> SortedRows::read_sql(const PagedTable& table, const Start& start) {
+  const Bookmark& first = bookmark(start);
+  if (!first.list) return std::nullopt;
+  const std::string_view addresses = first.list->addresses;
+  const std::size_t end = first.list->offset_behind(first.offset, kPageRowsMax + 1);
+  const bool is_used_up = (table.sorts_commands ? first.offset : end) == addresses.size();
+  if (is_used_up && !first.list->is_complete) return std::nullopt;
+  const std::string_view listed = addresses.substr(first.offset, end - first.offset);
+  PagedTable sorted = table;
+  if (table.sorts_commands) sorted.sort = list_position_sql(table, listed);
+  return page_sql(sorted, range_of_addresses(listed));
+}
+
+void SortedRows::take_page(const PagedTable& table, const Start& start, const QueryResult& page) {
+  Bookmark& first = bookmark(start);
+  if (page.rows.empty() || !first.list || std::exchange(first.is_read, true)) return;
+  Bookmark next{{table.name, cursor_of(table, page, page.rows.size() - 1)},
+                page.rows.back().back(),
+                first.list,
+                first.list->offset_behind(first.offset, page.rows.size())};
+  std::erase_if(bookmarks_, [&next](const Bookmark& each) { return each.start == next.start; });
+  bookmarks_.push_back(std::move(next));
+}
+
 void SortedRows::forget_before(const Start& start) {
   const auto found = std::ranges::find(bookmarks_, start, &Bookmark::start);
-  if (found == bookmarks_.end()) return;
-  std::erase_if(bookmarks_, [list = found->list, offset = found->offset](const Bookmark& each) {
-    return each.list == list && each.offset < offset;
-  });
+  if (found != bookmarks_.end()) bookmarks_.erase(bookmarks_.begin(), found);
 }
 
 SortedRows::Bookmark& SortedRows::bookmark(const Start& start) {
@@ -98,8 +175,8 @@ SortedRows::Bookmark& SortedRows::bookmark(const Start& start) {
       Bookmark{start, found != bookmarks_.end() ? found->sort_value : std::nullopt});
 }
 
-std::size_t SortedRows::offset_behind(std::size_t offset, std::size_t rows) const {
-  for (; rows > 0 && offset < addresses_.size(); --rows) offset = addresses_.find(')', offset) + 1;
+std::size_t SortedRows::List::offset_behind(std::size_t offset, std::size_t rows) const {
+  for (; rows > 0 && offset < addresses.size(); --rows) offset = addresses.find(')', offset) + 1;
   return offset;
 }
 

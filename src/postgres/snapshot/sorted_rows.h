@@ -2,13 +2,15 @@
 //
 // One query lists the addresses (ctid) of the next kListRowsMax rows in that order, and each page
 // then reads its rows by address. Unlike a cursor, the list holds no lock and spills no payload to
-// the server's disk. Addresses are valid within one snapshot. Pure. Limits: one list of about 12
-// bytes a row, and a bookmark for each page in flight.
+// the server's disk. Addresses are valid within one snapshot, in which a page that is asked for
+// again comes from the same list. Pure. Limits: a bookmark for each page in flight, and the lists
+// of those pages, with about 12 bytes a row.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -32,32 +34,37 @@ class SortedRows {
   /// Lists the first rows of the range. The result also has the `count` of all of them.
   std::string list_sql(const PagedTable& table, PageRange range);
   void take_list(const Start& start, QueryResult rows);
-  bool has_rows() const { return !addresses_.empty(); }
+  bool has_rows() const;
   /// The snapshot has ended. The bookmarks stay, so that a new one can go on.
-  void forget_list();
+  void forget_lists();
 
-  /// The rows of the page that begins there; nothing if they have to be listed first.
-  std::optional<PageRange> page_range(const Start& start);
+  /// Reads the page that begins there; nothing if its rows have to be listed first.
+  std::optional<std::string> read_sql(const PagedTable& table, const Start& start);
   void take_page(const PagedTable& table, const Start& start, const QueryResult& page);
 
   /// No page before this one is asked for again.
   void forget_before(const Start& start);
 
  private:
+  struct List {
+    /// For each row its ctid, after the OID of its partition or child if the table has any.
+    std::string addresses;
+    bool is_complete = false;  ///< The list ends with the table's last row.
+    /// With PagedTable::sorts_commands, the highest sort value and key in it, as SQL literals.
+    std::string highest;
+
+    std::size_t offset_behind(std::size_t offset, std::size_t rows) const;
+  };
   struct Bookmark {
     Start start;
     std::optional<std::string> sort_value = {};  ///< Nothing: the list begins at the first row.
-    std::uint64_t list = 0;  ///< The number of the list into which `offset` points; 0: none.
+    std::shared_ptr<const List> list = {};
     std::size_t offset = 0;
+    bool is_read = false;  ///< The next page has its bookmark in this snapshot.
   };
 
   Bookmark& bookmark(const Start& start);
-  std::size_t offset_behind(std::size_t offset, std::size_t rows) const;
 
-  /// For each row its ctid, after the OID of its partition or child if the table has any.
-  std::string addresses_;
-  std::uint64_t list_ = 1;
-  bool is_complete_ = false;  ///< The list ends with the table's last row.
   std::deque<Bookmark> bookmarks_;
 };
 

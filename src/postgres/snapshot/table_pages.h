@@ -41,6 +41,8 @@ struct PagedTable {
   std::string sort = {};
   /// An expression for whoever takes the pages. It is the column before that one.
   std::string label = {};
+  /// Rows of one transaction with the same `sort` go in the order of their commands, not by key.
+  bool sorts_commands = false;
 };
 
 /// One row for each column of each table, and one for `tableoid` where that is part of the
