@@ -2,7 +2,7 @@
 //
 // A small pipeline within the running relay: its own database session, producer and core, the same
 // mapping; slot, stored position and dead letters of the live one are not touched. Rows go in the
-// order of the primary key, at least once, whatever delivery.guarantee says. A row that cannot be
+// order of row_order.h, at least once, whatever delivery.guarantee says. A row that cannot be
 // sent is counted and passed over: it stays in its table. Thread: loop. Limits: kInFlightRecords
 // and kInFlightBytes. Errors: of the condition, of a topic, or of the database. A pattern's match
 // that cannot be read is an error too, once the other tables are done.
