@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
+#include "postgres/receipts/receipt_expiry.h"
 
 namespace outrider {
 namespace {
@@ -62,6 +63,7 @@ void TableDirectory::take(const QueryResult& rows) {
   }
   std::vector<RegisteredTable> registered = take_registered_tables(rows);
   if (step_ == Step::registry && how_ != Refresh::read_only) {
+    corrections_ += expire_receipts_sql(candidates_, registered);
     corrections_ +=
         align_registry_sql(config_.source.slot, candidates_, registered, how_ == Refresh::anew);
     step_ = Step::align;
