@@ -7,6 +7,7 @@
 
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/verified_point.h"
 
 namespace outrider {
 namespace {
@@ -127,9 +128,9 @@ std::string note_cleaned_sql(const CleanupTable& table, const std::string& rows)
   return fmt::format(
       "UPDATE outrider.receipt_tables t SET cleaned_second = c.second FROM (SELECT "
       "pg_catalog.max({}) AS second FROM {}) c WHERE t.outbox = {} AND c.second > "
-      "coalesce(t.cleaned_second, {})",
+      "coalesce(t.cleaned_second, {}) AND t.slot NOT LIKE '%{}'",
       receipt_second_sql("o." + quote_always(table.time.name)), rows,
-      quote_literal(quote_table_name(table.name)), kUndated);
+      quote_literal(quote_table_name(table.name)), kUndated, kPointSuffix);
 }
 
 }  // namespace outrider
