@@ -159,7 +159,7 @@ def test_the_clean_up_goes_on_after_a_replay_from_a_copied_slot(counting, receip
     r.sql("SELECT pg_drop_replication_slot('outrider_again')")
     outrider("forget-position", *flags)
     if receipts_stay_on:
-        outrider("teardown", "--apply", *flags, "--dsn", r.cluster.dsn(r.dbname))
+        outrider("teardown", "--yes", *flags, "--dsn", r.cluster.dsn(r.dbname))
     r.wait_confirmed()
     r.add(1)
     r.wait_empty()
