@@ -106,7 +106,7 @@ class WatchRig {
   std::string revoked;             ///< Statements that name it are refused.
   std::set<std::string> answered;  ///< Kinds of statements whose answer has reached the client.
 
-  CatalogWatch catalog{source_, OutboxConfig(), SinkKind::kafka};
+  CatalogWatch catalog{source_, OutboxConfig()};
   StreamWatch watch{control_, source_, catalog, partitions_, slot_, note_, SinkKind::kafka};
 };
 
