@@ -85,7 +85,8 @@ def test_table_taken_out_of_the_publication_and_added_again_is_not_passed_over(r
     r.sql(f"BEGIN; ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     r.insert("lost")
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox; COMMIT")
-    stop = doubted(r.relay, "taken out of publication", "and before", "DELETE FROM public.outbox")
+    stop = doubted(r.relay, "taken out of publication", "and before", "repair --apply",
+                   "age(xmin)")
     lower, upper = re.search(r"after (\S+) and before (\S+) may", stop).groups()
     assert r.sql("SELECT %s::pg_lsn < %s::pg_lsn", (lower, upper)) == [(True,)]
     assert r.relay.stop() == 0

@@ -1,5 +1,7 @@
 """The README's quickstart as it is written: an empty directory, the binary, no root."""
 
+import uuid
+
 from support.cleanup import wait_until
 from support.rigs.quickstart import Terminal, first_terminal, quickstart_blocks
 from support.servers.postgres_cluster import PostgresCluster
@@ -37,4 +39,7 @@ def test_the_quickstart_needs_no_checkout_and_no_root(kafka, consumer, tmp_path)
         (table,) = quickstart_blocks("The table", "sql")
         cluster.psql(f"CREATE SCHEMA shown; SET search_path = shown; {table}", "shop")
         shown, made = (set(cluster.query(COLUMNS, (name,), "shop")) for name in ("shown", "public"))
-        assert len(shown) == 8 and shown <= made
+        # The README shortens the id's default, and says that init makes a UUIDv7.
+        assert len(shown) == 8 and shown - made == {("id", "uuid", "NO", "gen_random_uuid()")}
+        assert ("id", "uuid", "NO") in {column[:3] for column in made}
+        assert uuid.UUID(event.decode()).version == 7
