@@ -86,6 +86,8 @@ def test_a_slot_advanced_by_one_row_is_noticed_until_the_checkpoint_is_forgotten
 
 def test_a_slot_advanced_before_the_first_checkpoint_is_no_hand_over(rig):
     relay_one(rig)
+    rig.hold_restart_lsn()
+    rig.wait_confirmed()
     # After a crash the checkpoint lies ahead of the slot, so it does not show a small gap.
     rig.relay.kill()
     wait_until(lambda: not rig.slot_state()["active"], TIMEOUT_S, "the slot to be free")

@@ -45,6 +45,7 @@ def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig, newest):
 
 def test_an_unread_checkpoint_before_a_reconnect_hides_no_later_gap(rig):
     r = rig().start()
+    r.hold_restart_lsn()
     r.insert("1")
     r.wait_confirmed(PATIENCE_S)
     own = stored_position(r)

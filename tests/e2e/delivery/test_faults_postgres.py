@@ -297,6 +297,7 @@ def test_slot_dropped_while_streaming_is_not_a_passing_fault(rig, create):
 def test_slot_recreated_ahead_of_the_relay_is_a_gap_not_progress(rig):
     """Somebody advanced or re-made the slot while the process lived."""
     r = rig(over={"source": {"reconnect_first_ms": 1000, "reconnect_max_ms": 1000}}).start()
+    r.hold_restart_lsn()
     r.insert("1")
     r.records(1)
     r.wait_confirmed()

@@ -176,6 +176,12 @@ class Rig:
 
         return wait_until(reached, timeout_s, f"slot {self.slot} to reach {target}")
 
+    def hold_restart_lsn(self):
+        """Opens a transaction, which ends with the rig. Without one, the background writer's record
+        may let restart_lsn pass the relay's position, and an advanced slot looks recreated."""
+        self._holder = self.cluster.connect(self.dbname, autocommit=False)
+        self._holder.cursor().execute("SELECT pg_logical_emit_message(true, 'holder', '')")
+
     def drop_slot(self):
         def dropped():
             state = self.slot_state()
