@@ -142,7 +142,7 @@ class Inbox {
 
   static InboxOptions checked(InboxOptions options) {
     if (options.dsn.empty() || options.consumer.empty() || options.topics.empty() ||
-        options.kafka["bootstrap.servers"].empty()) {
+        options.kafka.count("bootstrap.servers") == 0) {
       throw std::invalid_argument(
           "an inbox needs dsn, consumer, topics, kafka[\"bootstrap.servers\"] and a handler");
     }
@@ -154,6 +154,9 @@ class Inbox {
     reject_nul("dead_letter_topic", options.dead_letter_topic);
     for (const std::string& topic : options.topics) reject_nul("topics", topic);
     for (const auto& [name, value] : options.kafka) reject_nul("kafka", name + value);
+    if (options.kafka.at("bootstrap.servers").empty() && options.log) {
+      options.log("kafka[\"bootstrap.servers\"] is empty, so no event will arrive");
+    }
     return options;
   }
 
