@@ -10,7 +10,7 @@ from support.downloads import released
 from support.rigs.control import socket_in
 from support.rigs.receipts import active_of
 from support.rigs.recovering import PATIENCE_S
-from support.rigs.relay import EXIT_OK
+from support.rigs.relay import EXIT_OK, environment
 from support.rigs.sending import SendingRig
 
 
@@ -32,7 +32,8 @@ def test_a_rolling_upgrade_and_its_rollback_keep_gaps_and_recover(
     old = released.binary(released.WITH_RECEIPTS)
     with contextlib.closing(SendingRig(victim_postgres, victim_kafka)) as r:
         admin = ["--role", r.slot, "--dsn", r.cluster.dsn(r.dbname)]
-        subprocess.run([old, "init", "--apply", "-c", r.relay.config_path, *admin], check=True)
+        init = [old, "init", "--apply", "-c", r.relay.config_path, *admin]
+        subprocess.run(init, check=True, env=environment())
         r.start(program=old).write("before")
         r.lose("INSERT INTO outbox (payload, created_at) VALUES ('undated', NULL)")
         r.start(program=old).wait_missing(1)

@@ -31,7 +31,7 @@ def stop_with_checkpoint(r):
 
 def wait_for_gap(r, what):
     def is_reported():
-        return any(what in line and "--republish-missing" in line for line in r.complaints())
+        return any(what in line and "repair --apply" in line for line in r.complaints())
 
     wait_until(is_reported, 30, f"a warning of {what}, with the command that sends the rows")
 
