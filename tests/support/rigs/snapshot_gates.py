@@ -9,6 +9,8 @@ from support.cleanup import wait_until
 from support.rigs.positions import committed, stored_position
 
 SNAPSHOT = {"source": {"snapshot": "initial"}}
+_HAS_UUID = """SELECT 1 FROM pg_attribute WHERE attrelid = to_regclass('outbox') AND attname = 'id'
+  AND atttypid = 'uuid'::regtype"""
 
 
 def uuid_at(share):
@@ -23,6 +25,8 @@ class Gates:
         self._rig = rig
         self._prefix = rig.topic
         self._log_length = 0
+        if rig.sql(_HAS_UUID):  # All UUIDv7 ids would lie before any gate of uuid_at().
+            rig.sql("ALTER TABLE outbox ALTER id SET DEFAULT gen_random_uuid()")
         rig.pipeline["route"] = {"replacement": f"{self._prefix}-${{routedByValue}}"}
         rig.pipeline["kafka"]["topics"]["create"] = False
         rig.relay.write_config()
