@@ -340,7 +340,9 @@ Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlag
   }
   OUTRIDER_TRY(const int code, change.to_polling(flags));
   if (code == kExitOk) {
-    OUTRIDER_TRY(forget_command(request, {flags.pipeline, {}}));
+    // The change-over has already decided about a gap's rows, and cannot be refused at its end.
+    OUTRIDER_TRY(
+        forget_command(request, {.pipeline = flags.pipeline, .database = {}, .accept_loss = true}));
     tell("done: relays with source.mode: polling go on by themselves");
   }
   return code;
