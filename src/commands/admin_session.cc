@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <map>
@@ -15,6 +16,7 @@
 #include "commands/init_targets.h"
 #include "outrider/base/unique_fd.h"
 #include "outrider/config/secrets.h"
+#include "postgres/client/sqlstate.h"
 
 namespace outrider {
 namespace {
@@ -99,6 +101,13 @@ Result<ServerFacts> read_server(SqlSession& session, const std::string& applicat
   OUTRIDER_TRY(rows, session.query(slot_statement(facts.version_num, slot)));
   take_slot(rows, facts);
   return facts;
+}
+
+Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql) {
+  OUTRIDER_TRY(session.send(sql, std::chrono::hours(1)));
+  OUTRIDER_TRY(Answer answer, session.receive());
+  if (answer.error) return fail(classify_server_error("cannot read the outbox", *answer.error));
+  return std::move(answer.rows);
 }
 
 Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& conninfo,

@@ -23,6 +23,9 @@ Result<std::unique_ptr<SqlSession>> open_dsn(const SecretText& dsn,
 Result<ServerFacts> read_server(SqlSession& session, const std::string& application_name,
                                 const std::string& slot = {});
 
+/// Runs a query that may read a whole outbox table, and so may take an hour.
+Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql);
+
 /// Connects, and prompts for a password if one is needed. `dsn_name` is the flag or option that
 /// `conninfo` came from, for error hints.
 Result<std::unique_ptr<SqlSession>> open_admin_session(const std::string& conninfo,

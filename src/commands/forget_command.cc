@@ -10,7 +10,6 @@
 #include "commands/repair/loss_check.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "outrider/base/text.h"
-#include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/config/secrets.h"
 #include "outrider/model/remedy.h"
 #include "postgres/client/conninfo.h"
@@ -161,7 +160,7 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   OUTRIDER_TRY(refuse_losses(losses, flags.accept_loss));
   OUTRIDER_TRY(place->forget(identity, flags.force));
   // Receipts that agree with the slot stop no start, and still protect the rows that wait in it.
-  if (damage.receipts_fit_slot && losses.empty() && snapshot_of(checkpoint).empty()) {
+  if (damage.receipts_fit_slot && losses.empty() && !damage.contents.owes_snapshot()) {
     std::printf("the position of slot \"%s\" in database \"%s\" is forgotten: the next start goes "
                 "on from the slot, and the receipts stay\n",
                 identity.slot.c_str(), identity.database.c_str());

@@ -18,16 +18,13 @@
 #include "commands/forget_command.h"
 #include "commands/init_targets.h"
 #include "config/time_argument.h"
-#include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/model/remedy.h"
 #include "outrider/relay/recovery_rule.h"
 #include "pipeline/pipeline.h"
-#include "postgres/catalog/catalog_state.h"
-#include "postgres/gaps/stored_gaps.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/recovery/recovery_sql.h"
-#include "postgres/replication/slot_gaps.h"
 
 namespace outrider {
 namespace {
@@ -86,6 +83,7 @@ class Adoption {
     OUTRIDER_TRY(check_same_server());
     OUTRIDER_TRY(place_, checkpoint_place_of(pipeline_));
     OUTRIDER_TRY(checkpoint_, place_->read(here_));
+    contents_ = CheckpointContents::of(checkpoint_);
     OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline_.outbox));
     if (!rule.empty()) {
       OUTRIDER_TRY(const QueryResult rows, session_.query(candidate_tables_sql(pipeline_, rule)));
@@ -132,7 +130,7 @@ class Adoption {
   }
   bool sends() const { return slot_policy(pipeline_).recovers; }
   std::string safe_time() const {
-    return checkpoint_ ? safe_since(known_delivered_until(*checkpoint_)) : "";
+    return checkpoint_ ? safe_since(contents_.delivered_until) : "";
   }
 
   void show() const {
@@ -191,10 +189,10 @@ class Adoption {
       }
     }
     if (!checkpoint_) return found;
-    if (!snapshot_of(checkpoint_).empty())
+    if (contents_.owes_snapshot())
       found.emplace_back("the unfinished snapshot is given up");
     for (const Gap& gap :
-         StoredGaps::decode(CatalogState::decode(checkpoint_->catalog).gaps).gaps) {
+         contents_.gaps) {
       const bool is_found_again = receipts_.doubt.empty() && !gap.rows_may_be_gone;
       if (!is_found_again) found.push_back("this gap is forgotten: " + gap_message(gap));
     }
@@ -267,6 +265,7 @@ class Adoption {
   SlotIdentity here_;
   std::unique_ptr<CheckpointPlace> place_;
   std::optional<StoredPosition> checkpoint_;
+  CheckpointContents contents_;
   std::vector<CandidateTable> tables_;
   AdoptedReceipts receipts_;
   StrandedLetters letters_;

@@ -6,14 +6,14 @@
 #include <chrono>
 #include <functional>
 
+#include "commands/admin_session.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/catalog/slot_notice.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/client/sqlstate.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"
 #include "postgres/recovery/recovery_sql.h"
-#include "postgres/replication/slot_gaps.h"
 #include "postgres/schema/receipt_state.h"
 
 namespace outrider {
@@ -21,12 +21,9 @@ namespace {
 
 Result<std::int64_t> count_rows(SqlSession& session, const QualifiedName& table,
                                 const std::string& condition) {
-  OUTRIDER_TRY(session.send(fmt::format("{}SELECT pg_catalog.count(*) FROM {} o WHERE {}",
-                                        kJoinSettings, quote_table_name(table), condition),
-                            std::chrono::hours(1)));
-  OUTRIDER_TRY(const Answer answer, session.receive());
-  if (answer.error) return fail(classify_server_error("cannot count the rows", *answer.error));
-  return answer.rows.number(0, "count").value_or(0);
+  OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM {} o WHERE {}",
+                                        kJoinSettings, quote_table_name(table), condition)));
+  return rows.number(0, "count").value_or(0);
 }
 
 /// Reads the pipeline's row into `found`, and returns the doubt that it raises.
@@ -70,7 +67,7 @@ std::string doubt_about_tables(const ReceiptState& state,
 std::optional<Second> delivered_beyond(const AdoptedReceipts& found,
                                        const std::optional<StoredPosition>& checkpoint) {
   if (!checkpoint || checkpoint->flushed <= found.position) return std::nullopt;
-  const WallTime until = known_delivered_until(*checkpoint);
+  const WallTime until = CheckpointContents::of(checkpoint).delivered_until;
   if (until == WallTime()) return kEndOfTime;
   return std::chrono::ceil<std::chrono::seconds>(until).time_since_epoch().count();
 }
@@ -86,7 +83,7 @@ Result<> examine_table(SqlSession& session, const QualifiedName& name,
                    floor_sql(), quote_literal(receipts.slot), quote_literal(receipts.outbox))));
   const Second floor = rows.number(0, "floor").value_or(kEndOfTime);
   TableCensus census(receipts, point, false);
-  OUTRIDER_TRY(rows, session.query(census.statement()));
+  OUTRIDER_TRY(rows, scan_outbox(session, census.statement()));
   census.take(rows);
   if (census.newly_gone_from() || census.has_habitual_deletes())
     found.purged_table = receipts.outbox;

@@ -10,7 +10,7 @@
 #include "admin/gap_words.h"
 #include "commands/control_text.h"
 #include "commands/doctor/doctor_input.h"
-#include "commands/repair/damage.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 
 namespace outrider {
 namespace {
@@ -34,7 +34,7 @@ Outcome check_open_gaps(const DoctorInput& in) {
   }
   const std::optional<StoredPosition> stored = in.checkpoint.value_or(std::nullopt);
   if (!stored) return skipped("not checked: no checkpoint was read");
-  const std::vector<Gap> gaps = gaps_of(stored);
+  const std::vector<Gap> gaps = CheckpointContents::of(stored).gaps;
   if (gaps.empty()) return {Verdict::pass, "no gap is open"};
   return gaps_outcome(gaps.size(), std::ranges::count(gaps, Gap::Kind::missing, &Gap::kind) > 0,
                       gap_message(gaps.front()), gap_remedy(gaps.front()).text);

@@ -3,18 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <functional>
-#include <utility>
 
 #include "commands/admin_session.h"
 #include "commands/forget_command.h"
-#include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
-#include "postgres/catalog/catalog_state.h"
-#include "postgres/client/sqlstate.h"
-#include "postgres/gaps/stored_gaps.h"
 #include "postgres/receipts/lost_slot.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"
@@ -23,14 +17,6 @@
 
 namespace outrider {
 namespace {
-
-Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql) {
-  OUTRIDER_TRY(session.send(sql, std::chrono::hours(1)));
-  OUTRIDER_TRY(Answer answer, session.receive());
-  if (answer.error)
-    return fail(classify_server_error("cannot count the unsent rows", *answer.error));
-  return std::move(answer.rows);
-}
 
 Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pipeline,
                                   const ReceiptState& state, Damage& damage) {
@@ -94,7 +80,7 @@ std::string slot_loss_of(const std::optional<SlotFacts>& slot, const Damage& dam
   if (damage.is_other_server) return "was on another server";
   if (!slot) return "is missing";
   const std::optional<StoredPosition>& stored = damage.checkpoint;
-  if (RecoveryProgress::of(stored).value_or(RecoveryProgress()).gap_from.is_valid()) {
+  if (damage.contents.recovery.gap_from.is_valid()) {
     return "was lost, and its rows are not all recovered";
   }
   Lsn left_at = stored ? stored->point.lsn : Lsn::max();
@@ -114,7 +100,8 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
   const std::string system_id = system_identifier_of(session);
   Damage damage;
   damage.checkpoint = checkpoint;
-  damage.has_begun = checkpoint && checkpoint->point.snapshot != kSnapshotPending;
+  damage.contents = CheckpointContents::of(checkpoint);
+  damage.has_begun = damage.contents.has_had_slot();
   damage.has_slot = server.slot.has_value();
   damage.is_other_server =
       checkpoint && !system_id.empty() && checkpoint->identity.system_id != system_id;
@@ -129,11 +116,6 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
                              position.is_valid() && server.slot->confirmed_flush_lsn <= position &&
                              position <= server.slot->server_wal_end;
   return damage;
-}
-
-std::vector<Gap> gaps_of(const std::optional<StoredPosition>& checkpoint) {
-  if (!checkpoint) return {};
-  return StoredGaps::decode(CatalogState::decode(checkpoint->catalog).gaps).gaps;
 }
 
 Result<Departures> find_departures(SqlSession& session, const Damage& damage) {

@@ -11,14 +11,15 @@
 #include <vector>
 
 #include "outrider/ports/position.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/sql_session.h"
-#include "postgres/gaps/gap_book.h"
 #include "postgres/receipts/receipt_definition.h"
 
 namespace outrider {
 
 struct Damage {
   std::optional<StoredPosition> checkpoint;
+  CheckpointContents contents;
   /// The checkpoint or the receipts show that the pipeline has had a slot.
   bool has_begun = false;
   bool has_slot = false;
@@ -39,8 +40,6 @@ struct Damage {
 
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
                               const std::optional<StoredPosition>& checkpoint);
-
-std::vector<Gap> gaps_of(const std::optional<StoredPosition>& checkpoint);
 
 /// What a recovery would say about the rows that have left the tables. Each is a clause, or empty.
 struct Departures {

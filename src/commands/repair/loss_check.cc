@@ -7,13 +7,12 @@
 #include "admin/gap_words.h"
 #include "commands/control_text.h"
 #include "outrider/base/text.h"
-#include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/model/remedy.h"
 
 namespace outrider {
 
 void add_open_gaps(Losses& losses, const std::optional<StoredPosition>& checkpoint) {
-  for (const Gap& gap : gaps_of(checkpoint)) {
+  for (const Gap& gap : CheckpointContents::of(checkpoint).gaps) {
     if (gap.is_accepted) continue;
     losses.push_back(
         transient(fmt::format("gap {} is open: {}", gap.number, shown_text(gap_message(gap))),
@@ -24,7 +23,7 @@ void add_open_gaps(Losses& losses, const std::optional<StoredPosition>& checkpoi
 Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& damage) {
   // The rows of an unfinished snapshot never were in the slot.
   if (damage.slot_loss.empty() || damage.receipts_fit_slot ||
-      !snapshot_of(damage.checkpoint).empty()) {
+      damage.contents.owes_snapshot()) {
     return {};
   }
   OUTRIDER_TRY(const UnsentRows rows, count_unsent_rows(session, damage));

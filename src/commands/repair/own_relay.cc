@@ -4,9 +4,7 @@
 #include <utility>
 
 #include "outrider/base/exit_code.h"
-#include "outrider/checkpoint/recovery_progress.h"
 #include "pipeline/pipeline.h"
-#include "postgres/replication/slot_gaps.h"
 
 namespace outrider {
 namespace {
@@ -33,7 +31,7 @@ Result<> OwnRelay::catch_up() {
     if (done || starts == kOwnStartsMax) return done;
     const Error& error = done.error();
     if (!error.restarts && !error.events_may_be_missing && error.code != kFencedCode) return done;
-    if (!snapshot_of(damage_.checkpoint).empty()) return done;
+    if (damage_.contents.owes_snapshot()) return done;
     if (error.cause == ErrorCause::slot_lost) slot_loss_ = error.headline();
     (void)stop();  // Its error is the one above.
   }
@@ -42,7 +40,7 @@ Result<> OwnRelay::catch_up() {
 Result<> OwnRelay::start_and_catch_up() {
   PipelineConfig config = config_;
   config.cleanup.retention_ms = 0;
-  if (snapshot_of(damage_.checkpoint).empty()) config.source.snapshot = SnapshotMode::never;
+  if (!damage_.contents.owes_snapshot()) config.source.snapshot = SnapshotMode::never;
   if (!slot_loss_.empty()) {
     config.source.create_slot = true;
     config.delivery.on_slot_lost = OnSlotLost::recreate;
@@ -89,7 +87,7 @@ void OwnRelay::record_slot_gap(Now now) {
   if (pipeline_->sends_older_rows() ? slot_policy(config_).recovers : stored.has_value()) return;
   const WallTime server_now = now.wall + pipeline_->wal()->clock_ahead();
   book->open({.table = "",
-              .from = stored ? known_delivered_until(*stored) : WallTime(),
+              .from = damage_.contents.delivered_until,
               .until = server_now,
               .found_at = server_now,
               .cause = slot_loss_,

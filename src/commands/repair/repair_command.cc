@@ -15,7 +15,6 @@
 #include "commands/repair/own_relay.h"
 #include "commands/repair/repair_text.h"
 #include "commands/repair/running_relay.h"
-#include "outrider/checkpoint/recovery_progress.h"
 #include "outrider/model/remedy.h"
 #include "outrider/relay/recovery_rule.h"
 #include "pipeline/pipeline.h"
@@ -101,7 +100,7 @@ class PipelineRepair {
     }
     OUTRIDER_TRY(const UnsentRows unsent, count_unsent_rows(*session_, damage_));
     OUTRIDER_TRY(departures_, find_departures(*session_, damage_));
-    RepairPlan plan = plan_of(damage_.slot_loss, gaps_of(damage_.checkpoint), unsent);
+    RepairPlan plan = plan_of(damage_.slot_loss, damage_.contents.gaps, unsent);
     const bool must_choose = plan.keeps_order && !unsent.empty() && recovery_would_repeat();
     if (must_choose && allows_repeats()) config_.delivery.guarantee = Delivery::at_least_once;
     plan.keeps_order &= !must_choose || allows_repeats();
@@ -148,7 +147,7 @@ class PipelineRepair {
              "choose "
              "the rows with: outrider republish --since TIME";
     }
-    if (!is_lost || snapshot_of(damage_.checkpoint).empty()) return nullptr;
+    if (!is_lost || !damage_.contents.owes_snapshot()) return nullptr;
     return "The slot was lost during its snapshot. To publish the whole table again, start once "
            "with: outrider run --set delivery.on_slot_lost=recreate";
   }
@@ -162,7 +161,7 @@ class PipelineRepair {
 
   bool recovery_would_repeat() const {
     const std::optional<StoredPosition>& stored = damage_.checkpoint;
-    return is_exactly_once() && stored && stored->exactly_once && !RecoveryProgress::of(stored) &&
+    return is_exactly_once() && stored && stored->exactly_once && damage_.contents.stage != CheckpointContents::Stage::recovery &&
            !receipts_account_for(stored->point, damage_.receipts_position);
   }
 

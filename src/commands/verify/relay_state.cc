@@ -7,7 +7,7 @@
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "pipeline/pipeline.h"
-#include "postgres/catalog/catalog_state.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
 #include "sinks/kafka/checkpoints/position_search.h"
@@ -76,7 +76,7 @@ Result<RelayProgress> RelayState::await_slot() {
 Result<Coverage> RelayState::coverage() {
   if (polls(config_)) return Coverage();
   OUTRIDER_TRY(const std::optional<StoredPosition> stored, stored_position());
-  return stored ? CatalogState::decode(stored->catalog).coverage : Coverage();
+  return CheckpointContents::of(stored).catalog.coverage;
 }
 
 Result<std::optional<StoredPosition>> RelayState::stored_position() {

@@ -1,22 +1,8 @@
 #include "postgres/replication/slot_gaps.h"
 
-#include <chrono>
-
-#include "outrider/checkpoint/recovery_progress.h"
-#include "postgres/catalog/catalog_state.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 
 namespace outrider {
-
-// The time at which the checkpoint was written would be too late for a relay that lagged.
-WallTime known_delivered_until(const StoredPosition& stored) {
-  if (const auto recovery = RecoveryProgress::decode(stored.point.snapshot)) {
-    return recovery->delivered_until;
-  }
-  const std::optional<CatalogCheckpoint> check = CatalogState::decode(stored.catalog).checkpoint;
-  if (!check) return {};
-  return WallTime(std::chrono::milliseconds(check->lsn <= stored.flushed ? check->time_ms
-                                                                         : check->confirmed_ms));
-}
 
 void SlotGaps::note(const Error& warning) {
   if (!pending_cause_) pending_cause_ = warning.message.substr(0, warning.message.find("; "));
@@ -26,7 +12,7 @@ void SlotGaps::note(const Error& warning) {
 void SlotGaps::stream_joined(const std::optional<StoredPosition>& stored) {
   is_joined_ = true;
   has_checkpoint_ = stored.has_value();
-  delivered_until_ = stored ? known_delivered_until(*stored) : WallTime();
+  delivered_until_ = CheckpointContents::of(stored).delivered_until;
   open_pending();
   delivered_until_ = {};  // A later warning is about events before the checkpoint.
 }

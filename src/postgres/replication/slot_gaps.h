@@ -14,9 +14,6 @@
 
 namespace outrider {
 
-/// See SlotRecovery::delivered_until().
-WallTime known_delivered_until(const StoredPosition& stored);
-
 class SlotGaps {
  public:
   /// `has_messages`: events also come as logical messages, of which no table has a copy.

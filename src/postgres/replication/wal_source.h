@@ -19,6 +19,7 @@
 #include "outrider/ports/source.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/catalog/partition_map.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
@@ -88,7 +89,7 @@ class WalSource final : public SlotSource {
   bool has_unstored_gaps() const override { return !gaps().is_stored(); }
   void gaps_stored() override { gaps().mark_stored(); }
   WallTime delivered_until(const StoredPosition& stored) const override {
-    return known_delivered_until(stored);
+    return CheckpointContents::of(stored).delivered_until;
   }
   void end_tenure(TenureEnd why) override;
   PeerWatch& peers() { return peers_; }
