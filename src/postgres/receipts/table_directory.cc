@@ -116,15 +116,22 @@ std::vector<Error> TableDirectory::recovery_obstacles() const {
   return found;
 }
 
-/// A table may have been renamed before any refresh saw the name under which its rows are streamed.
+/// The OID outranks the streamed name, which pgoutput does not renew when a schema is renamed. A
+/// table may also have been renamed before any refresh saw that name.
 const TableDirectory::Table* TableDirectory::find(const std::string& outbox,
                                                   const Relation& relation) const {
-  if (const auto named = tables_.find(outbox); named != tables_.end()) return &named->second;
-  if (looked_up_ != relation.layout_id) return nullptr;
+  const auto named = tables_.find(outbox);
+  const Table* const namesake = named != tables_.end() ? &named->second : nullptr;
+  if (namesake == nullptr && looked_up_ != relation.layout_id) return nullptr;
+  const std::string oid = std::to_string(relation.oid);
+  const auto has_oid = [&oid](const Table& table) { return !table.is_absent && table.oid == oid; };
+  const bool is_member = outbox != quote_table_name(relation.name);
+  if (namesake != nullptr && (is_member || relation.oid == 0 || has_oid(*namesake)))
+    return namesake;
   for (const auto& [name, table] : tables_) {
-    if (!table.is_absent && table.oid == std::to_string(relation.oid)) return &table;
+    if (has_oid(table)) return &table;
   }
-  return nullptr;
+  return namesake;
 }
 
 const IdentityColumns* TableDirectory::columns_of(const Insert& insert) {

@@ -227,6 +227,17 @@ def test_a_renamed_tenant_keeps_its_receipts(receipts, plugin):
     assert r.arrived() == ["1", "2", "3"] and "rows are missing" not in r.relay.log_text()
 
 
+@pytest.mark.parametrize("layout", [PLAIN, PARTITIONED], ids=["plain", "partitioned"])
+def test_a_tenant_that_is_renamed_under_a_running_relay_gets_further_receipts(receipts, layout):
+    layout = f"CREATE SCHEMA t_a; SET LOCAL search_path = t_a; {layout}"
+    r = receipts(layout, over={"outbox": {"tables": ["t_*.outbox"]}}).start()
+    r.write("1", table="t_a.outbox")
+    r.sql("ALTER SCHEMA t_a RENAME TO t_b")
+    r.wait_verified().write("2", table="t_b.outbox")
+    r.expect([1, 2])
+    assert r.wait_verified().count_missing() == 0
+
+
 def test_a_locked_table_holds_up_no_other(receipts):
     # Without an index the reconciliation rests a hundred times as long as its queries took.
     layout = f"{PLAIN}; {plain(table='another')}; CREATE INDEX ON another (created_at)"
