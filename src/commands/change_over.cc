@@ -7,10 +7,12 @@
 #include <memory>
 #include <vector>
 
+#include "admin/gap_words.h"
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
 #include "commands/receipt_changes.h"
+#include "commands/repair/damage.h"
 #include "commands/rows_to_mark.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "daemon/application.h"
@@ -93,8 +95,10 @@ class ChangeOver {
     OUTRIDER_TRY(open());
     OUTRIDER_TRY(const QueryResult slot, find_slot());
     if (slot.rows.empty()) {
+      OUTRIDER_TRY(check_lost_slot(flags));
+      OUTRIDER_TRY(check_gaps(flags));
       tell("slot \"" + source().slot + "\" is gone already: nothing reads the log");
-      OUTRIDER_TRY(remove_receipts());
+      OUTRIDER_TRY(forget_slot());
       return kExitOk;
     }
     if (slot.text(0, "active") == "t") {
@@ -115,10 +119,11 @@ class ChangeOver {
     if (code != kExitOk) {
       return code;
     }
+    OUTRIDER_TRY(check_gaps(flags));
     OUTRIDER_TRY(mark_rows(rows, flags));
     OUTRIDER_TRY(session_->query("SELECT pg_catalog.pg_drop_replication_slot(" +
                                  quote_literal(source().slot) + ")"));
-    OUTRIDER_TRY(remove_receipts());
+    OUTRIDER_TRY(forget_slot());
     return code;
   }
 
@@ -127,11 +132,61 @@ class ChangeOver {
 
   SourceConfig& source() { return config_.pipelines.front().source; }
 
-  Result<> remove_receipts() {
+  Result<SlotIdentity> identity() {
+    OUTRIDER_TRY(const ServerFacts facts, read_server(*session_, kName));
+    return SlotIdentity{system_identifier_of(*session_), facts.database, source().slot, 0};
+  }
+
+  /// Polling sends the rows of a gap that are still in the table. Of the others, the checkpoint is
+  /// the only record.
+  Result<> check_gaps(const ChangeOverFlags& flags) {
+    if (flags.gap_is_filled || !keeps_checkpoints()) return {};
+    OUTRIDER_TRY(const auto place, checkpoint_place_of(config_.pipelines.front()));
+    OUTRIDER_TRY(const SlotIdentity here, identity());
+    OUTRIDER_TRY(const auto checkpoint, place->read(here));
+    for (const Gap& gap : CheckpointContents::of(checkpoint).gaps) {
+      if (gap.is_accepted || !gap.rows_may_be_gone) continue;
+      return fail(ErrorKind::configuration,
+                  fmt::format("polling cannot fill gap {}, so no row is marked: {}", gap.number,
+                              gap_message(gap)),
+                  "with source.mode: wal, " + gap_remedy(gap).text, "UNSENT_EVENTS");
+    }
+    return {};
+  }
+
+  /// A change-over marks the sent rows before it drops the slot, so unmarked ones show a loss.
+  Result<> check_lost_slot(const ChangeOverFlags& flags) {
+    if (flags.poll_unknown) return {};
+    OUTRIDER_TRY(const Damage damage,
+                 examine_damage(*session_, config_.pipelines.front(), std::nullopt));
+    OUTRIDER_TRY(const Departures departures, find_departures(*session_, damage));
+    std::string harm = departures.clause();
+    for (const Table& table : tables_) {
+      for (const auto& [receipts, point] : damage.tables) {
+        if (receipts.outbox != quote_table_name(table.name)) continue;
+        const std::string sql =
+            fmt::format("SELECT 1 FROM {} o WHERE ({}) AND {} IS NOT NULL LIMIT 1", receipts.outbox,
+                        table.book.waits(), receipts.written_at_sql(kSentKinds));
+        OUTRIDER_TRY(const QueryResult sent, scan_outbox(*session_, sql));
+        if (!sent.rows.empty()) harm = "polling would repeat the sent rows of " + receipts.outbox;
+      }
+    }
+    if (harm.empty()) return {};
+    return fail(ErrorKind::configuration,
+                fmt::format("slot \"{}\" is missing, and {}; nothing was changed", source().slot,
+                            harm),
+                "with source.mode: wal, run \"outrider repair --apply\" and then this command "
+                "with --gap-is-filled; or add --poll-unknown to go on all the same");
+  }
+
+  Result<> forget_slot() {
     OUTRIDER_TRY(const bool had_receipts, end_receipts(*session_, source().slot));
     if (had_receipts) {
       tell("the receipts are removed: run outrider init again before a return to the WAL");
     }
+    OUTRIDER_TRY(const auto place, checkpoint_place_of(config_.pipelines.front()));
+    OUTRIDER_TRY(const SlotIdentity here, identity());
+    OUTRIDER_TRY(place->forget(here, false));
     return {};
   }
 
@@ -340,9 +395,6 @@ Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlag
   }
   OUTRIDER_TRY(const int code, change.to_polling(flags));
   if (code == kExitOk) {
-    // The change-over has already decided about a gap's rows, and cannot be refused at its end.
-    OUTRIDER_TRY(
-        forget_command(request, {.pipeline = flags.pipeline, .database = {}, .accept_loss = true}));
     tell("done: relays with source.mode: polling go on by themselves");
   }
   return code;

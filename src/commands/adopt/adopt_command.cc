@@ -129,9 +129,7 @@ class Adoption {
     return receipts_.doubt.empty() || (since_ && receipts_.is_installed);
   }
   bool sends() const { return slot_policy(pipeline_).recovers; }
-  std::string safe_time() const {
-    return checkpoint_ ? safe_since(contents_.delivered_until) : "";
-  }
+  std::string safe_time() const { return checkpoint_ ? safe_since(contents_.delivered_until) : ""; }
 
   void show() const {
     fmt::print("pipeline {}, slot \"{}\" of database \"{}\"\n", pipeline_.name, here_.slot,
@@ -189,10 +187,8 @@ class Adoption {
       }
     }
     if (!checkpoint_) return found;
-    if (contents_.owes_snapshot())
-      found.emplace_back("the unfinished snapshot is given up");
-    for (const Gap& gap :
-         contents_.gaps) {
+    if (contents_.owes_snapshot()) found.emplace_back("the unfinished snapshot is given up");
+    for (const Gap& gap : contents_.gaps) {
       const bool is_found_again = receipts_.doubt.empty() && !gap.rows_may_be_gone;
       if (!is_found_again) found.push_back("this gap is forgotten: " + gap_message(gap));
     }

@@ -21,8 +21,10 @@ namespace {
 
 Result<std::int64_t> count_rows(SqlSession& session, const QualifiedName& table,
                                 const std::string& condition) {
-  OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM {} o WHERE {}",
-                                        kJoinSettings, quote_table_name(table), condition)));
+  OUTRIDER_TRY(
+      const QueryResult rows,
+      scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM {} o WHERE {}",
+                                       kJoinSettings, quote_table_name(table), condition)));
   return rows.number(0, "count").value_or(0);
 }
 

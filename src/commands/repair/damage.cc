@@ -32,11 +32,10 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
     });
     if (definition && known == state.tables.end()) {
       // No relay has seen this table yet, so all of its rows are unsent.
-      damage.tables.push_back({pipeline.source.slot, name, *definition});
-    } else if (definition && receipts && receipts->definition.encode() == definition->encode() &&
-               !has_converted_key(table, *known)) {
-      damage.tables.push_back(*receipts);
-      damage.points[name] = known->point;
+      damage.tables.push_back({{pipeline.source.slot, name, *definition}, std::nullopt});
+    } else if (definition && receipts && receipts->definition.encode() == definition->encode()) {
+      damage.tables.push_back({*receipts, known->point});
+      if (has_converted_key(table, *known)) damage.doubt = "the key of " + name + " was converted";
       if (damage.doubt.empty()) damage.doubt = receipts_doubt(*known);
     } else {
       damage.doubt = name + " has no receipts from before the gap";
@@ -90,6 +89,23 @@ std::string slot_loss_of(const std::optional<SlotFacts>& slot, const Damage& dam
                      slot->confirmed_flush_lsn.to_string());
 }
 
+/// Sent rows of this second are gone. They were changed, and not deleted, if a row without a
+/// receipt was already there when the first of them was sent.
+Result<bool> has_rekeyed_rows(SqlSession& session, const TableReceipts& table, Second second) {
+  const std::string sql = fmt::format(
+      R"({settings}SELECT 1 FROM {table} o WHERE {in_second}
+  AND {time} < (SELECT pg_catalog.min(r.written_at) FROM outrider.receipts r
+    WHERE {own} AND r.second = {second})
+  AND {hash} IN (SELECT hash FROM ({unsent}) unsent) LIMIT 1)",
+      fmt::arg("settings", kJoinSettings), fmt::arg("table", table.outbox),
+      fmt::arg("in_second", table.definition.between_sql(second, second + 1)),
+      fmt::arg("time", table.definition.time_sql()), fmt::arg("own", table.own_sql("r")),
+      fmt::arg("second", second), fmt::arg("hash", table.definition.hash_sql()),
+      fmt::arg("unsent", table.unsent_rows_sql(second, second + 1)));
+  OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, sql));
+  return !rows.rows.empty();
+}
+
 }  // namespace
 
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
@@ -120,20 +136,24 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
 
 Result<Departures> find_departures(SqlSession& session, const Damage& damage) {
   Departures found;
-  for (const TableReceipts& table : damage.tables) {
-    if (!damage.points.contains(table.outbox)) continue;
-    TableCensus census(table, damage.points.at(table.outbox), !damage.slot_loss.empty());
+  for (const auto& [table, point] : damage.tables) {
+    if (!point) continue;
+    TableCensus census(table, *point, !damage.slot_loss.empty());
     OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, census.statement()));
     census.take(rows);
     if (found.objection.empty()) found.objection = census.objection();
     if (found.doubt.empty()) found.doubt = census.doubt();
+    if (const std::optional<Second> second = census.newly_gone_from()) {
+      OUTRIDER_TRY(const bool is_rekeyed, has_rekeyed_rows(session, table, *second));
+      if (is_rekeyed) found.rekeyed.insert(table.outbox);
+    }
   }
   return found;
 }
 
 Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage) {
   UnsentRows counts;
-  for (const TableReceipts& table : damage.tables) {
+  for (const auto& [table, point] : damage.tables) {
     OUTRIDER_TRY(const QueryResult rows,
                  scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent",
                                                   kJoinSettings,

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,8 +33,11 @@ struct Damage {
   /// The slot still has every commit after that position.
   bool receipts_fit_slot = false;
   bool receipts_were_deleted = false;
-  std::vector<TableReceipts> tables;          ///< Those whose receipts name their present rows.
-  std::map<std::string, std::string> points;  ///< The verified points of those, by their names.
+  struct Table {
+    TableReceipts receipts;
+    std::optional<std::string> point;  ///< Its verified point; nothing if no relay has seen it.
+  };
+  std::vector<Table> tables;  ///< Those whose receipts are of their present key and time columns.
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
   std::string doubt;
 };
@@ -41,10 +45,12 @@ struct Damage {
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
                               const std::optional<StoredPosition>& checkpoint);
 
-/// What a recovery would say about the rows that have left the tables. Each is a clause, or empty.
+/// What a recovery would say about the rows that have left the tables. Each may be empty.
 struct Departures {
   std::string objection;  ///< A row without a receipt may be a sent one that was updated.
   std::string doubt;      ///< Rows of a lost slot may be out of reach.
+  /// The tables whose sent rows have a new key or time, and so perhaps an id that no record has.
+  std::set<std::string> rekeyed;
 
   const std::string& clause() const { return objection.empty() ? doubt : objection; }
 };

@@ -15,6 +15,7 @@
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/verified_point.h"
 
 namespace outrider {
 namespace {
@@ -59,6 +60,14 @@ std::string earlier_rows_sql(const TableReceipts& table, const Gap& gap) {
       fmt::format("{} AND ({} >= {}) IS NOT FALSE",
                   has_receipt_word_sql(table, row_receipt::kEarlier),
                   table.written_at_sql(kEarlierKinds), quote_literal(sql_time_text(gap.from))));
+}
+
+/// Rows that were sent just before the gap then have ids that their records lack.
+bool was_converted_since(const ReceiptState& state, const std::string& table, const Gap& gap) {
+  const auto known = std::ranges::find(state.tables, table, &RegisteredTable::outbox);
+  if (known == state.tables.end()) return false;
+  const VerifiedPoint point = VerifiedPoint::decode(known->point).value_or(VerifiedPoint());
+  return WallTime(std::chrono::seconds(point.converted_at + 1)) >= gap.from;
 }
 
 }  // namespace
@@ -118,7 +127,8 @@ Result<> GapFiller::send_missing() {
   };
   verify::Scope scope;
   for (const auto& [name, condition] : verify::about_receipts(receipts, has_none)) {
-    scope[quote_table_name(name)] = {condition, true};
+    const std::string table = quote_table_name(name);
+    scope[table] = {condition, !departures_.rekeyed.contains(table)};
   }
   return send_what_kafka_lacks(std::move(scope));
 }
@@ -148,7 +158,8 @@ Result<verify::Scope> GapFiller::unproven_rows() {
     if (!gap) continue;
     verify::ScopedRows selected{"true", false};
     if (table.definition && gap->from != WallTime()) {
-      selected = {dated_in_gap_sql(*table.definition, *gap), true};
+      selected = {dated_in_gap_sql(*table.definition, *gap),
+                  !was_converted_since(state, name, *gap)};
     }
     if (const auto receipts = state.receipts_of(table.name); receipts && state_.has_receipts) {
       selected.condition += " AND " + earlier_rows_sql(*receipts, *gap);
@@ -198,9 +209,9 @@ Result<> GapFiller::send_what_kafka_lacks(verify::Scope scope) {
   OUTRIDER_TRY(const ExitCode code, verify::verify_one(config_, options, activity_, log_));
   if (code != kExitOk) {
     withheld_ =
-        "Kafka does not settle all rows above: some may be older than the pipeline, expired or "
-        "compacted. To send them at the risk of repeats, run: outrider verify --republish-missing "
-        "--include-undecidable";
+        "Kafka does not settle all rows above: some may be older than the pipeline, have a new id, "
+        "or be expired or compacted.\nTo send them at the risk of repeats, run: outrider verify "
+        "--republish-missing --include-undecidable";
   }
   return {};
 }

@@ -18,10 +18,11 @@ namespace outrider {
 class GapFiller {
  public:
   /// Unless `trusts_receipts`, a row without a receipt may have been sent, and must not repeat.
-  GapFiller(const PipelineConfig& config, bool trusts_receipts, SlotHolder& holder,
-            verify::Activity& activity, Log& log, std::chrono::seconds timeout)
+  GapFiller(const PipelineConfig& config, bool trusts_receipts, const Departures& departures,
+            SlotHolder& holder, verify::Activity& activity, Log& log, std::chrono::seconds timeout)
       : config_(config),
         trusts_receipts_(trusts_receipts),
+        departures_(departures),
         holder_(holder),
         activity_(activity),
         log_(log),
@@ -48,6 +49,7 @@ class GapFiller {
 
   const PipelineConfig& config_;
   const bool trusts_receipts_;
+  const Departures& departures_;
   SlotHolder& holder_;
   verify::Activity& activity_;
   Log& log_;

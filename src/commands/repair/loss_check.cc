@@ -22,8 +22,7 @@ void add_open_gaps(Losses& losses, const std::optional<StoredPosition>& checkpoi
 
 Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& damage) {
   // The rows of an unfinished snapshot never were in the slot.
-  if (damage.slot_loss.empty() || damage.receipts_fit_slot ||
-      damage.contents.owes_snapshot()) {
+  if (damage.slot_loss.empty() || damage.receipts_fit_slot || damage.contents.owes_snapshot()) {
     return {};
   }
   OUTRIDER_TRY(const UnsentRows rows, count_unsent_rows(session, damage));
@@ -43,11 +42,12 @@ Result<> add_departed_rows(Losses& losses, SqlSession& session, const Damage& da
   return {};
 }
 
-Result<> refuse_losses(const Losses& losses, bool are_accepted) {
+Result<> refuse_losses(const Losses& losses, bool are_accepted, const char* consent) {
   if (!losses.empty() && !are_accepted) {
-    return fail(
-        ErrorKind::configuration, join(losses, "; ", &Error::message) + "; nothing was changed",
-        losses.front().hint + "; or add --accept-loss to give these events up", "UNSENT_EVENTS");
+    return fail(ErrorKind::configuration,
+                join(losses, "; ", &Error::message) + "; nothing was changed",
+                fmt::format("{}; or {} to give these events up", losses.front().hint, consent),
+                "UNSENT_EVENTS");
   }
   for (const Error& loss : losses) {
     fmt::print(stderr, "outrider: warning: events are given up: {}\n", loss.message);

@@ -1,6 +1,6 @@
 // The check of the commands that erase a checkpoint or receipts: would unsent events be forgotten?
 //
-// Such a command refuses, unless --accept-loss gives the events up. Blocks; errors are those of the
+// Such a command refuses, unless the operator gives the events up. Blocks; errors are those of the
 // session, or the refusal.
 #pragma once
 
@@ -20,7 +20,9 @@ Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& dam
 /// The same for rows that may have left the outbox, and so cannot be counted.
 Result<> add_departed_rows(Losses& losses, SqlSession& session, const Damage& damage);
 
-/// Fails if there is a loss, or prints each one if they are accepted.
-Result<> refuse_losses(const Losses& losses, bool are_accepted);
+/// Fails if there is a loss, or prints each one if they are accepted. `consent` tells the operator
+/// how to accept them.
+Result<> refuse_losses(const Losses& losses, bool are_accepted,
+                       const char* consent = "add --accept-loss");
 
 }  // namespace outrider

@@ -161,7 +161,8 @@ class PipelineRepair {
 
   bool recovery_would_repeat() const {
     const std::optional<StoredPosition>& stored = damage_.checkpoint;
-    return is_exactly_once() && stored && stored->exactly_once && damage_.contents.stage != CheckpointContents::Stage::recovery &&
+    return is_exactly_once() && stored && stored->exactly_once &&
+           damage_.contents.stage != CheckpointContents::Stage::recovery &&
            !receipts_account_for(stored->point, damage_.receipts_position);
   }
 
@@ -213,7 +214,8 @@ class PipelineRepair {
   }
 
   Result<GapFiller::Outcome> fill_gaps(SlotHolder& holder) {
-    return GapFiller(config_, trusts_receipts(), holder, activity_, log_, timeout_).run();
+    return GapFiller(config_, trusts_receipts(), departures_, holder, activity_, log_, timeout_)
+        .run();
   }
 
   ExitCode conclude(const GapFiller::Outcome& outcome) {

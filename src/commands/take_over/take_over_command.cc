@@ -8,6 +8,7 @@
 #include "commands/doctor/doctor_reader.h"
 #include "commands/forget_command.h"
 #include "commands/receipt_changes.h"
+#include "commands/repair/loss_check.h"
 #include "commands/take_over/take_over_steps.h"
 #include "debezium/import/import_transforms.h"
 #include "outrider/debezium/outbox_columns.h"
@@ -132,6 +133,19 @@ Result<> check_relay_will_start(DoctorInput input, const TakeOverPlan& plan,
               "put this right, or pass --ignore-check NUMBER if it fails only on this machine");
 }
 
+/// Receipts that the slot has passed begin anew. Unless a relay has left a checkpoint, it was the
+/// connector that passed them.
+Result<> check_unsent_rows(SqlSession& session, const DoctorInput& input) {
+  const std::optional<StoredPosition> checkpoint = input.checkpoint.value_or(std::nullopt);
+  if (!checkpoint) return {};
+  OUTRIDER_TRY(const Damage damage, examine_damage(session, input.pipeline, checkpoint));
+  Losses losses;
+  OUTRIDER_TRY(add_skipped_rows(losses, session, damage));
+  return refuse_losses(
+      losses, false,
+      "else, if the connector has sent them, run \"outrider forget-position --accept-loss\"");
+}
+
 void print_done(const PipelineConfig& pipeline, const TakeOverPlan& plan,
                 const TakeOverFlags& flags) {
   if (flags.new_slot.empty()) {
@@ -169,11 +183,13 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   OUTRIDER_TRY(const TakeOverPlan plan, plan_take_over(pipeline, facts));
   DoctorInput input = read_input(loaded.config, pipeline, {}, check_pipeline(*named).problems);
   input.config_name = loaded.config_name;
-  if (!plan.copies &&
-      input.more.holder_application == walsender_application_name(pipeline.source.slot)) {
+  const bool is_relayed =
+      input.more.holder_application == walsender_application_name(pipeline.source.slot);
+  if (!plan.copies && is_relayed) {
     std::printf("done: a relay reads slot \"%s\" already\n", pipeline.source.slot.c_str());
     return {};
   }
+  if (!is_relayed) OUTRIDER_TRY(check_unsent_rows(session.slots(), input));
   ReportLines differences = connector != nullptr ? differences_of_file(*connector) : ReportLines();
   for (std::string& line : differences_of_slot(pipeline, plan, flags)) {
     differences.push_back(std::move(line));

@@ -11,7 +11,8 @@ namespace outrider::verify {
 
 struct ScopedRows {
   std::string condition;
-  /// If not, the rows may be older than the pipeline, and none before its first event is sent.
+  /// If not, rows may be older than the pipeline or have new ids, so only those after one that
+  /// Kafka has are sent.
   bool is_bounded = false;
 };
 /// By the quoted names of the tables.

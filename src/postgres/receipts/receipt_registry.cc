@@ -110,12 +110,15 @@ std::string with_points_sql(const std::string& slot) {
 std::string first_points_sql(const std::string& slot, const std::vector<std::string>& values) {
   if (values.empty()) return {};
   return fmt::format(
-      "INSERT INTO outrider.receipt_tables (slot, outbox, definition) SELECT {}, n.outbox, {} || "
-      "pg_catalog.jsonb_build_object('key_types', n.key_types, 'activity', n.activity, 'is_new', "
-      "n.is_new) FROM (VALUES {}) n (outbox, id, time_column, key_types, activity, is_new) ON "
-      "CONFLICT (slot, outbox) DO UPDATE SET definition = excluded.definition;\n",
+      R"(INSERT INTO outrider.receipt_tables (slot, outbox, definition)
+SELECT {}, n.outbox, {} || pg_catalog.jsonb_build_object(
+  'key_types', n.key_types, 'activity', n.activity, 'is_new', n.is_new,
+  'converted_at', CASE WHEN n.is_converted THEN {} ELSE 0 END)
+FROM (VALUES {}) n (outbox, id, time_column, key_types, activity, is_new, is_converted)
+ON CONFLICT (slot, outbox) DO UPDATE SET definition = excluded.definition;
+)",
       quote_literal(slot + kPointSuffix), present_point_sql("n.id", "n.time_column"),
-      join(values, ", "));
+      receipt_second_sql("pg_catalog.now()"), join(values, ", "));
 }
 
 /// `known` has this table's name, and `former` had its OID under another name. Either may be null.
@@ -412,10 +415,11 @@ std::string align_registry_sql(const std::string& slot, const std::vector<Candid
     sql += align_table_sql(slot, table, known, former == known ? nullptr : former,
                            anew || is_converted);
     if (!table.definition || (has_point && !is_converted)) continue;
-    first_points.push_back(fmt::format(
-        "({}, {}, {}, {}, {}, {})", quote_literal(quote_table_name(table.name)), table.oid,
-        quote_literal(table.definition->time), quote_literal(table.key_types),
-        quote_literal(table.activity), !anew && known == nullptr && former == nullptr));
+    first_points.push_back(
+        fmt::format("({}, {}, {}, {}, {}, {}, {})", quote_literal(quote_table_name(table.name)),
+                    table.oid, quote_literal(table.definition->time),
+                    quote_literal(table.key_types), quote_literal(table.activity),
+                    !anew && known == nullptr && former == nullptr, is_converted));
   }
   for (const auto& [name, table] : by_name) sql += align_absent_sql(*table, anew);
   return sql + first_points_sql(slot, first_points);

@@ -20,6 +20,7 @@ std::string VerifiedPoint::encode() const {
   json.name("catalog").number(catalog).name("xid").number(xid);
   json.name("receipts_until_us").number(receipts_until_us);
   json.name("key_types").text(key_types).name("activity").text(activity);
+  json.name("converted_at").number(converted_at);
   json.name("is_new").boolean(is_new).name("storage").open_array();
   for (const RowStorage& each : storage) {
     json.open_array().number(each.oid).number(each.file).text(each.name).close_array();
@@ -40,6 +41,7 @@ std::optional<VerifiedPoint> VerifiedPoint::decode(std::string_view text) {
   point.receipts_until_us = point_number(json["receipts_until_us"]);
   point.key_types = json["key_types"].text();
   point.activity = json["activity"].text();
+  point.converted_at = point_number(json["converted_at"]);
   point.is_new = json["is_new"].is_true();
   for (const JsonDom& each : json["storage"].elements()) {
     const std::vector<JsonDom> facts = each.elements();

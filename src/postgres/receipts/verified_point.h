@@ -46,6 +46,8 @@ struct VerifiedPoint {
   std::int64_t receipts_until_us = 0;  ///< When the last receipt that the point saw was written.
   std::string key_types;               ///< As CandidateTable has them, like `activity`.
   std::string activity;
+  /// When the key was last found to have another type, and so its rows other ids; zero if never.
+  Second converted_at = 0;
   /// The table has joined a running pipeline, and nobody has looked for rows that it brought along.
   bool is_new = false;
   std::vector<RowStorage> storage;  ///< Without the partitions for past times.

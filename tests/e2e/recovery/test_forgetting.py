@@ -44,3 +44,36 @@ def test_a_slot_that_is_lost_after_a_change_of_broker_is_recovered(sending, back
     r.write("missed")
     r.drop_slot()
     assert r.start().read_all() == ["before", *payloads(backlog), "missed"]
+
+
+def test_a_change_of_plugin_does_not_forget_the_rows_that_the_slot_has_skipped(sending):
+    r = sending(REPORTING)
+    r.stop()
+    r.sql(rows_sql(3))
+    r.advance_slot()
+    take_over = ("take-over", "--apply", "--settle", "0", "--set", "source.plugin=wal2json")
+    assert "3 row(s) of public.outbox" in run(r, *take_over, code=EXIT_CONFIGURATION).stderr
+    run(r, "repair", "--apply")
+    run(r, *take_over)
+    r.configure({"source": {"plugin": "wal2json"}})
+    assert r.start().read_all() == ["before", *payloads(3)]
+
+
+def test_a_change_to_polling_after_a_lost_slot_leaves_no_sent_row_waiting(sending):
+    r = sending(REPORTING).lose()
+    r.sql(f"GRANT UPDATE ON outbox TO {r.slot}")
+    refusal = run(r, "change-over", "--to", "polling", code=EXIT_CONFIGURATION).stderr
+    assert "outrider repair --apply" in refusal
+    run(r, "repair", "--apply")
+    run(r, "change-over", "--to", "polling", "--gap-is-filled")
+    assert (r.read(), r.left(where="processed_at IS NULL")) == (["before", "missed"], [])
+
+
+def test_a_change_to_polling_keeps_a_gap_that_polling_cannot_fill(sending):
+    r = sending().lose(f"{rows_sql(2)}; TRUNCATE outbox")
+    r.sql(f"GRANT UPDATE ON outbox TO {r.slot}")
+    run(r, "repair", "--apply", code=3)
+    refusal = run(r, "change-over", "--to", "polling", code=EXIT_CONFIGURATION).stderr
+    assert "was truncated" in refusal and r.slot_state()
+    assert "given up" not in run(r, "change-over", "--to", "polling", "--gap-is-filled").stderr
+    assert r.slot_state() is None

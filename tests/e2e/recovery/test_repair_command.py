@@ -230,3 +230,23 @@ def test_rows_that_left_with_their_storage_are_neither_forgotten_nor_called_repa
     assert "was truncated" in refusal
     assert "was truncated" in repair(r, code=NEEDS_APPLY)
     repair(r, "--apply", code=DECISION)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "ALTER TABLE outbox ALTER id TYPE text USING replace(id::text, '-', '')",
+        "UPDATE outbox SET id = gen_random_uuid()",
+    ],
+    ids=["converted", "updated"],
+)
+def test_sent_rows_with_new_ids_are_not_sent_again_unasked(sending, change):
+    r = sending().lose()
+    r.sql(change)
+    refused_start(r.relay)
+    repair(r, "--apply", code=DECISION)
+    told = repair(r.start(), "--apply", code=DECISION)
+    assert r.read() == ["before"]
+    words = re.search(r"repeats, run: outrider (.*)", told)[1].split()
+    outrider(*words, "-c", r.relay.config_path)
+    assert r.read() == ["before", "before", "missed"]
