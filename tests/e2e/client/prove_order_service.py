@@ -160,6 +160,21 @@ class Shop:
         )
 
 
+def run_shop(programs, flags, batch, events, faults):
+    with contextlib.ExitStack() as stack:
+        shop = Shop(stack, programs, flags, batch)
+        shop.server.create_database("shop_test")
+        order_service.run_its_tests(programs, shop.server, "shop_test")
+        shop.suffer(events, faults)
+        shop.judge()
+        rows = shop.server.scalar("SELECT count(*) FROM outbox")
+        assert rows == (0 if flags else len(shop.expected) + len(shop.poisoned))
+        say(
+            f"batches of {batch}, {rows:,} rows kept, {faults} faults: {len(shop.expected):,}"
+            f" events once and in order; only the {len(shop.poisoned)} poisoned set aside"
+        )
+
+
 def prove(short):
     events, faults = (1_200, 6) if short else (100_000, 100)
     installed = order_service.build(order_service.installed_headers())
@@ -168,16 +183,8 @@ def prove(short):
     setups = [(installed, [], 100), (fetched, DELETING, 1)]
     if not short:
         setups += [(fetched, [], 1), (installed, DELETING, 100)]
-    for programs, flags, batch in setups:
-        with contextlib.ExitStack() as stack:
-            shop = Shop(stack, programs, flags, batch)
-            shop.server.create_database("shop_test")
-            order_service.run_its_tests(programs, shop.server, "shop_test")
-            shop.suffer(events, faults)
-            shop.judge()
-            rows = shop.server.scalar("SELECT count(*) FROM outbox")
-            assert rows == (0 if flags else len(shop.expected) + len(shop.poisoned))
-            say(
-                f"batches of {batch}, {rows:,} rows kept, {faults} faults: {len(shop.expected):,}"
-                f" events once and in order; only the {len(shop.poisoned)} poisoned set aside"
-            )
+    # A set-up spends much of its time waiting for rebalances and for the disk.
+    with ThreadPoolExecutor(1 if short else len(setups)) as pool:
+        runs = [pool.submit(run_shop, *setup, events, faults) for setup in setups]
+    for each in runs:
+        each.result()
