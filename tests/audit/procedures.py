@@ -1,42 +1,31 @@
-"""One seeded history in which a procedure of the manual meets a lost slot.
+"""The manual's procedures on the table, the slot or the configuration, as an operator runs them.
 
-A ledger notes each event in its own transaction, and each procedure notes the rows that it has
-removed. The judge reads that ledger, the table and the topic.
+The relay may be running or not, and the slot may be lost. An operator whom a command refuses goes
+no further. Each procedure notes in the ledger which rows it has removed.
 """
 
-import collections
 import contextlib
-import datetime
-import itertools
-import random
 import threading
 
-from support.cleanup import wait_until
-from support.proofs import PLUGINS
-from support.rigs.field_faults import EXACTLY_ONCE
 from support.rigs.neighbours import outrider
-from support.rigs.procedures import BY_TIME, swap_sql
-from support.rigs.published import CLEANING
+from support.rigs.procedures import BY_TIME, partition, swap_sql
+from support.rigs.published import plain
+from support.rigs.receipts import PLAIN
 from support.rigs.recovering import PATIENCE_S, drop_sql
-from support.rigs.relay import EXIT_FATAL
-from support.rigs.sending import REPORTING, SendingRig
+from support.servers import successors
 
-EXIT_DECISION = 3
-MOMENTS = ("before", "during", "after")
-
-_ON_ANY_TABLE = {
+STATEMENTS = {
     "add a column": "ALTER TABLE outbox ADD note text",
     "rewrite": "ALTER TABLE outbox ADD salt float8 DEFAULT random()",
     "truncate": "TRUNCATE outbox",
     "erase a customer": "DELETE FROM outbox WHERE aggregate_id = 'k1'",
     "purge": "DELETE FROM outbox",
-}
-_ON_PARTITIONS = {
     "drop an old partition": "DROP TABLE past",
     "detach the present partition": "ALTER TABLE outbox DETACH PARTITION present",
 }
-_STATEMENTS = _ON_ANY_TABLE | _ON_PARTITIONS
-_METHODS = (
+_ON_TENANTS = ("add_a_tenant", "rename_a_tenant", "drop_a_tenant", "exclude_a_tenant")
+PROCEDURES = (
+    *STATEMENTS,
     "swap",
     "vacuum_full",
     "publish_again",
@@ -46,107 +35,75 @@ _METHODS = (
     "change_the_guarantee",
     "change_the_broker",
     "run_init",
+    "partition",
+    "rename",
+    "add_a_child",
+    "convert_the_time",
+    "change_the_plugin",
+    "turn_receipts_off_and_on",
+    "reinstall",
+    "poll_and_return",
+    "move_to_a_new_server",
+    "replay_elsewhere",
+    *_ON_TENANTS,
 )
-PROCEDURES = (*_STATEMENTS, *_METHODS)
+#: The other procedures get the table that `init` makes.
+LAYOUTS = {
+    "drop an old partition": BY_TIME,
+    "detach the present partition": BY_TIME,
+    "poll_and_return": PLAIN,
+    **dict.fromkeys(_ON_TENANTS, f"{PLAIN}; CREATE SCHEMA t_a; {plain(table='t_a.outbox')}"),
+}
 
-_EMIT = """WITH event AS (
-  INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
-  VALUES ('order', 'k' || %(token)s::int %% 3, 'made', %(token)s) RETURNING created_at)
-INSERT INTO ledger SELECT %(token)s, created_at FROM event"""
-_DELETE_AT_ONCE = """; DELETE FROM outbox WHERE payload = %(token)s;
-UPDATE ledger SET was_removed = true WHERE token = %(token)s"""
 _NOTING_REMOVED_ROWS = """LOCK outbox;
-CREATE TEMP TABLE had ON COMMIT DROP AS SELECT payload::text FROM outbox; {statement};
-UPDATE ledger SET was_removed = true
-WHERE token IN (TABLE had EXCEPT SELECT payload::text FROM outbox)"""
+CREATE TEMP TABLE had ON COMMIT DROP AS {before}; {statement};
+UPDATE ledger SET was_removed = true WHERE token IN (TABLE had EXCEPT ({after}))"""
 
 
-class History:
-    """Consecutive seeds go through each procedure at each moment of the loss."""
+def _settings(*settings):
+    return [word for setting in settings for word in ("--set", setting)]
 
-    def __init__(self, seed):
-        chance = random.Random(seed)
-        self.procedure = PROCEDURES[seed // len(MOMENTS) % len(PROCEDURES)]
-        self.moment = MOMENTS[seed % len(MOMENTS)]
-        self.plugin = chance.choice(PLUGINS)
-        self.rows = chance.choice(["kept", "kept", "cleaned", "cleaned", "deleted"])
-        self.is_busy, self.is_exact = chance.random() < 0.4, chance.random() < 0.5
-        self.sends = chance.random() < 0.8
-        self.name = f"seed {seed}: {vars(self)}"
-        self.counts = collections.Counter(histories=1)
-        self._tokens = map(str, itertools.count())
-        self._settled = set()
-        self.r = None
 
-    def run(self, cluster, kafka):
-        overs = [
-            CLEANING if self.rows == "cleaned" else {},
-            EXACTLY_ONCE if self.is_exact else {},
-            {} if self.sends else REPORTING,
-        ]
-        sql = BY_TIME if self.procedure in _ON_PARTITIONS else "SELECT"
-        r = self.r = SendingRig(cluster, kafka, *overs, sql=sql, plugin=self.plugin)
-        with contextlib.closing(r):
-            r.sql("CREATE TABLE ledger (token text, at timestamptz, was_removed bool)")
-            r.init().start(timeout_s=PATIENCE_S)
-            self._emit(6)
-            r.wait_verified()
-            if self.rows == "cleaned":
-                wait_until(lambda: not self._in_table(), PATIENCE_S, "the clean-up", 0.2)
-            with self._writer():
-                self._meet()
-                has_started = self._start()
-            if has_started or self._repair():
-                self._judge()
-            self._judge_repeats()
-        return self.counts
+class Operator:
+    """Writers insert into the last of `tables`, and hold `writers` for each transaction."""
 
-    def _emit(self, count, connection=None):
-        sql = _EMIT + (_DELETE_AT_ONCE if self.rows == "deleted" else "")
-        for token in itertools.islice(self._tokens, count):
-            (connection or self.r.connection).cursor().execute(sql, {"token": token})
+    def __init__(self, r, procedure, servers):
+        self.r, self._procedure, self._servers = r, procedure, servers
+        self.tables = ["outbox"]
+        self.writers = threading.Lock()
+        self.was_refused = False
+        self.transcript = ""
+        if procedure in _ON_TENANTS:
+            r.configure({"outbox": {"tables": ["public.outbox", "t_*.outbox"]}})
+            self.tables.append("t_a.outbox")
 
-    @contextlib.contextmanager
-    def _writer(self):
-        def write():
-            with contextlib.closing(self.r.cluster.connect(self.r.dbname)) as connection:
-                while self.is_busy and not is_over.wait(0.05):
-                    self._emit(1, connection)
-
-        is_over = threading.Event()
-        thread = threading.Thread(target=write)
-        thread.start()
-        try:
-            yield
-        finally:
-            is_over.set()
-            thread.join()
-
-    def _meet(self):
-        """At the moment "during", events wait in the slot while the procedure runs."""
-        r = self.r
-        if self.moment == "after":
-            self._follow_procedure()
-            self._emit(3)
-            r.wait_verified()
-        self._settled = {token for (token,) in r.sql("SELECT token FROM ledger")}
-        r.stop()
-        if self.moment == "before":
-            r.sql(drop_sql(r.slot))
-        self._emit(6)
-        if self.moment != "after":
-            self._follow_procedure()
-        r.sql(drop_sql(r.slot))
-        self._emit(3)
-
-    def _follow_procedure(self):
-        if self.procedure in _STATEMENTS:
-            self._migrate(_STATEMENTS[self.procedure])
+    def follow_procedure(self):
+        if self._procedure in STATEMENTS:
+            self._migrate(STATEMENTS[self._procedure])
         else:
-            getattr(self, f"_{self.procedure}")()
+            getattr(self, f"_{self._procedure}")()
 
-    def _migrate(self, statement):
-        self.r.sql(_NOTING_REMOVED_ROWS.format(statement=statement))
+    def tokens_sql(self):
+        return " UNION ".join(f"SELECT payload::text FROM {table}" for table in self.tables)
+
+    def command(self, *words):
+        done = outrider(*words, "-c", self.r.relay.config_path, code=None)
+        self.transcript += f"$ outrider {' '.join(words)}\n{done.stdout}{done.stderr}"
+        return done.returncode
+
+    def _succeeds(self, *words):
+        self.was_refused = self.command(*words) != 0
+        return not self.was_refused
+
+    def _as_administrator(self):
+        return "--dsn", self.r.cluster.dsn(self.r.dbname)
+
+    def _migrate(self, statement, tables=None):
+        before = self.tokens_sql()
+        self.tables = tables or self.tables
+        self.r.sql(
+            _NOTING_REMOVED_ROWS.format(before=before, statement=statement, after=self.tokens_sql())
+        )
 
     @contextlib.contextmanager
     def _stopped(self):
@@ -156,9 +113,6 @@ class History:
         yield self.r
         if was_running:
             self.r.start(timeout_s=PATIENCE_S)
-
-    def _command(self, *words):
-        return outrider(*words, "-c", self.r.relay.config_path, code=None)
 
     def _swap(self):
         self._migrate(swap_sql(self.r))
@@ -187,75 +141,130 @@ class History:
 
     def _change_the_guarantee(self):
         with self._stopped() as r:
-            guarantee = "at_least_once" if self.is_exact else "exactly_once"
+            was_exact = r.pipeline["delivery"].get("guarantee") == "exactly_once"
+            guarantee = "at_least_once" if was_exact else "exactly_once"
             r.configure({"delivery": {"guarantee": guarantee}})
 
     def _change_the_broker(self):
-        """An operator whom the command refuses goes no further."""
         with self._stopped() as r:
-            if self._command("forget-position").returncode == 0:
+            if self._succeeds("forget-position"):
                 r.configure({"delivery": {"position_topic": f"{r.topic}.positions"}})
 
     def _run_init(self):
         self.r.init()
 
-    def _start(self):
-        relay = self.r.relay.start(wait_ready=False)
-        wait_until(lambda: not relay.running() or relay.ready(), PATIENCE_S, "an outcome")
-        return relay.running()
+    def _partition(self):
+        partition(self.r)
 
-    def _repair(self):
-        """Returns whether the relay runs again."""
-        assert self.r.relay.exit_code() == EXIT_FATAL
-        assert not (self.moment == "after" and self.sends and self.rows != "deleted"), "a stop"
-        done = self._command("repair", "--apply")
-        print(done.stdout, done.stderr)
-        assert done.returncode in (0, EXIT_DECISION)
-        is_whole = self._in_table() <= set(self.r.read())
-        assert is_whole or done.returncode == EXIT_DECISION, "the repair has left rows out"
-        self.counts["stops"] += 1
-        self.counts["repairs that sent every row in the outbox"] += is_whole
-        self.counts["repairs that named a decision"] += done.returncode == EXIT_DECISION
-        has_started = self._start()
-        assert has_started or done.returncode == EXIT_DECISION
-        return has_started
+    def _rename(self):
+        with self.writers, self._stopped() as r:
+            self._migrate("ALTER TABLE outbox RENAME TO events", ["events"])
+            r.configure({"outbox": {"tables": ["public.events"]}}).init()
 
-    def _in_table(self):
-        return {token for (token,) in self.r.sql("SELECT payload::text FROM outbox")}
-
-    def _judge(self):
-        """Later events give the relay every reason to close its gaps, and to clean up."""
-        r = self.r
-        self._emit(3)
-        ledger = r.wait_verified().sql("TABLE ledger")
-        if self.rows == "cleaned":
-            newest = r.sql("SELECT max(token::int)::text FROM ledger")[0][0]
-            wait_until(lambda: newest not in self._in_table(), PATIENCE_S, "the clean-up", 0.2)
-        kept, gaps, arrived = self._in_table(), r.gaps(), set(r.read())
-        # The manual lists this loss: a DELETE takes unsent rows, and no sent row with them.
-        has_left_no_trace = _STATEMENTS.get(self.procedure, "").startswith("DELETE") and (
-            self.rows == "cleaned" and self.moment != "after"
+    def _add_a_child(self):
+        self.r.sql(
+            "CREATE TABLE child (LIKE outbox INCLUDING ALL); ALTER TABLE child INHERIT outbox"
         )
-        for token, time, was_removed in ledger:
-            self.counts["events"] += 1
-            if token in arrived:
-                continue
-            assert was_removed or token in kept, f"event {token} was cleaned up unsent"
-            is_reported = any(_covers(gap, time) for gap in gaps)
-            assert is_reported or (was_removed and has_left_no_trace), f"{token} is lost: {gaps}"
-            self.counts["events in an open gap" if is_reported else "events deleted unnoticed"] += 1
+        self.tables = ["outbox", "child"]
 
-    def _judge_repeats(self):
-        """Every stop of the relay was clean, so no event has a reason to come twice."""
-        arrivals = collections.Counter(self.r.read())
-        assert not [token for token, count in arrivals.items() if count > 1]
-        assert self._settled <= arrivals.keys()
+    def _convert_the_time(self):
+        with self._stopped():
+            self._migrate("ALTER TABLE outbox ALTER created_at TYPE timestamptz(3)")
 
+    def _change_the_plugin(self):
+        former = self.r.pipeline["source"]["plugin"]
+        other = {"pgoutput": "wal2json", "wal2json": "pgoutput"}[former]
+        take_over = (
+            "take-over",
+            "--set",
+            f"source.plugin={other}",
+            "--settle",
+            "0",
+            *self._as_administrator(),
+        )
+        # Without a running relay the slot never reaches the new publication.
+        patience = PATIENCE_S if self.r.relay.running() else 10
+        if self._succeeds(*take_over, "--prepare", "--timeout", str(patience)):
+            with self._stopped() as r:
+                assert self._succeeds(*take_over, "--apply")
+                r.configure({"source": {"plugin": other}})
 
-def _covers(gap, time):
-    """The span of missing rows is in whole seconds."""
-    first, last = (
-        datetime.datetime.fromisoformat(gap[end]) if gap[end] else time for end in ("from", "until")
-    )
-    second = datetime.timedelta(seconds=1)
-    return first - second <= time <= last + second
+    def _turn_receipts_off_and_on(self):
+        usual = self.r.pipeline["delivery"]["on_missed_rows"]
+        for receipts, on_missed_rows in (("off", "report"), ("auto", usual)):
+            with self._stopped() as r:
+                r.configure({"delivery": {"receipts": receipts, "on_missed_rows": on_missed_rows}})
+                r.init()
+
+    def _reinstall(self):
+        """These are the steps for a new name of the slot or the database."""
+        with self.writers, self._stopped() as r:
+            if self._succeeds("run", "--until-idle") and self._succeeds("forget-position"):
+                assert self._succeeds("teardown", "--yes", *self._as_administrator())
+                r.init()
+
+    def _poll_and_return(self):
+        with self.writers, self._stopped() as r:
+            r.init(
+                *_settings(
+                    "source.mode=polling",
+                    "delivery.on_missed_rows=report",
+                    "delivery.guarantee=at_least_once",
+                )
+            )
+            if self._succeeds("change-over", "--to", "polling"):
+                r.init()
+                assert self._succeeds("change-over", "--to", "wal")
+
+    def _move_to_a_new_server(self):
+        was_running = self.r.relay.running()
+        with self.writers, self._stopped() as r:
+            # The manual demands a drain where rows are deleted at once, and then --force.
+            deletes = r.sql("SELECT 1 FROM ledger WHERE was_removed")
+            if deletes and not self._succeeds("run", "--until-idle"):
+                return
+            new = successors.restored_dump(r.cluster, r.dbname, r.slot)
+            r.sql(drop_sql(r.slot))
+            r.cluster = self._servers.enter_context(new)
+            r.reconnect()
+            r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
+            force = ["--force"] if deletes else []
+            assert self._succeeds("adopt", "--apply", *force, *self._as_administrator())
+            if was_running or deletes:
+                self.command("repair", "--apply")
+
+    def _replay_elsewhere(self):
+        """A second destination gets a slot and a snapshot, and is removed again."""
+        r = self.r
+        r.kafka.create_topics(f"{r.topic}-other", partitions=1)
+        other = _settings(
+            f"source.slot={r.slot}_other",
+            f"route.topic={r.topic}-other",
+            "source.snapshot=only",
+            "source.create_slot=true",
+            "delivery.on_missed_rows=report",
+            "http.listen=",
+            "control.socket=",
+            "cleanup.retention_ms=0",
+        )
+        r.init(*other)
+        assert self._succeeds("run", *other)
+        assert self._succeeds("teardown", "--yes", *other, *self._as_administrator())
+
+    def _add_a_tenant(self):
+        self.r.sql("CREATE SCHEMA t_b; CREATE TABLE t_b.outbox (LIKE outbox INCLUDING ALL)")
+        self.tables = [*self.tables, "t_b.outbox"]
+
+    def _rename_a_tenant(self):
+        with self.writers:
+            self._migrate("ALTER SCHEMA t_a RENAME TO t_b", ["outbox", "t_b.outbox"])
+
+    def _drop_a_tenant(self):
+        with self.writers:
+            self._migrate("DROP SCHEMA t_a CASCADE", ["outbox"])
+
+    def _exclude_a_tenant(self):
+        with self.writers, self._stopped() as r:
+            if self._succeeds("run", "--until-idle"):
+                self.tables = ["outbox"]
+                r.configure({"outbox": {"exclude_tables": ["t_a.outbox"]}}).init()

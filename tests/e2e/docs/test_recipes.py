@@ -2,7 +2,6 @@
 
 import contextlib
 import shlex
-import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -11,6 +10,7 @@ import pytest
 from support.cleanup import wait_until
 from support.rigs.control import socket_in
 from support.rigs.neighbours import outrider
+from support.rigs.procedures import partition
 from support.rigs.quickstart import blocks
 from support.rigs.receipts import ReceiptRig
 from support.rigs.recovering import PATIENCE_S, SENDING
@@ -70,16 +70,6 @@ def commands_of(block, replacements):
     """The arguments of each `outrider` command."""
     lines = block.replace("\\\n", "").splitlines()
     return [[replacements.get(word, word) for word in shlex.split(line)[1:]] for line in lines]
-
-
-def partition(r):
-    (script,) = blocks("docs/guides/schema-changes.md", "Partitioning an existing outbox", "sql")
-    script = script.replace("outrider_relay", r.slot)
-    published = r.sql("SELECT pubname FROM pg_publication")
-    own = f"ALTER PUBLICATION {published[0][0]}" if published else "--"
-    script = script.replace("ALTER PUBLICATION outrider", own)
-    psql = [f"{r.cluster.bin_dir}/psql", "-Xq", r.cluster.dsn(r.dbname)]
-    subprocess.run(psql, input=script, text=True, check=True, timeout=120)
 
 
 @pytest.mark.parametrize(

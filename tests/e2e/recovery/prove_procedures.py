@@ -8,7 +8,7 @@ import os
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
-from audit.procedures import History
+from audit.histories import History
 from support.proofs import say
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster

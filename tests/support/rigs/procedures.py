@@ -1,9 +1,11 @@
-"""The manual's procedures on an outbox table, as SQL for a rig."""
+"""The manual's procedures on an outbox table, taken from its pages for a rig."""
 
 import re
+import subprocess
 from pathlib import Path
 
 from support.rigs.published import plain
+from support.rigs.quickstart import blocks
 from support.rigs.receipts import INDEX
 
 _MIGRATIONS = Path(__file__).resolve().parents[3] / "docs/guides/schema-changes.md"
@@ -21,3 +23,13 @@ def swap_sql(r):
         sql = re.sub("ALTER PUBLICATION.*", "", sql)
     sql = sql.replace("PUBLICATION outrider", f"PUBLICATION {r.slot}")
     return f"{sql} GRANT SELECT, DELETE ON outbox TO {r.slot}"
+
+
+def partition(r):
+    (script,) = blocks("docs/guides/schema-changes.md", "Partitioning an existing outbox", "sql")
+    script = script.replace("outrider_relay", r.slot)
+    published = r.sql("SELECT pubname FROM pg_publication")
+    own = f"ALTER PUBLICATION {published[0][0]}" if published else "--"
+    script = script.replace("ALTER PUBLICATION outrider", own)
+    psql = [f"{r.cluster.bin_dir}/psql", "-Xq", r.cluster.dsn(r.dbname)]
+    subprocess.run(psql, input=script, text=True, check=True, timeout=120)
