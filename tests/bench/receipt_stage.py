@@ -78,12 +78,14 @@ class ReceiptStage(ReceiptRig):
         wait_until(lambda: self.published() >= rows, 600, f"{rows} events", 0.05)
 
     def server_cpu_us(self, *applications):
+        """A slow query gets a second session of the same name, which watches its locks."""
         sessions = self.sql(
-            "SELECT pid FROM pg_stat_activity WHERE datname = %s AND application_name IN %s",
+            "SELECT pid, application_name FROM pg_stat_activity"
+            " WHERE datname = %s AND application_name IN %s",
             (self.dbname, applications),
         )
-        assert len(sessions) == len(applications), f"{applications} have {len(sessions)} sessions"
-        return sum(_cpu_ns(pid) for (pid,) in sessions) / 1_000
+        assert {name for _pid, name in sessions} == set(applications), sessions
+        return sum(_cpu_ns(pid) for pid, _name in sessions) / 1_000
 
     def median_latency_ms(self, seconds):
         """From the insert to a consumer. The first two seconds do not count."""

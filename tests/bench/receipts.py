@@ -156,8 +156,10 @@ def retained(servers, _rounds):
             for part in range(rows // 50_000):
                 times = f"now() - interval '1 day' + ({part} * 50000 + n) * interval '1 ms'"
                 stage.sql(insert_sql(50_000, times))
-            stage.sql(insert_sql())
-            stage.wait_published(rows + 1)
+            # The floor passes the retained rows once, and only after two newer receipts.
+            for _receipt in range(2):
+                stage.sql(insert_sql())
+                stage.wait_confirmed(600)
             assert stage.count_missing() == 0
             with stage.load(1_000):
                 return _cpu_us_per_event(stage, OURS, 65)
