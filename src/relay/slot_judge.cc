@@ -63,8 +63,8 @@ Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& 
                 "if another relay reads a slot of this name on that server, set source.name in "
                 "this pipeline and leave the position alone; else point source.dsn at the right "
                 "server; only when that server is gone for good (pg_upgrade, a new cluster) run "
-                "\"outrider adopt\", or without receipts \"outrider forget-position\", and start "
-                "again",
+                "\"outrider adopt --apply\", or without receipts \"outrider forget-position\", and "
+                "start again",
                 "OTHER_CLUSTER");
   }
   return {};
@@ -91,8 +91,8 @@ Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPos
                 "records of " + between(wal_end, stored.flushed) + " are in " +
                     words_of(sink).name +
                     " and not in the database; decide how consumers should treat them, run "
-                    "\"outrider adopt\", or without receipts \"outrider forget-position\", and "
-                    "start again",
+                    "\"outrider adopt --apply\", or without receipts \"outrider forget-position\", "
+                    "and start again",
                 "SERVER_RESTORED");
   }
   return {};

@@ -194,7 +194,7 @@ tl::unexpected<Error> WalHistory::diverged(const std::string& how) {
   Error error{
       ErrorKind::fatal, message + "; the slot still holds the rows from there on" + lost,
       "the server was restored from a copy, or a clone shares delivery.position_topic (give "
-      "it its own); if source.dsn is right, run \"outrider adopt\", or without receipts "
+      "it its own); if source.dsn is right, run \"outrider adopt --apply\", or without receipts "
       "\"outrider forget-position\", and start again",
       "SERVER_RESTORED"};
   error.events_may_be_missing = !lost.empty();

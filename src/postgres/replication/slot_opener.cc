@@ -350,7 +350,8 @@ Result<> SlotOpener::prepare(Now now) {
     settings_.note({LogLevel::warn, untested->message, {{"hint", untested->hint}}});
   }
   for (const std::string& warning : plan.first_slot_warnings) {
-    if (lost_ || resume_from_) std::erase(plan.warnings, warning);
+    // Whether a missing slot is the first or a lost one is known only when it is made.
+    std::erase(plan.warnings, warning);
   }
   for (const std::string& warning : plan.warnings) {
     settings_.note({LogLevel::warn, warning, {}});
@@ -564,6 +565,9 @@ Result<> SlotOpener::on_slot_created(const QueryResult& rows, Now now) {
                    {"plugin", to_string(plan.plugin)},
                    {"why", plan.plugin_reason},
                    {"consistent_point", consistent_point}}});
+  for (const std::string& warning : plan.first_slot_warnings) {
+    if (!lost_ && !resume_from_) settings_.note({LogLevel::warn, warning, {}});
+  }
   if (!takes_snapshot()) {
     return recheck(now);
   }

@@ -1,0 +1,30 @@
+"""Whoever runs the first command that each message names mends an incident with two at most."""
+
+import re
+
+import pytest
+
+from audit.incidents import INCIDENTS, Incident
+from support.rigs.neighbours import outrider
+
+COMMAND = re.compile(r'(?:run \\?"|: )outrider ([\w -]+)')
+IN_CI = ("new_server", "connector_with_an_advanced_slot")
+
+
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(each, marks=() if each in IN_CI else pytest.mark.full) for each in INCIDENTS],
+)
+def test_the_messages_lead_to_the_repair(victim_postgres, victim_kafka, name):
+    with Incident(victim_postgres, victim_kafka) as incident:
+        message = incident.stage(name).r.relay.log_text().rpartition("outrider starts")[2]
+        assert "one that is polled" not in message
+        commands = []
+        while advised := COMMAND.search(message):
+            commands.append(advised[1])
+            assert len(commands) <= 2, commands
+            done = outrider(*advised[1].split(), *incident.flags, code=None)
+            print(done.stdout, done.stderr)
+            message = done.stdout
+            incident.restart()
+        incident.assert_mended()
