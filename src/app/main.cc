@@ -355,6 +355,7 @@ void add_repair(CLI::App& app, CommandLine& line) {
   repair->add_flag("--apply", flags.apply, "do it; otherwise only show the plan");
   repair->add_option("--allow", flags.allow, "your answer, if it asks: repeats, or late rows")
       ->check(CLI::IsMember({"repeats", "late"}));
+  repair->add_flag("--resume", flags.resume, "end a kept pause, if no relay runs that could");
   as_duration(repair->add_option("--timeout", flags.timeout_seconds))
       ->description("exit with 69 after waiting this long without progress")
       ->capture_default_str()

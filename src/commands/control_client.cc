@@ -285,7 +285,8 @@ Result<std::string> control_socket_path(const LoadRequest& request, const Comman
 
 Result<RelayReply> query_relay(const std::string& socket, std::string_view command,
                                const ControlArguments& arguments, MonoTime deadline,
-                               std::size_t rows_max) {
+                               std::size_t rows_max,
+                               const std::function<Result<>(const JsonDom&)>& on_progress) {
   OUTRIDER_TRY(Line line, Line::ask(socket, command, arguments));
   RelayReply reply;
   while (true) {
@@ -298,6 +299,7 @@ Result<RelayReply> query_relay(const std::string& socket, std::string_view comma
                   shown_text(error["message"].text()), shown_text(error["hint"].text()));
     }
     if (answer.has("row") && rows_max > 0) reply.rows.push_back(answer["row"]);
+    if (on_progress && answer.has("progress")) OUTRIDER_TRY(on_progress(answer["progress"]));
     reply.result = answer["result"];
     if (answer.has("result") || (rows_max > 0 && reply.rows.size() == rows_max)) return reply;
     if (!answer.has("row") && SystemClock().now().mono >= deadline) break;

@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -91,9 +92,10 @@ struct RelayReply {
   JsonDom result;  ///< Null if the answer was cut off at `rows_max`.
 };
 /// Sends one request. An answer that the relay reports as unfinished after `deadline` is an error.
-/// With `rows_max` 0 the rows are skipped.
+/// With `rows_max` 0 the rows are skipped. `on_progress` can end the wait with an error.
 Result<RelayReply> query_relay(const std::string& socket, std::string_view command,
                                const ControlArguments& arguments, MonoTime deadline = {},
-                               std::size_t rows_max = 1);
+                               std::size_t rows_max = 1,
+                               const std::function<Result<>(const JsonDom&)>& on_progress = {});
 
 }  // namespace outrider

@@ -2,9 +2,7 @@
 #include <array>
 
 #include "commands/doctor/doctor_input.h"
-#include "postgres/client/sql_session.h"
-#include "postgres/client/sql_text.h"
-#include "postgres/peers/relay_tables.h"
+#include "commands/kept_pause.h"
 
 namespace outrider {
 namespace {
@@ -31,11 +29,7 @@ constexpr std::array kPauseRows = {
 
 Result<> read_stored_pause(SqlSession& session, DoctorInput& in) {
   if (in.pipeline.source.mode != SourceMode::wal) return {};
-  OUTRIDER_TRY(QueryResult rows, session.query("SELECT 1 WHERE " + relay_tables_usable_sql()));
-  if (rows.rows.empty()) return {};
-  OUTRIDER_TRY(rows, session.query("SELECT 1 FROM outrider.pauses WHERE slot = " +
-                                   quote_literal(in.pipeline.source.slot)));
-  in.is_paused = !rows.rows.empty();
+  OUTRIDER_TRY(in.is_paused, has_kept_pause(session, in.pipeline.source.slot));
   return {};
 }
 

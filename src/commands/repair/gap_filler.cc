@@ -222,7 +222,7 @@ void GapFiller::tell_sent(const RepublishProgress& progress, const std::string& 
   if (progress.refused == 0) return;
   withheld_ = fmt::format(
       "{} row(s) were refused, and stay in the outbox. To send them, remove the "
-      "cause, which the log of \"outrider republish\" names, and run: outrider repair --apply",
+      "cause, which a running relay logs, and run: outrider repair --apply",
       progress.refused);
 }
 

@@ -120,6 +120,8 @@ std::uint64_t OwnRelay::recovered_rows() const {
   return recovery != nullptr ? recovery->status().all_rows : 0;
 }
 
+std::uint64_t OwnRelay::dead_letters() const { return pipeline_->relay().counters().dead_letters; }
+
 Result<> OwnRelay::stop() {
   activity_.companion = nullptr;
   if (!pipeline_ || pipeline_->released()) return {};

@@ -27,6 +27,7 @@ class OwnRelay final : public SlotHolder {
   /// Drains, and frees the slot. Call it after a failure too.
   Result<> stop();
   std::uint64_t recovered_rows() const;
+  std::uint64_t dead_letters() const;
 
   Result<State> await_stream() override;
   Result<RepublishProgress> republish_missing(bool only_counts) override;

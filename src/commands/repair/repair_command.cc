@@ -11,6 +11,7 @@
 #include "commands/checkpoint_place.h"
 #include "commands/control_client.h"
 #include "commands/forget_command.h"
+#include "commands/kept_pause.h"
 #include "commands/repair/gap_filler.h"
 #include "commands/repair/own_relay.h"
 #include "commands/repair/repair_text.h"
@@ -113,7 +114,20 @@ class PipelineRepair {
           "To repeat none and send the missed rows late, run: outrider repair --apply --allow "
           "late");
     }
-    return flags_.apply ? apply_with_own_relay() : end_of_plan(plan);
+    return flags_.apply ? apply_unless_paused() : end_of_plan(plan);
+  }
+
+  /// `outrider resume` needs a running relay, which a lost slot rules out.
+  Result<ExitCode> apply_unless_paused() {
+    OUTRIDER_TRY(const auto is_paused, has_kept_pause(*session_, config_.source.slot));
+    if (!is_paused.value_or(false)) return apply_with_own_relay();
+    if (!flags_.resume) {
+      return print_decision(
+          "The pipeline is paused for all relays, so nothing was changed.\n"
+          "To end the pause and send the rows, run the command again with --resume.");
+    }
+    OUTRIDER_TRY(end_kept_pause(*session_, config_.source.slot));
+    return apply_with_own_relay();
   }
 
   /// Reads the damage. Returns why the checkpoint or the receipts are not of this server.
@@ -197,9 +211,16 @@ class PipelineRepair {
       if (const std::uint64_t rows = own.recovered_rows(); rows > 0) {
         print_repair_line("sent", fmt::format("{} row(s) in a recovery", rows));
       }
+      if (const std::uint64_t letters = own.dead_letters(); letters > 0) {
+        print_repair_line("set aside",
+                          fmt::format("{} row(s) became dead letters instead; see \"outrider "
+                                      "dead-letters list\" beside the relay",
+                                      letters));
+      }
       return fill_gaps(own);
     };
     const Result<GapFiller::Outcome> outcome = work();
+    activity_.begin("stopping that relay once its events in flight are acknowledged");
     const Result<> stopped = own.stop();
     activity_.clear_progress();
     if (!outcome) return fail(outcome.error());

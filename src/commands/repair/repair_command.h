@@ -19,6 +19,7 @@ struct RepairFlags {
   std::string allow;  ///< "repeats", "late" or empty: the answer to a decision.
   std::int64_t timeout_seconds = 120;
   bool apply = false;
+  bool resume = false;
 };
 
 Result<ExitCode> repair_command(const LoadRequest& request, const RepairFlags& flags);

@@ -40,11 +40,15 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
   if (!plan.slot_loss.empty()) print_repair_line("found", plan.slot_loss);
   if (!plan.departure.empty()) print_repair_line("found", plan.departure);
   print_gap_lines("found", plan.gaps);
-  if (!plan.unsent.empty() || plan.doubt.empty()) {
+  const bool asks_kafka = capabilities_of(config.sink()).verifiable;
+  if (!plan.unsent.empty() && !plan.may_repeat && !plan.keeps_order && !asks_kafka) {
+    print_repair_line("withheld", plan.unsent +
+                                      " without a receipt, which may be sent rows that were "
+                                      "changed; --allow repeats sends them");
+  } else if (!plan.unsent.empty() || plan.doubt.empty()) {
     print_repair_line("to send",
                       (plan.unsent.empty() ? "no row" : plan.unsent) + " without a receipt");
   }
-  const bool asks_kafka = capabilities_of(config.sink()).verifiable;
   const std::string by_other_means =
       asks_kafka ? "the gap's rows that Kafka lacks"
                  : "all rows that are dated in the gap or within ten minutes of it";

@@ -25,6 +25,16 @@ Gap gap_from_status(const JsonDom& json, WallTime now) {
           .is_accepted = json["accepted"].is_true()};
 }
 
+RepublishProgress republish_progress_of(const JsonDom& json) {
+  RepublishProgress progress;
+  progress.matched = json["matched"].as_uint64();
+  progress.sent = json["sent"].as_uint64().value_or(0);
+  progress.delivered = json["delivered"].as_uint64().value_or(0);
+  progress.refused = json["refused"].as_uint64().value_or(0);
+  if (json.has("waiting")) progress.waiting = transient(shown_text(json["waiting"].text()));
+  return progress;
+}
+
 }  // namespace
 
 Result<> RunningRelay::read_status() {
@@ -86,13 +96,13 @@ Result<RepublishProgress> RunningRelay::republish_missing(bool only_counts) {
   if (only_counts) arguments["dry_run"] = {"true"};
   // The wait for the answer is outside the loop, which would keep Ctrl-C to itself.
   unblock_signals();
+  RepublishTimeout limit(activity_.now().mono, timeout_);
+  const auto check = [&](const JsonDom& json) {
+    return limit.check(republish_progress_of(json), activity_.now().mono);
+  };
   OUTRIDER_TRY(const RelayReply reply,
-               query_relay(socket_, "republish", arguments, MonoTime::max(), 0));
-  RepublishProgress progress;
-  progress.matched = reply.result["matched"].as_uint64();
-  progress.delivered = reply.result["delivered"].as_uint64().value_or(0);
-  progress.refused = reply.result["refused"].as_uint64().value_or(0);
-  return progress;
+               query_relay(socket_, "republish", arguments, MonoTime::max(), 0, check));
+  return republish_progress_of(reply.result);
 }
 
 }  // namespace outrider

@@ -1,11 +1,22 @@
 #include "commands/repair/slot_holder.h"
 
+#include <utility>
+
 namespace outrider {
+
+Result<> RepublishTimeout::check(const RepublishProgress& progress, MonoTime now) {
+  const std::uint64_t settled = progress.delivered + progress.refused;
+  const bool waits = progress.waiting || progress.sent > settled;
+  if (std::exchange(settled_, settled) != settled || !waits) progress_at_ = now;
+  if (now - progress_at_ < timeout_) return {};
+  return fail(repair_stalled(progress.waiting ? describe(progress.waiting)
+                                              : "the sink does not acknowledge the rows"));
+}
 
 Result<RepublishProgress> run_republish(Republish& republish, verify::Activity& activity,
                                         std::chrono::seconds timeout) {
   std::uint64_t delivered = 0;
-  MonoTime progress_at = activity.now().mono;
+  RepublishTimeout limit(activity.now().mono, timeout);
   while (true) {
     const Now now = activity.now();
     republish.turn(now);
@@ -14,8 +25,7 @@ Result<RepublishProgress> run_republish(Republish& republish, verify::Activity& 
     if (progress.done) return progress;
     const std::uint64_t more = progress.delivered - delivered;
     delivered = progress.delivered;
-    if (more > 0 || !progress.waiting) progress_at = now.mono;
-    if (now.mono - progress_at >= timeout) return fail(repair_stalled(describe(progress.waiting)));
+    OUTRIDER_TRY(limit.check(progress, now.mono));
     OUTRIDER_TRY(activity.advance(more));
     OUTRIDER_TRY(activity.wait(republish.deadline()));
   }

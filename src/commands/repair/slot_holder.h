@@ -32,7 +32,21 @@ class SlotHolder {
   virtual Result<RepublishProgress> republish_missing(bool only_counts) = 0;
 };
 
-/// Turns a republish until it is done. It fails if it has waited on some trouble for `timeout`.
+/// Fails once a republish has waited for `timeout`, on some trouble or for acknowledgements.
+class RepublishTimeout {
+ public:
+  RepublishTimeout(MonoTime now, std::chrono::seconds timeout)
+      : timeout_(timeout), progress_at_(now) {}
+
+  Result<> check(const RepublishProgress& progress, MonoTime now);
+
+ private:
+  std::chrono::seconds timeout_;
+  MonoTime progress_at_;
+  std::uint64_t settled_ = 0;
+};
+
+/// Turns a republish until it is done, or times out.
 Result<RepublishProgress> run_republish(Republish& republish, verify::Activity& activity,
                                         std::chrono::seconds timeout);
 

@@ -312,8 +312,8 @@ Result<> check_slot(const Case& known) {
                     "pg_create_logical_replication_slot(" +
                     quote_literal(known.source.slot) + ", '" + plugin +
                     "'); a new slot sees only what is committed after it was made, so after an "
-                    "upgrade or a restore see outrider adopt first, and after polling "
-                    "run outrider change-over --to wal instead");
+                    "upgrade or a restore see outrider adopt and outrider repair first, and after "
+                    "polling run outrider change-over --to wal instead");
   }
   return {};
 }

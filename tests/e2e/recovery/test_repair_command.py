@@ -10,8 +10,8 @@ from support.cleanup import wait_until
 from support.rigs.failovers import refused_start
 from support.rigs.field_faults import EXACTLY_ONCE
 from support.rigs.neighbours import outrider
-from support.rigs.receipts import PLAIN, payloads, rows_sql, status_of
-from support.rigs.recovering import PATIENCE_S, Bank, EveryRequest, drop_sql
+from support.rigs.receipts import ACCEPTING, PLAIN, missing_rows, payloads, rows_sql, status_of
+from support.rigs.recovering import PATIENCE_S, Bank, EveryRequest, advance_sql, drop_sql
 from support.rigs.relay import EXIT_FATAL, binary, environment
 from support.rigs.sending import REPORTING, receipts_held
 from support.servers import successors
@@ -250,3 +250,37 @@ def test_sent_rows_with_new_ids_are_not_sent_again_unasked(sending, change):
     words = re.search(r"repeats, run: outrider (.*)", told)[1].split()
     outrider(*words, "-c", r.relay.config_path)
     assert r.read() == ["before", "before", "missed"]
+
+
+def test_a_kept_pause_can_be_ended_although_no_relay_starts(sending):
+    r = sending(REPORTING)
+    outrider("pause", "--keep", "-c", r.relay.config_path)
+    assert r.relay.stop() == 0
+    r.drop_slot()
+    r.write("missed")
+    assert "--resume" in repair(r, "--apply", code=DECISION)
+    assert r.read() == ["before"]
+    repair(r, "--apply", "--resume")
+    assert r.start().read_all() == ["before", "missed"]
+
+
+def test_the_dead_letters_of_a_repair_are_counted(sending):
+    r = sending(REPORTING).lose()
+    r.write("x" * 2_000_000)
+    assert "1 row(s) became dead letters" in repair(r, "--apply")
+    assert r.read() == ["before", "missed"]
+
+
+def test_a_repair_beside_a_relay_whose_sink_is_down_times_out(victim_postgres):
+    with webhook_bank(victim_postgres, ACCEPTING) as bank:
+        bank.run("run", "--until-idle")
+        bank.sql(bank.burst(3))
+        bank.sql(advance_sql(bank.name))
+        relay = bank.relays[0].start()
+        wait_until(lambda: missing_rows(relay), PATIENCE_S, "the gap", 0.2)
+        bank.destination.receiver.stop()
+        stalled = bank.run("repair", "--apply", "--timeout", "3", code=EXIT_FATAL)
+        assert "does not get on" in stalled.stderr
+        bank.destination.receiver.start()
+        bank.run("repair", "--apply")
+        assert bank.arrived() == dict.fromkeys(range(3), 1)
