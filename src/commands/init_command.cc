@@ -624,9 +624,9 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   options.database = facts.database;
   OUTRIDER_TRY(follow_installed_emit(*session, facts, pipeline, options, warnings));
+  OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
   OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options, warnings));
   for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
-  OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
   if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));
   options.all_tables = options.all_tables || has_all_tables_publication(facts);
   // The plugin is chosen as the relay would choose it once the publication is there.

@@ -164,6 +164,13 @@ const std::vector<Option> kOptions = {
      "Time or flag that is unset while a row waits, and is set once it is sent. Without this and "
      "`status_column`: `processed_at`, or else `processed`.",
      {.may_be_empty = true}},
+    {PIPELINE_OPTION(source.polling.sent_time_column),
+     "Time that is set together with the flag in `sent_column`.",
+     {.may_be_empty = true}},
+    {PIPELINE_OPTION(source.polling.zero_waits),
+     "A row whose integer mark is 0 waits, as with NULL. Needed only if that column is nullable "
+     "and has no default.",
+     {}},
     {PIPELINE_OPTION(source.polling.status_column),
      "Text, enum or integer column that tells whether a row waits. A `sent_column` is then only "
      "written.",

@@ -192,9 +192,22 @@ class Validator {
     }
   }
 
+  void polled_flag(const MarkConfig& marks) {
+    const std::string at = at_ + ".source.polling.";
+    if (!marks.sent_time_column.empty() &&
+        (marks.sent_column.empty() || marks.sent_column == marks.sent_time_column)) {
+      problem(at + "sent_time_column",
+              "needs a flag as sent_column; name a time that has no flag as sent_column alone");
+    }
+    if (marks.zero_waits && !marks.status_column.empty()) {
+      problem(at + "zero_waits", "has no effect with status_column: put 0 in waiting_values");
+    }
+  }
+
   // What a table that is polled cannot give; silence would promise it.
   void polling(const PipelineConfig& config) {
     polled_status(config.source.polling);
+    polled_flag(config.source.polling);
     if (config.source.mode != SourceMode::polling) {
       return;
     }

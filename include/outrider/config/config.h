@@ -40,6 +40,8 @@ struct MarkConfig {
   std::string status_column;  ///< If set, it decides, and sent_column is only written.
   std::vector<std::string> waiting_values;
   std::string sent_value;
+  std::string sent_time_column;  ///< Is written together with a flag in sent_column.
+  bool zero_waits = false;       ///< Also in a nullable integer that has no default.
 };
 
 struct PollingConfig : MarkConfig {

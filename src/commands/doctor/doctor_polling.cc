@@ -35,9 +35,9 @@ Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
   OUTRIDER_TRY(rows, query(polling_facts_sql(table, config.source)));
   if (rows.rows.empty()) return {};  // No rows means that the table has just been dropped.
   const PollingFacts facts = take_polling_facts(rows);
-  if (auto advice =
-          samples_rows ? advise_on_marks(session, name, table.book, config) : std::nullopt) {
-    warnings.insert(warnings.begin(), std::move(*advice));  // Doctor shows only the first.
+  if (samples_rows) {
+    const std::vector<Error> advice = advise_on_marks(session, name, table.book, config);
+    warnings.insert(warnings.begin(), advice.begin(), advice.end());  // Doctor shows the first.
   }
   for (Error& warning : polling_warnings(table, facts, config.source)) {
     warnings.push_back(std::move(warning));

@@ -28,12 +28,6 @@ bool holds_count(const ColumnTraits& column) {
          column.type == kFloat8Oid;
 }
 
-/// In a flag column, false or 0 means "not processed", as NULL does.
-bool is_flag(const ColumnTraits& column) {
-  return column.type == kBoolOid ||
-         (column.is_integer() && (column.not_null || column.has_default));
-}
-
 std::string cut_to_length(const ColumnTraits& column, const std::string& text) {
   return column.typmod < kTypmodOffset
              ? text
@@ -102,6 +96,7 @@ Bookkeeping Bookkeeping::of(std::span<const ColumnTraits> columns, const MarkCon
       return column.type == kBoolOid || column.is_integer() || column.is_time();
     });
   }
+  book.sent_time = fitting(marks.sent_time_column, any);
   book.attempts = fitting("attempts", holds_count);
   book.retry_after =
       fitting("retry_after", [](const ColumnTraits& column) { return column.is_time(); });
@@ -111,13 +106,19 @@ Bookkeeping Bookkeeping::of(std::span<const ColumnTraits> columns, const MarkCon
   return book;
 }
 
+bool Bookkeeping::has_flag() const {
+  if (!processed) return false;
+  const bool takes_zero = processed->not_null || processed->has_default || marks.zero_waits;
+  return processed->type == kBoolOid || (processed->is_integer() && takes_zero);
+}
+
 bool Bookkeeping::can_mark() const {
   if (!processed) return false;
   const ColumnTraits& column = *processed;
   const bool takes_mark = column.is_integer() || column.is_time() || column.is_text() ||
                           column.type == kDateOid || column.type == kTimeOfDayOid ||
                           column.type == kZonedTimeOfDayOid;
-  return is_flag(column) || (takes_mark && (status || !column.not_null));
+  return has_flag() || (takes_mark && (status || !column.not_null));
 }
 
 // PostgreSQL prints a constant default with parentheses and casts, such as ('0'::int8)::flag, so
@@ -126,11 +127,11 @@ bool Bookkeeping::new_rows_wait() const {
   if (!processed || status) return true;
   std::string value = processed->default_value.substr(0, processed->default_value.find("::"));
   std::erase_if(value, [](char c) { return c == '(' || c == ')'; });
-  return value == "NULL" || (is_flag(*processed) && (value == waiting_value() || value == "'0'"));
+  return value == "NULL" || (has_flag() && (value == waiting_value() || value == "'0'"));
 }
 
 const char* Bookkeeping::waiting_value() const {
-  if (!processed || !is_flag(*processed)) return "NULL";
+  if (!processed || !has_flag()) return "NULL";
   return processed->type == kBoolOid ? "false" : "0";
 }
 
@@ -148,7 +149,7 @@ std::string Bookkeeping::waits(std::string_view row) const {
   }
   if (!processed) return "true";
   const std::string column = fmt::format("{}{}", row, quote_identifier(processed->name));
-  if (!is_flag(*processed)) return column + " IS NULL";
+  if (!has_flag()) return column + " IS NULL";
   if (processed->type == kBoolOid) {
     return processed->not_null ? "NOT " + column : column + " IS NOT TRUE";
   }
@@ -165,7 +166,7 @@ bool Bookkeeping::waits_with(const ColumnValue& value) const {
   // A char(n) is padded with blanks.
   if (status) return value.text.substr(0, value.text.find_last_not_of(' ') + 1) != marks.sent_value;
   if (!processed || value.state == ColumnValue::State::null) return true;
-  return is_flag(*processed) && (value.text == "f" || value.text == "0");
+  return has_flag() && (value.text == "f" || value.text == "0");
 }
 
 std::string Bookkeeping::mark() const {
@@ -175,6 +176,7 @@ std::string Bookkeeping::mark() const {
   };
   if (status) assign(*status, quote_literal(marks.sent_value));
   if (processed) assign(*processed, processed_value(*processed));
+  if (sent_time) assign(*sent_time, processed_value(*sent_time));
   return join(assignments, ", ");
 }
 

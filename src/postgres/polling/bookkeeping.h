@@ -35,6 +35,7 @@ struct ColumnTraits {
   bool can_hold_status() const { return is_text() || is_integer() || !labels.empty(); }
   bool is_integer() const { return type == kInt2Oid || type == kInt4Oid || type == kInt8Oid; }
   bool is_time() const { return type == kTimestamptzOid || type == kTimestampOid; }
+  bool is_time_or_date() const { return is_time() || type == kDateOid; }
   bool is_text() const { return type == kTextOid || type == kVarcharOid || type == kBpcharOid; }
 };
 
@@ -54,6 +55,7 @@ struct Bookkeeping {
   std::optional<ColumnTraits> processed;
   /// If there is one, it alone tells whether a row waits. A row may then be in a third state.
   std::optional<ColumnTraits> status;
+  std::optional<ColumnTraits> sent_time;  ///< Is only written, together with `processed`.
   MarkConfig marks;
   // Each of these columns is nullopt if it is missing or its type cannot hold what polling writes.
   std::optional<ColumnTraits> attempts;
@@ -67,6 +69,10 @@ struct Bookkeeping {
 
   /// Whether failed deliveries are recorded in the outbox row, not in outrider.polling_refusals.
   bool notes_refusals() const { return attempts && retry_after; }
+  /// Whether false or 0 in the `processed` column means "not processed", as NULL does.
+  bool has_flag() const;
+  /// Whether a row with 0 in the `processed` column is passed over.
+  bool skips_zero() const { return !status && processed && processed->is_integer() && !has_flag(); }
   /// Returns whether the `processed` column can hold both states of a row: pending and published.
   bool can_mark() const;
   /// Returns whether the default of the `processed` column means "not yet published".

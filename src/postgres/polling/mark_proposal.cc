@@ -3,8 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cctype>
-#include <initializer_list>
 #include <set>
 #include <string_view>
 
@@ -12,62 +10,14 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polled_table.h"
+#include "postgres/polling/usual_names.h"
 
 namespace outrider {
 namespace {
 
-using Spellings = std::initializer_list<std::string_view>;
-
 /// A column with more values is no status, and they are not printed.
 constexpr std::size_t kStatusValuesMax = 12;
 constexpr int kStatusRowsSampled = 1'000'000;
-
-/// Whether `name` is one spelling of each part in turn, whatever its case and underscores.
-bool is_spelt(std::string_view name, std::initializer_list<Spellings> parts) {
-  std::string rest;
-  for (const char c : name) {
-    if (c != '_') rest += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  }
-  for (const Spellings& part : parts) {
-    const auto* found =
-        std::ranges::find_if(part, [&](std::string_view word) { return rest.starts_with(word); });
-    if (found == part.end()) return false;
-    rest.erase(0, found->size());
-  }
-  return rest.empty();
-}
-
-bool means_sent(std::string_view name) {
-  return is_spelt(
-      name, {{"is", ""},
-             {"processed", "published", "sent", "dispatched", "delivered", "relayed", "completion"},
-             {"at", "on", "date", "time", ""},
-             {"utc", ""}});
-}
-
-bool means_success(std::string_view value) {
-  return means_sent(value) || is_spelt(value, {{"completed", "succeeded", "success", "done"}});
-}
-
-bool means_waiting(std::string_view value) {
-  return is_spelt(value, {{"pending", "new", "created", "waiting", "ready", "queued", "scheduled",
-                           "unsent", "unpublished", "notpublished", "unprocessed"}});
-}
-
-bool looks_like_status(const ColumnTraits& column) {
-  return column.can_hold_status() &&
-         is_spelt(column.name, {{"outbox", "publish", "delivery", "event", "message", ""},
-                                {"status", "state"},
-                                {"name", ""}});
-}
-
-bool looks_like_mark(const ColumnTraits& column) {
-  const bool is_date = column.is_time() || column.type == kDateOid;
-  // A time that every new row has tells when it was written.
-  return means_sent(column.name) &&
-         (is_date ? !column.not_null && column.default_value.starts_with("NULL")
-                  : column.type == kBoolOid || column.is_integer());
-}
 
 std::set<std::string> status_values(SqlSession& session, const QualifiedName& table,
                                     const ColumnTraits& status) {
@@ -105,8 +55,8 @@ std::string unset_marks_sql(const std::vector<ColumnTraits>& columns) {
     if (!looks_like_mark(column)) continue;
     // In such a column both NULL and 0 or false count as unset.
     column.not_null = false;
-    column.has_default = true;
     Bookkeeping book;
+    book.marks.zero_waits = true;
     book.processed = column;
     tests.push_back(book.waits());
   }
@@ -132,6 +82,86 @@ Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
       fmt::format("if that value means that a row waits, write {} instead", book.waiting_value()));
 }
 
+/// Returns the options for a table whose sent rows have `mark`, and perhaps its flag or time too.
+MarkConfig marks_around(const ColumnTraits& mark, const std::vector<ColumnTraits>& columns) {
+  MarkConfig marks;
+  marks.sent_column = mark.name;
+  for (const ColumnTraits& other : columns) {
+    if (looks_like_flag_and_time(mark, other)) {
+      marks.sent_time_column = other.name;
+    } else if (looks_like_flag_and_time(other, mark)) {
+      marks.sent_column = other.name;
+      marks.sent_time_column = mark.name;
+    }
+  }
+  marks.zero_waits = Bookkeeping::of(columns, marks).skips_zero();
+  return marks;
+}
+
+std::string name_in_flags(const PipelineConfig& pipeline) {
+  return pipeline.name.empty() ? "0" : pipeline.name;
+}
+
+std::string hint_to_adopt(const MarkProposal& found, const PipelineConfig& pipeline) {
+  return "if that is right, fill in any empty value and put these options in the configuration, or "
+         "run init again with: " +
+         found.flags(name_in_flags(pipeline));
+}
+
+Result<> check_marks_are_named(const QualifiedName& table, const Bookkeeping& book,
+                               const MarkProposal& found, const PipelineConfig& pipeline) {
+  const std::string name = quote_table_name(table);
+  if (book.marks.is_named()) {
+    if (found.other_values.empty()) return {};
+    return fail(ErrorKind::configuration,
+                fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up", name,
+                            book.marks.status_column, join(found.other_values, " or ")),
+                "if such rows wait, add their value to source.polling.waiting_values; if they are "
+                "sent, check sent_value");
+  }
+  const auto& used = book.decider();
+  if (found.column().empty() || (used && used->name == found.column())) return {};
+  return fail(
+      ErrorKind::configuration,
+      fmt::format("outbox table {} seems to mark its sent rows in column \"{}\", which polling "
+                  "heeds only if it is named, so they may be sent again{}",
+                  name, found.column(), found.note_on_others()),
+      hint_to_adopt(found, pipeline));
+}
+
+Result<> check_flag_has_its_time(const QualifiedName& table, const Bookkeeping& book,
+                                 const std::vector<ColumnTraits>& columns,
+                                 const PipelineConfig& pipeline) {
+  const bool marks = pipeline.source.polling.on_success == OnPublished::mark;
+  if (!marks || book.status || !book.processed || book.sent_time) return {};
+  const MarkProposal pair{marks_around(*book.processed, columns), {}};
+  const Bookkeeping both = Bookkeeping::of(columns, pair.marks);
+  if (!both.sent_time || !both.sent_time->is_checked || !both.processed->is_checked) return {};
+  return fail(ErrorKind::configuration,
+              fmt::format("a constraint of {} seems to tie \"{}\" to \"{}\", and polling sets only "
+                          "one of them, so each start may send a batch that it cannot mark",
+                          quote_table_name(table), both.processed->name, both.sent_time->name),
+              hint_to_adopt(pair, pipeline));
+}
+
+/// With a status_column, the user has said which rows to send.
+Result<> check_none_given_up(SqlSession& session, const QualifiedName& table,
+                             const Bookkeeping& book, const std::vector<ColumnTraits>& columns) {
+  const std::string given_up = given_up_sql(columns);
+  if (book.status || given_up.empty()) return {};
+  const std::string name = quote_table_name(table);
+  const std::string rows = fmt::format("{} AND ({})", book.waits(), given_up);
+  const std::string sql = fmt::format("SELECT 1 FROM {} WHERE {} LIMIT 1", name, rows);
+  if (brief_look(session, sql).rows.empty()) return {};
+  return fail(ErrorKind::configuration,
+              fmt::format("rows of {} look cancelled or given up on, but have no mark of a sent "
+                          "row, so polling WILL send them",
+                          name),
+              "to leave them out, name a source.polling.status_column, or mark or delete the rows "
+              "WHERE " +
+                  rows);
+}
+
 }  // namespace
 
 QueryResult brief_look(SqlSession& session, const std::string& sql) {
@@ -153,6 +183,8 @@ std::string MarkProposal::flags(const std::string& pipeline) const {
     set("sent_value", marks.sent_value);
   }
   if (!marks.sent_column.empty()) set("sent_column", marks.sent_column);
+  if (!marks.sent_time_column.empty()) set("sent_time_column", marks.sent_time_column);
+  if (marks.zero_waits) set("zero_waits", "true");
   return join(words, " ");
 }
 
@@ -171,6 +203,7 @@ MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
   std::set<std::string> values;
   if (status != columns.end()) values = status_values(session, table, *status);
   MarkProposal found{named, {}};
+  found.columns = columns;
   MarkConfig& marks = found.marks;
   if (!named.is_named()) {
     if (status != columns.end()) marks = guess_status(*status, values);
@@ -178,6 +211,10 @@ MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
       // A status whose values say nothing about sending may belong to the event itself.
       if (marks.waiting_values.empty() || marks.sent_value.empty()) marks = {};
       marks.sent_column = mark->name;
+      // Polling may have set processed_at by itself, and then the flag of a sent row is unset.
+      if (marks.status_column.empty() && mark->name != "processed_at") {
+        marks = marks_around(*mark, columns);
+      }
     }
   }
   for (const std::string& value : marks.waiting_values) values.erase(value);
@@ -194,33 +231,19 @@ MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
   return found;
 }
 
-std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
-                                     const Bookkeeping& book, const PipelineConfig& pipeline) {
-  const MarkConfig& named = pipeline.source.polling;
-  if (Result<> checked = check_no_placeholders(session, table, book); !checked)
-    return checked.error();
-  const MarkProposal found = propose_marks(session, table, named);
-  const std::string name = quote_table_name(table);
-  if (named.is_named()) {
-    if (found.other_values.empty()) return std::nullopt;
-    return Error{ErrorKind::configuration,
-                 fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up", name,
-                             named.status_column, join(found.other_values, " or ")),
-                 "if such rows wait, add their value to source.polling.waiting_values; if they are "
-                 "sent, check sent_value",
-                 {}};
-  }
-  const auto& used = book.decider();
-  if (found.column().empty() || (used && used->name == found.column())) return std::nullopt;
-  return Error{
-      ErrorKind::configuration,
-      fmt::format("outbox table {} seems to mark its sent rows in column \"{}\", which polling "
-                  "heeds only if it is named, so they may be sent again{}",
-                  name, found.column(), found.note_on_others()),
-      "if that is right, fill in any empty value and put these options in the configuration, or "
-      "run init again with: " +
-          found.flags(pipeline.name.empty() ? "0" : pipeline.name),
-      {}};
+std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
+                                   const Bookkeeping& book, const PipelineConfig& pipeline) {
+  std::vector<Error> advice;
+  const auto note = [&advice](const Result<>& checked) {
+    if (!checked) advice.push_back(checked.error());
+  };
+  const MarkProposal found = propose_marks(session, table, pipeline.source.polling);
+  note(check_no_placeholders(session, table, book));
+  note(check_marks_are_named(table, book, found, pipeline));
+  if (book.skips_zero()) advice.push_back(skipped_zero_warning(table, book.processed->name));
+  note(check_flag_has_its_time(table, book, found.columns, pipeline));
+  note(check_none_given_up(session, table, book, found.columns));
+  return advice;
 }
 
 }  // namespace outrider

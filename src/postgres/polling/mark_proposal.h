@@ -5,7 +5,6 @@
 // within a few seconds is left out of the proposal.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,16 +27,17 @@ struct MarkProposal {
   std::string note_on_others() const;
 
   MarkConfig marks;
-  std::vector<std::string> other_values;  ///< Of the status: neither waiting nor sent.
-  std::string waits = "true";             ///< The SQL condition that a row may still wait.
+  std::vector<std::string> other_values;   ///< Of the status: neither waiting nor sent.
+  std::string waits = "true";              ///< The SQL condition that a row may still wait.
+  std::vector<ColumnTraits> columns = {};  ///< Of the table.
 };
 
 /// If `named` names columns, they are taken as they are, and only the rest is found out.
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named);
 
-/// Says where the configuration and the marks that the table seems to have differ.
-std::optional<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
-                                     const Bookkeeping& book, const PipelineConfig& pipeline);
+/// Says where the configuration and the marks that the table seems to have differ, gravest first.
+std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
+                                   const Bookkeeping& book, const PipelineConfig& pipeline);
 
 }  // namespace outrider

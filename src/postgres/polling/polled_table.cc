@@ -60,6 +60,13 @@ Result<> check_named_marks(const PolledTable& polled) {
                              marks.sent_column),
                  "name it as source.polling.status_column, with waiting_values and sent_value");
   }
+  if (!marks.sent_time_column.empty() && !book.sent_time) {
+    return missing(marks.sent_time_column, "sent_time_column");
+  }
+  if (book.sent_time && !book.sent_time->is_time_or_date()) {
+    return unfit(fmt::format("its column \"{}\" is not a time", marks.sent_time_column),
+                 "name the flag as source.polling.sent_column, and its time as sent_time_column");
+  }
   if (marks.status_column.empty()) return {};
   if (!book.status) return missing(marks.status_column, "status_column");
   const ColumnTraits& status = *book.status;
@@ -315,6 +322,10 @@ std::string polling_index_present_sql(const PolledTable& table, bool of_refused)
         " AND pg_catalog.strpos(p, {0}) > 0 AND pg_catalog.strpos(p, {0} || ' IS NOT NULL') = 0",
         fmt::format("pg_catalog.quote_ident({})", quote_literal(processed->name)));
   }
+  // An index from before the option was set has only the rows with NULL.
+  if (table.book.marks.zero_waits && processed && processed->is_integer()) {
+    wanted += " AND p LIKE '%= 0%'";
+  }
   for (const std::string& value : table.book.marks.waiting_values) {
     wanted += fmt::format(" AND pg_catalog.strpos(p, {}) > 0",
                           quote_literal(replace_all(value, "'", "''")));
@@ -442,6 +453,16 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
   return {};
 }
 
+Error skipped_zero_warning(const QualifiedName& table, const std::string& column) {
+  return {
+      ErrorKind::configuration,
+      fmt::format("any row of {} whose {} is 0 is NOT sent and stays in the table, because only "
+                  "NULL counts as waiting there",
+                  quote_table_name(table), quote_identifier(column)),
+      "unless 0 marks a sent row, set source.polling.zero_waits: true",
+      {}};
+}
+
 std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts& facts,
                                     const SourceConfig& source) {
   const std::string name = quote_table_name(table.table.name);
@@ -449,6 +470,9 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
   const auto warn = [&](std::string message, const Advice& advice) {
     warnings.push_back(advice.error(ErrorKind::transient, std::move(message)));
   };
+  if (table.book.skips_zero()) {
+    warnings.push_back(skipped_zero_warning(table.table.name, table.book.processed->name));
+  }
   if (table.hides_key() && source.polling.ordering == PollingOrder::per_key) {
     warn("the key is inside column \"" + table.table.columns[*table.key].name +
              "\", which is not jsonb, so all rows of " + name +

@@ -105,6 +105,8 @@ Error naming_table(Error error, const QualifiedName& table);
 /// What keeps the table from being polled.
 Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                        const SourceConfig& source);
+/// For a table whose Bookkeeping::skips_zero().
+Error skipped_zero_warning(const QualifiedName& table, const std::string& column);
 /// What people should know although it works; each with a hint.
 std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts& facts,
                                     const SourceConfig& source);

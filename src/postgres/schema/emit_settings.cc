@@ -28,7 +28,7 @@ std::string named_mark_column(const SourceConfig& source) {
 std::string reserved_emit_columns(const PipelineConfig& pipeline) {
   const PollingConfig& polling = pipeline.source.polling;
   std::vector<std::string> columns = {polling.sent_column, polling.status_column, polling.order_by,
-                                      pipeline.cleanup.time_column};
+                                      pipeline.cleanup.time_column, polling.sent_time_column};
   std::erase(columns, std::string());
   const auto element = [](const std::string& name) {
     return '"' + replace_all(replace_all(name, "\\", "\\\\"), "\"", "\\\"") + '"';

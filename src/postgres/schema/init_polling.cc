@@ -10,6 +10,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/backlog_notice.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/schema/init_sql.h"
 
@@ -58,6 +59,9 @@ InitStatement polling_index(const QualifiedName& table, bool of_refused, std::st
 /// The condition of a waiting row in a table as init would create it.
 std::string shipped_waits(const MarkConfig& marks) {
   std::vector<ColumnTraits> columns;
+  if (!marks.sent_time_column.empty()) {
+    columns.push_back({.name = marks.sent_column, .type = kBoolOid, .not_null = true});
+  }
   for (const auto& name : {std::string("processed_at"), marks.sent_column, marks.status_column}) {
     if (!name.empty()) columns.push_back({name});
   }
@@ -133,9 +137,16 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
     Result<PolledTable> table = take_table_for_init(rows, each.name, pipeline);
     // The matches of a pattern are alike, so one speaks for all.
     if (!options.helpers_only && (is_listed || !std::exchange(saw_match, true))) {
-      const auto book = Bookkeeping::of(take_column_traits(rows), pipeline.source.polling);
-      const std::optional<Error> advice = advise_on_marks(session, each.name, book, pipeline);
-      if (advice) warnings.push_back(*advice);
+      const std::vector<ColumnTraits> columns = take_column_traits(rows);
+      const auto book = Bookkeeping::of(columns, pipeline.source.polling);
+      for (Error& advice : advise_on_marks(session, each.name, book, pipeline)) {
+        warnings.push_back(std::move(advice));
+      }
+      // A change-over from the WAL has yet to mark the rows that were streamed.
+      if (table && !options.has_slot) {
+        const auto notice = backlog_notice(session, *table, columns, pipeline.cleanup);
+        if (notice) warnings.push_back(*notice);
+      }
     }
     if (!table && is_listed && !options.helpers_only) {
       return fail(std::move(table).error());

@@ -209,7 +209,9 @@ std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions&
     list.add("retry_after", "timestamptz");
     list.add("last_error", "text");
     const MarkConfig& marks = pipeline.source.polling;
-    if (!marks.sent_column.empty()) list.add(marks.sent_column, "timestamptz");
+    const bool has_flag = !marks.sent_time_column.empty();
+    list.add(marks.sent_column, has_flag ? "boolean NOT NULL DEFAULT false" : "timestamptz");
+    list.add(marks.sent_time_column, "timestamptz");
     if (!marks.status_column.empty()) {
       const std::string status = "text NOT NULL DEFAULT " + quote_literal(marks.waiting_values[0]);
       list.add(marks.status_column, status.c_str());

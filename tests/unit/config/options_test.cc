@@ -152,6 +152,9 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
         option.key() != "aws_iam") {
       request.sets.push_back("pipelines.0.kafka.aws_iam=true");
     }
+    if (option.key() == "sent_time_column") {
+      request.sets.push_back("pipelines.0.source.polling.sent_column=flag");
+    }
     const std::vector<std::string> status = {"status_column=a", "waiting_values=[b]",
                                              "sent_value=c"};
     const auto is_own = [&](const std::string& set) {
