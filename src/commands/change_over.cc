@@ -55,6 +55,8 @@ class ChangeOver {
     OUTRIDER_TRY(check_dead_letter_table());
     OUTRIDER_TRY(check_checkpoints());
     OUTRIDER_TRY(const bool was_there, slot_exists());
+    // Once the slot exists, polling has ended, and a refusal would hold up every event.
+    if (!was_there) OUTRIDER_TRY(check_all_are_due());
     if (!was_there) OUTRIDER_TRY(restart_receipts(*session_, source().slot));
     for (const std::string& warning : order_warnings_) tell(warning);
     const auto pause = [](const Table& table) { return pause_polling_sql(table.name); };
@@ -215,8 +217,26 @@ class ChangeOver {
             "lost. See docs/guides/migrating.md, \"From polling to the WAL\"",
             quote_table_name(name), quote_identifier(polled.order.name)));
       }
+      if (polled.due) scheduled_.push_back(polled);
       if (polled.book.status) warn_of_other_values(name, polled.book.marks);
       tables_.push_back({name, quote_always(polled.table.columns[polled.id].name), polled.book});
+    }
+    return {};
+  }
+
+  Result<> check_all_are_due() {
+    for (const PolledTable& table : scheduled_) {
+      const std::string name = quote_table_name(table.table.name);
+      const std::string sql = fmt::format("SELECT 1 FROM {} WHERE {} AND NOT {} LIMIT 1", name,
+                                          table.book.waits(), table.due->has_come());
+      OUTRIDER_TRY(const QueryResult early, session_->query(sql));
+      if (early.rows.empty()) continue;
+      return fail(ErrorKind::configuration,
+                  fmt::format("rows of {} are not yet due, and a change-over would send them at "
+                              "once; nothing was changed",
+                              name),
+                  "keep polling this table, or move those rows to a table of their own: see "
+                  "docs/guides/scheduled-events.md");
     }
     return {};
   }
@@ -370,6 +390,7 @@ class ChangeOver {
   std::string conninfo_;
   std::unique_ptr<SqlSession> session_;
   std::vector<Table> tables_;
+  std::vector<PolledTable> scheduled_;  ///< Those of them that have due times.
   std::vector<std::string> order_warnings_;
   Coverage coverage_;  ///< As the last run() left it.
 };

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
@@ -106,10 +107,16 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
   const bool snapshots = source.snapshot != SnapshotMode::never;
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
   const bool was_relayed = sampled > 0 && has_relayed(session, source.slot);
+  bool told_of_due_time = false;
   for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
     const std::string name = quote_table_name(facts.tables[i].name);
     const auto& oid = facts.tables[i].oid;
     const MarkProposal found = propose_marks(session, facts.tables[i].name, source.polling);
+    if (const Result<> heeded =
+            check_due_time_is_heeded(facts.tables[i].name, found.columns, pipeline);
+        !heeded && !std::exchange(told_of_due_time, true)) {
+      warnings.push_back(heeded.error());
+    }
     const std::string& waits = found.waits;
     const QueryResult rows = brief_look(
         session, fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits),

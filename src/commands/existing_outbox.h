@@ -17,7 +17,7 @@ namespace outrider {
 void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
                             const ServerFacts& facts, const InitFlags& flags,
                             std::vector<Error>& warnings);
-/// If `facts` has no slot, every row counts as older than the slot.
+/// If `facts` has no slot, every row counts as older than the slot. Also warns of due times.
 void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
                         const ServerFacts& facts, const InitFlags& flags,
                         std::vector<Error>& warnings);

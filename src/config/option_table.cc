@@ -185,6 +185,10 @@ const std::vector<Option> kOptions = {
      "Column with the order of insertion, ideally an identity with CACHE 1. Without `number`, a "
      "serial column is used, or else `created_at`.",
      {}},
+    {PIPELINE_OPTION(source.polling.due_column),
+     "Timestamp before which a row is not sent, by the server's clock. Later rows of its key "
+     "overtake it meanwhile. NULL is due at once.",
+     {.may_be_empty = true}},
     {PIPELINE_OPTION(source.polling.channel),
      "Channel that your own trigger or application notifies, spelt as in `pg_notify()`. The relay "
      "also listens on `outrider`.",

@@ -21,6 +21,7 @@
 #include "pipeline/relay_log.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/due_time.h"
 #include "postgres/receipts/receipt_table.h"
 #include "postgres/snapshot/snapshot_reader.h"
 #include "postgres/snapshot/table_source.h"
@@ -90,6 +91,10 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
   if (const auto type = find_type_place(table.columns, config.outbox);
       type && !config.outbox.filter.empty()) {
     conditions.push_back(filter_sql(config.outbox.filter, *type, ""));
+  }
+  if (const std::string& due = config.source.polling.due_column;
+      config.source.mode == SourceMode::polling && !due.empty()) {
+    conditions.push_back(DueTime{{due}}.has_come());
   }
   if (!order.where.empty()) {
     conditions.push_back(order.where);

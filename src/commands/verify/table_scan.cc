@@ -151,6 +151,12 @@ class TableScan {
     const std::optional<ColumnTraits>& mark = plan.book.decider();
     plan.selected.columns.push_back({mark ? mark->name : "xmin"});
     OUTRIDER_TRY(plan_time_range(plan));
+    // A row that is not yet due is no backlog, but a trace of its id should still find it.
+    if (const std::string& due = config_.source.polling.due_column;
+        polls(config_) && !due.empty() && !options_.event_ids) {
+      plan.conditions.push_back(
+          fmt::format("NOT ({}) OR {}", plan.book.waits(), DueTime{{due}}.has_come()));
+    }
     if (options_.republish_missing) {
       const RowOrder order{config_.delivery.order_by, config_.cleanup.time_column};
       OUTRIDER_TRY(plan.order_column, order.column_of(table));

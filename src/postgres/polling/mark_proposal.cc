@@ -231,6 +231,28 @@ MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
   return found;
 }
 
+Result<> check_due_time_is_heeded(const QualifiedName& table,
+                                  const std::vector<ColumnTraits>& columns,
+                                  const PipelineConfig& pipeline) {
+  const std::string& named = pipeline.source.polling.due_column;
+  const bool is_polled = pipeline.source.mode == SourceMode::polling;
+  const auto due = named.empty() ? std::ranges::find_if(columns, looks_like_due_time)
+                                 : std::ranges::find(columns, named, &ColumnTraits::name);
+  if (due == columns.end() || (is_polled && !named.empty())) return {};
+  const std::string message = fmt::format(
+      "column \"{}\" of {} seems to say when a row is due, but every row is sent at once",
+      due->name, quote_table_name(table));
+  if (!is_polled) {
+    return fail(ErrorKind::configuration, message,
+                "only polling can hold a row back: see docs/guides/scheduled-events.md");
+  }
+  return fail(ErrorKind::configuration, message,
+              "to have a row wait for that time, while later rows of its key overtake it, put this "
+              "option in the configuration and run init again: --set " +
+                  shell_word(fmt::format("pipelines.{}.source.polling.due_column={}",
+                                         name_in_flags(pipeline), due->name)));
+}
+
 std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
                                    const Bookkeeping& book, const PipelineConfig& pipeline) {
   std::vector<Error> advice;
@@ -243,6 +265,7 @@ std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& tab
   if (book.skips_zero()) advice.push_back(skipped_zero_warning(table, book.processed->name));
   note(check_flag_has_its_time(table, book, found.columns, pipeline));
   note(check_none_given_up(session, table, book, found.columns));
+  note(check_due_time_is_heeded(table, found.columns, pipeline));
   return advice;
 }
 

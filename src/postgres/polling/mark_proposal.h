@@ -36,6 +36,11 @@ struct MarkProposal {
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named);
 
+/// Fails if the table seems to have due times that the pipeline does not heed.
+Result<> check_due_time_is_heeded(const QualifiedName& table,
+                                  const std::vector<ColumnTraits>& columns,
+                                  const PipelineConfig& pipeline);
+
 /// Says where the configuration and the marks that the table seems to have differ, gravest first.
 std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
                                    const Bookkeeping& book, const PipelineConfig& pipeline);

@@ -150,6 +150,29 @@ Result<> choose_order(PolledTable& polled, const std::vector<ColumnTraits>& colu
   return {};
 }
 
+Result<> choose_due_time(PolledTable& polled, const std::vector<ColumnTraits>& columns,
+                         const std::string& name) {
+  if (name.empty()) return {};
+  const auto unfit = [&](const char* why) {
+    return fail(
+        naming_table({ErrorKind::configuration,
+                      fmt::format("its column \"{}\" (source.polling.due_column) {}", name, why),
+                      "name a timestamptz or timestamp column that only the application sets",
+                      {}},
+                     polled.table.name));
+  };
+  const ColumnTraits* column = find_traits(columns, name);
+  if (column == nullptr) return unfit("is missing");
+  if (!column->is_time()) return unfit("is not a timestamp");
+  const Bookkeeping& book = polled.book;
+  if ((book.processed && book.processed->name == name) || book.marks.sent_time_column == name ||
+      (book.notes_refusals() && book.retry_after->name == name)) {
+    return unfit("is written by the relay");
+  }
+  polled.due = DueTime{*column};
+  return {};
+}
+
 Error refusals_have_no_place(const PolledTable& table) {
   const std::string name = quote_table_name(table.table.name);
   const std::string side_table =
@@ -242,6 +265,7 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
   polled.book = Bookkeeping::of(columns, source.polling);
   OUTRIDER_TRY(check_mark_column(polled, source.polling));
   OUTRIDER_TRY(choose_order(polled, columns, source.polling));
+  OUTRIDER_TRY(choose_due_time(polled, columns, source.polling.due_column));
   const Result<OutboxLayout> found = find_outbox_layout(polled.table.columns, outbox, route);
   if (!found) return fail(naming_table(found.error(), name));
   const OutboxLayout& layout = *found;
@@ -274,7 +298,11 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
 }
 
 std::string PolledTable::waits(std::string_view row) const {
-  return book.waits(row) + (filter.empty() ? "" : " AND " + filter_sql(filter, type_place, row));
+  std::string sql = book.waits(row);
+  if (!filter.empty()) sql += " AND " + filter_sql(filter, type_place, row);
+  // The cast keeps the planner from the index of due times, unless a statement asks for that.
+  if (due) sql += fmt::format(" AND ({})::integer = 1", due->has_come(row));
+  return sql;
 }
 
 Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup) {
@@ -306,16 +334,21 @@ Result<> check_has_marks(const PolledTable& table, std::string_view command) {
 }
 
 // Describing an index locks its table, so OFFSET 0 keeps that from happening to other tables.
-std::string polling_index_present_sql(const PolledTable& table, bool of_refused) {
+std::string polling_index_present_sql(const PolledTable& table, PollingIndex index) {
+  const bool of_refused = index == PollingIndex::refused;
   const std::optional<ColumnTraits>& processed = table.book.decider();
   const std::string begins_with =
-      fmt::format("pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = pg_catalog.quote_ident({})",
-                  quote_literal(of_refused ? table.refused_index_column() : table.order.name));
+      index == PollingIndex::due
+          ? table.due->begins_index()
+          : fmt::format(
+                "pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = pg_catalog.quote_ident({})",
+                quote_literal(of_refused ? table.refused_index_column() : table.order.name));
   std::string wanted = "p IS NULL AND " + begins_with;
   if (of_refused) {
     wanted = "p ~ 'attempts.* > ' AND " + begins_with;
   } else if (processed) {
     wanted = "p NOT LIKE '%attempts%'";
+    if (table.due) wanted += " AND " + begins_with;
   }
   if (processed) {
     wanted += fmt::format(
@@ -337,23 +370,29 @@ std::string polling_index_present_sql(const PolledTable& table, bool of_refused)
       quote_literal(quote_table_name(table.table.name)), wanted);
 }
 
-std::string polling_index_definition(const PolledTable& table, bool of_refused) {
+std::string polling_index_definition(const PolledTable& table, PollingIndex index) {
+  const bool of_refused = index == PollingIndex::refused;
+  const std::string column = of_refused ? table.refused_index_column() : table.order.name;
   std::vector<std::string> conditions;
   if (table.book.decider()) conditions.push_back(table.book.waits());
   if (of_refused) conditions.emplace_back("attempts > 0");
   return fmt::format("({}){}{}",
-                     quote_identifier(of_refused ? table.refused_index_column() : table.order.name),
+                     index == PollingIndex::due ? table.due->value() : quote_identifier(column),
                      conditions.empty() ? "" : " WHERE ", join(conditions, " AND "));
 }
 
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source) {
   const std::optional<ColumnTraits>& mark = table.book.decider();
+  const std::string has_due = table.due
+                                  ? fmt::format(" EXISTS ({}) AS has_due,",
+                                                polling_index_present_sql(table, PollingIndex::due))
+                                  : "";
   return fmt::format(
       R"(SELECT f.*, n.nspname AS relative_schema, r.relname AS relative_table
 FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_recovery() AS recovery,
   pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE') AS may_identify,
   pg_catalog.has_any_column_privilege(c.oid, 'UPDATE') AND {may_mark} AS may_mark,
-  EXISTS ({index}) AS has_index, EXISTS ({refused}) AS has_refused,
+  EXISTS ({index}) AS has_index, EXISTS ({refused}) AS has_refused,{due}
   pg_catalog.row_security_active(c.oid) AS hides_rows, current_user AS role,
   EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace n ON n.oid = r.relnamespace
     WHERE n.nspname = 'outrider' AND r.relname = 'polling_refusals'
@@ -380,9 +419,9 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
                                ? fmt::format("pg_catalog.has_column_privilege(c.oid, {}, 'UPDATE')",
                                              quote_literal(mark->name))
                                : "pg_catalog.has_table_privilege(c.oid, 'DELETE')"),
-      fmt::arg("index", polling_index_present_sql(table, false)),
-      fmt::arg("refused", polling_index_present_sql(table, true)),
-      fmt::arg("messages", message_functions_present_sql()),
+      fmt::arg("index", polling_index_present_sql(table, PollingIndex::pending)),
+      fmt::arg("refused", polling_index_present_sql(table, PollingIndex::refused)),
+      fmt::arg("due", has_due), fmt::arg("messages", message_functions_present_sql()),
       fmt::arg("tree", table_tree_sql("f.oid")));
 }
 
@@ -395,6 +434,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   if (!facts.may_mark || rows.text(0, "hides_rows") == "t") facts.role = rows.text(0, "role");
   facts.has_index = rows.text(0, "has_index") == "t";
   facts.has_refused = rows.text(0, "has_refused") == "t";
+  facts.has_due = std::ranges::count(rows.columns, "has_due") > 0 && rows.text(0, "has_due") == "t";
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
   facts.may_note = rows.text(0, "may_note") == "t";
   facts.sequence_cache = rows.number(0, "cache");
@@ -486,18 +526,22 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
                      source.polling.status_column, *first),
          Advice::words("if they are meant to be, add it to source.polling.waiting_values"));
   }
-  const auto create_index = [&](bool of_refused) {
+  const auto create_index = [&](PollingIndex index) {
     return Advice::run(fmt::format("CREATE INDEX CONCURRENTLY ON {} {}", name,
-                                   polling_index_definition(table, of_refused)));
+                                   polling_index_definition(table, index)));
   };
   if (!facts.has_index) {
     warn("no index finds the rows of " + name +
              " that are not processed: each poll reads the whole table",
-         create_index(false));
+         create_index(PollingIndex::pending));
   }
   if (table.book.notes_refusals() && !facts.has_refused) {
     warn("no index finds the refused rows of " + name + ": each poll reads all waiting rows",
-         create_index(true));
+         create_index(PollingIndex::refused));
+  }
+  if (table.due && !facts.has_due) {
+    warn("no index finds the due rows of " + name + ": each poll reads all that are not yet due",
+         create_index(PollingIndex::due));
   }
   if (!table.exact_order() && source.polling.ordering == PollingOrder::per_key) {
     warn(fmt::format("rows are published in the order of \"{}\", which need not be the order of "

@@ -19,6 +19,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
 #include "postgres/polling/bookkeeping.h"
+#include "postgres/polling/due_time.h"
 #include "postgres/snapshot/table_pages.h"
 
 namespace outrider {
@@ -35,12 +36,13 @@ struct PolledTable {
   /// A serial column, which orders rows that are equal in `order`; empty if there is none.
   std::string serial;
   std::optional<ColumnTraits> created_at;  ///< Only as a time.
+  std::optional<DueTime> due;
   Bookkeeping book;
   std::string shape;  ///< The value of table_shape_sql() for these columns.
   FilterConfig filter;
   TypePlace type_place;  ///< Only with a filter.
 
-  /// The SQL condition that a row is selected and not processed. Other rows are never touched.
+  /// The SQL condition that a row is selected, due and not processed. No other row is touched.
   std::string waits(std::string_view row = {}) const;
 
   /// No two rows have the same `order`, and it is a whole number.
@@ -72,12 +74,17 @@ Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cle
 /// For a command that has to tell sent rows from waiting ones.
 Result<> check_has_marks(const PolledTable& table, std::string_view command);
 
+/// The partial indexes of the rows that wait: all in their order, the refused ones by their key,
+/// and all by their due time.
+enum class PollingIndex : std::uint8_t { pending, refused, due };
+
 struct PollingFacts {
   int backend_pid = 0;
   bool in_recovery = false;
   bool may_mark = false;     ///< Or delete, as the policy is.
   bool has_index = false;    ///< Of what is not processed.
   bool has_refused = false;  ///< Of what was refused.
+  bool has_due = false;      ///< Of what is not processed, by its due time.
   bool hides_rows = false;   ///< Row security, from this role.
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
   std::optional<std::int64_t> sequence_cache;
@@ -93,10 +100,10 @@ struct PollingFacts {
 /// Gives a row for each of the relatives, or none if the table is gone.
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source);
 PollingFacts take_polling_facts(const QueryResult& rows);
-/// A query with a row if the table has an index of the rows that wait, or of the refused ones.
-std::string polling_index_present_sql(const PolledTable& table, bool of_refused);
-/// The part of CREATE INDEX behind the table's name, for the same two.
-std::string polling_index_definition(const PolledTable& table, bool of_refused);
+/// A query with a row if the table has such an index, under any name.
+std::string polling_index_present_sql(const PolledTable& table, PollingIndex index);
+/// The part of CREATE INDEX behind the table's name.
+std::string polling_index_definition(const PolledTable& table, PollingIndex index);
 
 /// The error of a server on which no table can be polled.
 Error standby_error();

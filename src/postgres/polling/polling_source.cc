@@ -571,12 +571,14 @@ Result<> PollingSource::take(const std::string& before, Now now) {
   table.schedule.on_take_sent(now, limit_.has_grown());
   // One of several tables can be set aside after an error only while none of its rows is in flight.
   in_parts_ = limit_.has_grown() && !tables_.several();
+  const std::optional<PollingLook>& look = table.schedule.last_check();
   const PollingSql::Turn turn{.first_lane = static_cast<std::uint32_t>(random_() % kLanes),
                               .lanes_max = table.schedule.lanes_max(),
                               .heeds_slot = slot_ != PollingSlot::foreign,
                               .rows_max = limit_.rows(),
                               .sweeps = table.schedule.sweeps(),
-                              .in_parts = in_parts_};
+                              .in_parts = in_parts_,
+                              .many_due = look && look->many_due};
   return send(fmt::format("{}{}{}; {}", before, begin_, table.sql->reserve_marks(),
                           table.sql->take(turn, table.schedule.blocked())),
               &PollingSource::on_part, now, &PollingSource::on_take_refused);

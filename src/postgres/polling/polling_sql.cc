@@ -13,6 +13,8 @@ namespace outrider {
 namespace {
 
 constexpr char kDead[] = "r.retry_after = 'infinity'";
+/// Up to so many due rows are sorted for a batch. More are read in order, past those not yet due.
+constexpr int kDueRowsSortedMax = 10'000;
 
 std::string polling_lock_class(const QualifiedName& table) {
   return "pg_catalog.hashtext(" + quote_literal("outrider polling " + quote_table_name(table)) +
@@ -44,6 +46,35 @@ std::string stored_size_sql(const std::vector<Column>& columns) {
         fmt::format(" + coalesce(pg_catalog.pg_column_size(o.{}), 0)", quote_always(column.name));
   }
   return sql;
+}
+
+/// Ends a WHERE clause on `o` so that only the index of due times can serve it without a sort,
+/// whatever the statistics say.
+std::string earliest_due_first(const DueTime& due) {
+  return fmt::format(" AND {} ORDER BY {}", due.has_come("o."), due.value("o."));
+}
+
+/// Stands for the table in a FROM clause, and reads no row that is not yet due.
+std::string due_part_of(const PolledTable& table) {
+  std::string name = quote_table_name(table.table.name);
+  if (!table.due) return name;
+  return fmt::format(
+      "(SELECT o.*, o.tableoid, o.ctid, o.xmin, o.cmin FROM {} o WHERE {}{} OFFSET 0)", name,
+      table.book.waits("o."), earliest_due_first(*table.due));
+}
+
+/// Since when the row `o` could have been sent: kPolledSince.
+std::string waits_since_sql(const PolledTable& table) {
+  const char* const created =
+      table.created_at
+          ? "CASE WHEN pg_catalog.isfinite(o.created_at) THEN (pg_catalog.date_part('epoch', "
+            "o.created_at) * 1000000)::bigint END"
+          : "NULL::bigint";
+  if (!table.due) return created;
+  const std::string due = table.due->value("o.");
+  return fmt::format(
+      "greatest({}, CASE WHEN {} THEN (pg_catalog.date_part('epoch', {}) * 1000000)::bigint END)",
+      created, is_real_time_sql(due), due);
 }
 
 }  // namespace
@@ -193,14 +224,19 @@ std::string PollingSql::queue() const {
 // With row_security off, a policy that would hide rows is an error instead of an empty table. A
 // changed column may hide rows too, so it counts as work, and the gate then reports it.
 std::string PollingSql::look() const {
+  const std::string rows = due_part_of(table_);
+  const std::string many_due =
+      table_.due ? fmt::format(", EXISTS (SELECT FROM {} o OFFSET {}) AS many_due", rows,
+                               kDueRowsSortedMax)
+                 : "";
   return fmt::format(
-      "SET LOCAL row_security = off; SELECT EXISTS (SELECT{0} o WHERE {1}) OR {6} AS work, "
-      "{2} AS by_log, "
+      "{7}; SELECT EXISTS (SELECT FROM {0} o WHERE {1}) OR {6} AS work, {2} AS by_log{8}, "
       "pg_catalog.count(*) FILTER (WHERE {3}) AS dead, (EXTRACT(EPOCH FROM pg_catalog.min("
       "r.retry_after) FILTER (WHERE pg_catalog.isfinite(r.retry_after)) - {4}) * 1000)::bigint AS "
       "next_retry_ms{5}",
-      from_, open(false), polled_slot_exists(slot_), kDead,
-      table_.book.as_retry_time("pg_catalog.now()"), refused_rows("r"), has_changed(table_));
+      rows, open(false), polled_slot_exists(slot_), kDead,
+      table_.book.as_retry_time("pg_catalog.now()"), refused_rows("r"), has_changed(table_),
+      table_.due ? plan_settings() : "SET LOCAL row_security = off", many_due);
 }
 
 // The dead rows are subtracted, so that the index alone can count the others.
@@ -208,7 +244,7 @@ std::string PollingSql::count_waiting(std::uint64_t cap) const {
   return fmt::format(
       "SELECT (SELECT pg_catalog.count(*) FROM (SELECT{} o WHERE {} LIMIT {} + d.dead) w) - d.dead "
       "AS waiting FROM (SELECT pg_catalog.count(*) AS dead{} AND {}) d",
-      from_, table_.waits("o."), cap, refused_rows("r"), kDead);
+      " FROM " + due_part_of(table_), table_.waits("o."), cap, refused_rows("r"), kDead);
 }
 
 // The lanes are chosen among those of the oldest rows, each once, and only then locked. CASE sees
@@ -217,15 +253,17 @@ std::string PollingSql::count_waiting(std::uint64_t cap) const {
 std::string PollingSql::gate(const Turn& turn, const std::string& wanted) const {
   std::string lanes = "'*/0'";
   if (polling_.ordering == PollingOrder::per_key) {
+    const std::string oldest_first = table_.due ? earliest_due_first(*table_.due)
+                                                : " ORDER BY o." + quote_always(table_.order.name);
     const std::string candidates =
         turn.sweeps
             ? fmt::format("SELECT lane, 0 AS seen FROM pg_catalog.generate_series(0, {}) lane",
                           kLanes - 1)
             : fmt::format(
                   "SELECT f.lane, pg_catalog.sum(pg_catalog.count(*)) OVER () AS seen FROM (SELECT "
-                  "{} AS lane{} o WHERE {} ORDER BY o.{} LIMIT {}) f GROUP BY f.lane ORDER BY "
+                  "{} AS lane{} o WHERE {}{} LIMIT {}) f GROUP BY f.lane ORDER BY "
                   "(f.lane + {}) % {} LIMIT {}",
-                  lane(), from_, wanted, quote_always(table_.order.name),
+                  lane(), from_, wanted, oldest_first,
                   4 * std::max(turn.rows_max, BatchLimit::kUsualRows), turn.first_lane, kLanes,
                   turn.lanes_max);
     lanes = fmt::format(
@@ -258,14 +296,23 @@ std::string PollingSql::choose_rows(const Turn& turn, const std::string& wanted)
       " AND ((SELECT pg_catalog.cardinality({0}) = {1}) OR {2} = ANY ((SELECT "
       "{0}::integer[])::integer[]))",
       fmt::format("pg_catalog.string_to_array({}, ',')", mine), kLanes, lane());
+  const std::string from = in_lanes && !turn.many_due ? " FROM " + due_part_of(table_) : from_;
+  const std::string in_order =
+      table_.due && !in_lanes ? earliest_due_first(*table_.due) : " ORDER BY " + order();
   // The sum of integers is far cheaper than that of bigints, which is a numeric.
   return fmt::format(
       "SELECT s.*, pg_catalog.sum(s.size) OVER (ROWS UNBOUNDED PRECEDING) - s.size AS before FROM "
       "(SELECT o.tableoid AS relation, o.ctid AS tid, {} AS queue, least({}, "
-      "{})::integer AS size{} o WHERE (SELECT {} NOT IN ('', 'paused', 'log', 'changed')) AND {}{} "
-      "ORDER BY {} LIMIT {}{}) s",
-      queue(), stored_size_sql(table_.table.columns), polling_.batch_bytes_max, from_, mine, wanted,
-      in_lanes ? in_mine : "", order(), turn.rows_max, in_lanes ? "" : row_lock());
+      "{})::integer AS size{} o WHERE (SELECT {} NOT IN ('', 'paused', 'log', 'changed')) AND {}{}"
+      "{} LIMIT {}{}) s",
+      queue(), stored_size_sql(table_.table.columns), polling_.batch_bytes_max, from, mine, wanted,
+      in_lanes ? in_mine : "", in_order, turn.rows_max, in_lanes ? "" : row_lock());
+}
+
+// A row may be rescheduled between its choice and its lock. The server then locks the new version,
+// and may not repeat a comparison of tids that it has scanned by.
+std::string PollingSql::still_waits() const {
+  return table_.waits("o.") + (table_.due ? " AND o.ctid = c.tid" : "");
 }
 
 // Rows are chosen first and locked second, so that one that somebody else has locked is seen to be
@@ -280,11 +327,6 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
   for (std::size_t i = 0; i < columns.size(); ++i) {
     values += fmt::format("o.{} AS c{}, ", quote_always(columns[i].name), i);
   }
-  const char* const since =
-      table_.created_at
-          ? "CASE WHEN pg_catalog.isfinite(o.created_at) THEN (pg_catalog.date_part('epoch', "
-            "o.created_at) * 1000000)::bigint END"
-          : "NULL::bigint";
   const std::string attempts = table_.book.notes_refusals()
                                    ? "o.attempts"
                                    : fmt::format("CASE WHEN {} THEN (SELECT x.attempts{}) END",
@@ -305,8 +347,8 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
       fmt::arg("first", "CASE WHEN coalesce(t.found, 0) = 0 THEN"), fmt::arg("root", root),
       fmt::arg("member", "nullif(c.relation, " + root + "::oid)"), fmt::arg("server", server_),
       fmt::arg("chosen", choose_rows(turn, wanted)), fmt::arg("values", values),
-      fmt::arg("attempts", attempts), fmt::arg("since", since), fmt::arg("from", from_),
-      fmt::arg("waits", table_.waits("o.")), fmt::arg("lock", row_lock()),
+      fmt::arg("attempts", attempts), fmt::arg("since", waits_since_sql(table_)),
+      fmt::arg("from", from_), fmt::arg("waits", still_waits()), fmt::arg("lock", row_lock()),
       fmt::arg("bytes", polling_.batch_bytes_max));
   if (!turn.in_parts) return gate(turn, wanted) + "; " + rows;
   return fmt::format("{}; DECLARE outrider_batch NO SCROLL CURSOR FOR {}; {}", gate(turn, wanted),
@@ -338,6 +380,8 @@ PollingLook take_look(const QueryResult& rows) {
   PollingLook look;
   look.work = rows.text(0, "work") == "t";
   look.by_log = rows.text(0, "by_log") == "t";
+  look.many_due =
+      std::ranges::count(rows.columns, "many_due") > 0 && rows.text(0, "many_due") == "t";
   look.dead = static_cast<std::uint64_t>(rows.number(0, "dead").value_or(0));
   if (const std::optional<std::int64_t> next = rows.number(0, "next_retry_ms")) {
     look.next_retry = std::chrono::milliseconds(*next);
@@ -347,8 +391,8 @@ PollingLook take_look(const QueryResult& rows) {
 
 std::string survey_sql(const std::vector<const PolledTable*>& tables, const std::string& slot) {
   const auto pending = [](const PolledTable* table) {
-    return fmt::format("EXISTS (SELECT FROM {} WHERE {}) OR {}",
-                       quote_table_name(table->table.name), table->waits(), has_changed(*table));
+    return fmt::format("EXISTS (SELECT FROM {}{} WHERE {}) OR {}", due_part_of(*table),
+                       table->due ? " o" : "", table->waits(), has_changed(*table));
   };
   return fmt::format("SELECT pg_catalog.array_to_string(ARRAY[{}], '') AS pending, {} AS by_log",
                      join(tables, ", ", pending), polled_slot_exists(slot));

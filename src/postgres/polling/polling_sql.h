@@ -64,6 +64,7 @@ class PollingSql {
     std::int64_t rows_max = BatchLimit::kUsualRows;
     bool sweeps = false;  ///< Takes every lane that is free, whether or not it has rows.
     bool in_parts = false;  ///< Only kPartRows come at first; next_part_sql() gives more.
+    bool many_due = false;  ///< See PollingLook. It changes the plan, but not the rows.
   };
   /// Within a transaction: take lanes, then lock and read the oldest rows of theirs. `held_up`:
   /// values of kPolledQueue whose rows are left out.
@@ -140,6 +141,7 @@ class PollingSql {
   std::string gate(const Turn& turn, const std::string& wanted) const;
   std::string choose_rows(const Turn& turn, const std::string& wanted) const;
   std::string row_lock() const;
+  std::string still_waits() const;
 
   PolledTable table_;
   PollingConfig polling_;
@@ -176,6 +178,8 @@ struct PollingLook {
   bool by_log = false;                                  ///< The slot exists: the log is relayed.
   std::uint64_t dead = 0;                               ///< Refused max_attempts times.
   std::optional<std::chrono::milliseconds> next_retry;  ///< From now.
+  bool many_due =
+      false;  ///< Too many rows have reached their due time to sort them for each batch.
 };
 PollingLook take_look(const QueryResult& rows);
 

@@ -83,6 +83,15 @@ bool looks_like_creation_time(const ColumnTraits& column) {
                                                     {"utc", ""}});
 }
 
+bool looks_like_due_time(const ColumnTraits& column) {
+  return column.is_time() &&
+         is_spelt(column.name,
+                  {{"available", "due", "scheduled", "visible", "deliver", "send", "publish",
+                    "process", "execute", "run", "delayed", "delay", "notbefore"},
+                   {"at", "after", "for", "from", "until", "on", "time", ""},
+                   {"utc", ""}});
+}
+
 bool looks_like_attempts(const ColumnTraits& column) {
   return column.is_integer() &&
          is_spelt(column.name,

@@ -19,6 +19,7 @@ bool looks_like_mark(const ColumnTraits& column);
 /// Whether the two belong together, as `is_published` and `published_at` do.
 bool looks_like_flag_and_time(const ColumnTraits& flag, const ColumnTraits& time);
 bool looks_like_creation_time(const ColumnTraits& column);
+bool looks_like_due_time(const ColumnTraits& column);
 bool looks_like_attempts(const ColumnTraits& column);
 
 /// Returns the SQL condition that a row was cancelled or has failed for good, or nothing if no

@@ -39,18 +39,19 @@ std::string on_recognised_key(const std::string& table, const std::string& befor
   return "DO " + quote_literal(block);
 }
 
-std::string polling_index_name(const QualifiedName& table, bool of_refused) {
-  return table.table.substr(0, kStemBytesMax) + (of_refused ? "_refused" : "_pending");
+std::string polling_index_name(const QualifiedName& table, PollingIndex kind) {
+  const std::string stem = table.table.substr(0, kStemBytesMax);
+  if (kind == PollingIndex::due) return stem + "_pending_due";
+  return stem + (kind == PollingIndex::refused ? "_refused" : "_pending");
 }
 
-std::string create_index_on(const QualifiedName& table, bool of_refused) {
+std::string create_index_on(const QualifiedName& table, PollingIndex kind) {
   return fmt::format("CREATE INDEX IF NOT EXISTS {} ON {} ",
-                     quote_identifier(polling_index_name(table, of_refused)),
-                     quote_table_name(table));
+                     quote_identifier(polling_index_name(table, kind)), quote_table_name(table));
 }
 
-InitStatement polling_index(const QualifiedName& table, bool of_refused, std::string sql) {
-  const std::string index = polling_index_name(table, of_refused);
+InitStatement polling_index(const QualifiedName& table, PollingIndex kind, std::string sql) {
+  const std::string index = polling_index_name(table, kind);
   return {InitPart::index,
           fmt::format("index {} of rows that wait in {}", index, quote_table_name(table)),
           std::move(sql), relation_present(table.schema, index)};
@@ -68,33 +69,42 @@ std::string shipped_waits(const MarkConfig& marks) {
   return Bookkeeping::of(columns, marks).waits();
 }
 
+std::string shipped_due_index(const PollingConfig& polling) {
+  return fmt::format("({}) WHERE {}", quote_identifier(polling.due_column), shipped_waits(polling));
+}
+
 /// For a table that init creates, or cannot look at.
 void add_shipped_indexes(const QualifiedName& table, const PipelineConfig& pipeline,
                          std::vector<InitStatement>& statements) {
-  for (const bool of_refused : {false, true}) {
+  for (const PollingIndex kind : {PollingIndex::pending, PollingIndex::refused}) {
+    const bool of_refused = kind == PollingIndex::refused;
     const std::string column =
         of_refused ? refused_index_key(pipeline) : pipeline.source.polling.order_by;
-    const std::string before = create_index_on(table, of_refused) + "(";
+    const std::string before = create_index_on(table, kind) + "(";
     const std::string after = fmt::format(") WHERE {}{}", shipped_waits(pipeline.source.polling),
                                           of_refused ? " AND attempts > 0" : "");
     statements.push_back(
-        polling_index(table, of_refused,
+        polling_index(table, kind,
                       column.empty() ? on_recognised_key(quote_table_name(table), before, after)
                                      : before + quote_identifier(column) + after));
   }
+  if (pipeline.source.polling.due_column.empty()) return;
+  const std::string sql =
+      create_index_on(table, PollingIndex::due) + shipped_due_index(pipeline.source.polling);
+  statements.push_back(polling_index(table, PollingIndex::due, sql));
 }
 
 /// `any_name`: an index of another name counts too, as a tenant's migration chooses its own.
 void add_fitted_indexes(const PolledTable& polled, bool any_name,
                         std::vector<InitStatement>& statements) {
   const QualifiedName& table = polled.table.name;
-  for (const bool of_refused : {false, true}) {
-    if (of_refused && !polled.book.notes_refusals()) continue;
+  for (const auto kind : {PollingIndex::pending, PollingIndex::refused, PollingIndex::due}) {
+    if (kind == PollingIndex::due && !polled.due) continue;
+    if (kind == PollingIndex::refused && !polled.book.notes_refusals()) continue;
     statements.push_back(polling_index(
-        table, of_refused,
-        create_index_on(table, of_refused) + polling_index_definition(polled, of_refused)));
-    if (any_name) {
-      statements.back().present += " UNION ALL " + polling_index_present_sql(polled, of_refused);
+        table, kind, create_index_on(table, kind) + polling_index_definition(polled, kind)));
+    if (any_name || kind == PollingIndex::due) {
+      statements.back().present += " UNION ALL " + polling_index_present_sql(polled, kind);
     }
   }
 }
@@ -122,7 +132,7 @@ QualifiedName refused_view(const QualifiedName& table) {
 }
 
 std::string polled_present_sql(const QualifiedName& table) {
-  return relation_present(table.schema, polling_index_name(table, false));
+  return relation_present(table.schema, polling_index_name(table, PollingIndex::pending));
 }
 
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
@@ -163,11 +173,15 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
 
 std::string polling_indexes_sql(const std::string& table, const PipelineConfig& pipeline) {
   const std::string key = refused_index_key(pipeline);
-  return fmt::format(
+  std::string sql = fmt::format(
       "CREATE INDEX ON {0} ({1}) WHERE {3};\n"
       "CREATE INDEX ON {0} ({2}) WHERE {3} AND attempts > 0;\n",
       table, quote_identifier(pipeline.source.polling.order_by),
       quote_identifier(key.empty() ? "aggregate_id" : key), shipped_waits(pipeline.source.polling));
+  if (const PollingConfig& polling = pipeline.source.polling; !polling.due_column.empty()) {
+    sql += fmt::format("CREATE INDEX ON {} {};\n", table, shipped_due_index(polling));
+  }
+  return sql;
 }
 
 void add_indexes_of_matches(const InitOptions& options, std::vector<InitStatement>& statements) {

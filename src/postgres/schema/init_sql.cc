@@ -208,6 +208,7 @@ std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions&
     list.add(pipeline.source.polling.order_by, "bigint GENERATED ALWAYS AS IDENTITY (CACHE 1)");
     list.add("retry_after", "timestamptz");
     list.add("last_error", "text");
+    list.add(pipeline.source.polling.due_column, "timestamptz NOT NULL DEFAULT now()");
     const MarkConfig& marks = pipeline.source.polling;
     const bool has_flag = !marks.sent_time_column.empty();
     list.add(marks.sent_column, has_flag ? "boolean NOT NULL DEFAULT false" : "timestamptz");

@@ -1,0 +1,31 @@
+#include "postgres/polling/due_time.h"
+
+#include <fmt/core.h>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+
+std::string DueTime::value(std::string_view row) const {
+  const std::string time = fmt::format("{}{}", row, quote_identifier(column.name));
+  return column.not_null ? time : fmt::format("coalesce({}, '-infinity')", time);
+}
+
+// The subquery reads the clock once, after the statement's snapshot. By now(), which is earlier, a
+// row that was due at its commit could seem not to be, and be overtaken.
+std::string DueTime::has_come(std::string_view row) const {
+  return fmt::format("{} <= (SELECT pg_catalog.clock_timestamp(){})", value(row),
+                     column.type == kTimestampOid ? " AT TIME ZONE 'UTC'" : "");
+}
+
+// The server prints casts in the expression, which are removed before comparing.
+std::string DueTime::begins_index() const {
+  return fmt::format(
+      "pg_catalog.regexp_replace(pg_catalog.pg_get_indexdef(i.indexrelid, 1, true), "
+      "'::timestamp with(out)? time zone', '', 'g') = pg_catalog.format({}, {})",
+      quote_literal(column.not_null ? "%I" : "COALESCE(%I, '-infinity')"),
+      quote_literal(column.name));
+}
+
+}  // namespace outrider
