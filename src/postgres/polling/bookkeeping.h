@@ -29,6 +29,7 @@ struct ColumnTraits {
   bool is_checked = false;
   std::string default_value = "NULL";    ///< The column's default as SQL text.
   std::vector<std::string> labels = {};  ///< Of an enum.
+  bool counts = false;                   ///< Its own sequence gives out one number at a time.
 
   /// The default without quotes and casts, or nullopt if it is NULL or not a constant.
   std::optional<std::string> constant_default() const;

@@ -26,6 +26,25 @@ Advice add_mark_column(const std::string& table) {
   return Advice::run(fmt::format("ALTER TABLE {} ADD COLUMN processed_at timestamptz", table));
 }
 
+/// Only an identity's sequence can be altered through its column.
+Advice stop_caching(const std::string& table, const ColumnTraits& column) {
+  constexpr std::string_view kCall = "nextval('";
+  const std::string& value = column.default_value;
+  if (!value.starts_with(kCall)) {
+    return Advice::run(fmt::format("ALTER TABLE {} ALTER COLUMN {} SET CACHE 1", table,
+                                   quote_identifier(column.name)));
+  }
+  const std::string sequence = value.substr(kCall.size(), value.rfind('\'') - kCall.size());
+  return Advice::run(fmt::format("ALTER SEQUENCE {} CACHE 1", replace_all(sequence, "''", "'")));
+}
+
+/// Whether writers may take the numbers that order the rows in blocks, as Hibernate does. Nothing
+/// is known of a default's sequence that the column does not own.
+bool may_number_in_blocks(const PolledTable& table, const PollingFacts& facts) {
+  const ColumnTraits& order = table.order;
+  return table.exact_order() && !order.counts && (!order.is_serial || facts.sequence_cache);
+}
+
 /// Returns what is wrong with a value for the status column, or nothing.
 std::string status_value_fault(const ColumnTraits& column, const std::string& value) {
   if (!column.labels.empty() && std::ranges::count(column.labels, value) == 0) {
@@ -247,6 +266,7 @@ std::vector<ColumnTraits> take_column_traits(const QueryResult& rows) {
                        static_cast<std::int32_t>(rows.number(row, "base_typmod").value_or(-1)),
                        is("not_null"), is("has_default"), is("is_serial"), is("is_unique"),
                        is("is_checked"), rows.text(row, "default_value")});
+    columns.back().counts = is("counts");
     if (const std::optional<std::string>& labels = rows.value(row, "labels")) {
       for (const auto label : split_at(*labels, '\n')) columns.back().labels.emplace_back(label);
     }
@@ -347,8 +367,7 @@ std::string polling_index_present_sql(const PolledTable& table, PollingIndex ind
   if (of_refused) {
     wanted = "p ~ 'attempts.* > ' AND " + begins_with;
   } else if (processed) {
-    wanted = "p NOT LIKE '%attempts%'";
-    if (table.due) wanted += " AND " + begins_with;
+    wanted = "p NOT LIKE '%attempts%' AND " + begins_with;
   }
   if (processed) {
     wanted += fmt::format(
@@ -488,7 +507,7 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                 "column " + column + " of " + name +
                     " does not tell the order of insertion: each session takes " +
                     std::to_string(*facts.sequence_cache) + " numbers ahead",
-                Advice::run("ALTER TABLE " + name + " ALTER COLUMN " + column + " SET CACHE 1"));
+                stop_caching(name, table.order));
   }
   return {};
 }
@@ -525,6 +544,15 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
     warn(fmt::format(R"(new rows of {} get the {} "{}", and are not sent while they have it)", name,
                      source.polling.status_column, *first),
          Advice::words("if they are meant to be, add it to source.polling.waiting_values"));
+  }
+  if (may_number_in_blocks(table, facts) && source.polling.ordering == PollingOrder::per_key) {
+    warn(fmt::format("rows of {} are published in the order of \"{}\", which no sequence counts up "
+                     "by 1: writers that take numbers in blocks reorder the events of a key",
+                     name, table.order.name),
+         find_column(table.table.columns, "number")
+             ? Advice::words("see docs/guides/polling.md, \"Order\"")
+             : Advice::run(add_serial_sql(name, "number")) +
+                   ", and leave source.polling.order_by at its default");
   }
   const auto create_index = [&](PollingIndex index) {
     return Advice::run(fmt::format("CREATE INDEX CONCURRENTLY ON {} {}", name,
