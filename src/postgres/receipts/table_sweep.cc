@@ -80,7 +80,7 @@ std::string TableSweep::survey_sql() const {
       rows.filter.empty() || !order_.has_time_index
           ? "NULL"
           : fmt::format(
-                "(SELECT {0} FROM {1} o WHERE {2} <= pg_catalog.to_timestamp({3}) ORDER BY {2} "
+                "(SELECT {0} FROM {1} o WHERE {2} < pg_catalog.to_timestamp({3} + 1) ORDER BY {2} "
                 "DESC OFFSET 1 LIMIT 1)",
                 rows.second_sql(), table.outbox, rows.time_sql(), latest);
   return fmt::format(
