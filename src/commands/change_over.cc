@@ -100,6 +100,7 @@ class ChangeOver {
       OUTRIDER_TRY(check_lost_slot(flags));
       OUTRIDER_TRY(check_gaps(flags));
       tell("slot \"" + source().slot + "\" is gone already: nothing reads the log");
+      tell("if that slot was lost, polling cannot send its deleted rows or logical messages");
       OUTRIDER_TRY(forget_slot());
       return kExitOk;
     }
@@ -177,8 +178,9 @@ class ChangeOver {
     return fail(ErrorKind::configuration,
                 fmt::format("slot \"{}\" is missing, and {}; nothing was changed", source().slot,
                             harm),
-                "with source.mode: wal, run \"outrider repair --apply\" and then this command "
-                "with --gap-is-filled; or add --poll-unknown to go on all the same");
+                "with source.mode: wal, run \"outrider repair --apply\" until it exits with 0, and "
+                "only then this command with --gap-is-filled; or add --poll-unknown to go on all "
+                "the same");
   }
 
   Result<> forget_slot() {
