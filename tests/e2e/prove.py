@@ -24,14 +24,16 @@ def paths():
             for path in glob.glob(os.path.join("*", "prove_*.py"), root_dir=HERE)}
 
 
+def by_feature():
+    """{folder: the names of its proofs}, both in alphabetical order."""
+    features = {}
+    for name, path in sorted(paths().items()):
+        features.setdefault(os.path.dirname(path), []).append(name)
+    return dict(sorted(features.items()))
+
+
 def names():
-    """Names of all proofs, in the order of the number that begins their docstring."""
-    return sorted(paths(), key=lambda name: (_number(name), name))
-
-
-def _number(name):
-    first = description(name).partition(":")[0]
-    return int(first) if first.isdigit() else 1_000
+    return [name for group in by_feature().values() for name in group]
 
 
 def load(name):
@@ -69,8 +71,10 @@ def main():
     arguments = parser.parse_args()
     known = names()
     if not arguments.names:
-        for name in known:
-            print(f"{name:<24} {description(name)}")
+        for feature, group in by_feature().items():
+            print(f"\n{feature.replace('_', ' ')}:")
+            for name in group:
+                print(f"  {name:<24} {description(name)}")
         return 0
     wanted = known if arguments.names == ["all"] else arguments.names
     unknown = [name for name in wanted if name not in known]

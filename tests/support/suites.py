@@ -92,7 +92,6 @@ FEATURES = {
 
 #: Proofs whose short form runs no relay: it only finds the tests, files or patches that they name.
 LINT = (
-    "*/compatibility/prove_*.py",
     "*/prove_debezium_files.py",
     "*/prove_debezium_live.py",
     "*/prove_field_faults.py",

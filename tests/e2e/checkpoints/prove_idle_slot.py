@@ -1,4 +1,4 @@
-"""6: an idle outbox beside 1 GB of foreign WAL: the slot follows the server, WAL is not retained.
+"""An idle outbox beside 1 GB of foreign WAL: the slot follows the server, WAL is not retained.
 
 The WAL comes from another table and from another database; with the server's default
 wal_sender_timeout and with 0, where the server sends no keepalive by itself.

@@ -1,4 +1,4 @@
-"""21: eight ways in which a slot lies about what was relayed: the verdict and the bounds of each.
+"""Eight ways in which a slot lies about what was relayed: the verdict and the bounds of each.
 
 Dropped, made anew, advanced, invalidated, server restored from a backup, promoted with and without
 the slot, position of another cluster. Two or more runs of each (guarantees, or stopped and

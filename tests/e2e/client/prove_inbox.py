@@ -1,4 +1,4 @@
-"""52: relay and consumers killed 20 times each, 100,000 events: each has its effect exactly once.
+"""Relay and consumers killed 20 times each, 100,000 events: each has its effect exactly once.
 
 Two processes of outrider/client/inbox.h share a topic that a relay fills; kill -9 hits one or the
 other, or the relay, at any moment. The effect of an event is a row without any unique column.

@@ -1,4 +1,4 @@
-"""16: 10 minutes without a broker, max_attempts: 5, letters due all the time: no attempt is burned.
+"""10 minutes without a broker, max_attempts: 5, letters due all the time: no attempt is burned.
 
 Before the outage some keys are parked (a row too large for its topic, with followers) and some rows
 without a key lie refused by a compacted topic; their causes are fixed just before the broker goes.

@@ -1,4 +1,4 @@
-"""14: seven kinds of poison among 10,000 good rows, a kill -9 between dead letter and position.
+"""Seven kinds of poison among 10,000 good rows, a kill -9 between dead letter and position.
 
 Some are refused when the row is read, some by what the topic is known to take, some by the broker
 alone. All seven are dead letters with reasons of their own; the kill falls when all are in the

@@ -1,4 +1,4 @@
-"""17: a refused row among neighbours of its key leaves alone; innocents come once, in commit order.
+"""A refused row among neighbours of its key leaves alone; innocents come once, in commit order.
 
 Real broker, several batches in flight on one key, at least once and exactly once: the offender
 alone becomes a dead letter; a topic with max.message.bytes=2000 and 1,000 records of 100 bytes make

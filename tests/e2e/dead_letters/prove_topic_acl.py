@@ -1,4 +1,4 @@
-"""15: one topic's ACL is gone for 5 minutes under 100,000 rows: few dead letters, then all arrives.
+"""One topic's ACL is gone for 5 minutes under 100,000 rows: few dead letters, then all arrives.
 
 The policy is the dangerous one, on_topic_error: dead_letter. The breaker has to keep the backlog
 out of the table: fewer than 200 letters, the relay paused, readiness red with the cause named. With

@@ -1,4 +1,4 @@
-"""34: 50 rows of many kinds through the real Debezium and through Outrider: equal byte for byte.
+"""50 rows of many kinds through the real Debezium and through Outrider: equal byte for byte.
 
 Three connector files, each with a table, converters and router options of its own. Debezium relays
 the rows first; then its slot is put back to where it was, and Outrider relays them from the same

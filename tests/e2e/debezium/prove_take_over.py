@@ -1,4 +1,4 @@
-"""33: from the running Debezium to Outrider, back and forth, under load: nothing lost, order kept.
+"""From the running Debezium to Outrider, back and forth, under load: nothing lost, order kept.
 
 Debezium begins on a decoderbufs slot, and each row is deleted in its own transaction. The
 steps are those of docs/guides/migrating.md, and its commands are run word for word. Rows may come

@@ -1,4 +1,4 @@
-"""12: crash audit, at least once: any kill, nothing lost, order kept, few duplicates.
+"""Crash audit, at least once: any kill, nothing lost, order kept, few duplicates.
 
 ./dev audit has the long form, with its seed, its length and its table in docs/evidence/audit.md.
 """

@@ -1,4 +1,4 @@
-"""10: a backlog drains near the limit that one slot has, and in little memory; each row is audited.
+"""A backlog drains near the limit that one slot has, and in little memory; each row is audited.
 
 A backlog of one-row transactions, beside the bare reader and pg_recvlogical, on the same log.
 """

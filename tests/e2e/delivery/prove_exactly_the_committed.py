@@ -1,4 +1,4 @@
-"""2: every committed row arrives, once, in order per topic and key, byte for byte; plugins agree.
+"""Every committed row arrives, once, in order per topic and key, byte for byte; plugins agree.
 
 Four concurrent writers, payloads up to 900 kB, three event types, rows deleted in their own
 transaction, transactions and savepoints rolled back. Two relays (wal2json, pgoutput) route to three

@@ -1,4 +1,4 @@
-"""19: PostgreSQL's fast shutdown ends within 15 s with the relay attached, whatever Kafka does.
+"""PostgreSQL's fast shutdown ends within 15 s with the relay attached, whatever Kafka does.
 
 What `pg_ctl stop -m fast` does (SIGINT to the postmaster), with the relay idle; and, while the
 broker is down, with rows in flight and with so many that the relay has stopped reading and the

@@ -1,4 +1,4 @@
-"""7: one transaction of 2,000,000 rows with wal_sender_timeout=5s: constant memory, one pass."""
+"""One transaction of 2,000,000 rows with wal_sender_timeout=5s: constant memory, one pass."""
 
 import time
 

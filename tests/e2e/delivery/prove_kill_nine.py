@@ -1,4 +1,4 @@
-"""3: kill -9 ten times under load: nothing lost, order kept, at most 20 duplicates per kill.
+"""`kill -9` ten times under load: nothing lost, order kept, at most 20 duplicates per kill.
 
 Duplicates may be only around the kills: a repeated record must have been committed within the three
 seconds before one of them, or before the next process was ready.

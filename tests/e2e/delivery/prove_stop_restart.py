@@ -1,4 +1,4 @@
-"""4: SIGTERM, lost connections and server restarts under load: nothing lost, not one duplicate.
+"""SIGTERM, lost connections and server restarts under load: nothing lost, not one duplicate.
 
 Twenty stops and starts of the relay, with transactions of 10,000 rows among the load and a backlog
 at each start; then, in a relay that lives on, twenty pg_terminate_backend on its connection and

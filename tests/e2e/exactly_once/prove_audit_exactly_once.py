@@ -1,4 +1,4 @@
-"""13: crash audit, exactly once: any kill, no duplicate and no old last record when committed.
+"""Crash audit, exactly once: any kill, no duplicate and no old last record when committed.
 
 The reader is read_committed; half of the kills fall into a transaction of 50,000 rows.
 """

@@ -1,4 +1,4 @@
-"""20: what exactly once costs: at least 0.6 of the throughput, its latency, and flat memory.
+"""What exactly once costs: at least 0.6 of the throughput, its latency, and flat memory.
 
 One backlog of 200,000 one-row transactions is drained three times under each guarantee, in turn, by
 a slot each; throughput is from the first record's append to the acknowledgement (exactly once: the

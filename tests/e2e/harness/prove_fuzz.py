@@ -1,4 +1,4 @@
-"""24: ten million executions of each fuzzer, with ASan and UBSan, without a finding.
+"""Ten million executions of each fuzzer, with ASan and UBSan, without a finding.
 
 Each starts from a copy of the committed corpus; the long ones run in shares, one on each core. The
 short form checks that no corpus is empty; the corpora themselves are replayed by ctest (label fuzz)

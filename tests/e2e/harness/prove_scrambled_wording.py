@@ -14,10 +14,9 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from e2e.compatibility.prove_faults_of_6409c65 import INFERENCES
-from support import named_tests, released_tests, scrambler, unscrambling
+from support import named_tests, scrambler, unscrambling
 from support.downloads import released
-from support.paths import CHECKOUT
+from support.paths import BUILD, CHECKOUT
 from support.proofs import say
 
 #: By file; an empty list stands for all of its tests.
@@ -26,6 +25,17 @@ _TESTS = {
     "test_error_causes.py": [],
     "test_doubted_tables.py": [],
     "test_passing_states.py": [],
+    "test_foresight.py": [
+        "doctor_names_the_standby_slots_that_hold_events_back",
+        "doctor_warns_of_an_outbox_that_is_partitioned_by_its_mark",
+    ],
+    "test_near_matches.py": ["a_table_that_differs_only_by_case_is_named"],
+    "test_lagging_standby.py": ["a_lost_checkpoint_is_no_gap"],
+    "test_take_over.py": ["a_quick_return_after_a_take_over_raises_no_doubt"],
+    "test_sign_ups.py": [
+        "sign_ups_that_share_a_row_do_not_deadlock",
+        "a_parallel_restore_of_tenants_works_under_the_trigger",
+    ],
     "test_fault_messages.py": [
         "broker_down",
         "database_down",
@@ -69,6 +79,9 @@ _TESTS = {
     "test_nats_logins.py": [],
     "test_nats_cluster.py": [],
 }
+#: What the tests download or build once, below build/.
+_FETCHED = """aws debezium deploy-tools elasticmq kafka patroni postgres promtool rabbitmq
+    rabbitmq-4 released shipped-librdkafka nats nginx standardwebhooks""".split()
 
 
 def prove(short):
@@ -87,8 +100,7 @@ def prove(short):
 
 
 def _nodes():
-    names = [name for tests in INFERENCES.values() for name in tests]
-    names = [name for name in names if _TESTS.get(name.partition("::")[0]) != []]
+    names = []
     for file, tests in _TESTS.items():
         names += [f"{file}::test_{test}" for test in tests] or [file]
     return [named_tests.node_of(name) for name in names]
@@ -127,7 +139,10 @@ def _build(commit, folder):
 def _run_tests(commit, program, tree):
     tree.mkdir()
     released.extract(commit, tree)
-    released_tests.share_downloads(tree)
+    (tree / "build").mkdir()
+    for fetched in _FETCHED:
+        (BUILD / fetched).mkdir(parents=True, exist_ok=True)
+        (tree / "build" / fetched).symlink_to(BUILD / fetched)
     with mock.patch.dict(os.environ, OUTRIDER_BIN=str(program)):
         arguments = ["-p", unscrambling.__name__, *_nodes()]
         return named_tests.run_pytest(arguments, say, str(tree / "tests"))

@@ -1,4 +1,4 @@
-"""11: 10,000 seeds of the simulator hold every invariant, and each deliberately broken core is caught.
+"""10,000 seeds of the simulator hold every invariant, and each deliberately broken core is caught.
 
 The same simulator is linked with mutants of the core (tests/sim/CMakeLists.txt); one that no seed
 catches fails the proof.

@@ -1,4 +1,4 @@
-"""23: four relays built wrong on purpose are each caught, and the right one passes the same runs.
+"""Four relays built wrong on purpose are each caught, and the right one passes the same runs.
 
 Delivered when librdkafka has the record; the position outside the records' Kafka transaction; the
 slot confirmed past the stored position; no gapless guarantee with several requests under way. Each

@@ -1,5 +1,6 @@
 """The list of proofs that `./dev prove` prints."""
 
+import re
 import subprocess
 import sys
 
@@ -10,4 +11,5 @@ def test_the_list_needs_nothing_but_python():
     """`./dev prove` on a machine with nothing installed: -S leaves out what apt and pip brought."""
     listed = subprocess.run([sys.executable, "-S", proofs.__file__], capture_output=True, text=True,
                             check=True)
-    assert [line.split()[0] for line in listed.stdout.splitlines()] == proofs.names()
+    assert sorted(re.findall(r"^  (\S+)", listed.stdout, flags=re.M)) == sorted(proofs.paths())
+    assert re.search(r"^dead letters:\n(  .*\n)*  poison ", listed.stdout, flags=re.M)

@@ -1,4 +1,4 @@
-"""18: hand-over under load with two relays: SIGTERM, kill -9, half-open link, and an idle standby.
+"""Hand-over under load with two relays: SIGTERM, kill -9, half-open link, and an idle standby.
 
 1,000 events a second, both guarantees. Twenty rolling restarts by SIGTERM: the consumer waits less
 than five seconds each time, nothing is lost and nothing comes twice. Then kill -9 of the active

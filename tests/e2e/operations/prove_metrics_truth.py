@@ -1,4 +1,4 @@
-"""25: the metrics tell the truth, and the age rises in each of the five ways to stand still.
+"""The metrics tell the truth, and the age rises in each of the five ways to stand still.
 
 Counts are compared with Kafka's log, the table and the dead-letter table, the lag with the server's
 own view, while the broker is down, the database cut off, the relay frozen, only a standby left, and

@@ -1,4 +1,4 @@
-"""54: an active relay and a standby outlast 30 minutes of ordinary operations without a person.
+"""An active relay and a standby outlast 30 minutes of ordinary operations without a person.
 
 The operations of support/rigs/ordinary_operations.py come in shuffled rounds, under load, on three
 brokers and with no supervisor. After each, both relays must be ready and every slot must catch up.

@@ -1,4 +1,4 @@
-"""1: a clean Debian 12 root with git and bash only: ./dev demo within 4 minutes, again within 20 s.
+"""A clean Debian 12 root with git and bash only: ./dev demo within 4 minutes, again within 20 s.
 
 Makes the root with debootstrap in a throw-away directory (so it needs root rights and the package
 mirror of this machine), clones the repository into it, and runs the demo twice and ./dev test once.

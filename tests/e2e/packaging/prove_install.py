@@ -1,4 +1,4 @@
-"""27: on a clean Debian 12 the .deb, init, doctor, the unit's own command: rows flow, page seen.
+"""On a clean Debian 12 the .deb, init, doctor, the unit's own command: rows flow, page seen.
 
 The long form makes a clean root (root rights and debootstrap), installs the package there by apt,
 and runs the unit's own ExecStart as its own user, without capabilities, without new privileges,

@@ -1,4 +1,4 @@
-"""28: the image's scripts work in a clean Debian 12 root; the files to ship and of CI are right.
+"""The image's scripts work in a clean Debian 12 root; the files to ship and of CI are right.
 
 Docker is not used: the Dockerfile only calls build-deb.sh and image-root.sh of packaging/, and the
 long form runs both, each in a clean root made by debootstrap, as the image's two stages would; then

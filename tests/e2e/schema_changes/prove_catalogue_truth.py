@@ -1,4 +1,4 @@
-"""31: rows that the catalogue kept from the stream: each case is loud, the bounds hold them all.
+"""Rows that the catalogue kept from the stream: each case is loud, the bounds hold them all.
 
 While rows are inserted without a pause, the outbox table is taken out of the publication and put
 back (between two looks, and for longer), swapped for another one, given a row filter, and, under

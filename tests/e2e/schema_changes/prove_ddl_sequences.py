@@ -1,4 +1,4 @@
-"""53: seeded DDL sequences: every row arrives or lies in a reported gap; none is deleted unsent.
+"""Seeded DDL sequences: every row arrives or lies in a reported gap; none is deleted unsent.
 
 Each seed draws a plugin, a guarantee, a table layout, a publication and several migrations, each in
 one transaction or statement by statement. Between statements rows are written and the relay is

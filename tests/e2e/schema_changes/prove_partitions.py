@@ -1,4 +1,4 @@
-"""9: partitions come and go, under both plugins: every row arrives, or the stop is loud.
+"""Partitions come and go, under both plugins: every row arrives, or the stop is loud.
 
 While the relay streams, leaves are attached and filled in one transaction, on two levels and in a
 schema it has never seen, and one is detached concurrently. While it is stopped, leaves that hold

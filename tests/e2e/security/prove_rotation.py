@@ -1,4 +1,4 @@
-"""29: passwords and certificates of both sides change under load: nothing lost, no restart.
+"""Passwords and certificates of both sides change under load: nothing lost, no restart.
 
 PostgreSQL lets the relay in over TLS with SCRAM, Kafka over mutual TLS with PLAIN and ends each
 login after two seconds, so that the old password is really used again, and refused, while rows

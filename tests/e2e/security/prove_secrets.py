@@ -1,4 +1,4 @@
-"""30: marker secrets in every place a secret can stand, and no output ever shows one.
+"""Marker secrets in every place a secret can stand, and no output ever shows one.
 
 Each case fails in its own way; log at level debug with librdkafka's own debug lines, standard
 output and error, every HTTP page, status, doctor and the process list are searched for the markers,

@@ -1,4 +1,4 @@
-"""26: eight broken set-ups: doctor names each, and what it prints as the fix makes the check pass.
+"""Eight broken set-ups: doctor names each, and what it prints as the fix makes the check pass.
 
 A plugin that is refused, a role without REPLICATION, a wrong CA, a missing topic, a missing ACL, a
 slot in use, a slot that is lost, a small max_slot_wal_keep_size. In each everything else is right,

@@ -1,4 +1,4 @@
-"""8: each set-up that cannot work is refused with its own message, the fix and exit code 78.
+"""Each set-up that cannot work is refused with its own message, the fix and exit code 78.
 
 What can heal (slots or walsenders used up, a lock) is no end: the relay waits, not ready, with the
 reason. A plugin that the server refuses is replaced where the choice was left to the relay. A

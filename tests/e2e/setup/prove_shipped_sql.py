@@ -1,4 +1,4 @@
-"""51: all SQL installs on PostgreSQL 12 to 19 and leaves no trace; the queries for sqlc run as written.
+"""All SQL installs on PostgreSQL 12 to 19 and leaves no trace; the queries for sqlc run as written.
 
 Each file runs twice, for each form of the outbox table; then sql/uninstall.sql. A trace is any object
 in any catalogue of the server that was not there before.

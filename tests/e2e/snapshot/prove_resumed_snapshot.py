@@ -1,4 +1,4 @@
-"""33: a snapshot with random keys, killed again and again, keeps newer events in commit order.
+"""A snapshot with random keys, killed again and again, keeps newer events in commit order.
 
 Writers go on throughout, older and newer rows are updated, and the table is rewritten once. Each
 kill falls within the snapshot, because a gate further on is still closed. The relay has the role

@@ -1,4 +1,4 @@
-"""33: rows older than the slot are published while writers go on: no gap, no overlap, killed twice.
+"""Rows older than the slot are published while writers go on: no gap, no overlap, killed twice.
 
 The rows have growing keys, so that nothing but what was sent and not yet noted when the relay was
 killed may come twice. Memory is that of the stream, however many rows there are.
