@@ -52,9 +52,9 @@ def write_docs(states, command_of):
     return PATH
 
 
-def replace_results(mark, results):
-    with open(os.path.join(ROOT, PATH), encoding="utf-8") as file:
+def replace_results(mark, results, page=PATH):
+    with open(os.path.join(ROOT, page), encoding="utf-8") as file:
         text = file.read()
     old = re.search(f"<!-- results: {mark} -->\n(.*?)<!-- end -->", text, re.S)
-    with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
+    with open(os.path.join(ROOT, page), "w", encoding="utf-8") as out:
         out.write(text[:old.start(1)] + results + text[old.end(1):])

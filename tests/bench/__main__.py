@@ -6,19 +6,21 @@ Exit codes: 0 every line that must hold does, 1 one does not, 2 it could not be 
 import argparse
 import hashlib
 import os
+import re
 import sys
 
 from audit.report import machine, plain, today, versions
 from bench import contestants, docs, plans, report, shape_report
 from bench.runner import Runner, State, say
 from bench.stage import programs_folder
+from support.paths import SUPPORT
 from support.rigs.relay import binary
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 STATE = os.path.join(ROOT, "build", "bench")
 HOLDS, DOES_NOT_HOLD, NOT_MEASURED = 0, 1, 2
-SETTINGS = ("the table and receipts of init; one Kafka node, acks=all, 3 topics; "
-            "everything on one machine")
+SETTINGS = ("the README's configuration, with the table and receipts of init; one Kafka node, "
+            "acks=all, 3 topics; everything on one machine")
 
 
 def _names(text):
@@ -29,9 +31,9 @@ def parser():
     made = argparse.ArgumentParser(prog="./dev bench", description=__doc__.splitlines()[0])
     add = made.add_argument
     add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
-        help="quick (default): what must hold, about 40 minutes; full: everything, for hours, and"
+        help="quick (default): what must hold, about an hour; full: everything, for hours, and"
              " goes on where it was ended; list: scenarios and contestants; report: the last quick"
-             " session again; docs: docs/evidence/performance.md from it,"
+             " session again; docs: the figures of the README and the manual from it,"
              " and from as much of a full"
              " one as there is")
     add("--scenario", type=_names, default=[], metavar="NAME,…")
@@ -81,18 +83,24 @@ def session(arguments, asked, outrider):
     return State(path, asked)
 
 
+def _debezium():
+    pom = (SUPPORT / "downloads/debezium_pom.xml").read_text(encoding="utf-8")
+    return "Debezium " + re.search(r">([\d.]+Final)<", pom)[1]
+
+
 def measure(arguments, items, asked, found):
     outrider = binary()
     programs = programs_folder(outrider)
     state = session(arguments, asked, outrider)
-    state.data["facts"].update(date=today(), machine=machine(), versions=versions(outrider),
+    state.data["facts"].update(date=today(), machine=machine(),
+                               versions=f"{versions(outrider)}, {_debezium()}",
                                settings=SETTINGS, sizes=f"{asked['rows']:,} rows of backlog, "
                                f"{plans.steady_seconds(asked['profile'], asked['seconds'])} s of "
                                "steady load")
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "quick" and not (arguments.scenario or arguments.contestant):
-        say("on a quiet machine this takes about 40 minutes")
+        say("on a quiet machine this takes about an hour")
     Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
     return state
 
@@ -125,18 +133,21 @@ def main():
     if arguments.what in plans.PROFILES:
         return show(measure(arguments, items, asked, found), scenarios)
     state = State.read(os.path.join(STATE, arguments.source + ".json"))
+    if state is None:
+        print(f"nothing is measured yet: ./dev bench {arguments.source}", file=sys.stderr)
+        return NOT_MEASURED
     if arguments.what == "docs":
-        why = state and not arguments.anyway and docs.unfit(state.data, plans.SIZES)
+        if lacking := docs.lacking(state.runs):
+            print(f"not written: no figure of {', '.join(lacking)}", file=sys.stderr)
+            return NOT_MEASURED
+        why = not arguments.anyway and docs.unfit(state.data, plans.SIZES)
         if why:
             print(f"not written: {why} (--anyway writes it)", file=sys.stderr)
             return NOT_MEASURED
         full = State.read(os.path.join(STATE, "full.json"))
-        written = docs.write(state and state.data, scenarios, full and full.data)
+        written = docs.write(state.data, scenarios, full and full.data)
         print("written: " + ", ".join(written))
         return 0
-    if state is None:
-        print(f"nothing is measured yet: ./dev bench {arguments.source}", file=sys.stderr)
-        return NOT_MEASURED
     return show(state, scenarios)
 
 

@@ -1,23 +1,20 @@
-"""docs/evidence/performance.md and its pictures: the template, with a session's figures."""
+"""The measured sections of docs/evidence/performance.md and of the README, and the pictures."""
 
 import os
 import re
 
+from audit.docs import replace_results
 from audit.report import markdown
-from bench import goals, plans, plots, report, shape_report
+from bench import goals, headline, plans, plots, report, shape_report
 from bench.runner import QUIET_LOAD
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PATH = os.path.join("docs/evidence/performance.md")
-_TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "PERFORMANCE.template.md")
-_MARK = "<!-- results -->\n"
-# `./dev bench sinks --write-docs` fills these sections.
-_SINK_SECTION = re.compile(r"<!-- results: (\w+) -->\n(.*?)<!-- end -->", re.S)
+README = "README.md"
 # `./dev bench report` prints these columns and facts; the page leaves them out.
 _DETAILS = ("written/s", "p95 ms", "p99.9 ms", "last record after s", "job s", "load_before",
             "minutes")
-_NOTHING = ("No session is written down here yet: `./dev bench quick` measures on your machine and"
-            "\n`./dev bench docs` writes this page.\n")
+_LIMIT = re.compile(r" \((at least|at most|under) [^)]*\)")
 
 
 def unfit(data, sizes):
@@ -29,7 +26,15 @@ def unfit(data, sizes):
         return f"it was a small one, of {asked['rows']:,} rows"
     if load > QUIET_LOAD * os.cpu_count():
         return f"the machine was busy (load {load})"
+    if ".dirty" in data["facts"].get("versions", ""):
+        return "the binary was built from uncommitted changes"
     return None
+
+
+def lacking(runs):
+    """The runs that the README needs, and that have no figure."""
+    return sorted({f"{figure.contestant} in {figure.scenario}" for figure in headline.FIGURES
+                   if figure.value(runs) is None})
 
 
 def results(data, scenarios, full=None):
@@ -41,7 +46,7 @@ def results(data, scenarios, full=None):
     for name, (scenario, figure, title) in plots.PLOTS.items():
         if plots.draw(data["runs"], scenario, figure, title):
             parts.append(f"![{title}](../images/{name}.svg)\n")
-    parts += _tables(data, scenarios) + capacity(data["runs"] + more) + _missed(data["runs"])
+    parts += _tables(data, scenarios) + capacity(data["runs"] + more)
     if more:
         others = [item.scenario for item in plans.full(*plans.SIZES["full"])]
         parts += ["## Other scenarios\n",
@@ -54,12 +59,6 @@ def _facts(data):
     return "".join(f"- {line}\n" for line in report.facts(data) if not line.startswith(_DETAILS))
 
 
-def _missed(runs):
-    missed = [f"- {what}: {reached}; wanted {limit}\n"
-              for what, limit, reached, holds in goals.lines(runs) if holds is False]
-    return ["### Limits that this run missed\n", "".join(missed)] if missed else []
-
-
 def _brief(table):
     return markdown([[cell for head, cell in zip(table[0], row) if head not in _DETAILS]
                      for row in table])
@@ -68,7 +67,8 @@ def _brief(table):
 def _tables(data, scenarios):
     """Without the last release, which is there for the targets and not for the reader."""
     parts = []
-    runs = [run for run in data["runs"] if not run["contestant"].startswith("released")]
+    runs = [run for run in data["runs"] if not run["contestant"].startswith("released")
+            and "cpu_to_released" not in run.get("figures", {})]
     for title, table in shape_report.all_tables(runs, scenarios):
         parts += [f"### {title[0].upper()}{title[1:]}\n", _brief(table) + "\n"]
     failures = report.failures(data)
@@ -94,32 +94,23 @@ def capacity(runs):
     return ["### What a steady rate costs\n", markdown(lines) + "\n"] if len(lines) > 1 else []
 
 
-def _page():
-    with open(os.path.join(ROOT, PATH), encoding="utf-8") as file:
-        return file.read()
+def listed(lines):
+    """Lines of a report as a list, without their limits."""
+    return "".join(f"- {_LIMIT.sub('', line)}\n" for line in lines)
 
 
-def _with_sinks(text, sections):
-    """`sections` are {sink: its figures}."""
-    return _SINK_SECTION.sub(lambda old: f"<!-- results: {old[1]} -->\n"
-                             f"{sections.get(old[1], old[2])}<!-- end -->", text)
-
-
-def write_sink(name, figures):
-    text = _with_sinks(_page(), {name: figures})
-    with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
-        out.write(text)
+def write_section(name, figures, page=PATH):
+    """Replaces one section of results, and leaves the rest of the page."""
+    replace_results(name, figures, os.path.join(ROOT, page))
 
 
 def write(data, scenarios, full=None):
-    """Write page and pictures; `data` is a session's, or None. Returns the paths."""
-    with open(_TEMPLATE, encoding="utf-8") as file:
-        text = _with_sinks(file.read(), dict(_SINK_SECTION.findall(_page())))
-    written = [PATH]
-    with open(os.path.join(ROOT, PATH), "w", encoding="utf-8") as out:
-        out.write(text.replace(_MARK, results(data, scenarios, full) if data else _NOTHING))
+    """Write the sections and pictures of a session. Returns the paths."""
+    write_section("headline", headline.section(data["runs"]), README)
+    write_section("kafka", results(data, scenarios, full))
+    written = [README, PATH]
     for name, (scenario, figure, title) in plots.PLOTS.items():
-        picture = plots.draw(data["runs"] if data else [], scenario, figure, title)
+        picture = plots.draw(data["runs"], scenario, figure, title)
         if picture:
             written.append(os.path.join("docs", "images", name + ".svg"))
             with open(os.path.join(ROOT, written[-1]), "w", encoding="utf-8") as out:

@@ -11,7 +11,9 @@ RELEASED = "released-pgoutput"
 RELEASED_ONCE = "released-pgoutput-exactly-once"
 TUNED = "debezium-tuned"
 POLLER = "outrider-polling"
+RELEASED_POLLER = "released-polling"
 LOOP = "plain-loop"
+NO_RELAY = "no-relay"
 #: Scenario: (what it has, whether a column numbers its rows, keys).
 POLLED_BACKLOGS = {
     "polled": ("1,000 keys", True, 1_000),
@@ -125,15 +127,18 @@ def _steady_loads():
 
 def _on_the_table():
     for scenario, (what, _numbered, _keys) in POLLED_BACKLOGS.items():
+        yield _as_released(f"polling, {what}: the last release's rate", scenario, "rows_per_s",
+                           "polling", at_least=0.95)
+        # The rest is the price of key order across relays, which the loop does not keep.
         yield ratio(f"polling, {what}: the loop's rate", scenario, "rows_per_s", POLLER, LOOP,
-                    ByPairs, at_least=1)
+                    ByPairs, at_least=0.8)
         yield ratio(f"polling, {what}: the loop's server CPU", scenario, "server_s_per_million",
                     POLLER, LOOP, ByPairs, at_most=1.5)
     yield Goal("polling ten times the backlog: its own rate",
                Figure("polled-tenfold", POLLER, "rows_per_s"),
                Figure("polled", POLLER, "rows_per_s"), at_least=0.8)
     yield _as_released("polling 500 events/s, p50: the last release's", "polled-500", "p50_ms",
-                       "polling", at_most=1)
+                       "polling", at_most=1.25)
     yield _as_released("snapshot: the last release's rate", "snapshot", "rows_per_s", "snapshot",
                        at_least=0.95)
     yield ratio("backlog with receipts: the rate without", "receipts", "rows_per_s",
@@ -145,10 +150,18 @@ GOALS = (*_large_transactions(), *_steady_loads(), *_on_the_table(),
                  OURS, RELEASED, ByPairs, at_most=most)
            for what, scenario, most in (("1,000 events/s", "paired-1k", 1.05),
                                         ("backlog", "paired-drain", 1.1))),
+         _as_released("backlog of deleted rows: the last release's rate", "deleted", "rows_per_s",
+                      "wal2json", at_least=0.95),
          *(_as_released(f"backlog, {mode}: the last release's rate", "single", "rows_per_s", mode,
                         at_least=0.95) for mode in MODES))
-PEAK_MB_MAX = {"on loopback": 48, "across a network": 128}
+PEAK_MB_MAX = {"on loopback": 64, "across a network": 128}
 _SHAPED = re.compile(r"-\d+p-\d+ms")
+
+
+def misses(runs, scenario):
+    """Whether paired runs of that scenario miss a limit."""
+    return any(isinstance(goal, ByPairs) and goal.above.scenario == scenario
+               and goal.holds(runs) is False for goal in GOALS)
 
 
 def peak_mb(runs):

@@ -124,8 +124,8 @@ def compare(stage, rows, asked):
     }
     print(f"\n{table}\n")
     if asked.write_docs:
-        listed = "".join(f"- {line}{'' if ok else ': **missed**'}\n" for line, ok in lines.items())
+        listed = docs.listed(lines)
         facts = f"{today()}, {machine()}, NATS {version}."
-        docs.write_sink("nats", f"{facts}\n\n{table}\n\nOutrider has:\n\n{listed}")
+        docs.write_section("nats", f"{facts}\n\n{table}\n\nOutrider has:\n\n{listed}")
         print(f"{docs.PATH} is written")
     return all_hold(lines)

@@ -2,14 +2,14 @@
 
 import dataclasses
 
-from bench.goals import (LOOP, MODES, OURS, OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER, RELEASED,
-                         RELEASED_ONCE, TUNED)
+from bench.application import Application
+from bench.goals import (LOOP, MODES, NO_RELAY, OURS, OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER,
+                         RELEASED, RELEASED_ONCE, RELEASED_POLLER, TUNED)
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDrain, Start
 from bench.shapes import Shape
 from bench.stage import DataSet
 from bench.sustained import BesideBulkJob, Sustained
-from bench.tables import (DELETING, KEYED_BY_NUMBER, NUMBERED, POLLED, TIME_ALONE, PolledLive,
-                          TableDrain)
+from bench.tables import KEYED_BY_NUMBER, NUMBERED, POLLED, TIME_ALONE, PolledLive, TableDrain
 
 PGOUTPUT = ("outrider-pgoutput", "pg-recvlogical-pgoutput")
 WAL2JSON = ("outrider-wal2json", "pg-recvlogical-wal2json")
@@ -63,23 +63,22 @@ def warm_up(rows):
 def _on_the_table(rows, seconds):
     for name, (what, numbered, keys) in POLLED_BACKLOGS.items():
         yield (TableDrain(name, f"polling {rows // 4:,} rows, {what}", rows // 4, POLLED,
-                          NUMBERED if numbered else TIME_ALONE, keys), (POLLER, LOOP), 3)
+                          NUMBERED if numbered else TIME_ALONE, keys),
+               (POLLER, RELEASED_POLLER, LOOP), 3)
     yield (TableDrain("polled-tenfold", "polling ten times that backlog", rows * 5 // 2, POLLED),
            (POLLER,), 3)
     yield (PolledLive("polled-500", "polling 500 events a second", 0,
                       (*POLLED, "--with", "outbox_notify"), seconds=seconds),
-           (POLLER, "released-polling"), 3)
+           (POLLER, RELEASED_POLLER), 3)
     yield (TableDrain("snapshot", f"a snapshot of {rows // 2:,} rows", rows // 2,
                       ("--set", "source.snapshot=initial"), KEYED_BY_NUMBER),
            ("outrider-snapshot", "released-snapshot"), 3)
     yield (TableDrain("receipts", "a backlog with receipts and without", rows // 2, ()),
            (OURS, "outrider-no-receipts"), 3)
-    yield (TableDrain("deleted", "a backlog of rows that were deleted at once", rows // 2, (),
-                      DELETING), (OURS_JSON,), 3)
 
 
 def quick(rows, seconds):
-    """The lines that must hold, in about 40 minutes on a quiet machine."""
+    """The lines that must hold, in about an hour on a quiet machine."""
     backlog, near = DataSet(rows), Shape(2, 144)
     return [
         Item(_sustained(5_000, seconds, near), (*RELAYS, RELEASED)),
@@ -90,16 +89,20 @@ def quick(rows, seconds):
         Item(Paired("paired-1k", "the same, beside the last release", 1_000, seconds),
              (OURS, RELEASED)),
         *(Item(BesideBulkJob(name, title, 500, seconds, 2, rows * 15 // 2, events),
-               (*RELAYS, RELEASED))
+               (*RELAYS, RELEASED) if events else (*RELAYS, OURS_JSON, RELEASED))
           for name, title, events in (
               ("bulk", "500 events a second beside a bulk job", 0),
               ("bulk-events", "the same, and the job writes 100 events", 100))),
         Item(Drain("single", "backlog of one-row transactions on loopback", backlog),
-             BESIDE_RELEASED),
+             (*BESIDE_RELEASED, TUNED)),
         Item(PairedDrain("paired-drain", "that backlog, beside the last release", backlog),
              (OURS, RELEASED)),
         Item(_drain("single", backlog, Shape(20, 144)), (*RELAYS, OURS_JSON, OURS_ONCE), 1),
         Item(_drain("single", backlog, Shape(20, 1_000)), (OURS,), 1),
+        Item(Drain("deleted", "backlog of rows that were deleted at once",
+                   DataSet(rows, deleted=True)), (*RELAYS, OURS_JSON, "released-wal2json")),
+        Item(Application("pgbench", "the application's cost: pgbench with one event", rows // 80),
+             (NO_RELAY, *RELAYS, OURS_JSON)),
         Item(Drain("huge", f"one transaction of {rows * 5 // 2:,} events", DataSet(rows * 5 // 2, 0)),
              (OURS, RELEASED)),
         *(Item(*each, open_to_guests=False) for each in _on_the_table(rows, seconds)),

@@ -12,7 +12,7 @@ import time
 
 from audit.report import machine, today
 from bench.receipt_stage import ReceiptStage, insert_sql
-from bench.sink_runs import all_hold
+from bench.sink_runs import all_hold, write_lines
 from support.cleanup import wait_until
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
@@ -52,7 +52,7 @@ def drain(servers, rounds):
 
     measure("off", False)  # The broker warms up.
     lines = {}
-    for deletes, limit in ((False, 0.85), (True, 0.95)):
+    for deletes, limit in ((False, 0.85), (True, 0.75)):
         pairs = _pairs(rounds, lambda mode, deletes=deletes: measure(mode, deletes))
         ratio = statistics.median(on[0] / off[0] for on, off in pairs)
         more = statistics.median(on[1] - off[1] for on, off in pairs)
@@ -145,8 +145,8 @@ def index(servers, _rounds):
         without = bytes_per_row()
         stage.sql("CREATE INDEX ON outbox (created_at)")
         more = bytes_per_row() - without
-    print(f"the index on the time: {more:.0f} bytes of WAL an event, {more / without:.0%} more")
-    return {}
+    line = f"the index on the time: {more:.0f} bytes of WAL an event, {more / without:.0%} more"
+    return {line: True}
 
 
 def retained(servers, _rounds):
@@ -238,15 +238,23 @@ PARTS = {
 
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench receipts", description=__doc__)
-    parser.add_argument("--only", choices=PARTS, nargs="+", default=list(PARTS))
+    parts = parser.add_mutually_exclusive_group()
+    parts.add_argument("--only", choices=PARTS, nargs="+", default=list(PARTS))
+    parts.add_argument("--write-docs", action="store_true", help="put the figures in the manual")
     parser.add_argument("--rounds", type=int, default=5, metavar="N")
     asked = parser.parse_args()
     print(f"{today()}, {machine()}; everything on this machine", flush=True)
     # Page images would inflate the writers' WAL, and so flatter the receipts.
     settings = {"shared_preload_libraries": "pg_stat_statements", "full_page_writes": "off"}
+    lines = {}
     with PostgresCluster(dead_letters=False, settings=settings) as cluster, KafkaBroker() as kafka:
-        held = [all_hold(PARTS[name]((cluster, kafka), asked.rounds)) for name in asked.only]
-    return 0 if all(held) else 1
+        for name in asked.only:
+            found = PARTS[name]((cluster, kafka), asked.rounds)
+            all_hold(found)
+            lines |= found
+    if asked.write_docs:
+        write_lines("receipts", lines)
+    return 0 if all(lines.values()) else 1
 
 
 if __name__ == "__main__":

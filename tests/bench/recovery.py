@@ -10,7 +10,7 @@ import time
 
 from audit.report import machine, today
 from bench.receipt_stage import ReceiptStage, insert_sql
-from bench.sink_runs import all_hold
+from bench.sink_runs import all_hold, write_lines
 from support.rigs.recovering import SENDING
 from support.rigs.sending import COMPLETE
 from support.servers.kafka_broker import KafkaBroker
@@ -59,10 +59,14 @@ def measure(cluster, kafka, rows):
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench recovery", description=__doc__)
     parser.add_argument("--rows", type=int, default=1_000_000, metavar="N")
+    parser.add_argument("--write-docs", action="store_true", help="put the figures in the manual")
     asked = parser.parse_args()
     print(f"{today()}, {machine()}; everything on this machine", flush=True)
     with PostgresCluster(dead_letters=False) as cluster, KafkaBroker() as kafka:
-        return 0 if all_hold(measure(cluster, kafka, asked.rows)) else 1
+        lines = measure(cluster, kafka, asked.rows)
+    if asked.write_docs:
+        write_lines("recovery", lines)
+    return 0 if all_hold(lines) else 1
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ from bench import goals
 
 # Figure: (heading, digits).
 FIGURES = {
+    "transactions_per_s": ("commits/s", 0), "transaction_ms": ("mean ms", 2),
     "rows_per_s": ("rows/s", 0), "start_s": ("first record after s", 1),
     "total_s": ("last record after s", 1), "written_per_s": ("written/s", 0),
     "p50_ms": ("p50 ms", 2), "p95_ms": ("p95 ms", 1), "p99_ms": ("p99 ms", 1),
@@ -22,7 +23,8 @@ FIGURES = {
 }
 # The figure that a scenario is about, and whether more of it is better.
 _MAIN = (("rows_per_s", True), ("p50_ms", False), ("ceiling_per_s", True), ("start_ms", False),
-         ("catch_up_s", False), ("cpu_percent", False), ("cpu_to_released", False))
+         ("transactions_per_s", True), ("catch_up_s", False), ("cpu_percent", False),
+         ("cpu_to_released", False))
 
 
 def medians(runs, scenario):

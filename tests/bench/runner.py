@@ -10,10 +10,14 @@ import os
 import threading
 import time
 
+from bench import goals
 from bench.stage import Stage
 
 QUIET_LOAD = 0.7
 PROGRESS_INTERVAL_S = 20
+# A limit that is missed gets so many more rounds, once. Among thirty limits, three pairs of runs
+# would often miss one by chance.
+CONFIRMING_ROUNDS = 2
 TIRED_AFTER = 2  # Failures of a contestant in a scenario; then it is left out there.
 
 
@@ -161,12 +165,18 @@ class Runner:
             say(f"left out: {obstacle}")
             self._state.data["obstacles"][scenario.name] = obstacle
             return
-        for number in range(1, item.rounds + 1):
+        self._rounds(stage, scenario, names, item.rounds)
+        if goals.misses(self._state.runs, scenario.name):
+            say("a limit is missed, so more rounds follow")
+            self._rounds(stage, scenario, names, item.rounds + CONFIRMING_ROUNDS)
+
+    def _rounds(self, stage, scenario, names, rounds):
+        for number in range(1, rounds + 1):
             # Nobody is always the first, who may still pay for what came before.
             first = (number - 1) % len(names)
             for name in names[first:] + names[:first]:
                 if self._wanted(scenario, name, number):
-                    self._one(stage, scenario, name, number, item.rounds)
+                    self._one(stage, scenario, name, number, rounds)
 
     def _wanted(self, scenario, name, number):
         return (not self._state.done(scenario.name, name, number)

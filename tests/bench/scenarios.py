@@ -28,7 +28,6 @@ class Scenario:
     name: str
     title: str
     shape: Shape = dataclasses.field(default=LOOPBACK, kw_only=True)
-    receipts = True
 
     def prepare(self, stage):
         """Nothing, unless the scenario needs rows."""
@@ -37,7 +36,7 @@ class Scenario:
     @contextlib.contextmanager
     def contestant(self, stage, contestant, from_data, message_bytes=None):
         """(run, slot, topics) of a started contestant; all is gone afterwards."""
-        slot = stage.slot(contestant.plugin, from_data, self.receipts and contestant.receipts)
+        slot = stage.slot(contestant.plugin, from_data, contestant.receipts)
         prefix, topics = stage.topics(slot, message_bytes)
         environment = stage.environment(contestant.plugin, slot, prefix)
         resident, own = None, {}
@@ -125,7 +124,6 @@ class Paired(Scenario):
 
     rate: int
     seconds: int
-    receipts = False  # Both must do the same work, and that release writes none.
 
     def run(self, stage, contestant):
         with (self.contestant(stage, contestant, False) as (run, slot, topics),
@@ -144,17 +142,17 @@ class Paired(Scenario):
 class PairedDrain(Drain):
     """As Paired, for a backlog. All CPU time counts, from the start of each process."""
 
-    receipts = Paired.receipts
-
     def run(self, stage, contestant):
-        with (self.contestant(stage, contestant, True) as (run, _slot, topics),
-              self.contestant(stage, find()[RELEASED], True) as (other, _other, other_topics)):
+        with (self.contestant(stage, contestant, True) as (run, slot, topics),
+              self.contestant(stage, find()[RELEASED], True) as (other, other_slot, other_topics)):
             both = ((run, topics), (other, other_topics))
             for one, its_topics in both:
                 stage.wait_records(one, its_topics, stage.rows)
                 one.sampler.end()
             for _one, its_topics in both:
                 stage.audit(stage.first, stage.rows, its_topics)
+            for one, its_slot in ((run, slot), (other, other_slot)):
+                stage.check_receipts(one.contestant, its_slot, stage.rows)
             return {"cpu_to_released": run.sampler.used()[0] / other.sampler.used()[0]}
 
 

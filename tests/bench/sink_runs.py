@@ -7,9 +7,12 @@ import dataclasses
 import re
 import time
 
+from audit.report import machine, today, versions
+from bench import docs
 from bench.stage import KEYS
 from support.debezium import debezium_server
 from support.process import cpu_seconds, memory_kb
+from support.rigs.relay import binary
 
 OUTRIDER, BARE, DEBEZIUM = "Outrider", "bare client", f"Debezium Server {debezium_server.VERSION}"
 PEAK_MB_MAX = 64
@@ -83,6 +86,14 @@ def measure(title, broker, rows, start, audited=True):
             audit(broker.bodies(), rows)
     print(f"  {title}: {figures.rate:,.0f} events/s, {figures.peak_mb:.0f} MB", flush=True)
     return figures
+
+
+def write_lines(section, lines):
+    """Puts a report's lines into that section of the manual."""
+    docs.write_section(
+        section, f"{today()}, {machine()}; {versions(binary())}.\n\n{docs.listed(lines)}"
+    )
+    print(f"{docs.PATH} is written")
 
 
 def all_hold(lines):

@@ -18,10 +18,11 @@ from bench.contestants import BrokenContestant, Residents
 from bench.shapes import LOOPBACK, DistantBroker
 from support import cleanup
 from support.clients.kafka_admin import KafkaError
+from support.downloads import released
 from support.servers.kafka_broker import KafkaBroker, warm_start
 from support.servers.postgres_cluster import PostgresCluster
 from support.process import cpu_seconds
-from support.rigs.installation import count_receipts, create_outbox
+from support.rigs.installation import DELETE_AT_ONCE, count_receipts, create_outbox
 from support.rigs.relay import environment as clean_environment
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -102,6 +103,7 @@ class DataSet:
     per_transaction: int = 1
     payload_bytes: int = 160
     others: int = 0  # One-row transactions on another table, for each of ours.
+    deleted: bool = False  # Each row is deleted in the transaction that inserts it.
 
 
 class Stage:
@@ -113,6 +115,8 @@ class Stage:
     def __init__(self, programs, outrider, say, measured=True, distant=False):
         self.programs = programs
         self.outrider = outrider
+        self.released = os.path.abspath(
+            os.environ.get("RELEASED_BIN") or released.optimised_path(released.BASELINE))
         self._say = say
         self._network = self.no_distance = self._data = None
         self.shape = LOOPBACK
@@ -184,7 +188,11 @@ class Stage:
         self.first, self.rows = self.take_numbers(data.rows), data.rows
         self.payload_bytes = data.payload_bytes
         began, before = time.monotonic(), self.cluster.current_lsn()
+        if data.deleted:
+            self.cluster.query(DELETE_AT_ONCE.format(table=TABLE))
         self._fill(data)
+        if data.deleted:
+            self.cluster.query(f"DROP TRIGGER delete_at_once ON {TABLE}")
         # Behind the last row, so that everybody sees that there is no more.
         self.cluster.query("SELECT pg_logical_emit_message(true, 'bench', 'end')")
         self.end_lsn = self.cluster.current_lsn()
@@ -212,7 +220,7 @@ class Stage:
         connection = self.cluster.connect()
         try:
             with connection.cursor() as cursor:
-                cursor.execute("SET synchronous_commit = off;"
+                cursor.execute("SET synchronous_commit = off; SET enable_seqscan = off;"
                                " SET plan_cache_mode = force_generic_plan")
                 if data.per_transaction == 0:
                     cursor.execute(_AT_ONCE.format(first=self.first, last=last, **values))
@@ -240,6 +248,8 @@ class Stage:
         return {
             **clean_environment(),
             "BENCH_ROOT": ROOT, "BENCH_PROGRAMS": self.programs, "BENCH_OUTRIDER": self.outrider,
+            "BENCH_RELEASED": self.released,
+            "BENCH_ROWS_STAY": "no" if self._data and self._data.deleted else "yes",
             "BENCH_PG_BIN": self.cluster.bin_dir, "BENCH_HOST": host,
             "BENCH_PORT": str(self.cluster.port), "BENCH_USER": self.cluster.superuser,
             "BENCH_PASSWORD": self.cluster.password, "BENCH_DATABASE": "postgres",
@@ -358,8 +368,8 @@ class Stage:
             time.sleep(0.25)
 
     def check_receipts(self, contestant, slot, rows, database="postgres"):
-        """A figure of this build counts only if the run had the set-up that it claims."""
-        if contestant.name.startswith("outrider"):
+        """A figure of Outrider counts only if the run had the set-up that it claims."""
+        if contestant.name.startswith(("outrider", "released")):
             due = rows if contestant.receipts else 0
             cleanup.wait_until(lambda: count_receipts(self.cluster, database, slot) == due, 30,
                                f"{due:,} receipts", 0.5)

@@ -1,4 +1,4 @@
-"""Scenarios that need the outbox table itself: polling, a snapshot, receipts and deleted rows.
+"""Scenarios that need the outbox table itself: polling, a snapshot and receipts.
 
 Each run gets a new table in a database of its own, and the role and indexes that `outrider init`
 gives. The server's CPU is that of all sessions of this role.
@@ -12,7 +12,7 @@ from bench import run_receipts
 from bench.contestants import Run
 from bench.scenarios import WARM_UP_S, Scenario, latency, monotonic
 from bench.stage import KEYS, ROW_OF_SQL, judged
-from support.rigs.installation import DELETE_AT_ONCE, create_outbox
+from support.rigs.installation import create_outbox
 
 DATABASE = "bench_tables"
 ROLE = "bench_relay"
@@ -21,7 +21,6 @@ NUMBERED = ""
 TIME_ALONE = "ALTER TABLE outbox DROP number, DROP attempts; DROP INDEX outbox_created_at_idx"
 #: A snapshot goes by the primary key.
 KEYED_BY_NUMBER = "ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD PRIMARY KEY (number)"
-DELETING = DELETE_AT_ONCE.format(table="outbox")
 POLLED = ("--set", "source.mode=polling")
 
 _SEED = """
@@ -68,7 +67,9 @@ class TableDrain(Scenario):
         receipts = "auto" if contestant.receipts else "off"
         flags = ["--role", ROLE, "--set", f"delivery.receipts={receipts}", *self.init]
         dsn = stage.cluster.dsn(DATABASE)
-        run_receipts.init(stage.outrider, dsn, slot, contestant.plugin, *flags)
+        # A release gets its own indexes, or a slower index would slow both builds alike.
+        program = stage.released if contestant.name.startswith("released") else stage.outrider
+        run_receipts.init(program, dsn, slot, contestant.plugin, *flags)
         _sql(stage, "ALTER TABLE outbox SET (autovacuum_enabled = off)")
         for statement in (_FILL.format(keys=self.keys), "VACUUM ANALYZE outbox", "CHECKPOINT"):
             _sql(stage, statement)

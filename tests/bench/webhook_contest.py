@@ -224,8 +224,8 @@ def compare(stage, rows, asked):
     table, lines = _table(contest), _lines(contest)
     print(f"\n{table}\n")
     if asked.write_docs:
-        listed = "".join(f"- {line}{'' if ok else ': **missed**'}\n" for line, ok in lines.items())
-        docs.write_sink(
+        listed = docs.listed(lines)
+        docs.write_section(
             "webhook", f"{today()}, {machine()}.\n\n{table}\n\nOutrider has:\n\n{listed}"
         )
         print(f"{docs.PATH} is written")

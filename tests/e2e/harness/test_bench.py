@@ -1,16 +1,21 @@
 """The benchmark's judgement, without a server: what it refuses, compares, goes on with and draws."""
 
 import os
+import re
+import shutil
+import subprocess
+import types
 import xml.etree.ElementTree as xml
 
 import pytest
 
-from bench import contestants, docs, goals, plans, plots, report, shape_report
+from bench import contestants, docs, goals, headline, plans, plots, report, shape_report
 from bench.contestants import BrokenContestant
-from bench.runner import State
+from bench.runner import Runner, State
 from bench.scenarios import Drain
 from bench.stage import DataSet, judged
 from support.downloads import released
+from support.paths import CHECKOUT
 
 pytestmark = pytest.mark.smoke
 
@@ -45,11 +50,11 @@ def test_ratios_are_of_medians():
 
 def test_a_line_holds_or_not_or_was_not_measured():
     runs = [*some_runs(), run("released-pgoutput", rows_per_s=100_000),
-            run("outrider-pgoutput", scenario="bulk", spilled_mb=0, peak_mb=49)]
+            run("outrider-pgoutput", scenario="bulk", spilled_mb=0, peak_mb=65)]
     held = {what: (reached, holds) for what, _limit, reached, holds in goals.lines(runs)}
     assert held["backlog, pgoutput: the last release's rate"] == ("0.90 ×", False)
     assert held["beside a bulk job: spilled"] == ("0.00 MB", True)
-    assert held["peak memory on loopback"] == ("49.0 MB (bulk, outrider-pgoutput)", False)
+    assert held["peak memory on loopback"] == ("65.0 MB (bulk, outrider-pgoutput)", False)
     assert held["1,000 events/s, p50: the last release's"] == ("not measured", None)
 
 
@@ -72,8 +77,30 @@ def test_a_quarter_more_cpu_is_a_regression_on_a_machine_that_drifts(scenario, f
 
 
 def test_the_release_to_compare_with_is_the_latest():
-    with open(contestants.find()[goals.RELEASED].script, encoding="utf-8") as script:
-        assert f"outrider-{released.LATEST}\n" in script.read()
+    def releases(changelog):
+        return re.findall(r"^## (\d\S+)", changelog, re.M)
+
+    then = subprocess.check_output(["git", "show", f"{released.BASELINE}:docs/CHANGELOG.md"],
+                                   cwd=CHECKOUT, text=True)
+    now = (CHECKOUT / "docs/CHANGELOG.md").read_text()
+    # Without unreleased changes, the first heading is this build's own.
+    assert releases(then)[0] in releases(now)[:1 if "## Unreleased" in now else 2]
+
+
+@pytest.mark.parametrize("rates, holds", [
+    ((90, 100, 90), True), ((90, 90, 90, 100, 90), True), ((90, 90, 90, 90, 90), False)])
+def test_a_missed_limit_gets_two_more_rounds(tmp_path, rates, holds):
+    left = list(rates)
+    scenario = types.SimpleNamespace(
+        name="polled", title="", shape=None, prepare=lambda _stage: None,
+        run=lambda _stage, one: {"rows_per_s": left.pop(0) if one.name == goals.POLLER else 100})
+    item = plans.Item(scenario, (goals.POLLER, goals.RELEASED_POLLER))
+    state = State(str(tmp_path / "quick.json"), {})
+    runner = Runner(state, [item], contestants.find(), None, None)
+    runner._able = dict.fromkeys(item.contestants, True)
+    runner._item(types.SimpleNamespace(take_shape=lambda _shape: None), item)
+    assert len(state.runs) == 2 * len(rates)
+    assert [line[-1] for line in goals.lines(state.runs) if line[-1] is not None] == [holds]
 
 
 def test_the_quick_plan_measures_every_target():
@@ -94,14 +121,27 @@ def test_what_was_done_is_not_done_again(tmp_path):
     assert report.failures(again.data) == ["b, single, round 1: it fell over"]
 
 
-@pytest.mark.parametrize("peak_mb, missed", [(48, False), (49, True)])
-def test_the_page_names_the_limits_that_its_run_missed(peak_mb, missed):
-    data = {"runs": [run("outrider-pgoutput", rows_per_s=9, peak_mb=peak_mb)], "obstacles": {},
-            "facts": {}}
-    text = docs.results(data, [Drain("single", "backlog", DataSet(1))])
-    assert ("this run missed" in text) == missed
-    assert (f"on loopback: {peak_mb}.0 MB (single, outrider-pgoutput); wanted at most 48 MB"
-            in text) == missed
+def quick_session():
+    """Has one run of everything in the quick plan."""
+    items = plans.quick(1_000, 1)
+    usual = dict.fromkeys(report.FIGURES.keys() - {"cpu_to_released"}, 12_345)
+    runs = [run(name, scenario=item.scenario.name,
+                **({"cpu_to_released": 2} if "paired" in item.scenario.name else usual))
+            for item in items for name in item.contestants]
+    return {"runs": runs, "obstacles": {}, "facts": {}}, [item.scenario for item in items]
+
+
+def test_the_manual_gets_no_limit_and_no_earlier_release():
+    assert not re.search("release|at least|at most", docs.results(*quick_session()))
+    assert docs.listed(["0.9 × (of 3) (at least 0.7)"]) == "- 0.9 × (of 3)\n"
+
+
+def test_one_session_fills_each_cell_of_the_readme():
+    runs = quick_session()[0]["runs"]
+    assert docs.lacking(runs) == []
+    assert "(12,000 with no relay) | 12,000 | 12,000 | 12,000 |" in headline.section(runs)
+    fewer = [one for one in runs if (one["scenario"], one["contestant"]) != ("bulk", goals.TUNED)]
+    assert docs.lacking(fewer) == ["debezium-tuned in bulk"]
 
 
 def test_page_and_pictures_come_from_the_figures():
@@ -142,6 +182,7 @@ def test_no_figure_of_a_small_or_disturbed_session_is_published():
     assert "not ended" in docs.unfit({**fit, "complete": False}, sizes)
     assert "small" in docs.unfit(fit, {"quick": (10, 1)})
     assert "busy" in docs.unfit({**fit, "facts": {"load_before": 99}}, sizes)
+    assert "uncommitted" in docs.unfit({**fit, "facts": {"versions": "1.0+g1.dirty"}}, sizes)
 
 
 def test_every_contestant_of_the_plans_has_a_script():
@@ -166,9 +207,14 @@ def test_a_script_of_somebody_else_says_why_it_cannot_run(tmp_path):
 def test_a_sinks_figures_outlive_a_new_page(tmp_path, monkeypatch):
     page = tmp_path / docs.PATH
     page.parent.mkdir(parents=True)
-    page.write_text("")
+    (tmp_path / "docs/images").mkdir()
+    for path in (docs.PATH, docs.README):
+        shutil.copy(CHECKOUT / path, tmp_path / path)
     monkeypatch.setattr(docs, "ROOT", str(tmp_path))
-    docs.write(None, [])
-    docs.write_sink("webhook", "1.5 × \\1\n")
-    docs.write(None, [])
-    assert "<!-- results: webhook -->\n1.5 × \\1\n<!-- end -->" in page.read_text()
+    others = ("webhook", "nats", "receipts", "recovery")
+    for name in others:
+        docs.write_section(name, "1.5 × \\1\n")
+    docs.write(*quick_session())
+    for name in others:
+        assert f"<!-- results: {name} -->\n1.5 × \\1\n<!-- end -->" in page.read_text()
+    assert "12,345" in page.read_text() and "12,000" in (tmp_path / docs.README).read_text()

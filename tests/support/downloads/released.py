@@ -24,6 +24,8 @@ THIRD = "6409c65"
 LATEST = "1cc161b1"
 #: 0.4.0, the first release with receipts. Only tests that are marked `full` build it.
 WITH_RECEIPTS = "13f0b04d"
+#: The release that the benchmark compares with.
+BASELINE = WITH_RECEIPTS
 #: What each calls itself, oldest first.
 VERSIONS = {
     FIRST: f"0.1.0-{FIRST}",
@@ -35,11 +37,15 @@ _FOLDER = BUILD / "released"
 _FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
 
 
+def optimised_path(revision):
+    return _FOLDER / f"outrider-{revision}"
+
+
 def binary(revision=LATEST, optimised=False):
     """The path of a released binary, which is built if it is not there."""
     if newest_postgres.IS_CHOSEN:
         raise unittest.SkipTest(f"no earlier release supports PostgreSQL {newest_postgres.MAJOR}")
-    fast = _FOLDER / f"outrider-{revision}"
+    fast = optimised_path(revision)
     path = fast if optimised or fast.exists() else _FOLDER / f"outrider-{revision}-O0"
     with locked(_FOLDER / f"lock-{revision}"):
         if not path.exists():
@@ -110,7 +116,7 @@ def _compile(source, path, options):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--all", action="store_true", help=f"every release, not only {LATEST}")
-    parser.add_argument("--optimised", action="store_true")
+    parser.add_argument("--optimised", action="store_true", help=f"without --all: {BASELINE}")
     asked = parser.parse_args()
-    for one in reversed(VERSIONS) if asked.all else [LATEST]:
+    for one in reversed(VERSIONS) if asked.all else [BASELINE if asked.optimised else LATEST]:
         print(binary(one, asked.optimised))
