@@ -314,7 +314,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
-              summary: events of some outbox tables of pipeline shop do not arrive
+              summary: some outbox tables of pipeline shop are not relayed, or have lost an index
               runbook: docs/operations/alerts.md#outridertableproblems
       - {eval_time: 17m, alertname: OutriderTableProblems, exp_alerts: []}
 

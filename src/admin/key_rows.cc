@@ -12,6 +12,7 @@
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/snapshot/row_order.h"
 
 namespace outrider {
 namespace {
@@ -74,12 +75,12 @@ std::string key_rows_sql(const PipelineConfig& config, const QualifiedName& tabl
                          const std::vector<Column>& columns, const OutboxLayout& layout,
                          std::size_t searched, const std::string& key,
                          const std::optional<TableReceipts>& receipts) {
-  const auto serial = std::ranges::find_if(traits, &ColumnTraits::is_serial);
-  const ColumnTraits* time = find_traits(traits, config.cleanup.time_column);
+  const TableDescription description{traits};
+  const RowOrder sorted = RowOrder::of(config);
+  const ColumnTraits* time = description.time(sorted.time);
   std::string order;
   for (const ColumnTraits* each :
-       {polls(config) ? find_traits(traits, config.source.polling.order_by) : nullptr,
-        serial == traits.end() ? nullptr : &*serial, time}) {
+       {description.order(sorted.polled, sorted.time), description.serial(), time}) {
     if (each != nullptr) order += "o." + quote_always(each->name) + " DESC, ";
   }
   std::string reason = reason_sql(config, traits);

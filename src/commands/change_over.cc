@@ -208,11 +208,11 @@ class ChangeOver {
     OUTRIDER_TRY(session_, SqlSession::open(conninfo_, {.application_name = kName}));
     for (const QualifiedName& name : rule.names()) {
       OUTRIDER_TRY(const QueryResult columns, session_->query(polled_table_sql(name)));
-      OUTRIDER_TRY(const PolledTable polled,
-                   take_polled_table(columns, name, known.source, known.outbox, known.route));
+      OUTRIDER_TRY(const PolledTable polled, take_polled_table(columns, name, known));
       OUTRIDER_TRY(check_has_marks(polled, "change-over"));
       source().polling.order_by = polled.order.name;
-      if (!polled.exact_order() && polled.serial != polled.table.columns[polled.id].name) {
+      const std::string& id = polled.table.columns[polled.id].name;
+      if (!polled.exact_order() && (polled.has_ties() || polled.serial->name != id)) {
         order_warnings_.push_back(fmt::format(
             "warning: rows of {} that still wait and have the same {} are published in the order "
             "of the primary key, which may not be the order in which they were written; none is "
@@ -221,7 +221,7 @@ class ChangeOver {
       }
       if (polled.due) scheduled_.push_back(polled);
       if (polled.book.status) warn_of_other_values(name, polled.book.marks);
-      tables_.push_back({name, quote_always(polled.table.columns[polled.id].name), polled.book});
+      tables_.push_back({name, quote_always(id), polled.book});
     }
     return {};
   }

@@ -70,26 +70,55 @@ void warn(std::vector<Error>& warnings, const std::string& message, const std::s
   warnings.push_back({ErrorKind::configuration, message, hint, {}});
 }
 
+QueryResult find_lookalikes(SqlSession& session, const std::vector<OutboxFacts>& configured,
+                            bool are_unfit) {
+  const std::string oids = "ARRAY[" + join(configured, ", ", &OutboxFacts::oid) + "]::oid[]";
+  return brief_look(session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids),
+                                         fmt::arg("unfit", are_unfit)));
+}
+
+/// Turns the settings of a lookalike into flags, each with a blank before it.
+std::string settings_as_flags(const std::string& settings, const PipelineConfig& pipeline,
+                              const InitFlags& flags) {
+  const std::string name = pipeline_flag_of(pipeline, flags).empty() ? "0" : pipeline.name;
+  std::string words;
+  for (const std::string_view setting : split_at(settings, ' ')) {
+    if (!setting.empty())
+      words += " --set " + shell_word(fmt::format("pipelines.{}.{}", name, setting));
+  }
+  return words;
+}
+
 }  // namespace
+
+void propose_columns(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
+                     const InitFlags& flags, std::vector<Error>& warnings) {
+  if (!may_overlook_events(pipeline, facts)) return;
+  const auto unfit = std::ranges::find_if(facts.tables, [&](const OutboxFacts& table) {
+    return facts.rule.lists(table.name) &&
+           !find_outbox_layout(table.columns, pipeline.outbox, pipeline.route);
+  });
+  if (unfit == facts.tables.end()) return;
+  const QueryResult found = find_lookalikes(session, {*unfit}, /*are_unfit=*/true);
+  if (found.rows.empty() || found.text(0, "settings").empty()) return;
+  warn(warnings,
+       fmt::format("outbox table {} has other columns than the configuration expects",
+                   quote_table_name(unfit->name)),
+       "if these options are right, put them in the configuration, or run init again with:" +
+           settings_as_flags(found.text(0, "settings"), pipeline, flags));
+}
 
 void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
                             const ServerFacts& facts, const InitFlags& flags,
                             std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
   const std::string which = pipeline_flag_of(pipeline, flags);
-  const std::string oids = "ARRAY[" + join(facts.tables, ", ", &OutboxFacts::oid) + "]::oid[]";
-  const QueryResult others =
-      brief_look(session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids)));
+  const QueryResult others = find_lookalikes(session, facts.tables, /*are_unfit=*/false);
   for (std::size_t row = 0; row < others.rows.size(); ++row) {
     const std::string name =
         quote_table_name({others.text(row, "nspname"), others.text(row, "relname")});
-    const std::string settings = others.text(row, "settings");
-    std::string hint = way_to_other_table(flags) + which + " --table " + shell_word(name);
-    for (const std::string_view setting : split_at(settings, ' ')) {
-      if (setting.empty()) continue;
-      hint += " --set " + shell_word(fmt::format("pipelines.{}.{}",
-                                                 which.empty() ? "0" : pipeline.name, setting));
-    }
+    const std::string hint = way_to_other_table(flags) + which + " --table " + shell_word(name) +
+                             settings_as_flags(others.text(row, "settings"), pipeline, flags);
     warn(warnings,
          fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
                      "has {}, which is new or empty",
@@ -108,6 +137,7 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
   const bool was_relayed = sampled > 0 && has_relayed(session, source.slot);
   bool told_of_due_time = false;
+  bool told_of_time = !wants_receipts(pipeline);
   for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
     const std::string name = quote_table_name(facts.tables[i].name);
     const auto& oid = facts.tables[i].oid;
@@ -116,6 +146,10 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
             check_due_time_is_heeded(facts.tables[i].name, found.columns, pipeline);
         !heeded && !std::exchange(told_of_due_time, true)) {
       warnings.push_back(heeded.error());
+    }
+    if (const auto unnamed = unnamed_time_warning(facts.tables[i].name, {found.columns}, pipeline);
+        unnamed && !std::exchange(told_of_time, true)) {
+      warnings.push_back(*unnamed);
     }
     const std::string& waits = found.waits;
     const QueryResult rows = brief_look(

@@ -13,11 +13,14 @@
 
 namespace outrider {
 
-// Both add to `warnings`. Each hint ends with the flags or the command to use.
+// These add to `warnings`. Each hint ends with the flags or the command to use.
 void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
                             const ServerFacts& facts, const InitFlags& flags,
                             std::vector<Error>& warnings);
-/// If `facts` has no slot, every row counts as older than the slot. Also warns of due times.
+/// For a listed table in which the pipeline does not find its columns.
+void propose_columns(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
+                     const InitFlags& flags, std::vector<Error>& warnings);
+/// If `facts` has no slot, every row counts as older than the slot. Also proposes time columns.
 void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
                         const ServerFacts& facts, const InitFlags& flags,
                         std::vector<Error>& warnings);

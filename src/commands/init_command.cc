@@ -625,6 +625,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   options.database = facts.database;
   OUTRIDER_TRY(follow_installed_emit(*session, facts, pipeline, options, warnings));
   OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
+  if (!options.helpers_only) propose_columns(*session, pipeline, facts, flags, warnings);
   OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options, warnings));
   for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
   if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));

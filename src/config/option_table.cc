@@ -183,7 +183,7 @@ const std::vector<Option> kOptions = {
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.polling.order_by),
      "Column with the order of insertion, ideally an identity with CACHE 1. Without `number`, a "
-     "serial column is used, or else `created_at`.",
+     "column that a sequence counts up by 1 is used, or else the row's time.",
      {}},
     {PIPELINE_OPTION(source.polling.due_column),
      "Timestamp before which a row is not sent, by the server's clock. Later rows of its key "
@@ -497,7 +497,8 @@ const std::vector<Option> kOptions = {
      "like that of `sql/outbox_table_partitioned.sql`.",
      {.words = {"rows", "drop_partitions", "detach_partitions"}}},
     {PIPELINE_OPTION(cleanup.time_column),
-     "Column with a row's time, for the clean-up and for receipts. A time without a zone is read "
+     "Column with a row's time, for receipts, recoveries and the clean-up, and for polling's order "
+     "and ages if there is no `created_at`. `init` proposes it. A time without a zone is read "
      "as UTC. Under polling the clean-up prefers the time of sending.",
      {}},
     {PIPELINE_OPTION(cleanup.rows_per_second),

@@ -305,7 +305,7 @@ const Metrics kRelayMetrics = {
      },
      {"kind"}},
     {gauge, "outbox_table_problems",
-     "Outbox tables that cannot be read or have other columns, while the others flow; outrider "
+     "Outbox tables that cannot be read, have other columns or have lost a polling index; outrider "
      "status names them",
      [](S s) { s.put(s.pipeline.table_problems().size()); }},
     {gauge, "outbox_paused_by_operator", "1 while outrider pause is in force",

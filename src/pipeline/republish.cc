@@ -75,7 +75,7 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
   }
   std::string time = order.time_column;
   if (time.empty()) {
-    time = find_column(table.columns, "created_at") ? "created_at" : config.cleanup.time_column;
+    time = table.description.insertion_time(config.cleanup.time_column);
   }
   for (const auto& [comparison, bound] :
        {std::pair(" >= ", order.since), std::pair(" < ", order.until)}) {
@@ -220,8 +220,9 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
       },
       note, note_unread);
   if (!order.dry_run) {
-    reader->sort({{config.delivery.order_by,
-                   order.time_column.empty() ? config.cleanup.time_column : order.time_column}});
+    RowOrder sorted = RowOrder::of(config);
+    if (!order.time_column.empty()) sorted.time = order.time_column;
+    reader->sort({sorted});
   }
   parts->source =
       std::make_unique<TableSource>(std::move(reader), observer.source_notes(), config.sink());

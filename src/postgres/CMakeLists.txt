@@ -2,7 +2,7 @@ pkg_check_modules(LIBPQ REQUIRED IMPORTED_TARGET libpq)
 outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decode outrider_route
                 outrider_checkpoint PkgConfig::LIBPQ)
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
-set(cold checkpoints/ preflight/ catalog/ gaps/ peers/
+set(cold checkpoints/ preflight/ catalog/ gaps/ peers/ table/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
          "client/(message_schema|shutdown_watch|side_connection)"
          "replication/(slot_gaps|table_problems)"

@@ -203,9 +203,10 @@ std::optional<std::string> project_include_fault(const std::string& room, std::s
 }
 
 /// The folders of src/postgres. Each may include only those before it.
-constexpr std::array<std::string_view, 14> kPostgresLayers = {
-    "client",   "gaps",        "preflight", "peers",   "catalog",  "dead_letters", "checkpoints",
-    "receipts", "replication", "snapshot",  "polling", "recovery", "cleanup",      "schema"};
+constexpr std::array<std::string_view, 15> kPostgresLayers = {
+    "client",   "table",        "gaps",        "preflight", "peers",
+    "catalog",  "dead_letters", "checkpoints", "receipts",  "replication",
+    "snapshot", "polling",      "recovery",    "cleanup",   "schema"};
 
 std::optional<std::string> layer_include_fault(const SourceFile& file, const std::string& name) {
   if (!file.in("src/postgres/") || !name.starts_with("postgres/")) return std::nullopt;

@@ -88,7 +88,7 @@ struct DoctorInput {
   std::vector<NumberedOutbox> numbered_before;  ///< Of the pipelines that were looked at earlier.
   /// Of source.mode: polling; the first that is a fault, and the rest warnings.
   std::optional<Error> polling_fault;
-  std::vector<Error> polling_warnings;
+  std::optional<Error> polling_warning;
   bool walsender_asked = false;
   std::optional<Error> walsender_fault;
   std::int64_t clock_ahead_ms = 0;  ///< The server's clock against this machine's.

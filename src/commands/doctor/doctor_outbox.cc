@@ -227,10 +227,10 @@ Outcome polled_table(const DoctorInput& in) {
   if (in.pipeline.source.mode != SourceMode::polling) return skipped("source.mode is wal");
   if (!in.has_server()) return skipped(kNoServer);
   if (in.polling_fault) return failed(*in.polling_fault);
-  if (in.polling_warnings.empty()) {
+  if (!in.polling_warning) {
     return passed("it has the columns and indexes that polling needs, and the role may mark rows");
   }
-  return as_warning(failed(in.polling_warnings.front()));
+  return as_warning(failed(*in.polling_warning));
 }
 
 Outcome ddl_recorded(const DoctorInput& in) {
@@ -341,7 +341,9 @@ Outcome old_rows(const DoctorInput& in) {
     outcome.verdict = Verdict::warn;
     if (outcome.fix.kind == FixKind::sql) continue;
     outcome.fix = {FixKind::sql,
-                   "DELETE FROM " + name + " WHERE created_at < now() - interval '7 days'",
+                   "DELETE FROM " + name + " WHERE " +
+                       quote_identifier(in.pipeline.cleanup.time_column) +
+                       " < now() - interval '7 days'",
                    "run this regularly; the relay reads the WAL, so rows can be deleted as soon as "
                    "they are committed. Keep those that you may want to republish"};
   }

@@ -2,14 +2,18 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 #include <vector>
 
 #include "commands/doctor/doctor_reader.h"
+#include "commands/doctor/mark_trial.h"
+#include "commands/doctor/poll_plan.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "postgres/polling/mark_proposal.h"
+#include "postgres/polling/old_snapshot.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_claim.h"
 #include "postgres/polling/polling_slot.h"
@@ -19,6 +23,23 @@ namespace outrider {
 namespace {
 
 constexpr std::size_t kPollingFaultsShown = 20;
+
+/// Asks the server what the catalog cannot tell: how the relay's own statements would fare.
+Result<> prove_polling(SqlSession& session, const PipelineConfig& config, const PolledTable& table,
+                       const PollingFacts& facts, std::vector<Error>& warnings) {
+  OUTRIDER_TRY(const std::vector<Error> doubts, try_marks(session, table, config.source.polling));
+  warnings.insert(warnings.end(), doubts.begin(), doubts.end());
+  PollingSql sql(table, config.source, config.dead_letters.max_attempts);
+  if (facts.has_refused) sql.use_index_of_refused();
+  const Result<std::optional<Error>> plans = check_poll_plans(session, sql);
+  if (!plans) return fail(naming_table(plans.error(), table.table.name));
+  if (!facts.has_index) return {};  // That has a warning of its own, and explains the plan.
+  const QueryResult snapshot = brief_look(session, old_snapshot_sql(table));
+  for (const std::optional<Error>& warning : {*plans, take_old_snapshot(snapshot)}) {
+    if (warning) warnings.push_back(*warning);
+  }
+  return {};
+}
 
 /// Fails if the outbox table cannot be polled. Appends non-fatal problems to `warnings`.
 Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
@@ -30,21 +51,22 @@ Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
     return answer;
   };
   OUTRIDER_TRY(QueryResult rows, query(polled_table_sql(name)));
-  OUTRIDER_TRY(const PolledTable table,
-               take_polled_table(rows, name, config.source, config.outbox, config.route));
+  OUTRIDER_TRY(const PolledTable table, take_polled_table(rows, name, config));
   OUTRIDER_TRY(rows, query(polling_facts_sql(table, config.source)));
   if (rows.rows.empty()) return {};  // No rows means that the table has just been dropped.
   const PollingFacts facts = take_polling_facts(rows);
   if (samples_rows) {
     const std::vector<Error> advice = advise_on_marks(session, name, table.book, config);
-    warnings.insert(warnings.begin(), advice.begin(), advice.end());  // Doctor shows the first.
+    warnings.insert(warnings.begin(), advice.begin(), advice.end());  // They are the gravest.
   }
   for (Error& warning : polling_warnings(table, facts, config.source)) {
+    if (std::ranges::count(warnings, warning.message, &Error::message) > 0) continue;
     warnings.push_back(std::move(warning));
   }
   OUTRIDER_TRY(claim.check(name, facts, false));
   OUTRIDER_TRY(judge_polling(table, facts, config.source));
-  return check_polled_cleanup(table, config.cleanup);
+  OUTRIDER_TRY(check_polled_cleanup(table, config.cleanup));
+  return samples_rows ? prove_polling(session, config, table, facts, warnings) : Result<>();
 }
 
 /// Merges the faults into one error. The first supplies the hint; other hints go in the message.
@@ -73,14 +95,14 @@ Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
     return {};
   }
   std::vector<Error> faults;
+  std::vector<Error> warnings;
   PollingClaim claim(config.name, *rule, resolve_conninfo(config.source.dsn).value_or(""));
   bool saw_match = false;
   for (const ListedTable& table : listing->tables) {
     const bool samples_rows = rule->lists(table.name) || !std::exchange(saw_match, true);
-    Result<> examined = table.fault
-                            ? Result<>(fail(*table.fault))
-                            : examine_polled_table(session, config, table.name, samples_rows, claim,
-                                                   in.polling_warnings);
+    Result<> examined = table.fault ? Result<>(fail(*table.fault))
+                                    : examine_polled_table(session, config, table.name,
+                                                           samples_rows, claim, warnings);
     if (!examined) faults.push_back(std::move(examined).error());
   }
   OUTRIDER_TRY(const QueryResult slot, session.query(polling_slot_sql(*rule, config.source)));
@@ -88,6 +110,7 @@ Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
     faults.push_back(*trouble);
   }
   if (!faults.empty()) in.polling_fault = joined_polling_faults(faults);
+  if (!warnings.empty()) in.polling_warning = joined_polling_faults(warnings);
   return {};
 }
 

@@ -15,14 +15,14 @@ namespace {
 
 Outcome tables_have_order(const DoctorInput& in) {
   if (in.recovery.tables.empty()) return skipped("no outbox table is streamed and can be read");
-  const RowOrder order{in.pipeline.delivery.order_by, in.pipeline.cleanup.time_column};
+  const RowOrder order = RowOrder::of(in.pipeline);
   std::string sorted_by;
   for (const PagedTable& table : in.recovery.tables) {
     const Result<std::optional<std::size_t>> found = order.column_of(table);
     if (!found) return failed(found.error());
     const std::optional<std::size_t> column = *found;
     sorted_by = column ? quote_identifier(table.columns[*column].name) : "the primary key";
-    if (column && (!order.named.empty() || column == table.counter)) continue;
+    if (column && (!order.named.empty() || table.description.columns[*column].counts())) continue;
     const std::string what =
         fmt::format("rows that are sent from {} go by {}, which can reverse the events of a key{}",
                     quote_table_name(table.name), sorted_by,

@@ -190,8 +190,7 @@ Result<> RelayState::read_polled_letters(std::uint32_t index, const LetterVisito
   const PipelineConfig native = with_native_columns(config_);
   const QualifiedName& name = scanned_.tables[index].name;
   OUTRIDER_TRY(const QueryResult columns, database_.query(polled_table_sql(name)));
-  OUTRIDER_TRY(const PolledTable table,
-               take_polled_table(columns, name, native.source, native.outbox, native.route));
+  OUTRIDER_TRY(const PolledTable table, take_polled_table(columns, name, native));
   const PollingSql sql(table, native.source, native.dead_letters.max_attempts);
   for (std::int64_t after = std::numeric_limits<std::int64_t>::min();;) {
     OUTRIDER_TRY(const QueryResult page, database_.query(sql.refused({}, after, kLettersPerPage)));

@@ -150,7 +150,7 @@ class TableScan {
     }
     const std::optional<ColumnTraits>& mark = plan.book.decider();
     plan.selected.columns.push_back({mark ? mark->name : "xmin"});
-    OUTRIDER_TRY(plan_time_range(plan));
+    OUTRIDER_TRY(plan_time_range(plan, table.description));
     // A row that is not yet due is no backlog, but a trace of its id should still find it.
     if (const std::string& due = config_.source.polling.due_column;
         polls(config_) && !due.empty() && !options_.event_ids) {
@@ -158,8 +158,7 @@ class TableScan {
           fmt::format("NOT ({}) OR {}", plan.book.waits(), DueTime{{due}}.has_come()));
     }
     if (options_.republish_missing) {
-      const RowOrder order{config_.delivery.order_by, config_.cleanup.time_column};
-      OUTRIDER_TRY(plan.order_column, order.column_of(table));
+      OUTRIDER_TRY(plan.order_column, RowOrder::of(config_).column_of(table));
     }
     if (const auto filter = row_filters_.find(table.name); filter != row_filters_.end()) {
       plan.conditions.push_back(filter->second);
@@ -192,16 +191,11 @@ class TableScan {
     return {};
   }
 
-  Result<> plan_time_range(Plan& plan) const {
+  Result<> plan_time_range(Plan& plan, const TableDescription& description) const {
     const std::string& name =
         options_.time_column.empty() ? config_.cleanup.time_column : options_.time_column;
-    const std::vector<Column>& columns = plan.relation.columns;
-    for (std::size_t i = 0; i < columns.size(); ++i) {
-      const std::uint32_t type = columns[i].type_oid;
-      if (columns[i].name == name && (type == kTimestamptzOid || type == kTimestampOid)) {
-        plan.time_column = i;
-      }
-    }
+    if (description.time(name) != nullptr)
+      plan.time_column = find_column(plan.relation.columns, name);
     const auto bound = [&](const char* comparison, const std::string& time) {
       if (time.empty()) return;
       // Include rows whose time column is NULL, since they may lie between --since and --until.

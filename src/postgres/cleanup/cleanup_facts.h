@@ -16,6 +16,7 @@
 #include "postgres/cleanup/polled_marks.h"
 #include "postgres/cleanup/removal_rule.h"
 #include "postgres/receipts/receipt_definition.h"
+#include "postgres/table/column_traits.h"
 
 namespace outrider {
 
@@ -81,7 +82,7 @@ struct TimeColumn {
   /// the column's values.
   bool may_be_converted = false;
 
-  bool is_time() const { return type == kTimestamptzOid || type == kTimestampOid; }
+  bool is_time() const { return is_timestamp_type(type); }
   /// Returns whether the type is timestamp without time zone, which is read as UTC.
   bool lacks_zone() const { return type == kTimestampOid; }
   /// Returns a version string, "attnum.atttypid.xmin", which changes when the column is replaced or

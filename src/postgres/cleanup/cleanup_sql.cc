@@ -17,6 +17,7 @@
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/table_parts.h"
+#include "postgres/table/table_description.h"
 
 namespace outrider {
 namespace {
@@ -164,7 +165,7 @@ std::string CleanupSql::table_facts() const {
       "pg_catalog.has_table_privilege(c.oid, 'DELETE') AS may_delete, "
       "pg_catalog.pg_has_role(c.relowner, 'USAGE') AS may_own, "
       "pg_catalog.pg_get_userbyid(c.relowner) AS owner, "
-      "pg_catalog.pg_get_partkeydef(c.oid) AS partition_key, "
+      "CASE WHEN c.relkind = 'p' THEN {by_time} END AS by_time, "
       "tc.atttypid::bigint AS time_type, tc.attnum AS time_number, tc.xmin AS time_xid, NOT "
       "tc.xmin = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum = -1) "
       "AS time_altered, {marks}, {columns} AS column_list FROM ({tables}) t, "
@@ -181,6 +182,7 @@ std::string CleanupSql::table_facts() const {
       "true",
       fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("time", quote_literal(cleanup_.time_column)),
+      fmt::arg("by_time", ranged_by_time_sql(cleanup_.time_column)),
       fmt::arg("columns", readers_.empty() ? "NULL" : kColumnListSql),
       fmt::arg("marks", polled_marks_sql(marks_, polls_)),
       fmt::arg("tables", outbox_tables_sql(rule_)),
@@ -191,10 +193,7 @@ std::string CleanupSql::table_facts() const {
 // a subquery's columns once.
 std::string CleanupSql::facts() const {
   // The bounds of other partitions need not be times.
-  const std::string by_time =
-      fmt::format("c.time_type IN ({}, {}) AND c.partition_key = {} AND i.inhrelid IS NOT NULL",
-                  kTimestampOid, kTimestamptzOid,
-                  quote_literal(fmt::format("RANGE ({})", quote_identifier(cleanup_.time_column))));
+  const std::string by_time = "c.by_time AND i.inhrelid IS NOT NULL";
   return fmt::format(
       "SET LOCAL enable_seqscan = off; "
       "SELECT c.*, c.oid::text AS table_oid, {now} AS now_ms, pg_catalog.pg_is_in_recovery() AS "
@@ -241,9 +240,8 @@ CleanupTable CleanupSql::take_table(const QueryResult& rows, std::size_t row) co
                 rows.number(row, "time_number").value_or(0), xid_in(rows, row, "time_xid")};
   table.has_refusals = rows.text(row, "has_refusals") == "t";
   table.marks = take_polled_marks(marks_, rows, row);
-  table.is_partitioned = rows.value(row, "partition_key").has_value();
-  table.by_time =
-      rows.text(row, "partition_key") == "RANGE (" + quote_identifier(cleanup_.time_column) + ")";
+  table.is_partitioned = rows.value(row, "by_time").has_value();
+  table.by_time = rows.text(row, "by_time") == "t";
   if (!table.is_match) {
     table.name = rule_.names()[number];
     return table;
@@ -277,11 +275,7 @@ Result<> CleanupSql::check_table(const CleanupTable& table, const QueryResult& r
   }
   if (polls_ && !table.marks) return fail(untrusted_marks_error(marks_, name));
   if (!table.time.is_time() && (whole_days || !polls_ || table.marks->sent_at.empty())) {
-    return fail(ErrorKind::configuration,
-                fmt::format("{} has no column \"{}\" with a time (type timestamptz or timestamp), "
-                            "by which to find old rows",
-                            name, cleanup_.time_column),
-                "set cleanup.time_column to the column with the time of the event");
+    return fail(no_time_column(name, cleanup_.time_column));
   }
   if (whole_days && !table.by_time) {
     return fail(ErrorKind::configuration,

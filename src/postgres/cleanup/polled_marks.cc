@@ -5,7 +5,7 @@
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/polling/bookkeeping.h"
+#include "postgres/table/column_traits.h"
 
 namespace outrider {
 namespace {

@@ -14,19 +14,16 @@ namespace outrider {
 namespace {
 
 /// Returns the SQL for the time at which a row was written, which is NULL if that is unknown.
-std::string backlog_time_sql(const std::vector<ColumnTraits>& columns,
-                             const CleanupConfig& cleanup) {
-  auto time = std::ranges::find(columns, cleanup.time_column, &ColumnTraits::name);
-  if (time == columns.end() || !time->is_time()) {
-    time = std::ranges::find_if(columns, looks_like_creation_time);
-  }
-  if (time == columns.end()) return "NULL::timestamptz";
+std::string backlog_time_sql(const PolledTable& table) {
+  const ColumnTraits* time =
+      table.time ? &*table.time : likely_creation_time(table.table.description);
+  if (time == nullptr) return "NULL::timestamptz";
   const std::string name = quote_identifier(time->name);
   return fmt::format("CASE WHEN {} THEN {} END", is_real_time_sql(name), name);
 }
 
-std::string backlog_counts_sql(const PolledTable& table, const std::vector<ColumnTraits>& columns,
-                               const CleanupConfig& cleanup) {
+std::string backlog_counts_sql(const PolledTable& table) {
+  const std::vector<ColumnTraits>& columns = table.table.description.columns;
   const auto attempts = std::ranges::find_if(columns, looks_like_attempts);
   const std::string given_up = given_up_sql(columns);
   std::string waits = table.waits();
@@ -37,25 +34,23 @@ std::string backlog_counts_sql(const PolledTable& table, const std::vector<Colum
       "SELECT count(*) AS waiting, date_trunc('second', now() - min({0})) AS oldest, "
       "date_trunc('second', now() - max({0})) AS newest, count(*) FILTER (WHERE {1}) AS given_up, "
       "count(*) FILTER (WHERE {2} > 0) AS tried, max({2}) AS attempts FROM {3} WHERE {4}",
-      backlog_time_sql(columns, cleanup), given_up.empty() ? "false" : given_up,
+      backlog_time_sql(table), given_up.empty() ? "false" : given_up,
       attempts == columns.end() ? "0" : quote_identifier(attempts->name),
       quote_table_name(table.table.name), waits);
 }
 
 }  // namespace
 
-std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table,
-                                    const std::vector<ColumnTraits>& columns,
-                                    const CleanupConfig& cleanup) {
+std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table) {
   const std::string name = quote_table_name(table.table.name);
   Error notice{
       ErrorKind::configuration,
       fmt::format("polling will send all waiting rows of {}, which init could not count", name),
       fmt::format("before the first start, mark or delete any that must not be sent: SELECT * "
                   "FROM {} WHERE {}",
-                  name, table.waits()),
+                  name, table.filter.empty() ? table.book.waits() : table.waits()),
       {}};
-  const QueryResult counts = brief_look(session, backlog_counts_sql(table, columns, cleanup));
+  const QueryResult counts = brief_look(session, backlog_counts_sql(table));
   if (counts.rows.empty()) return notice;
   const auto figure = [&counts](const char* column) { return counts.text(0, column); };
   if (figure("waiting") == "0") return std::nullopt;

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <optional>
-#include <vector>
 
 #include "postgres/client/sql_session.h"
 #include "postgres/polling/polled_table.h"
@@ -12,8 +11,6 @@
 namespace outrider {
 
 /// Returns nothing if no row waits.
-std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table,
-                                    const std::vector<ColumnTraits>& columns,
-                                    const CleanupConfig& cleanup);
+std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table);
 
 }  // namespace outrider

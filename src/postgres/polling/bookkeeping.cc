@@ -6,7 +6,6 @@
 #include <array>
 #include <limits>
 
-#include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
@@ -55,31 +54,6 @@ std::string processed_value(const ColumnTraits& column) {
 }
 
 }  // namespace
-
-std::string column_default_sql(std::string_view attribute) {
-  return fmt::format(
-      "CASE WHEN {0}.attgenerated <> '' THEN 'GENERATED' ELSE coalesce((SELECT "
-      "pg_catalog.pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef WHERE adrelid = {0}.attrelid "
-      "AND adnum = {0}.attnum), (SELECT typdefault FROM pg_catalog.pg_type WHERE oid = "
-      "{0}.atttypid), 'NULL') END",
-      attribute);
-}
-
-std::optional<std::string> ColumnTraits::constant_default() const {
-  if (parse_number(default_value)) return default_value;
-  const std::size_t end = default_value.rfind("'::");
-  if (!default_value.starts_with("'") || end == std::string::npos) return std::nullopt;
-  return replace_all(default_value.substr(1, end - 1), "''", "'");
-}
-
-std::string is_real_time_sql(const std::string& time) {
-  return fmt::format("(pg_catalog.date_part('epoch', {}) BETWEEN 86400 AND 2e11) IS TRUE", time);
-}
-
-const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name) {
-  const auto found = std::ranges::find(columns, name, &ColumnTraits::name);
-  return found == columns.end() ? nullptr : &*found;
-}
 
 Bookkeeping Bookkeeping::of(std::span<const ColumnTraits> columns, const MarkConfig& marks) {
   const auto fitting = [columns](std::string_view name, auto fits) {
@@ -169,15 +143,23 @@ bool Bookkeeping::waits_with(const ColumnValue& value) const {
   return has_flag() && (value.text == "f" || value.text == "0");
 }
 
+std::vector<Bookkeeping::Assignment> Bookkeeping::mark_assignments() const {
+  std::vector<Assignment> assignments;
+  if (status) assignments.push_back({status->name, quote_literal(marks.sent_value)});
+  if (processed) assignments.push_back({processed->name, processed_value(*processed)});
+  if (sent_time) assignments.push_back({sent_time->name, processed_value(*sent_time)});
+  return assignments;
+}
+
 std::string Bookkeeping::mark() const {
-  std::vector<std::string> assignments;
-  const auto assign = [&](const ColumnTraits& column, const std::string& value) {
-    assignments.push_back(fmt::format("{} = {}", quote_identifier(column.name), value));
-  };
-  if (status) assign(*status, quote_literal(marks.sent_value));
-  if (processed) assign(*processed, processed_value(*processed));
-  if (sent_time) assign(*sent_time, processed_value(*sent_time));
-  return join(assignments, ", ");
+  return join(mark_assignments(), ", ", [](const Assignment& each) {
+    return fmt::format("{} = {}", quote_identifier(each.column), each.value);
+  });
+}
+
+bool Bookkeeping::writes(const std::string& column) const {
+  return (processed && processed->name == column) || (sent_time && sent_time->name == column) ||
+         (notes_refusals() && retry_after->name == column);
 }
 
 std::string Bookkeeping::as_retry_time(const std::string& time) const {

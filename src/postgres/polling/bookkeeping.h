@@ -13,42 +13,9 @@
 
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
+#include "postgres/table/column_traits.h"
 
 namespace outrider {
-
-/// A column as the catalog describes it. For a domain, the type is the underlying one.
-struct ColumnTraits {
-  std::string name;
-  std::uint32_t type = 0;
-  std::int32_t typmod = -1;
-  bool not_null = false;
-  bool has_default = false;
-  bool is_serial = false;  ///< True if the column takes its values from a sequence.
-  bool is_unique = false;
-  /// True if a CHECK constraint may reject a value, and PL/pgSQL is available to catch that error.
-  bool is_checked = false;
-  std::string default_value = "NULL";    ///< The column's default as SQL text.
-  std::vector<std::string> labels = {};  ///< Of an enum.
-  bool counts = false;                   ///< Its own sequence gives out one number at a time.
-
-  /// The default without quotes and casts, or nullopt if it is NULL or not a constant.
-  std::optional<std::string> constant_default() const;
-  bool can_hold_status() const { return is_text() || is_integer() || !labels.empty(); }
-  bool is_integer() const { return type == kInt2Oid || type == kInt4Oid || type == kInt8Oid; }
-  bool is_time() const { return type == kTimestamptzOid || type == kTimestampOid; }
-  bool is_time_or_date() const { return is_time() || type == kDateOid; }
-  bool is_text() const { return type == kTextOid || type == kVarcharOid || type == kBpcharOid; }
-};
-
-/// Returns an SQL expression that reads a column's default without locking its table. `attribute`
-/// is the alias of the column's pg_attribute row.
-std::string column_default_sql(std::string_view attribute);
-
-/// Returns the SQL condition that a time is set, and is no placeholder for "not yet" such as
-/// 0001-01-01, 1970-01-01 or 9999-12-31.
-std::string is_real_time_sql(const std::string& time);
-
-const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name);
 
 struct Bookkeeping {
   /// The column that flags a published row: the configured one, `processed_at` or `processed`.
@@ -89,8 +56,16 @@ struct Bookkeeping {
   std::string is_event(std::string_view row = {}) const;
   /// Whether this value of decider() means that the row is not processed.
   bool waits_with(const ColumnValue& value) const;
-  /// Returns the SQL assignment that marks a row as processed.
+  struct Assignment {
+    std::string column;
+    std::string value;  ///< In SQL.
+  };
+  /// Returns what marks a row as processed.
+  std::vector<Assignment> mark_assignments() const;
+  /// Returns the same as the list of an UPDATE's SET.
   std::string mark() const;
+  /// Whether polling writes a time of its own into this column.
+  bool writes(const std::string& column) const;
   /// Converts a timestamptz expression to the type in which the retry time is stored.
   std::string as_retry_time(const std::string& time) const;
   /// The highest count that `attempts` can hold.

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include "outrider/route/outbox_layout.h"
-#include "postgres/client/sql_text.h"
 
 namespace outrider {
 
@@ -17,15 +16,6 @@ std::string DueTime::value(std::string_view row) const {
 std::string DueTime::has_come(std::string_view row) const {
   return fmt::format("{} <= (SELECT pg_catalog.clock_timestamp(){})", value(row),
                      column.type == kTimestampOid ? " AT TIME ZONE 'UTC'" : "");
-}
-
-// The server prints casts in the expression, which are removed before comparing.
-std::string DueTime::begins_index() const {
-  return fmt::format(
-      "pg_catalog.regexp_replace(pg_catalog.pg_get_indexdef(i.indexrelid, 1, true), "
-      "'::timestamp with(out)? time zone', '', 'g') = pg_catalog.format({}, {})",
-      quote_literal(column.not_null ? "%I" : "COALESCE(%I, '-infinity')"),
-      quote_literal(column.name));
 }
 
 }  // namespace outrider

@@ -18,8 +18,6 @@ struct DueTime {
   std::string value(std::string_view row = {}) const;
   /// The condition that a row is due.
   std::string has_come(std::string_view row = {}) const;
-  /// The condition that the index `i` of pg_index begins with value().
-  std::string begins_index() const;
 };
 
 }  // namespace outrider

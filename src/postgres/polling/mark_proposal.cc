@@ -253,6 +253,27 @@ Result<> check_due_time_is_heeded(const QualifiedName& table,
                                          name_in_flags(pipeline), due->name)));
 }
 
+std::optional<Error> unnamed_time_warning(const QualifiedName& table,
+                                          const TableDescription& description,
+                                          const PipelineConfig& pipeline) {
+  const ColumnTraits* likely = likely_creation_time(description);
+  if (likely == nullptr || description.find(pipeline.cleanup.time_column) != nullptr) {
+    return std::nullopt;
+  }
+  return Error{
+      ErrorKind::configuration,
+      fmt::format(
+          "column \"{}\" of {} seems to say when a row was written, but is not named, so {}",
+          likely->name, quote_table_name(table),
+          pipeline.source.mode == SourceMode::polling
+              ? "metrics and alerts cannot tell the age of a backlog"
+              : "the table has no receipts, and a lost slot cannot be recovered by them"),
+      "if that is right, put this option in the configuration and run init again: --set " +
+          shell_word(fmt::format("pipelines.{}.cleanup.time_column={}", name_in_flags(pipeline),
+                                 likely->name)),
+      {}};
+}
+
 std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
                                    const Bookkeeping& book, const PipelineConfig& pipeline) {
   std::vector<Error> advice;
@@ -266,6 +287,8 @@ std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& tab
   note(check_flag_has_its_time(table, book, found.columns, pipeline));
   note(check_none_given_up(session, table, book, found.columns));
   note(check_due_time_is_heeded(table, found.columns, pipeline));
+  if (const auto unnamed = unnamed_time_warning(table, {found.columns}, pipeline))
+    advice.push_back(*unnamed);
   return advice;
 }
 

@@ -5,11 +5,13 @@
 // within a few seconds is left out of the proposal.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "postgres/client/sql_session.h"
 #include "postgres/polling/bookkeeping.h"
+#include "postgres/table/table_description.h"
 
 namespace outrider {
 
@@ -40,6 +42,11 @@ MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
 Result<> check_due_time_is_heeded(const QualifiedName& table,
                                   const std::vector<ColumnTraits>& columns,
                                   const PipelineConfig& pipeline);
+
+/// Proposes cleanup.time_column if the table lacks that column, but seems to have such a time.
+std::optional<Error> unnamed_time_warning(const QualifiedName& table,
+                                          const TableDescription& description,
+                                          const PipelineConfig& pipeline);
 
 /// Says where the configuration and the marks that the table seems to have differ, gravest first.
 std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,

@@ -12,37 +12,15 @@
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/polled_order.h"
 #include "postgres/preflight/outbox_access.h"
+#include "postgres/table/usable_index.h"
 
 namespace outrider {
 namespace {
 
-std::string add_serial_sql(const std::string& table, const std::string& column) {
-  return fmt::format("ALTER TABLE {} ADD COLUMN {} bigint GENERATED ALWAYS AS IDENTITY (CACHE 1)",
-                     table, quote_identifier(column));
-}
-
 Advice add_mark_column(const std::string& table) {
   return Advice::run(fmt::format("ALTER TABLE {} ADD COLUMN processed_at timestamptz", table));
-}
-
-/// Only an identity's sequence can be altered through its column.
-Advice stop_caching(const std::string& table, const ColumnTraits& column) {
-  constexpr std::string_view kCall = "nextval('";
-  const std::string& value = column.default_value;
-  if (!value.starts_with(kCall)) {
-    return Advice::run(fmt::format("ALTER TABLE {} ALTER COLUMN {} SET CACHE 1", table,
-                                   quote_identifier(column.name)));
-  }
-  const std::string sequence = value.substr(kCall.size(), value.rfind('\'') - kCall.size());
-  return Advice::run(fmt::format("ALTER SEQUENCE {} CACHE 1", replace_all(sequence, "''", "'")));
-}
-
-/// Whether writers may take the numbers that order the rows in blocks, as Hibernate does. Nothing
-/// is known of a default's sequence that the column does not own.
-bool may_number_in_blocks(const PolledTable& table, const PollingFacts& facts) {
-  const ColumnTraits& order = table.order;
-  return table.exact_order() && !order.counts && (!order.is_serial || facts.sequence_cache);
 }
 
 /// Returns what is wrong with a value for the status column, or nothing.
@@ -147,28 +125,6 @@ Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polli
   return {};
 }
 
-Result<> choose_order(PolledTable& polled, const std::vector<ColumnTraits>& columns,
-                      const PollingConfig& polling) {
-  const auto serial = std::ranges::find_if(
-      columns, [](const ColumnTraits& column) { return column.is_serial && column.is_integer(); });
-  if (serial != columns.end()) polled.serial = serial->name;
-  const ColumnTraits* order = find_traits(columns, polling.order_by);
-  if (order == nullptr && polling.order_by == PollingConfig{}.order_by) {
-    order = find_traits(columns, polled.serial.empty() ? "created_at" : polled.serial);
-  }
-  if (order == nullptr) {
-    const std::string name = quote_table_name(polled.table.name);
-    return fail(ErrorKind::configuration,
-                fmt::format("outbox table {} cannot be polled in order: it has no column \"{}\" "
-                            "(source.polling.order_by)",
-                            name, polling.order_by),
-                Advice::run(add_serial_sql(name, polling.order_by)) +
-                    ", or name another column that tells the order of insertion");
-  }
-  polled.order = *order;
-  return {};
-}
-
 Result<> choose_due_time(PolledTable& polled, const std::vector<ColumnTraits>& columns,
                          const std::string& name) {
   if (name.empty()) return {};
@@ -183,11 +139,7 @@ Result<> choose_due_time(PolledTable& polled, const std::vector<ColumnTraits>& c
   const ColumnTraits* column = find_traits(columns, name);
   if (column == nullptr) return unfit("is missing");
   if (!column->is_time()) return unfit("is not a timestamp");
-  const Bookkeeping& book = polled.book;
-  if ((book.processed && book.processed->name == name) || book.marks.sent_time_column == name ||
-      (book.notes_refusals() && book.retry_after->name == name)) {
-    return unfit("is written by the relay");
-  }
+  if (polled.book.writes(name)) return unfit("is written by the relay");
   polled.due = DueTime{*column};
   return {};
 }
@@ -222,9 +174,9 @@ Error refusals_have_no_place(const PolledTable& table) {
 std::string table_shape_sql(const std::string& oid) {
   return fmt::format(
       "(SELECT pg_catalog.sum(pg_catalog.hashtext(pg_catalog.concat_ws(' ', attname, atttypid, "
-      "atttypmod, attnotnull, xmin))) FROM pg_catalog.pg_attribute WHERE attrelid = {} AND attnum "
-      "> 0 "
-      "AND NOT attisdropped)",
+      "atttypmod, attnotnull, xmin))) + coalesce((SELECT pg_catalog.sum(indexrelid::integer) FROM "
+      "pg_catalog.pg_index WHERE indrelid = {0} AND indisvalid), 0) FROM pg_catalog.pg_attribute "
+      "WHERE attrelid = {0} AND attnum > 0 AND NOT attisdropped)",
       oid);
 }
 
@@ -266,7 +218,7 @@ std::vector<ColumnTraits> take_column_traits(const QueryResult& rows) {
                        static_cast<std::int32_t>(rows.number(row, "base_typmod").value_or(-1)),
                        is("not_null"), is("has_default"), is("is_serial"), is("is_unique"),
                        is("is_checked"), rows.text(row, "default_value")});
-    columns.back().counts = is("counts");
+    columns.back().sequence_cache = rows.number(row, "cache").value_or(0);
     if (const std::optional<std::string>& labels = rows.value(row, "labels")) {
       for (const auto label : split_at(*labels, '\n')) columns.back().labels.emplace_back(label);
     }
@@ -275,18 +227,21 @@ std::vector<ColumnTraits> take_column_traits(const QueryResult& rows) {
 }
 
 Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedName& name,
-                                      const SourceConfig& source, const OutboxConfig& outbox,
-                                      const RouteConfig& route) {
+                                      const PipelineConfig& pipeline) {
+  const SourceConfig& source = pipeline.source;
+  const OutboxConfig& outbox = pipeline.outbox;
   OUTRIDER_TRY(const std::vector<PagedTable> tables, take_paged_tables(rows, {name}));
   const std::vector<ColumnTraits> columns = take_column_traits(rows);
   PolledTable polled;
   polled.table = tables.front();
+  polled.table.description = {columns};
   polled.shape = rows.text(0, "shape");
   polled.book = Bookkeeping::of(columns, source.polling);
   OUTRIDER_TRY(check_mark_column(polled, source.polling));
-  OUTRIDER_TRY(choose_order(polled, columns, source.polling));
+  OUTRIDER_TRY(choose_polled_order(polled, pipeline));
   OUTRIDER_TRY(choose_due_time(polled, columns, source.polling.due_column));
-  const Result<OutboxLayout> found = find_outbox_layout(polled.table.columns, outbox, route);
+  const Result<OutboxLayout> found =
+      find_outbox_layout(polled.table.columns, outbox, pipeline.route);
   if (!found) return fail(naming_table(found.error(), name));
   const OutboxLayout& layout = *found;
   polled.id = layout.id;
@@ -297,10 +252,6 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
   if (layout.event_type) {
     polled.event_type = layout.column_of(*layout.event_type);
     polled.event_type_members = layout.members_to(*layout.event_type);
-  }
-  if (const ColumnTraits* time = find_traits(columns, "created_at");
-      time != nullptr && time->is_time()) {
-    polled.created_at = *time;
   }
   if (outbox.filter.empty()) return polled;
   const std::optional<TypePlace> place = find_type_place(polled.table.columns, outbox);
@@ -325,15 +276,20 @@ std::string PolledTable::waits(std::string_view row) const {
   return sql;
 }
 
+std::string PolledTable::time_sql() const {
+  return time ? "o." + quote_identifier(time->name) : "NULL::timestamptz";
+}
+
+std::string PolledTable::oid_sql() const {
+  return quote_literal(quote_table_name(table.name)) + "::pg_catalog.regclass::pg_catalog.oid";
+}
+
 Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup) {
   if (cleanup.retention_ms == 0 || table.book.marks_with_time()) return {};
   if (table.book.marks.is_named()) {
-    if (find_column(table.table.columns, cleanup.time_column)) return {};
-    return fail(ErrorKind::configuration,
-                fmt::format("outbox table {} has no time of sending and no column \"{}\", from "
-                            "which cleanup.retention_ms would count",
-                            quote_table_name(table.table.name), cleanup.time_column),
-                "set cleanup.time_column to the column with the time of the event");
+    if (table.table.description.time(cleanup.time_column) != nullptr) return {};
+    return fail(prefixed("cleanup.retention_ms has no time of sending to count from, and ",
+                         no_time_column(quote_table_name(table.table.name), cleanup.time_column)));
   }
   return fail(ErrorKind::configuration,
               fmt::format("outbox table {} has no time in a column processed_at, from which "
@@ -351,53 +307,6 @@ Result<> check_has_marks(const PolledTable& table, std::string_view command) {
                           "and outbox table {} has none; nothing was changed",
                           command, name),
               add_mark_column(name));
-}
-
-// Describing an index locks its table, so OFFSET 0 keeps that from happening to other tables.
-std::string polling_index_present_sql(const PolledTable& table, PollingIndex index) {
-  const bool of_refused = index == PollingIndex::refused;
-  const std::optional<ColumnTraits>& processed = table.book.decider();
-  const std::string begins_with =
-      index == PollingIndex::due
-          ? table.due->begins_index()
-          : fmt::format(
-                "pg_catalog.pg_get_indexdef(i.indexrelid, 1, true) = pg_catalog.quote_ident({})",
-                quote_literal(of_refused ? table.refused_index_column() : table.order.name));
-  std::string wanted = "p IS NULL AND " + begins_with;
-  if (of_refused) {
-    wanted = "p ~ 'attempts.* > ' AND " + begins_with;
-  } else if (processed) {
-    wanted = "p NOT LIKE '%attempts%' AND " + begins_with;
-  }
-  if (processed) {
-    wanted += fmt::format(
-        " AND pg_catalog.strpos(p, {0}) > 0 AND pg_catalog.strpos(p, {0} || ' IS NOT NULL') = 0",
-        fmt::format("pg_catalog.quote_ident({})", quote_literal(processed->name)));
-  }
-  // An index from before the option was set has only the rows with NULL.
-  if (table.book.marks.zero_waits && processed && processed->is_integer()) {
-    wanted += " AND p LIKE '%= 0%'";
-  }
-  for (const std::string& value : table.book.marks.waiting_values) {
-    wanted += fmt::format(" AND pg_catalog.strpos(p, {}) > 0",
-                          quote_literal(replace_all(value, "'", "''")));
-  }
-  return fmt::format(
-      "SELECT 1 FROM (SELECT * FROM pg_catalog.pg_index WHERE indrelid = "
-      "pg_catalog.to_regclass({}) AND indisvalid OFFSET 0) i, pg_catalog.pg_get_expr(i.indpred, "
-      "i.indrelid) p WHERE {}",
-      quote_literal(quote_table_name(table.table.name)), wanted);
-}
-
-std::string polling_index_definition(const PolledTable& table, PollingIndex index) {
-  const bool of_refused = index == PollingIndex::refused;
-  const std::string column = of_refused ? table.refused_index_column() : table.order.name;
-  std::vector<std::string> conditions;
-  if (table.book.decider()) conditions.push_back(table.book.waits());
-  if (of_refused) conditions.emplace_back("attempts > 0");
-  return fmt::format("({}){}{}",
-                     index == PollingIndex::due ? table.due->value() : quote_identifier(column),
-                     conditions.empty() ? "" : " WHERE ", join(conditions, " AND "));
 }
 
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source) {
@@ -420,8 +329,6 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
     AND pg_catalog.has_table_privilege(r.oid, 'INSERT')
     AND pg_catalog.has_table_privilege(r.oid, 'UPDATE')
     AND pg_catalog.has_table_privilege(r.oid, 'DELETE')) AS may_note,
-  (SELECT s.seqcache FROM pg_catalog.pg_sequence s WHERE s.seqrelid =
-    pg_catalog.pg_get_serial_sequence({name}, {order})::pg_catalog.regclass) AS cache,
   EXISTS ({messages}) AS has_emit_message, pg_catalog.getdatabaseencoding() AS encoding,
   pg_catalog.concat_ws(' ', pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time()),
     pg_catalog.current_database()) AS database
@@ -433,7 +340,6 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
   LATERAL (SELECT * FROM pg_catalog.pg_class WHERE oid = m.oid OFFSET 0) r,
   LATERAL (SELECT * FROM pg_catalog.pg_namespace WHERE oid = r.relnamespace OFFSET 0) n)",
       fmt::arg("name", quote_literal(quote_table_name(table.table.name))),
-      fmt::arg("order", quote_literal(table.order.name)),
       fmt::arg("may_mark", source.polling.on_success == OnPublished::mark && mark
                                ? fmt::format("pg_catalog.has_column_privilege(c.oid, {}, 'UPDATE')",
                                              quote_literal(mark->name))
@@ -456,7 +362,6 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.has_due = std::ranges::count(rows.columns, "has_due") > 0 && rows.text(0, "has_due") == "t";
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
   facts.may_note = rows.text(0, "may_note") == "t";
-  facts.sequence_cache = rows.number(0, "cache");
   facts.has_emit_message = rows.text(0, "has_emit_message") == "t";
   facts.is_utf8 = rows.text(0, "encoding") == "UTF8";
   facts.database = rows.text(0, "database");
@@ -501,15 +406,7 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
   if (!table.book.notes_refusals() && !facts.may_note) {
     return fail(refusals_have_no_place(table));
   }
-  if (facts.sequence_cache.value_or(1) > 1 && source.polling.ordering == PollingOrder::per_key) {
-    const std::string column = quote_identifier(table.order.name);
-    return fail(ErrorKind::configuration,
-                "column " + column + " of " + name +
-                    " does not tell the order of insertion: each session takes " +
-                    std::to_string(*facts.sequence_cache) + " numbers ahead",
-                stop_caching(name, table.order));
-  }
-  return {};
+  return check_polled_order(table, source.polling);
 }
 
 Error skipped_zero_warning(const QualifiedName& table, const std::string& column) {
@@ -545,43 +442,26 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
                      source.polling.status_column, *first),
          Advice::words("if they are meant to be, add it to source.polling.waiting_values"));
   }
-  if (may_number_in_blocks(table, facts) && source.polling.ordering == PollingOrder::per_key) {
-    warn(fmt::format("rows of {} are published in the order of \"{}\", which no sequence counts up "
-                     "by 1: writers that take numbers in blocks reorder the events of a key",
-                     name, table.order.name),
-         find_column(table.table.columns, "number")
-             ? Advice::words("see docs/guides/polling.md, \"Order\"")
-             : Advice::run(add_serial_sql(name, "number")) +
-                   ", and leave source.polling.order_by at its default");
-  }
-  const auto create_index = [&](PollingIndex index) {
-    return Advice::run(fmt::format("CREATE INDEX CONCURRENTLY ON {} {}", name,
-                                   polling_index_definition(table, index)));
+  const auto lacks = [&](PollingIndex index, const std::string& rows, const char* read) {
+    const std::string sql = advised_index_sql(table.table.name, table.table.partitioned,
+                                              polling_index_definition(table, index));
+    warnings.push_back(Advice::run(sql).error(
+        ErrorKind::transient,
+        fmt::format("no index finds the {}: events are safe, but each poll may read {}", rows,
+                    read),
+        kNoIndex));
   };
   if (!facts.has_index) {
-    warn("no index finds the rows of " + name +
-             " that are not processed: each poll reads the whole table",
-         create_index(PollingIndex::pending));
+    lacks(PollingIndex::pending, "rows of " + name + " that are not processed", "the whole table");
   }
   if (table.book.notes_refusals() && !facts.has_refused) {
-    warn("no index finds the refused rows of " + name + ": each poll reads all waiting rows",
-         create_index(PollingIndex::refused));
+    lacks(PollingIndex::refused, "refused rows of " + name, "all waiting rows");
   }
   if (table.due && !facts.has_due) {
-    warn("no index finds the due rows of " + name + ": each poll reads all that are not yet due",
-         create_index(PollingIndex::due));
+    lacks(PollingIndex::due, "due rows of " + name, "all that are not yet due");
   }
-  if (!table.exact_order() && source.polling.ordering == PollingOrder::per_key) {
-    warn(fmt::format("rows are published in the order of \"{}\", which need not be the order of "
-                     "their commits{}",
-                     table.order.name,
-                     table.has_ties() ? "; among rows with the same value, one that your "
-                                        "application updates may change its place"
-                                      : ""),
-         table.has_ties() && !find_column(table.table.columns, "number")
-             ? "for a strict order " + Advice::run(add_serial_sql(name, "number")) +
-                   "; see docs/guides/polling.md, \"Order\""
-             : Advice::words("see docs/guides/polling.md, \"Order\""));
+  if (const auto disorder = polled_order_warning(table, source.polling)) {
+    warnings.push_back(*disorder);
   }
   return warnings;
 }

@@ -33,22 +33,25 @@ struct PolledTable {
   std::vector<std::string> key_members;
   std::vector<std::string> event_type_members;
   ColumnTraits order;  ///< source.polling.order_by, or what stands in for its default.
-  /// A serial column, which orders rows that are equal in `order`; empty if there is none.
-  std::string serial;
-  std::optional<ColumnTraits> created_at;  ///< Only as a time.
+  std::optional<ColumnTraits> serial;  ///< Orders rows that are equal in `order`.
+  std::optional<ColumnTraits> time;    ///< When a row was written.
   std::optional<DueTime> due;
   Bookkeeping book;
-  std::string shape;  ///< The value of table_shape_sql() for these columns.
+  std::string shape;  ///< The value of table_shape_sql() for these columns and indexes.
   FilterConfig filter;
   TypePlace type_place;  ///< Only with a filter.
 
   /// The SQL condition that a row is selected, due and not processed. No other row is touched.
   std::string waits(std::string_view row = {}) const;
+  /// The SQL for the `time` of the row `o`, which is NULL if the table has none.
+  std::string time_sql() const;
+  /// The SQL for the OID of the table that has its name now.
+  std::string oid_sql() const;
 
   /// No two rows have the same `order`, and it is a whole number.
   bool exact_order() const { return order.is_integer() && (order.is_serial || order.is_unique); }
   /// No column tells the order of rows that are equal in `order`.
-  bool has_ties() const { return !exact_order() && serial.empty(); }
+  bool has_ties() const { return !exact_order() && !(serial && serial->counts()); }
   bool key_is_column() const { return key && key_members.empty(); }
   /// What the index of the refused rows begins with.
   std::string refused_index_column() const {
@@ -60,15 +63,14 @@ struct PolledTable {
   }
 };
 
-/// An expression that changes with the columns of the table that has this OID.
+/// An expression that changes with the columns and indexes of the table that has this OID.
 std::string table_shape_sql(const std::string& oid);
 
 std::string polled_table_sql(const QualifiedName& name);
 /// Both take the `rows` of polled_table_sql().
 std::vector<ColumnTraits> take_column_traits(const QueryResult& rows);
 Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedName& name,
-                                      const SourceConfig& source, const OutboxConfig& outbox,
-                                      const RouteConfig& route);
+                                      const PipelineConfig& pipeline);
 /// Fails if a clean-up is configured and no column tells a sent row's age.
 Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup);
 /// For a command that has to tell sent rows from waiting ones.
@@ -87,7 +89,6 @@ struct PollingFacts {
   bool has_due = false;      ///< Of what is not processed, by its due time.
   bool hides_rows = false;   ///< Row security, from this role.
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
-  std::optional<std::int64_t> sequence_cache;
   bool has_emit_message = false;
   bool may_identify = false;  ///< The role may read the system identifier.
   bool is_utf8 = true;        ///< The database can store any character.
@@ -114,6 +115,8 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                        const SourceConfig& source);
 /// For a table whose Bookkeeping::skips_zero().
 Error skipped_zero_warning(const QualifiedName& table, const std::string& column);
+/// The code of a warning of a missing index.
+inline constexpr char kNoIndex[] = "NO_INDEX";
 /// What people should know although it works; each with a hint.
 std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts& facts,
                                     const SourceConfig& source);

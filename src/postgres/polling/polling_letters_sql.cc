@@ -57,17 +57,17 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   }
   // A row of unknown age matches no time, or a discard of the old rows would take all of them.
   const bool by_time = filter.older_than || filter.since_ms || filter.until_ms;
-  if ((by_time && !table_.created_at) || !filter.topic.empty()) {
+  if ((by_time && !table_.time) || !filter.topic.empty()) {
     return sql + " AND false";
   }
   for (const auto& [comparison, ms] :
        {std::pair(">=", filter.since_ms), std::pair("<", filter.until_ms)}) {
     if (!ms) continue;
-    sql += std::string(" AND o.created_at ") + comparison + " pg_catalog.to_timestamp(" +
+    sql += " AND " + table_.time_sql() + comparison + " pg_catalog.to_timestamp(" +
            std::to_string(*ms) + " / 1000.0)";
   }
   if (filter.older_than) {
-    sql += " AND o.created_at <= pg_catalog.now() - interval '" +
+    sql += " AND " + table_.time_sql() + " <= pg_catalog.now() - interval '" +
            std::to_string(filter.older_than->count()) + " seconds'";
   }
   return sql;
@@ -85,7 +85,7 @@ std::string PollingSql::refused(const DeadLetterFilter& filter, std::int64_t aft
          text_of("o", table_.event_type, table_.event_type_members) + " AS event_type, " +
          key_of("o") + " AS aggregate_id, " + (whole ? "pg_catalog.row_to_json(o)::text" : "''") +
          " AS raw_row, o.attempts::bigint AS attempts, " +
-         (table_.created_at ? microseconds("o.created_at") : "NULL::bigint") + " AS since, " +
+         microseconds(table_.time_sql()) + " AS since, " +
          microseconds("o.retry_after") + " AS retry_after, " + last_error_of(table_.book) +
          " AS last_error" + refused_rows("o") + meant(filter) + " AND " + number() +
          (filter.newest_first && after > 0 ? " < " : " > ") + std::to_string(after) +

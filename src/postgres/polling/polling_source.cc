@@ -8,6 +8,7 @@
 
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/mark_proposal.h"
 #include "postgres/preflight/event_warnings.h"
 #include "postgres/preflight/server_abilities.h"
 
@@ -68,7 +69,7 @@ std::vector<const PolledTable*> surveyed_tables(const TableRotation& tables) {
 
 /// A time without a zone may be hours off, but its row came after the table was last seen empty.
 WallTime earliest_creation(const TableRotation::Table& table, Now now) {
-  const std::optional<ColumnTraits>& column = table.sql->table().created_at;
+  const std::optional<ColumnTraits>& column = table.sql->table().time;
   const MonoTime empty_at = table.schedule.empty_at();
   if (!column || column->type != kTimestampOid || empty_at == MonoTime{}) {
     return WallTime::min();
@@ -96,11 +97,7 @@ Result<std::unique_ptr<PollingSource>> PollingSource::create(EventLoop& loop,
 
 PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, const TableRule& rule,
                              const DsnProvider& dsn, NoteSink note, const Connector& connector)
-    : source_(config.source),
-      outbox_(config.outbox),
-      route_(config.route),
-      letters_(config.dead_letters),
-      cleanup_(config.cleanup),
+    : config_(config),
       listing_(table_listing_sql(rule, config.source.polling)),
       slot_sql_(polling_slot_sql(rule, config.source)),
       note_(std::move(note)),
@@ -213,6 +210,16 @@ Result<> PollingSource::watch_shutdown(Now now) {
     shutdown_.take(answer, at);
     return Result<>();
   });
+}
+
+Result<> PollingSource::watch_old_snapshot(Now now) {
+  return runner_.send(local_lock_timeout(kSharedLockPatience) + old_snapshot_.ask(), now,
+                      [this](const Answer& answer, Now at) {
+                        if (const auto found = old_snapshot_.take(answer, at.mono)) {
+                          note(LogLevel::warn, found->message, found->hint);
+                        }
+                        return Result<>();
+                      });
 }
 
 /// `on_rows` may be null.
@@ -367,8 +374,7 @@ Result<> PollingSource::inspect(Now now) {
 }
 
 Result<> PollingSource::on_columns(QueryResult& rows, Now now) {
-  Result<PolledTable> table =
-      take_polled_table(rows, tables_.current().name, source_, outbox_, route_);
+  Result<PolledTable> table = take_polled_table(rows, tables_.current().name, config_);
   if (!table) {
     return on_unfit(std::move(table).error(), now);
   }
@@ -385,7 +391,7 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
   const PollingFacts facts = take_polling_facts(rows);
   Result<> judged = claim_.check(inspected_->table.name, facts, knows_tables_);
   if (judged) judged = judge_polling(*inspected_, facts, source_);
-  if (judged) judged = check_polled_cleanup(*inspected_, cleanup_);
+  if (judged) judged = check_polled_cleanup(*inspected_, config_.cleanup);
   if (!judged) {
     return on_unfit(std::move(judged).error(), now);
   }
@@ -406,6 +412,7 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
   const bool has_messages = facts.has_emit_message && !std::exchange(told_of_messages_, true);
   std::vector<Error> warnings = polling_warnings(*inspected_, facts, source_);
   for (const auto& warning : {skipped_messages_warning(has_messages, source_, outbox_, route_),
+                              unnamed_time_warning(table.name, table.description, config_),
                               large_object_warning(table.name, table.columns, outbox_, route_)}) {
     if (warning) warnings.push_back(*warning);
   }
@@ -465,6 +472,7 @@ Result<> PollingSource::on_idle(Now now) {
     // Its error is ignored, since a role that may not end sessions can still poll.
     return runner_.send(std::exchange(eviction_, {}), now, {});
   }
+  if (old_snapshot_.due(now.mono)) return watch_old_snapshot(now);
   if (near_matches_.due(now.mono)) {
     return runner_.send(near_matches_.ask(now), now, [this](const Answer& answer, Now at) {
       near_matches_.take(answer, at);
@@ -707,6 +715,7 @@ Result<> PollingSource::release(Now now) {
     limit_.acknowledged(std::ssize(batch_), now.mono - batch_.loaded_at(),
                         batch_.bytes() > 4 * source_.polling.batch_bytes_max);
   }
+  old_snapshot_.on_batch(tables_.current().sql->table(), batch_.size(), now.mono);
   const QueryResult spent = batch_.clear();  // It is freed while the server works.
   forget_batch();
   if (std::exchange(gave_back_, false)) {
@@ -720,7 +729,8 @@ Result<> PollingSource::release(Now now) {
     return send(local_lock_timeout(options_.lock_timeout) + end, &PollingSource::on_marked, now,
                 &PollingSource::on_marks_refused);
   }
-  const bool goes_on = schedule.may_take(now) && reading_ && !finishing_ && started_;
+  const bool goes_on = schedule.may_take(now) && reading_ && !finishing_ && started_ &&
+                       !old_snapshot_.due(now.mono);
   return goes_on ? take(end + "; ", now) : send(end, nullptr, now);
 }
 
@@ -794,7 +804,8 @@ std::optional<MonoTime> PollingSource::deadline() const {
   }
   if (!batch_.held()) {
     const std::optional<MonoTime> watch = earliest(clients_due_, shutdown_.deadline());
-    return started_ && reading_ && !finishing_ ? earliest(watch, tables_.due_at()) : watch;
+    if (!started_ || !reading_ || finishing_) return watch;
+    return earliest(earliest(watch, old_snapshot_.deadline()), tables_.due_at());
   }
   if (give_back_) {
     return std::nullopt;

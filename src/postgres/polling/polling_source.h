@@ -35,6 +35,7 @@
 #include "postgres/client/side_connection.h"
 #include "postgres/polling/batch_hold.h"
 #include "postgres/polling/batch_limit.h"
+#include "postgres/polling/old_snapshot.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_claim.h"
@@ -147,6 +148,7 @@ class PollingSource final : public ChangeSource {
   Result<> on_holding(Now now);
   Error give_back(Now now);
   Result<> watch_shutdown(Now now);
+  Result<> watch_old_snapshot(Now now);
   Result<> take(const std::string& before, Now now);
   Result<> mark_part(Now now);
   std::string marks_of_flushed(Now now);
@@ -167,11 +169,11 @@ class PollingSource final : public ChangeSource {
   void forget_batch();
   void note(LogLevel level, std::string message, std::string hint = {}) const;
 
-  const SourceConfig source_;
-  const OutboxConfig outbox_;
-  const RouteConfig route_;
-  const DeadLetterConfig letters_;
-  const CleanupConfig cleanup_;
+  const PipelineConfig config_;
+  const SourceConfig& source_ = config_.source;
+  const OutboxConfig& outbox_ = config_.outbox;
+  const RouteConfig& route_ = config_.route;
+  const DeadLetterConfig& letters_ = config_.dead_letters;
   const std::string listing_;   ///< The statement that finds the tables.
   const std::string slot_sql_;  ///< The statement that tells whose the slot is.
   const NoteSink note_;
@@ -185,6 +187,7 @@ class PollingSource final : public ChangeSource {
   std::mt19937_64 random_;
   TableRotation tables_;
   NearMatchWatch near_matches_;
+  OldSnapshotWatch old_snapshot_;
   PolledBatch batch_;
   PolledBatch::IsSettled is_settled_;
   PollingClaim claim_;

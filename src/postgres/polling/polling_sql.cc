@@ -30,9 +30,7 @@ std::string polled_slot_exists(const std::string& slot) {
 }
 
 std::string has_changed(const PolledTable& table) {
-  const std::string name = quote_literal(quote_table_name(table.table.name));
-  return fmt::format("{} <> {}", table_shape_sql(name + "::pg_catalog.regclass"),
-                     quote_literal(table.shape));
+  return fmt::format("{} <> {}", table_shape_sql(table.oid_sql()), quote_literal(table.shape));
 }
 
 /// About the stored bytes of the row `o`, and never 0. Only values that may be long are measured.
@@ -65,11 +63,10 @@ std::string due_part_of(const PolledTable& table) {
 
 /// Since when the row `o` could have been sent: kPolledSince.
 std::string waits_since_sql(const PolledTable& table) {
-  const char* const created =
-      table.created_at
-          ? "CASE WHEN pg_catalog.isfinite(o.created_at) THEN (pg_catalog.date_part('epoch', "
-            "o.created_at) * 1000000)::bigint END"
-          : "NULL::bigint";
+  std::string created = fmt::format(
+      "CASE WHEN pg_catalog.isfinite({0}) THEN (pg_catalog.date_part('epoch', {0}) * "
+      "1000000)::bigint END",
+      table.time_sql());
   if (!table.due) return created;
   const std::string due = table.due->value("o.");
   return fmt::format(
@@ -165,19 +162,20 @@ std::string PollingSql::was_refused() const {
 // then the place. VACUUM FULL and CLUSTER keep the first two, but an UPDATE replaces all three. A
 // row is refused only as the first of its key, so it stays first whatever has updated it since.
 // Equal times with microseconds are of one transaction, whose savepoints have later ids of their
-// own and would be put last.
+// own and would be put last. Numbers that come in blocks order only the rows of one transaction.
 std::string PollingSql::order() const {
   std::string column = "o." + quote_always(table_.order.name);
   if (table_.exact_order()) return column;
-  if (!table_.has_ties()) return fmt::format("{}, o.{}", column, quote_always(table_.serial));
+  const std::string serial = table_.serial ? ", o." + quote_always(table_.serial->name) : "";
+  if (!table_.has_ties()) return column + serial;
   const std::string may_span_transactions =
       table_.order.is_time()
           ? fmt::format("pg_catalog.date_part('microseconds', {})::integer % 1000 = 0", column)
           : "true";
   return fmt::format(
-      "{}, {} DESC, CASE WHEN {} THEN pg_catalog.age(o.xmin) END DESC, o.cmin::text::bigint, "
+      "{}, {} DESC, CASE WHEN {} THEN pg_catalog.age(o.xmin) END DESC{}, o.cmin::text::bigint, "
       "o.ctid",
-      column, was_refused(), may_span_transactions);
+      column, was_refused(), may_span_transactions, serial);
 }
 
 /// With `with_key`: and no row of its key was refused and waits. A row without a key waits alone.
@@ -223,20 +221,26 @@ std::string PollingSql::queue() const {
 
 // With row_security off, a policy that would hide rows is an error instead of an empty table. A
 // changed column may hide rows too, so it counts as work, and the gate then reports it.
-std::string PollingSql::look() const {
+std::string PollingSql::look_query() const {
   const std::string rows = due_part_of(table_);
   const std::string many_due =
       table_.due ? fmt::format(", EXISTS (SELECT FROM {} o OFFSET {}) AS many_due", rows,
                                kDueRowsSortedMax)
                  : "";
   return fmt::format(
-      "{7}; SELECT EXISTS (SELECT FROM {0} o WHERE {1}) OR {6} AS work, {2} AS by_log{8}, "
+      "SELECT EXISTS (SELECT FROM {0} o WHERE {1}) OR {6} AS work, {2} AS by_log{7}, "
       "pg_catalog.count(*) FILTER (WHERE {3}) AS dead, (EXTRACT(EPOCH FROM pg_catalog.min("
       "r.retry_after) FILTER (WHERE pg_catalog.isfinite(r.retry_after)) - {4}) * 1000)::bigint AS "
       "next_retry_ms{5}",
       rows, open(false), polled_slot_exists(slot_), kDead,
       table_.book.as_retry_time("pg_catalog.now()"), refused_rows("r"), has_changed(table_),
-      table_.due ? plan_settings() : "SET LOCAL row_security = off", many_due);
+      many_due);
+}
+
+std::string PollingSql::look() const { return plan_settings() + "; " + look_query(); }
+
+std::vector<std::string> PollingSql::reading_statements() const {
+  return {look_query(), gate({}, open(true)), read_batch({}, open(true))};
 }
 
 // The dead rows are subtracted, so that the index alone can count the others.
@@ -309,19 +313,14 @@ std::string PollingSql::choose_rows(const Turn& turn, const std::string& wanted)
       in_lanes ? in_mine : "", in_order, turn.rows_max, in_lanes ? "" : row_lock());
 }
 
-// A row may be rescheduled between its choice and its lock. The server then locks the new version,
-// and may not repeat a comparison of tids that it has scanned by.
-std::string PollingSql::still_waits() const {
-  return table_.waits("o.") + (table_.due ? " AND o.ctid = c.tid" : "");
-}
+// A row may be updated between its choice and its lock. The server then locks the new version, and
+// may not repeat a comparison of tids that it has scanned by.
+std::string PollingSql::still_waits() const { return table_.waits("o.") + " AND o.ctid = c.tid"; }
 
 // Rows are chosen first and locked second, so that one that somebody else has locked is seen to be
 // missing, and later ones of its key can be left out. A statement of its own has a snapshot of its
 // own: it sees what the lanes' holder before has committed.
-std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& held_up) const {
-  const std::string wanted =
-      open(true) + (held_up.empty() ? std::string()
-                                    : " AND " + queue() + " NOT IN (" + join(held_up, ",") + ")");
+std::string PollingSql::read_batch(const Turn& turn, const std::string& wanted) const {
   const std::vector<Column>& columns = table_.table.columns;
   std::string values;
   for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -334,7 +333,7 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
   const std::string root = quote_literal(name_) + "::pg_catalog.regclass";
   // As in refused_rows(), the cast keeps the planner from searching the index of all that wait.
   // Both joins can only be nested loops, which keep the order of the chosen rows without a sort.
-  const std::string rows = fmt::format(
+  return fmt::format(
       "SELECT t.*, {first} pg_catalog.current_setting('outrider.lanes') END AS state, "
       "{first} {root}::text END AS root, {first} {root}::oid END AS root_oid, {first} "
       "pg_catalog.concat_ws(' ', pg_catalog.current_database(), {server}) END AS server FROM "
@@ -350,6 +349,13 @@ std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& h
       fmt::arg("attempts", attempts), fmt::arg("since", waits_since_sql(table_)),
       fmt::arg("from", from_), fmt::arg("waits", still_waits()), fmt::arg("lock", row_lock()),
       fmt::arg("bytes", polling_.batch_bytes_max));
+}
+
+std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& held_up) const {
+  const std::string wanted =
+      open(true) + (held_up.empty() ? std::string()
+                                    : " AND " + queue() + " NOT IN (" + join(held_up, ",") + ")");
+  const std::string rows = read_batch(turn, wanted);
   if (!turn.in_parts) return gate(turn, wanted) + "; " + rows;
   return fmt::format("{}; DECLARE outrider_batch NO SCROLL CURSOR FOR {}; {}", gate(turn, wanted),
                      rows, next_part_sql());

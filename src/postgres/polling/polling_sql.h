@@ -70,6 +70,9 @@ class PollingSql {
   /// values of kPolledQueue whose rows are left out.
   std::string take(const Turn& turn, const std::vector<std::string>& held_up = {}) const;
 
+  /// The queries of look() and take(), one by one, for EXPLAIN under plan_settings().
+  std::vector<std::string> reading_statements() const;
+
   /// Within a transaction, before take(): gets the table lock and checks the privilege that the
   /// marks need, so that no rows are published whose marks would then wait or fail.
   std::string reserve_marks() const;
@@ -140,6 +143,8 @@ class PollingSql {
   std::string queue() const;
   std::string gate(const Turn& turn, const std::string& wanted) const;
   std::string choose_rows(const Turn& turn, const std::string& wanted) const;
+  std::string look_query() const;
+  std::string read_batch(const Turn& turn, const std::string& wanted) const;
   std::string row_lock() const;
   std::string still_waits() const;
 
@@ -195,7 +200,7 @@ PollingSurvey take_survey(const QueryResult& rows);
 struct PollingGate {
   bool paused = false;       ///< Somebody changes over to the log right now.
   bool by_log = false;       ///< The slot exists.
-  bool changed = false;      ///< The table has other columns than when it was examined.
+  bool changed = false;      ///< Its columns or indexes have changed since it was examined.
   std::uint64_t missed = 0;  ///< Lanes with work that other relays hold.
   std::uint64_t seen = 0;    ///< At least so many rows wait.
 };

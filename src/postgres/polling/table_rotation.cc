@@ -183,14 +183,26 @@ void TableRotation::on_survey_failed() {
 void TableRotation::on_inspected(PollingSql sql, Relation relation,
                                  const std::vector<Error>& warnings, Now now) {
   Table& table = current();
-  if (!table.sql) {
-    if (table.absent_at != MonoTime{}) inform(table, "polling a new outbox table");
-    for (const Error& warning : warnings) warn(table, warning, advice_notes_, now);
-  }
+  if (!table.sql && table.absent_at != MonoTime{}) inform(table, "polling a new outbox table");
+  take_warnings(table, warnings, now);
   table.sql.emplace(std::move(sql));
   table.relation = std::move(relation);
   table.stage = TableStage::busy;
   if (several_) table.schedule.check_at_once();
+}
+
+void TableRotation::take_warnings(Table& table, const std::vector<Error>& warnings, Now now) {
+  const std::vector<std::string> known = std::exchange(table.warned_of, {});
+  const bool had_lost_index = std::exchange(table.lost_index, std::nullopt).has_value();
+  for (const Error& warning : warnings) {
+    table.warned_of.push_back(warning.message);
+    const bool is_new = std::ranges::count(known, warning.message) == 0;
+    if (is_new) warn(table, warning, advice_notes_, now);
+    const bool is_lost = warning.code == kNoIndex && table.sql && (is_new || had_lost_index);
+    if (is_lost && !table.lost_index) table.lost_index = warning;
+  }
+  if (had_lost_index && !table.lost_index) inform(table, "the outbox table has its indexes again");
+  if (had_lost_index || table.lost_index) collect_problems();
 }
 
 void TableRotation::inspect_again() {
@@ -256,7 +268,11 @@ void TableRotation::give_up(Error error, Now now) {
 void TableRotation::collect_problems() {
   problems_.clear();
   for (const auto& [name, table] : tables_) {
-    if (table.has_problem()) problems_.push_back(table.failure->error);
+    if (table.has_problem()) {
+      problems_.push_back(table.failure->error);
+    } else if (table.lost_index) {
+      problems_.push_back(*table.lost_index);
+    }
   }
 }
 

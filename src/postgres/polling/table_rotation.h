@@ -71,6 +71,9 @@ class TableRotation {
     MonoTime absent_at{};
     bool survey_due = false;
     std::optional<Failure> failure = {};
+    std::vector<std::string> warned_of = {};  ///< The warnings of the last inspection.
+    /// An index has gone missing while the table was polled. Its rows still flow.
+    std::optional<Error> lost_index = {};
   };
 
   TableRotation(const TableRule& rule, std::chrono::milliseconds interval, NoteSink note,
@@ -107,7 +110,7 @@ class TableRotation {
   // This call and those below report on the table whose turn it is, current().
   void on_inspected(PollingSql sql, Relation relation, const std::vector<Error>& warnings, Now now);
   void on_looked(const PollingLook& look, Now now);
-  /// Schedules a new inspection of the current table, whose columns have changed.
+  /// Schedules a new inspection of the current table, whose columns or indexes have changed.
   void inspect_again();
   /// Clears the current table's failure, if it has one.
   void on_success();
@@ -136,6 +139,7 @@ class TableRotation {
   Table& add(const QualifiedName& name);
   MonoTime sweep_at() const;
   void fail_table(Table& table, Error error, Now now, std::chrono::milliseconds grace);
+  void take_warnings(Table& table, const std::vector<Error>& warnings, Now now);
   void collect_problems();
   void count_dead_rows();
   void warn(const Table& table, const Error& what, NoteBudget& budget, Now now);

@@ -76,14 +76,28 @@ bool looks_like_flag_and_time(const ColumnTraits& flag, const ColumnTraits& time
          time.is_time_or_date() && plain_spelling(time.name).starts_with(stem);
 }
 
-bool looks_like_creation_time(const ColumnTraits& column) {
-  return column.is_time() && is_spelt(column.name, {{"created", "creation", "inserted", "occurred",
-                                                     "added", "publication", "timestamp"},
-                                                    {"at", "on", "date", "time", ""},
-                                                    {"utc", ""}});
+// The time of an event may be long before that of its row, so it is the second choice.
+const ColumnTraits* likely_creation_time(const TableDescription& table) {
+  const auto find = [&table](Spellings stems) {
+    const auto found = std::ranges::find_if(table.columns, [&](const ColumnTraits& column) {
+      return column.is_time() &&
+             is_spelt(column.name, {{"date", ""},
+                                    stems,
+                                    {"at", "on", "date", "timestamp", "time", "ts", ""},
+                                    {"utc", ""}});
+    });
+    return found == table.columns.end() ? nullptr : &*found;
+  };
+  const ColumnTraits* written = find(
+      {"created", "create", "creation", "inserted", "added", "enqueued", "enqueue", "publication"});
+  return written != nullptr ? written : find({"occurred", "event", "timestamp"});
 }
 
 bool looks_like_due_time(const ColumnTraits& column) {
+  // A column that serves only retries is NULL in new rows.
+  const bool is_next_attempt =
+      is_spelt(column.name, {{"next"}, {"attempt", "retry", "run"}, {"at", "time", ""}});
+  if (is_next_attempt) return column.is_time() && column.not_null;
   return column.is_time() &&
          is_spelt(column.name,
                   {{"available", "due", "scheduled", "visible", "deliver", "send", "publish",

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "postgres/polling/bookkeeping.h"
+#include "postgres/table/table_description.h"
 
 namespace outrider {
 
@@ -18,9 +18,10 @@ bool looks_like_status(const ColumnTraits& column);
 bool looks_like_mark(const ColumnTraits& column);
 /// Whether the two belong together, as `is_published` and `published_at` do.
 bool looks_like_flag_and_time(const ColumnTraits& flag, const ColumnTraits& time);
-bool looks_like_creation_time(const ColumnTraits& column);
 bool looks_like_due_time(const ColumnTraits& column);
 bool looks_like_attempts(const ColumnTraits& column);
+/// Returns the column that seems to say when a row was written, or null.
+const ColumnTraits* likely_creation_time(const TableDescription& table);
 
 /// Returns the SQL condition that a row was cancelled or has failed for good, or nothing if no
 /// column seems to tell.

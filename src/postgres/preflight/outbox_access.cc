@@ -8,19 +8,9 @@
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/table/table_description.h"
 
 namespace outrider {
-namespace {
-
-/// Returns a FROM clause for `t`, the pg_attribute row of cleanup.time_column in pg_class row `c`.
-std::string time_column_of_class(const CleanupConfig& cleanup) {
-  return fmt::format(
-      "FROM pg_catalog.pg_attribute t WHERE t.attrelid = c.oid AND t.attname = {} AND t.atttypid "
-      "IN ({}, {})",
-      quote_literal(cleanup.time_column), kTimestampOid, kTimestamptzOid);
-}
-
-}  // namespace
 
 std::vector<std::string> running_privileges(const PipelineConfig& pipeline) {
   std::vector<std::string> privileges = outbox_privileges(pipeline);
@@ -50,13 +40,6 @@ bool ends_partitions(const PipelineConfig& pipeline) {
   return pipeline.cleanup.retention_ms > 0 && pipeline.cleanup.method != CleanupMethod::rows;
 }
 
-std::string partitioned_by_time_sql(const CleanupConfig& cleanup) {
-  return fmt::format(
-      "EXISTS (SELECT FROM pg_catalog.pg_partitioned_table p WHERE p.partrelid = c.oid AND "
-      "p.partstrat = 'r' AND p.partnatts = 1 AND p.partattrs[0] = (SELECT t.attnum {}))",
-      time_column_of_class(cleanup));
-}
-
 std::string manages_partitions_sql(const std::string& role) {
   return fmt::format(
       "(pg_catalog.pg_has_role({}, c.relowner, 'USAGE') AND pg_catalog.has_schema_privilege("
@@ -69,12 +52,12 @@ std::string manages_partitions_sql(const std::string& role) {
 std::string outbox_access_sql(const TableRule& rule, const CleanupConfig& cleanup) {
   return fmt::format(
       "SELECT o.schema_name, o.table_name, o.listed, "
-      "pg_catalog.row_security_active(c.oid) AS hides_rows, EXISTS (SELECT {}) AS has_time, {} AS "
+      "pg_catalog.row_security_active(c.oid) AS hides_rows, EXISTS ({}) AS has_time, {} AS "
       "by_time, EXISTS (SELECT FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = "
       "a.atttypid WHERE a.attrelid = c.oid AND a.attname = 'processed_at' AND y.typcategory = 'D') "
       "AS has_processed_time, CASE WHEN c.relkind = 'p' THEN {} END AS manages FROM ({}) o, {} c "
       "WHERE c.relkind IN ('r', 'p') ORDER BY o.number, 1, 2",
-      time_column_of_class(cleanup), partitioned_by_time_sql(cleanup),
+      time_attribute_sql(cleanup.time_column), ranged_by_time_sql(cleanup.time_column),
       manages_partitions_sql("current_user"), outbox_tables_sql(rule), kClassOfOutboxTableSql);
 }
 
@@ -108,11 +91,8 @@ std::optional<Error> cleanup_misfit(const PipelineConfig& pipeline, const Outbox
                  {}};
   }
   if (!table.has_time && (!polls || ends_partitions(pipeline))) {
-    return Error{ErrorKind::configuration,
-                 fmt::format("cleanup.retention_ms cannot work: {} has no timestamp column \"{}\"",
-                             name, cleanup.time_column),
-                 "set cleanup.time_column to the column with the time of the event",
-                 {}};
+    return prefixed("cleanup.retention_ms cannot work: ",
+                    no_time_column(name, cleanup.time_column));
   }
   if (ends_partitions(pipeline) && !table.by_time) {
     const bool drops = cleanup.method == CleanupMethod::drop_partitions;

@@ -31,9 +31,6 @@ Advice grant_hint(const std::string& privileges, const QualifiedName& table,
 /// Whether the clean-up drops or detaches partitions, which only their owner may.
 bool ends_partitions(const PipelineConfig& pipeline);
 
-/// Returns the SQL condition that pg_class row `c` is range-partitioned by cleanup.time_column.
-std::string partitioned_by_time_sql(const CleanupConfig& cleanup);
-
 /// Returns a condition on the pg_class row `c`: `role`, an SQL expression, can act as the table's
 /// owner, and so drop each partition and create new ones.
 std::string manages_partitions_sql(const std::string& role);

@@ -11,9 +11,11 @@
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/preflight/row_key.h"
 #include "postgres/receipts/table_patterns.h"
 #include "postgres/receipts/verified_point.h"
+#include "postgres/table/row_key.h"
+#include "postgres/table/table_description.h"
+#include "postgres/table/usable_index.h"
 
 namespace outrider {
 namespace {
@@ -40,8 +42,8 @@ Result<ReceiptDefinition> define_receipts(const std::string& table, const JsonDo
     const Column& column = columns.emplace_back(
         Column{facts[0].text(), static_cast<std::uint32_t>(facts[1].as_uint64().value_or(0))});
     const bool is_key = facts[3].is_true();
-    const bool is_time = column.name == config.cleanup.time_column &&
-                         (column.type_oid == kTimestamptzOid || column.type_oid == kTimestampOid);
+    const bool is_time =
+        column.name == config.cleanup.time_column && is_timestamp_type(column.type_oid);
     if ((is_key || is_time) && !facts[4].is_true()) {
       return fail(no_receipts(
           fmt::format("the stream does not carry column \"{}\" of {}", column.name, table),
@@ -56,12 +58,7 @@ Result<ReceiptDefinition> define_receipts(const std::string& table, const JsonDo
     }
   }
   if (!has_key) return fail(no_receipts(table + " has no primary key", "add a primary key"));
-  if (definition.time.empty()) {
-    return fail(no_receipts(
-        fmt::format("{} has no column \"{}\" of type timestamptz or timestamp", table,
-                    config.cleanup.time_column),
-        "set cleanup.time_column to the column with the time of the event, or add one"));
-  }
+  if (definition.time.empty()) return fail(no_time_column(table, config.cleanup.time_column));
   // A copy of the table may have its columns in another order.
   std::ranges::sort(definition.key);
   if (config.outbox.filter.empty()) return definition;
@@ -220,11 +217,7 @@ std::string candidate_tables_sql(const PipelineConfig& config, const TableRule& 
   pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE')
     AND pg_catalog.has_table_privilege(c.oid, 'SELECT')
     AND NOT pg_catalog.row_security_active(c.oid) AS is_readable,
-  EXISTS (SELECT FROM pg_catalog.pg_index i WHERE i.indrelid = c.oid AND i.indisvalid
-    AND i.indpred IS NULL AND pg_catalog.pg_indexam_has_property(
-      (SELECT relam FROM pg_catalog.pg_class WHERE oid = i.indexrelid), 'can_order')
-    AND i.indkey[0] = (SELECT attnum FROM pg_catalog.pg_attribute
-      WHERE attrelid = c.oid AND attname = {time})) AS has_time_index,
+  EXISTS (SELECT FROM {indexes} WHERE i.indpred IS NULL AND {by_time}) AS has_time_index,
   CASE WHEN (SELECT pg_catalog.max(atttypid) FROM pg_catalog.pg_attribute
       WHERE attrelid = c.oid AND attnum = ANY (k.columns)) >= {user_oid}
     THEN EXISTS ({row_key}) ELSE true END AS is_sortable,
@@ -237,16 +230,17 @@ std::string candidate_tables_sql(const PipelineConfig& config, const TableRule& 
     FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)
     AS columns
 FROM ({tables}) o CROSS JOIN {class} c
-LEFT JOIN LATERAL (SELECT conkey AS columns FROM pg_catalog.pg_constraint
-  WHERE conrelid = c.oid AND contype = 'p' OFFSET 0) k ON true
+LEFT JOIN LATERAL ({primary_key}) k ON true
 LEFT JOIN LATERAL (SELECT pg_catalog.to_jsonb(r) -> 'prattrs' AS columns
   FROM pg_catalog.pg_publication_rel r WHERE r.prrelid = c.oid AND r.prpubid = (
     SELECT oid FROM pg_catalog.pg_publication WHERE pubname = {publication}) OFFSET 0) p ON true
 WHERE c.relkind IN ('r', 'p'))",
-      fmt::arg("time", quote_literal(config.cleanup.time_column)),
-      fmt::arg("user_oid", kFirstUserOid), fmt::arg("row_key", row_key_sql()),
-      fmt::arg("activity", kActivity), fmt::arg("tree", table_tree_sql("c.oid")),
-      fmt::arg("tables", outbox_tables_sql(rule)), fmt::arg("class", kClassOfOutboxTableSql),
+      fmt::arg("indexes", usable_indexes_sql("c.oid")),
+      fmt::arg("by_time", index_begins_with_sql(config.cleanup.time_column)),
+      fmt::arg("primary_key", kPrimaryKeySql), fmt::arg("user_oid", kFirstUserOid),
+      fmt::arg("row_key", row_key_sql()), fmt::arg("activity", kActivity),
+      fmt::arg("tree", table_tree_sql("c.oid")), fmt::arg("tables", outbox_tables_sql(rule)),
+      fmt::arg("class", kClassOfOutboxTableSql),
       fmt::arg("publication", quote_literal(config.source.publication)));
 }
 

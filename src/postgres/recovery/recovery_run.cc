@@ -42,9 +42,7 @@ std::unique_ptr<RowReader> RecoveryRun::make_reader() const {
   const auto label = [this](const PagedTable& table) {
     return exactly_once() ? receipt_entry_sql(receipts_of(table).definition) : std::string();
   };
-  reader->sort({{config.delivery.order_by, config.cleanup.time_column},
-                std::string(kJoinSettings) + kSearchSettings,
-                label,
+  reader->sort({RowOrder::of(config), std::string(kJoinSettings) + kSearchSettings, label,
                 /*never_resumes=*/true});
   return reader;
 }

@@ -7,6 +7,7 @@
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/publish_matches.h"
+#include "postgres/table/table_description.h"
 
 namespace outrider {
 namespace {
@@ -139,7 +140,7 @@ constexpr char kShareOwnership[] = R"(  DECLARE
 InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& rule,
                               const std::string& role) {
   const std::string unmanaged = fmt::format("{} AND {} AND NOT {}", from_outbox_classes(rule),
-                                            partitioned_by_time_sql(pipeline.cleanup),
+                                            ranged_by_time_sql(pipeline.cleanup.time_column),
                                             manages_partitions_sql(quote_literal(role)));
   return {InitPart::ownership,
           "the role may replace partitions: the outbox passes to a role outrider_for_OWNER, which "

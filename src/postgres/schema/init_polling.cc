@@ -12,6 +12,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/backlog_notice.h"
 #include "postgres/polling/mark_proposal.h"
+#include "postgres/polling/polled_order.h"
 #include "postgres/schema/init_sql.h"
 
 namespace outrider {
@@ -120,7 +121,7 @@ Result<PolledTable> take_table_for_init(QueryResult& rows, const QualifiedName& 
   // The script may be printed by a role that gets its grants only from that script.
   for (auto& row : rows.rows) row[rows.column("readable")] = "t";
   OUTRIDER_TRY(PolledTable table,
-               take_polled_table(rows, name, pipeline.source, pipeline.outbox, pipeline.route));
+               take_polled_table(rows, name, pipeline));
   OUTRIDER_TRY(check_polled_cleanup(table, pipeline.cleanup));
   return table;
 }
@@ -154,8 +155,12 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
       }
       // A change-over from the WAL has yet to mark the rows that were streamed.
       if (table && !options.has_slot) {
-        const auto notice = backlog_notice(session, *table, columns, pipeline.cleanup);
+        const auto notice = backlog_notice(session, *table);
         if (notice) warnings.push_back(*notice);
+      }
+      if (table) {
+        const auto disorder = polled_order_warning(*table, pipeline.source.polling);
+        if (disorder) warnings.push_back(*disorder);
       }
     }
     if (!table && is_listed && !options.helpers_only) {

@@ -53,14 +53,19 @@ std::uint64_t rank_of_bytes(std::string_view bytes) {
 
 }  // namespace
 
+RowOrder RowOrder::of(const PipelineConfig& pipeline) {
+  const SourceConfig& source = pipeline.source;
+  return {pipeline.delivery.order_by, pipeline.cleanup.time_column,
+          source.mode == SourceMode::polling ? source.polling.order_by : ""};
+}
+
 Result<std::optional<std::size_t>> RowOrder::column_of(const PagedTable& table) const {
-  const auto sorts = [&table](std::optional<std::size_t> column) {
-    return column && lowest_value(table.columns[*column]) != nullptr;
-  };
-  if (named.empty() && sorts(table.counter)) return table.counter;
-  const std::optional<std::size_t> column =
-      find_column(table.columns, named.empty() ? time : named);
-  if (sorts(column)) return column;
+  TableDescription sortable = table.description;
+  std::erase_if(sortable.columns, [](const ColumnTraits& column) {
+    return lowest_value({column.name, column.type}) == nullptr;
+  });
+  const ColumnTraits* column = named.empty() ? sortable.order(polled, time) : sortable.find(named);
+  if (column != nullptr) return find_column(table.columns, column->name);
   if (named.empty()) return std::nullopt;
   return fail(ErrorKind::configuration,
               fmt::format("table {} has no column \"{}\" that is a number, a time, a UUID or text",

@@ -1,7 +1,4 @@
-// RowOrder chooses the column by which a table's rows are sent in place of their commit order.
-//
-// Writers that lock their aggregate draw its numbers in commit order. A time that is now() is that
-// of the transaction's start, before the lock, and so is only the second choice. Pure.
+// RowOrder sorts the rows that are sent from a table, by TableDescription::order(). Pure.
 #pragma once
 
 #include <cstddef>
@@ -11,6 +8,7 @@
 #include <string_view>
 
 #include "outrider/base/result.h"
+#include "outrider/config/config.h"
 #include "postgres/snapshot/table_pages.h"
 
 namespace outrider {
@@ -18,6 +16,9 @@ namespace outrider {
 struct RowOrder {
   std::string named;  ///< delivery.order_by
   std::string time;
+  std::string polled = {};  ///< source.polling.order_by, under polling.
+
+  static RowOrder of(const PipelineConfig& pipeline);
 
   /// Nothing if only the key is left. Errors: the named column is missing or cannot sort.
   Result<std::optional<std::size_t>> column_of(const PagedTable& table) const;

@@ -9,8 +9,8 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
-#include "postgres/preflight/row_key.h"
 #include "postgres/snapshot/row_identity.h"
+#include "postgres/table/row_key.h"
 
 namespace outrider {
 namespace {
@@ -86,11 +86,13 @@ Result<PagedTable> take_paged_table(const QueryResult& rows, std::size_t first, 
     if (const std::optional<std::int64_t> at = rows.number(row, "key_position")) {
       key.emplace_back(*at, table.columns.size());
     }
-    if (!table.counter && rows.text(row, "counts") == "t") table.counter = table.columns.size();
     table.columns.push_back(
         {rows.text(row, "attname"),
          static_cast<std::uint32_t>(rows.number(row, "atttypid").value_or(0)),
          static_cast<std::int32_t>(rows.number(row, "atttypmod").value_or(-1))});
+    table.description.columns.push_back({.name = table.columns.back().name,
+                                         .type = table.columns.back().type_oid,
+                                         .sequence_cache = rows.number(row, "cache").value_or(0)});
   }
   std::sort(key.begin(), key.end());
   for (const auto& [position, column] : key) {
@@ -129,11 +131,9 @@ std::string paged_tables_sql(const std::vector<QualifiedName>& tables) {
          "pg_catalog.has_table_privilege(c.oid, 'SELECT') AS readable, current_user AS role, "
          "pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') AS may_use, "
          "pg_catalog.row_security_active(c.oid) AS has_policies, a.attname, a.atttypid, "
-         "a.atttypmod, CASE WHEN a.attidentity <> '' OR a.atthasdef THEN EXISTS (SELECT FROM "
-         "pg_catalog.pg_depend d WHERE d.refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass "
-         "AND d.classid = d.refclassid AND d.refobjid = c.oid AND d.refobjsubid = a.attnum AND "
-         "(SELECT seqcache = 1 AND seqincrement = 1 FROM pg_catalog.pg_sequence WHERE seqrelid = "
-         "d.objid)) END AS counts, "
+         "a.atttypmod, " +
+         sequence_cache_sql("a") +
+         " AS cache, "
          "pg_catalog.array_position(k.columns, a.attname) AS key_position "
          "FROM (VALUES " +
          join(names, ", ") + ") AS o(number, schema_name, table_name) JOIN " +

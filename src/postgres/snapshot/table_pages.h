@@ -18,6 +18,7 @@
 #include "outrider/model/change.h"
 #include "postgres/client/query_result.h"
 #include "postgres/snapshot/snapshot_progress.h"
+#include "postgres/table/table_description.h"
 
 namespace outrider {
 
@@ -35,8 +36,8 @@ struct PagedTable {
   bool shared_keys = false;
   /// By index into `columns`: the expressions of those that the table does not have.
   std::map<std::size_t, std::string> computed = {};
-  /// The first column whose sequence gives out numbers in the order of insertion, if there is one.
-  std::optional<std::size_t> counter = {};
+  /// Has the names, declared types and sequences of the columns. Polling fills in the other traits.
+  TableDescription description = {};
   /// An expression that is never NULL, and sorts before the key. It is a page's last column.
   std::string sort = {};
   /// An expression for whoever takes the pages. It is the column before that one.

@@ -24,6 +24,11 @@ def table(book=FULL_BOOK, due="timestamptz"):
     return f'CREATE TABLE outbox ({UUID_EVENT}, {book}, "availableAt" {due})'
 
 
+def partitioned():
+    part = "CREATE TABLE part{0} PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER {0})"
+    return f"{table()} PARTITION BY HASH (id); {part.format(0)}; {part.format(1)}"
+
+
 def schedule(r, payload, delay, count=1):
     r.sql(
         'INSERT INTO outbox (payload, "availableAt")'
@@ -49,8 +54,9 @@ def succeeds(r, *words):
         (table(BARE, "timestamp"), {}, "abc"),
         (table(), {"outbox": {"tables": ["public.outbo*"]}}, "abc"),
         (table(), {"source": {"polling": {"ordering": "none"}}}, "cba"),
+        (partitioned(), {}, "abc"),
     ],
-    ids=["numbered", "bare", "pattern", "unordered"],
+    ids=["numbered", "bare", "pattern", "unordered", "partitioned"],
 )
 def test_due_rows_leave_in_order_and_none_early(by_init, ddl, over, order):
     r = by_init(ddl, over=merged(DUE, over))
@@ -63,6 +69,7 @@ def test_due_rows_leave_in_order_and_none_early(by_init, ddl, over, order):
     r.drained()
     r.expect(order + "z")
     assert r.sql('SELECT payload FROM outbox WHERE processed_at < "availableAt"') == []
+    assert "plan" not in r.polling_check()["found"]
     assert "no index finds" not in r.relay.log_text()
 
 

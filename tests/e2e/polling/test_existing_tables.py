@@ -133,6 +133,7 @@ def test_exactly_the_waiting_rows_arrive(by_init, name):
     r.start().drained(waiting=shape.waits)
     r.expect(range(21, 25))
     assert "no index finds" not in r.relay.log_text()
+    assert not re.search("plan|refuse", r.polling_check()["found"])
     assert sorted(r.sql(COLUMNS)) == before
 
 

@@ -17,7 +17,7 @@ inline std::vector<ColumnTraits> shipped_polled_columns() {
           {"payload", kJsonbOid},
           {"attempts", kInt4Oid},
           {"processed_at", kTimestamptzOid},
-          {.name = "number", .type = kInt8Oid, .is_serial = true},
+          {.name = "number", .type = kInt8Oid, .is_serial = true, .sequence_cache = 1},
           {"retry_after", kTimestamptzOid}};
 }
 
@@ -26,7 +26,7 @@ inline QueryResult polled_column_rows(const std::vector<ColumnTraits>& columns) 
   QueryResult rows{
       {"number", "listed_children", "partitioned", "readable", "attname", "atttypid", "atttypmod",
        "key_position", "base_type", "base_typmod", "not_null", "has_default", "is_serial",
-       "is_unique", "is_checked", "shape", "default_value", "labels", "counts"},
+       "is_unique", "is_checked", "shape", "default_value", "labels", "cache"},
       {}};
   const auto flag = [](bool is) { return is ? "t" : "f"; };
   for (const ColumnTraits& column : columns) {
@@ -36,17 +36,24 @@ inline QueryResult polled_column_rows(const std::vector<ColumnTraits>& columns) 
                          column.name == "id" ? "1" : "", type, typmod, flag(column.not_null),
                          flag(column.has_default), flag(column.is_serial), flag(column.is_unique),
                          flag(column.is_checked), "1", column.default_value, std::nullopt,
-                         flag(column.is_serial)});
+                         std::to_string(column.sequence_cache)});
   }
   return rows;
+}
+
+inline Result<PolledTable> polled_table_of(const std::vector<ColumnTraits>& columns,
+                                           const SourceConfig& source) {
+  PipelineConfig pipeline;
+  pipeline.source = source;
+  return take_polled_table(polled_column_rows(columns), {"public", "outbox"}, pipeline);
 }
 
 /// The answer to polling_facts_sql() where all is well.
 inline QueryResult polling_fact_rows(int backend_pid) {
   return {{"pid", "recovery", "may_mark", "has_index", "has_refused", "hides_rows", "may_note",
-           "cache", "has_emit_message", "may_identify", "encoding", "database", "relative_schema",
+           "has_emit_message", "may_identify", "encoding", "database", "relative_schema",
            "relative_table"},
-          {{std::to_string(backend_pid), "f", "t", "t", "t", "f", "f", "1", "f", "t", "UTF8", "db",
+          {{std::to_string(backend_pid), "f", "t", "t", "t", "f", "f", "f", "t", "UTF8", "db",
             "public", "outbox"}}};
 }
 

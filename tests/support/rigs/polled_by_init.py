@@ -63,6 +63,19 @@ class _ByInit:
         checks = json.loads(self.outrider("doctor", "--json", "--pipeline", name).stdout)["checks"]
         return [check for check in checks if check["verdict"] == "fail"]
 
+    def polling_check(self):
+        checks = json.loads(self.outrider("doctor", "--json").stdout)["checks"]
+        return next(check for check in checks if check["number"] == 43)
+
+    def follow_doctor(self, finding):
+        """Run the statement that doctor advises for this finding."""
+        check = self.polling_check()
+        assert finding in check["found"], check
+        self.sql(check["fix"]["text"])
+
+    def logs(self, words):
+        wait_until(lambda: words in self.relay.log_text(), PATIENCE_S, f"the log to say {words}")
+
     def until(self, query, wanted):
         """Wait until the query gives these rows."""
         wait_until(lambda: self.sql(query) == wanted, PATIENCE_S, f"{query} to give {wanted}")

@@ -215,7 +215,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: events of some outbox tables of pipeline {{ $labels.pipeline }} do not arrive
+          summary: some outbox tables of pipeline {{ $labels.pipeline }} are not relayed, or have lost an index
           runbook: docs/operations/alerts.md#outridertableproblems
 
       - alert: OutriderDeadLetters

@@ -27,7 +27,7 @@ Values healthy() {
   return {{"number", "0"},          {"recovery", "f"},
           {"may_delete", "t"},      {"may_own", "t"},
           {"owner", "app owner"},   {"time_type", std::to_string(kTimestamptzOid)},
-          {"has_processed", "t"},   {"partition_key", "RANGE (created_at)"},
+          {"has_processed", "t"},   {"by_time", "t"},
           {"leaf", "public.old"},   {"pages", "7"},
           {"leaf_oid", "16400"},    {"attached_by", "700"},
           {"is_default", "f"},      {"table_oid", "16390"},
@@ -65,7 +65,7 @@ TEST(CleanupSql, SaysWhatIsInTheWay) {
               HasSubstr("GRANT SELECT, DELETE ON public.outbox TO relay"));
   EXPECT_THAT(hint_without("may_own", "f"), HasSubstr("run outrider init --apply"));
   EXPECT_THAT(hint_without("time_type", "0"), HasSubstr("cleanup.time_column"));
-  EXPECT_THAT(hint_without("partition_key", "HASH (id)"), HasSubstr("method: rows"));
+  EXPECT_THAT(hint_without("by_time", "f"), HasSubstr("method: rows"));
 }
 
 TEST(CleanupSql, EndsOnlyPartitionsThatAreOver) {

@@ -153,7 +153,7 @@ class CleanupRig {
   Answer facts() const {
     return rows_answer(
         {"number",        "recovery",      "may_delete",     "may_own",   "owner",
-         "time_type",     "has_processed", "partition_key",  "leaf",      "pages",
+         "time_type",     "has_processed", "by_time",        "leaf",      "pages",
          "leaf_oid",      "attached_by",   "is_default",     "is_young",  "ends_at",
          "is_over",       "through_root",  "has_refusals",   "table_oid", "now_ms",
          "file",          "writes",        "time_number",    "time_xid",  "time_altered",
@@ -161,7 +161,7 @@ class CleanupRig {
         {{"0",          "f",
           "t",          "t",
           "app",        std::to_string(kTimestamptzOid),
-          "t",          "RANGE (created_at)",
+          "t",          "t",
           "public.old", "130",
           "16400",      "",
           "f",          "f",

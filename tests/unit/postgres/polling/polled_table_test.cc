@@ -15,7 +15,7 @@ Result<PolledTable> taken(const std::string& missing, const SourceConfig& source
   std::vector<ColumnTraits> columns = shipped_polled_columns();
   std::erase_if(columns, [&](const ColumnTraits& column) { return column.name == missing; });
   columns.insert(columns.end(), added.begin(), added.end());
-  return take_polled_table(polled_column_rows(columns), {"public", "outbox"}, source, {}, {});
+  return polled_table_of(columns, source);
 }
 
 TEST(PolledTable, KnowsTheShippedTable) {
@@ -23,7 +23,7 @@ TEST(PolledTable, KnowsTheShippedTable) {
   ASSERT_TRUE(table) << describe(table.error());
   EXPECT_EQ(table->table.columns[table->key.value()].name, "aggregate_id");
   EXPECT_TRUE(table->exact_order());
-  EXPECT_TRUE(table->created_at);
+  EXPECT_TRUE(table->time);
   EXPECT_FALSE(table->book.last_error);
 }
 
@@ -38,7 +38,10 @@ TEST(PolledTable, NamesTheStatementThatAddsWhatIsMissing) {
 
 TEST(PolledTable, WithoutNumberGoesByASerialColumnOrElseByTimeWithAWarning) {
   const ColumnTraits time{"created_at", kTimestamptzOid};
-  const ColumnTraits serial{.name = "n", .type = kInt4Oid, .is_serial = true};
+  ColumnTraits serial{.name = "n", .type = kInt4Oid, .is_serial = true};
+  EXPECT_EQ(taken("number", {}, {time, serial})->order.name, "created_at") << "n comes in blocks";
+  EXPECT_EQ(taken("number", {}, {serial})->order.name, "n");
+  serial.sequence_cache = 1;
   EXPECT_EQ(taken("number", {}, {time, serial})->order.name, "n");
   const auto table = taken("number", {}, {time});
   ASSERT_TRUE(table);
@@ -61,13 +64,12 @@ TEST(PolledTable, CountsAttemptsAsFarAsTheirTypeAllows) {
 }
 
 TEST(PolledTable, RefusesWhatWouldLoseOrderOrMarks) {
-  const auto table = taken("");
+  auto table = taken("");
   ASSERT_TRUE(table);
   PollingFacts facts;
   facts.may_mark = true;
-  facts.sequence_cache = 1;
   EXPECT_TRUE(judge_polling(*table, facts, {}));
-  facts.sequence_cache = 20;
+  table->order.sequence_cache = 20;
   EXPECT_THAT(judge_polling(*table, facts, {}).error().hint, HasSubstr("SET CACHE 1"));
   SourceConfig any_order;
   any_order.polling.ordering = PollingOrder::none;

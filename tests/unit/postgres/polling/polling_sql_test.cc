@@ -14,8 +14,7 @@ using testing::Not;
 PollingSql sql_for(const SourceConfig& source) {
   std::vector<ColumnTraits> columns = shipped_polled_columns();
   columns.push_back({"last_error", kTextOid});
-  const PolledTable table =
-      *take_polled_table(polled_column_rows(columns), {"public", "outbox"}, source, {}, {});
+  const PolledTable table = *polled_table_of(columns, source);
   return {table, source, 5};
 }
 

@@ -45,9 +45,9 @@ class FakeTables {
   Answer answer(const FakeStatement& statement) {
     if (statement.has("AS key_position")) {
       return rows_answer({"number", "partitioned", "listed_children", "readable", "attname",
-                          "atttypid", "atttypmod", "key_position", "counts"},
-                         {{"0", "f", "", "t", "id", "23", "-1", "1", "f"},
-                          {"1", "f", "", "t", "id", "23", "-1", "1", "f"}});
+                          "atttypid", "atttypmod", "key_position", "cache"},
+                         {{"0", "f", "", "t", "id", "23", "-1", "1", ""},
+                          {"1", "f", "", "t", "id", "23", "-1", "1", ""}});
     }
     EXPECT_EQ(statement.single, statement.has("wanted")) << statement.sql;
     if (statement.has("asked(place") || statement.has("EXPLAIN")) return {};

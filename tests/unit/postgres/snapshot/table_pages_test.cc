@@ -21,8 +21,8 @@ PagedTable outbox() {
 }
 
 QueryResult columns(std::vector<std::vector<std::optional<std::string>>> rows) {
-  for (auto& row : rows) row.emplace(row.begin(), "f");
-  return {{"counts", "number", "listed_children", "partitioned", "readable", "attname", "atttypid",
+  for (auto& row : rows) row.emplace(row.begin(), "");
+  return {{"cache", "number", "listed_children", "partitioned", "readable", "attname", "atttypid",
            "atttypmod", "key_position"},
           std::move(rows)};
 }

@@ -1,4 +1,4 @@
-#include "postgres/preflight/row_key.h"
+#include "postgres/table/row_key.h"
 
 #include <fmt/format.h>
 

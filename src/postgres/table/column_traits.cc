@@ -1,0 +1,53 @@
+#include "postgres/table/column_traits.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "outrider/base/parse_number.h"
+#include "outrider/base/text.h"
+
+namespace outrider {
+
+std::string column_default_sql(std::string_view attribute) {
+  return fmt::format(
+      "CASE WHEN {0}.attgenerated <> '' THEN 'GENERATED' ELSE coalesce((SELECT "
+      "pg_catalog.pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef WHERE adrelid = {0}.attrelid "
+      "AND adnum = {0}.attnum), (SELECT typdefault FROM pg_catalog.pg_type WHERE oid = "
+      "{0}.atttypid), 'NULL') END",
+      attribute);
+}
+
+// A column may own its sequence, or only name it in its default, as a copy of a table does.
+std::string sequence_cache_sql(std::string_view attribute) {
+  return fmt::format(
+      R"(CASE WHEN {0}.attidentity <> '' OR {0}.atthasdef THEN (
+  SELECT pg_catalog.max((SELECT seqcache FROM pg_catalog.pg_sequence
+    WHERE seqrelid = used.oid AND seqincrement = 1))
+  FROM (SELECT objid FROM pg_catalog.pg_depend
+      WHERE refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass AND classid = refclassid
+        AND refobjid = {0}.attrelid AND refobjsubid = {0}.attnum
+    UNION ALL SELECT refobjid FROM pg_catalog.pg_depend
+      WHERE classid = 'pg_catalog.pg_attrdef'::pg_catalog.regclass AND {1} LIKE 'nextval(%'
+        AND objid = (SELECT oid FROM pg_catalog.pg_attrdef
+          WHERE adrelid = {0}.attrelid AND adnum = {0}.attnum)) used(oid)) END)",
+      attribute, column_default_sql(attribute));
+}
+
+std::optional<std::string> ColumnTraits::constant_default() const {
+  if (parse_number(default_value)) return default_value;
+  const std::size_t end = default_value.rfind("'::");
+  if (!default_value.starts_with("'") || end == std::string::npos) return std::nullopt;
+  return replace_all(default_value.substr(1, end - 1), "''", "'");
+}
+
+std::string is_real_time_sql(const std::string& time) {
+  return fmt::format("(pg_catalog.date_part('epoch', {}) BETWEEN 86400 AND 2e11) IS TRUE", time);
+}
+
+const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name) {
+  const auto found = std::ranges::find(columns, name, &ColumnTraits::name);
+  return found == columns.end() ? nullptr : &*found;
+}
+
+}  // namespace outrider
