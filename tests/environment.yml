@@ -11,6 +11,7 @@ dependencies:
   - psycopg2
   - pytest
   - pytest-xdist
+  - python-confluent-kafka
   - pyyaml
   - kafkacat
   - maven

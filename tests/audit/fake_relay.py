@@ -1,61 +1,27 @@
 #!/usr/bin/env python3
 """A small relay, right or wrong on purpose: shows that the audit can fail (test_audit.py).
 
-It peeks at the slot by SQL, produces through librdkafka, and advances the slot after the
+It peeks at the slot by SQL, produces through confluent-kafka, and advances the slot after the
 acknowledgements. `--wrong MODE` makes one mistake at the so-manieth row of a process:
 drop it, repeat it, corrupt its payload, send it a second time under a foreign id (phantom), or with
 a wrong key; or always: send what one look brings in reverse, or advance before producing (early).
 """
 
 import argparse
-import ctypes
 import json
 import signal
 import sys
 import time
 import uuid
-from ctypes import c_char_p, c_int, c_size_t, c_ssize_t, c_void_p
 
 import psycopg2
+from confluent_kafka import Producer
 
 MODES = ("none", "drop", "repeat", "reverse", "corrupt", "phantom", "key", "early")
-_TOPIC, _VALUE, _KEY, _FLAGS, _HEADER, _END = 1, 4, 5, 7, 9, 0
-_COPY = 0x2
 # A kill repeats one pass, so its size must not grow with the backlog of a slow machine.
 _PASS_ROWS = 200
 _PEEK = ("SELECT lsn::text, data FROM pg_logical_slot_peek_changes(%s, NULL, 1000,"
          " 'format-version', '2', 'add-tables', %s)")
-
-
-class Producer:
-    """librdkafka through ctypes; send() copies, flush() waits for the acknowledgements."""
-
-    def __init__(self, bootstrap_servers):
-        self._lib = ctypes.CDLL("librdkafka.so.1")
-        self._lib.rd_kafka_conf_new.restype = c_void_p
-        self._lib.rd_kafka_new.restype = c_void_p
-        error = ctypes.create_string_buffer(512)
-        conf = c_void_p(self._lib.rd_kafka_conf_new())
-        for name, value in {"bootstrap.servers": bootstrap_servers, "enable.idempotence": "true",
-                            "linger.ms": "2", "log_level": "0"}.items():
-            self._lib.rd_kafka_conf_set(conf, name.encode(), value.encode(), error, c_size_t(512))
-        self._handle = c_void_p(self._lib.rd_kafka_new(0, conf, error, c_size_t(512)))
-        if not self._handle:
-            raise RuntimeError(error.value.decode())
-
-    def send(self, topic, row_id, key, value):
-        # The C function has no fixed arguments, so each one carries its type.
-        code = self._lib.rd_kafka_producev(
-            self._handle, c_int(_TOPIC), c_char_p(topic.encode()), c_int(_VALUE), c_char_p(value),
-            c_size_t(len(value)), c_int(_KEY), c_char_p(key), c_size_t(len(key)), c_int(_HEADER),
-            c_char_p(b"id"), c_char_p(row_id), c_ssize_t(len(row_id)), c_int(_FLAGS), c_int(_COPY),
-            c_int(_END))
-        if code:
-            raise RuntimeError(f"librdkafka refused a record: {code}")
-
-    def flush(self):
-        while self._lib.rd_kafka_flush(self._handle, c_int(1000)):
-            pass
 
 
 class FakeRelay:
@@ -68,7 +34,8 @@ class FakeRelay:
         self._rows = 0
         self._connection = psycopg2.connect(settings["dsn"])
         self._connection.autocommit = True
-        self._producer = Producer(settings["bootstrap_servers"])
+        self._producer = Producer({"bootstrap.servers": settings["bootstrap_servers"],
+                                   "enable.idempotence": True, "linger.ms": 2, "log_level": 0})
         slot = settings["slot"]
         if not self._query("SELECT 1 FROM pg_replication_slots WHERE slot_name = %s", slot):
             self._query("SELECT pg_create_logical_replication_slot(%s, 'wal2json')", slot)
@@ -122,9 +89,8 @@ class FakeRelay:
                 self._send(row)
 
     def _send(self, row):
-        self._producer.send(self._settings["topic_prefix"] + row["event_type"],
-                            row["id"].encode(), row["aggregate_id"].encode(),
-                            row["payload"].encode())
+        self._producer.produce(self._settings["topic_prefix"] + row["event_type"], row["payload"],
+                               row["aggregate_id"], headers={"id": row["id"]})
 
     def _advance(self, lsn):
         self._query("SELECT pg_replication_slot_advance(%s, %s)", self._settings["slot"], lsn)

@@ -11,6 +11,7 @@ from support import summary
 from support.audit import Expected, audit, by_event_type, load_oracle, one_topic
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer, Record, Tail
+from support.clients.exact_consumer import ExactConsumer
 from support.clients.kafka_admin import KafkaAdmin, KafkaError
 from support.servers import newest_postgres
 from support.servers.kafka_broker import KafkaBroker
@@ -115,6 +116,31 @@ def test_consumer_tells_null_from_empty_and_keeps_every_byte(kafka, consumer, to
     assert (records[2].key, records[2].value) == (None, b"no key")
     assert (records[3].key, records[3].value) == (b"empty", b"")
     assert abs(records[3].timestamp_ms - time.time() * 1000) < 60_000
+
+
+def test_exact_consumer_keeps_null_empty_and_repeated_headers(kafka, topic):
+    kafka.create_topics(topic, partitions=1)
+    produce(kafka, topic, b"skipped\n")
+    produce(kafka, topic, b"empty:\n", "-K:", "-H", "a=1,b=2", "-H", "null", "-H", "a=")
+    produce(kafka, topic, b":\n", "-K:", "-Z")
+    exact = ExactConsumer(kafka.bootstrap_servers)
+    records = exact.read({(topic, 0): 1}, {(topic, 0): 3})
+    exact.close()
+    assert [(r.offset, r.key, r.value, r.headers) for r in records] == [
+        (1, b"empty", b"", [("a", b"1,b=2"), ("null", None), ("a", b"")]), (2, None, None, [])]
+
+
+@pytest.mark.full
+def test_admin_gives_up_on_a_frozen_broker_and_works_again(victim_kafka, topic):
+    victim_kafka.create_topics(topic)
+    with KafkaAdmin(victim_kafka.bootstrap_servers, timeout_s=8) as admin:
+        assert admin.count(topic) == 0
+        victim_kafka.freeze()
+        for call in (admin.count, admin.config):
+            with pytest.raises(KafkaError):
+                call(topic)
+        victim_kafka.thaw()
+        assert admin.count(topic) == 0
 
 
 def test_consumer_waits_for_records_and_reads_no_missing_topic(kafka, consumer, topic):
