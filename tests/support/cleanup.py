@@ -1,7 +1,7 @@
 """What must not be left behind: processes and directories are ended and removed at exit.
 
 Works on return, exception, Ctrl-C, SIGTERM and SIGHUP. A SIGKILL of Python cannot be caught; for
-that case children carry a parent-death signal (see child_setup).
+that case children carry a parent-death signal (see child_setup), and support/janitor.py follows.
 """
 
 import atexit
@@ -15,6 +15,8 @@ import sys
 import tempfile
 import threading
 import time
+
+from support import janitor
 
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _PR_SET_PDEATHSIG = 1
@@ -53,7 +55,7 @@ def at_exit(callback):
     return cancel
 
 
-def _run_callbacks():
+def run_callbacks():
     # A second Ctrl-C must not leave half of the servers running.
     if threading.current_thread() is threading.main_thread():
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -77,7 +79,7 @@ def _on_signal(number, _frame):
     raise KeyboardInterrupt(f"signal {number}")
 
 
-atexit.register(_run_callbacks)
+atexit.register(run_callbacks)
 if threading.current_thread() is threading.main_thread():
     for _number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(_number) in (signal.SIG_DFL, None):
@@ -106,6 +108,7 @@ def with_death_signal(command, death_signal=signal.SIGKILL):
 def temporary_directory(prefix, owner=None, parent=None):
     """Make a directory, owned by (uid, gid) when given, that is removed at exit."""
     path = tempfile.mkdtemp(prefix=prefix, dir=parent)
+    janitor.watch_folder(path)
     if owner is not None:
         os.chown(path, *owner)
     at_exit(lambda: shutil.rmtree(path, ignore_errors=True))

@@ -5,7 +5,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from support import cleanup
+from support import cleanup, janitor
 
 
 def start_server(command, log_path=os.devnull, death_signal=signal.SIGKILL, **options):
@@ -14,9 +14,11 @@ def start_server(command, log_path=os.devnull, death_signal=signal.SIGKILL, **op
     It has a session of its own, so that Ctrl-C reaches the test, which stops its servers in order.
     """
     with open(log_path, "ab") as log:
-        return subprocess.Popen(cleanup.with_death_signal(command, death_signal),
-                                stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                start_new_session=True, **options)
+        server = subprocess.Popen(cleanup.with_death_signal(command, death_signal),
+                                  stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                  start_new_session=True, **options)
+    janitor.watch_server(server.pid, death_signal)
+    return server
 
 
 def freeze(pid):

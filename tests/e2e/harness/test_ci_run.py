@@ -7,12 +7,15 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from support.cleanup import wait_until
+from support.janitor import start_time
 
 ROOT = Path(__file__).resolve().parents[3]
 NOTHING_TO_FETCH = """
@@ -81,6 +84,27 @@ def test_hangs():
     pathlib.Path("hangs").touch()
     threading.Event().wait()
 """
+# A server that a thread starts has no parent-death signal. Either a fixture or a thread then keeps
+# the process from ending.
+HAS_A_SERVER = """
+import concurrent.futures, json, pathlib, threading
+from support import cleanup, process
+@pytest.fixture
+def stuck_teardown(worker_id):
+    yield
+    if worker_id != "master":
+        threading.Event().wait()
+@pytest.mark.suite
+def test_has_a_server(stuck_teardown):
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        server = pool.submit(process.start_server, ["sleep", "600"]).result()
+    cleanup.at_exit(server.kill)
+    threading.Thread(target=server.wait).start()
+    made = pathlib.Path("made.new")
+    made.write_text(json.dumps([server.pid, cleanup.server_directory("outrider-stopped-")]))
+    made.rename("made")
+    threading.Event().wait()
+"""
 
 
 class Project:
@@ -88,14 +112,17 @@ class Project:
         self.folder = folder
         for name in ("scripts", ".ci"):
             shutil.copytree(ROOT / name, folder / name)
-        for name in ("dev", "tests/pytest.ini", *self._support("summary", "failures", "cleanup")):
+        support = self._support(
+            "summary", "failures", "cleanup", "interrupts", "janitor", "process"
+        )
+        for name in ("dev", "tests/pytest.ini", *support):
             self.write(name, (ROOT / name).read_text())
         dev = (ROOT / "dev").read_text()
         self.write("dev", dev.replace('\nmain "$@"', NOTHING_TO_FETCH + 'main "$@"'))
         (folder / "dev").chmod(0o755)
         self.write("CMakeLists.txt", CMAKE)
         self.write("CMakePresets.json", json.dumps(PRESETS))
-        self.write("tests/conftest.py", "import support.cleanup\n")
+        self.write("tests/conftest.py", "from support.interrupts import pytest_sessionfinish\n")
         for name in ("compile", "unit", "sanitized"):
             self.write(name, "true\n")
         self.python_tests("")
@@ -187,6 +214,35 @@ def test_a_run_that_is_stopped_names_the_test_that_hangs(project):
     assert code == 130 and end.endswith("\n4 passed, 2 failed\n"), end
     assert "test_small.py::test_fails\n" in end and "failed: pytest-rest: was stopped\n" in end
     assert re.search(r"still running: \S*test_small.py::test_hangs\n", end), end
+
+
+@pytest.mark.parametrize(
+    ("command", "number"),
+    [
+        (".ci/run", signal.SIGTERM),
+        pytest.param(".ci/run", signal.SIGINT, marks=pytest.mark.full),
+        pytest.param("pytest -n1", signal.SIGTERM, marks=pytest.mark.full),
+        pytest.param("pytest -n1", signal.SIGINT, marks=pytest.mark.full),
+        ("pytest", signal.SIGTERM),
+        ("pytest", signal.SIGINT),
+    ],
+)
+def test_an_interrupted_run_leaves_no_server_and_no_data(project, command, number):
+    project.python_tests(HAS_A_SERVER)
+    words = command.split()
+    if words[0] == "pytest":
+        words = [sys.executable, "-m", *words, "-c", "tests/pytest.ini", "tests/e2e"]
+    # A shell's background job, which this run may be, passes SIGINT on as ignored.
+    run = project.start("/usr/bin/env", "--default-signal=INT", "-C", project.folder, *words)
+    try:
+        wait_until((project.folder / "made").exists, 120, "the server")
+        run.send_signal(number)
+        run.communicate(timeout=120)
+    finally:
+        run.kill()
+    pid, folder = json.loads((project.folder / "made").read_text())
+    wait_until(lambda: start_time(pid) is None, 10, "the server to end")
+    wait_until(lambda: not os.path.exists(folder), 10, "its data to go")
 
 
 def test_a_run_that_times_out_is_a_failure(project):
