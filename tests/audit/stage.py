@@ -13,7 +13,7 @@ import psycopg2
 
 from support import cleanup
 from support.clients.kafka_admin import KafkaAdmin, KafkaError
-from support.servers.kafka_broker import KafkaBroker
+from support.servers.kafka_broker import BACK_SOON, KafkaBroker
 from support.servers.kafka_cluster import KafkaCluster
 from support.servers.postgres_cluster import PostgresCluster
 from support.proxies.tcp_proxy import TcpProxy
@@ -23,15 +23,14 @@ PATIENCE_S = 180
 _DISK_MB = 1_024
 
 _BROKER = {
-    # A killed broker may not come back before the session of its last life is over.
-    "broker.session.timeout.ms": "1000", "broker.heartbeat.interval.ms": "200",
+    **BACK_SOON,
     "log.segment.bytes": str(16 * 1024 * 1024), "log.index.size.max.bytes": "65536",
     "log.cleaner.dedupe.buffer.size": "4194304", "file.delete.delay.ms": "1000",
     "log.segment.delete.delay.ms": "1000", "initial.broker.registration.timeout.ms": "120000",
 }
 PRODUCER_EXPIRY_S = 5
 _CLUSTER = {
-    **_BROKER, "broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "300",
+    **_BROKER, "broker.heartbeat.interval.ms": "300",
     "producer.id.expiration.ms": str(PRODUCER_EXPIRY_S * 1000),
     "producer.id.expiration.check.interval.ms": "100",
     # Followers pick up a new leader or partition this soon.

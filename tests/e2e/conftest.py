@@ -7,7 +7,7 @@ import pytest
 from support.downloads import released
 from support.clients.browser import Browser
 from support.clients.kafka_admin import KafkaError
-from support.servers.kafka_broker import KafkaBroker
+from support.servers.kafka_broker import BACK_SOON, KafkaBroker
 from support.clients.open_transactions import abort_open_transactions
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.rabbitmq import RabbitNode
@@ -24,10 +24,7 @@ def _victim_postgres():
 
 @pytest.fixture(scope="session")
 def _victim_kafka():
-    # A killed broker may not come back before the session of its last life is over.
-    with KafkaBroker(settings={"broker.session.timeout.ms": "1000",
-                               "broker.heartbeat.interval.ms": "200",
-                               "connections.max.idle.ms": "2000"}) as broker:
+    with KafkaBroker(settings={**BACK_SOON, "connections.max.idle.ms": "2000"}) as broker:
         yield broker
 
 

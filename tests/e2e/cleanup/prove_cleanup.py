@@ -11,7 +11,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
-from support.servers.kafka_broker import KafkaBroker
+from support.servers.kafka_broker import BACK_SOON, KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import Progress, SteadyLoad, by_form, megabytes, say, stop_cleanly, \
     wait_caught_up, with_medium_form
@@ -22,9 +22,8 @@ RATE = 1_000
 TOPIC = "cleaned"
 #: As docs/operations/running.md says for a busy outbox; the server looks a minute apart by default.
 VACUUM = {"autovacuum_naptime": "5s", "autovacuum_vacuum_cost_delay": "0"}
-#: A killed broker may not come back before the session of its last life is over.
-BACK_SOON = {"broker.session.timeout.ms": "1000", "broker.heartbeat.interval.ms": "200"}
 
+_CONFIRMED = "SELECT 1 FROM pg_replication_slots WHERE confirmed_flush_lsn >= %s::pg_lsn"
 _NOTES = """
 ALTER TABLE outbox SET (autovacuum_vacuum_scale_factor = 0.05);
 CREATE TABLE removed (id uuid, at timestamptz NOT NULL DEFAULT clock_timestamp());
@@ -49,9 +48,11 @@ def prove(short):
             rows_max, bytes_max, outage_s = _write(cluster, kafka, relay, load, seconds,
                                                    retention_s, rate)
             wait_caught_up(cluster, "outrider", relay=relay)
+            wait_until(lambda: not cluster.scalar("SELECT count(*) FROM outbox"),
+                       1.1 * retention_s + 60, "the table to be empty", 1)
             _check(cluster, kafka, load)
             stop_cleanly(relay)
-        # What is written until a row is old, until the next round, and in an outage of Kafka.
+        # What is written until a row is old, until the next round, and until it is confirmed.
         bound = rate * (1.1 * retention_s + 25 + outage_s)
         say(f"{load.events():,} rows written in {seconds} s, at most {rows_max:,} in the table "
             f"(bound {bound:,.0f}, with {outage_s:.0f} s of outage), {megabytes(bytes_max / 1024)} "
@@ -61,7 +62,11 @@ def prove(short):
 
 
 def _write(cluster, kafka, relay, load, seconds, retention_s, rate):
-    """Write for so long, with kills; returns the most rows and bytes, and the longest outage."""
+    """Write for so long, with kills; returns the most rows and bytes, and the longest outage.
+
+    An outage lasts from a kill until the slot has confirmed the backlog, which the clean-up must
+    keep until then.
+    """
     chance = random.Random(8)
     progress = Progress("seconds", seconds)
     load.start(rate * seconds, writers=4, rate=rate)
@@ -69,6 +74,7 @@ def _write(cluster, kafka, relay, load, seconds, retention_s, rate):
     kill_every = max(15, seconds // 40)
     next_kill = began + kill_every
     kills = rows_max = bytes_max = outage_s = 0
+    away = backlog_end = None
     try:
         # On a busy machine the first outage can outlast the load.
         while (load.running() or kills < 2) and time.monotonic() < began + 2 * seconds:
@@ -77,22 +83,26 @@ def _write(cluster, kafka, relay, load, seconds, retention_s, rate):
             size = cluster.scalar("SELECT pg_total_relation_size('outbox')")
             rows_max, bytes_max = max(rows_max, rows), max(bytes_max, size)
             progress(int(time.monotonic() - began), f", {rows:,} rows in the table")
+            if backlog_end:
+                outage_s = max(outage_s, time.monotonic() - away)
+                if cluster.query(_CONFIRMED, (backlog_end,)):
+                    backlog_end = None
             # The bound allows for one outage at a time, so a kill that is due waits until the
             # backlog of the last one is gone. A backlog that stays outgrows the bound.
-            if time.monotonic() >= next_kill and rows <= rate * (1.1 * retention_s + 10):
+            elif time.monotonic() >= next_kill and rows <= rate * (1.1 * retention_s + 10):
                 next_kill += kill_every
                 kills += 1
+                away = time.monotonic()
                 if chance.random() < 0.3:
-                    away = time.monotonic()
                     kafka.kill()
                     time.sleep(2)
                     kafka.start()
                     wait_until(relay.ready, 120, "the relay to be ready again")
-                    outage_s = max(outage_s, time.monotonic() - away)
                 else:
                     relay.kill()
                     time.sleep(chance.random() * min(5, retention_s))
                     relay.start()
+                backlog_end = cluster.current_lsn()
     finally:
         load.stop()
     say(f"{kills} kills of relay or broker")

@@ -28,6 +28,15 @@ def start_dry(relay):
     relay.start(wait_ready=False).wait_for_log("streaming")
 
 
+def not_ready(relay, cause):
+    """Waits for one answer of /readyz that has both status 503 and the cause; returns its body."""
+    def answer():
+        status, body = relay.get("/readyz")
+        return status == 503 and cause in body and body
+
+    return cleanup.wait_until(answer, 10, f"not ready because of {cause!r}")
+
+
 # Dry run ---------------------------------------------------------------------------------------
 
 
@@ -96,15 +105,14 @@ def test_dry_run_does_not_go_on_with_a_gap_when_its_slot_went_with_the_link(rig)
 # Start and health ------------------------------------------------------------------------------
 
 
+@pytest.mark.alone
 def test_health_is_served_before_the_first_connect(victim_kafka):
     """Alive, not ready, and it says why; SIGTERM ends the waiting with 0 at once."""
     with Relay(pipeline("host=127.0.0.1 port=1 dbname=x", victim_kafka.bootstrap_servers)) as relay:
         relay.start(wait_ready=False)
         cleanup.wait_until(lambda: relay.get("/livez")[0] == 200, 5, "/livez")
-        status, body = cleanup.wait_until(
-            lambda: relay.get("/readyz") if "refused" in relay.get("/readyz")[1] else None, 5,
-            "the reason")
-        assert status == 503 and "test: not ready" in body and "database" in body
+        body = not_ready(relay, "refused")
+        assert "test: not ready" in body and "database" in body
         begin = time.monotonic()
         assert relay.stop() == 0
         assert time.monotonic() - begin < 2 * cleanup.TIME_SCALE
@@ -123,14 +131,12 @@ def test_probes_are_not_green_while_nothing_is_relayed(rig, victim_kafka):
             assert standby.role() == "standby"
             assert standby.stop() == 0
         victim_kafka.kill()
-        cleanup.wait_until(lambda: not r.relay.ready(), 10, "not ready without a broker")
-        assert "kafka" in r.relay.get("/readyz")[1]
+        not_ready(r.relay, "kafka")
         assert r.relay.get("/livez")[0] == 200
         victim_kafka.start()
         r.relay.wait_ready()
         proxy.swallow()
-        cleanup.wait_until(lambda: not r.relay.ready(), 10, "not ready on a dead link")
-        assert "database" in r.relay.get("/readyz")[1]
+        not_ready(r.relay, "database")
         assert r.relay.get("/livez")[0] == 200
         proxy.restore()
         r.relay.wait_ready()
@@ -296,6 +302,7 @@ def test_stop_under_load_and_start_again_repeats_nothing(rig):
     r.expect(range(1, 11501))
 
 
+@pytest.mark.alone
 def test_second_signal_ends_at_once_with_its_own_code(rig, victim_kafka):
     """75 and nothing lost: what was not confirmed comes at the next start."""
     r = rig().start()
@@ -314,6 +321,7 @@ def test_second_signal_ends_at_once_with_its_own_code(rig, victim_kafka):
     assert first_appearances(r.values(2)) == ["0", "1"]
 
 
+@pytest.mark.alone
 def test_stop_with_the_broker_gone_ends_within_its_limit(rig, victim_kafka):
     """shutdown_timeout_ms and two seconds at most, then 75 and "duplicates possible"."""
     r = rig(over={"limits": {"shutdown_timeout_ms": 1500}}).start()
@@ -331,6 +339,7 @@ def test_stop_with_the_broker_gone_ends_within_its_limit(rig, victim_kafka):
     assert first_appearances(r.values(2)) == ["0", "1"]
 
 
+@pytest.mark.alone
 def test_single_row_then_idle_is_confirmed_and_memory_stays_flat(rig):
     """Acks are polled while idle, statistics do not pile up, the distance goes to 0."""
     r = rig(over={"kafka": {"properties": {"statistics.interval.ms": "10"}}}).start()

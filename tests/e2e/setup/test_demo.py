@@ -89,14 +89,28 @@ def assert_shows_everything(text):
     assert "outrider init --dsn" in text
 
 
+def assert_shows_an_outage(text):
+    """On a busy machine the broker is away for longer than the three seconds."""
+    outage = re.search(r"down for ([\d.]+) s; [1-9][\d,]* committed orders were waiting", text)
+    assert outage and float(outage.group(1)) >= 3, text
+
+
+@pytest.mark.alone
+def test_the_first_line_comes_at_once():
+    demo = Demo()
+    cleanup.wait_until(lambda: "outrider demo:" in demo.text(), 1, "the first line")
+    demo.wait_for("What runs where")
+    demo.process.terminate()
+    demo.wait()
+
+
 @pytest.mark.smoke
 def test_shows_the_main_job_and_leaves_nothing_behind():
     demo = Demo()
-    cleanup.wait_until(lambda: "outrider demo:" in demo.text(), 1, "the first line")
     code = demo.wait()
     assert code == 0, demo.text()
     assert_shows_everything(demo.text())
-    assert re.search(r"down for 3\.\d s; [\d,]+ committed orders were waiting", demo.text())
+    assert_shows_an_outage(demo.text())
     demo.assert_nothing_left()
 
 
@@ -195,7 +209,7 @@ def test_own_database_with_the_in_process_kafka(postgres, database):
     demo = Demo("--dsn", postgres.dsn(database))
     assert demo.wait() == 0, demo.text()
     assert_shows_everything(demo.text())
-    assert re.search(r"down for 3\.\d s", demo.text())
+    assert_shows_an_outage(demo.text())
     assert postgres.slot("outrider_demo") is None
     demo.assert_nothing_left()
 

@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from support.cleanup import wait_until
+from support.cleanup import TIME_SCALE, wait_until
 from support.clients.consumer import Consumer
 from support.rigs.polled import PolledRig
 from support.rigs.published import plain
@@ -483,16 +483,18 @@ def test_a_broker_that_freezes_while_it_is_read_gives_no_verdict(outbox, broker)
     r = outbox()
     r.sql(rows("a"))
     open_transaction(r, "other")  # Keeps the check reading.
-    words = command(r.relay, "--wait", "3", "--timeout", "3")
+    # The check has this long to connect, and the test has this long to freeze the broker.
+    limit_s = round(5 * TIME_SCALE)
+    words = command(r.relay, f"--wait={limit_s}", f"--timeout={limit_s}")
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
     with subprocess.Popen(words, env=environment(), **pipes) as check:
         next(line for line in check.stderr if f"reading topic {r.topic}" in line)
         broker.freeze()
         try:
-            report, errors = check.communicate(timeout=60)
+            report, errors = check.communicate(timeout=60 * TIME_SCALE)
         finally:
             broker.thaw()
-    assert (check.returncode, report) == (EXIT_FATAL, "") and "within 3 s" in errors
+    assert (check.returncode, report) == (EXIT_FATAL, "") and f"within {limit_s} s" in errors
 
 
 def test_rows_that_compress_well_do_not_fill_the_memory(outbox):

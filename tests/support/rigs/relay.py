@@ -138,6 +138,7 @@ class Relay(OwnedProcess):
 
     def wait(self, timeout_s=30):
         """Wait for the process to end by itself; returns the exit code."""
+        timeout_s *= cleanup.TIME_SCALE
         try:
             return self._process.wait(timeout_s)
         except subprocess.TimeoutExpired:
