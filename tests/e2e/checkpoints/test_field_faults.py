@@ -1,6 +1,6 @@
 """Faults that users of other relays reported, named after what they saw: slot and server.
 
-docs/evidence/failure-modes.md is the whole list with the proof of each; the first test checks it.
+docs/internals/failure-modes.md is the whole list with the proof of each; the first test checks it.
 test_field_faults_delivery.py has rows, topics and Kafka.
 """
 
@@ -21,7 +21,7 @@ from support.servers.postgres_cluster import PostgresCluster
 from support.rigs.relay import EXIT_FATAL, EXIT_OK, ROOT
 from support.rigs.rig import first_appearances
 
-PAGE = os.path.join(ROOT, "docs/evidence/failure-modes.md")
+PAGE = os.path.join(ROOT, "docs/internals/failure-modes.md")
 LSN = r"[0-9A-F]+/[0-9A-F]+"
 
 

@@ -1,6 +1,6 @@
 """Faults that users of other relays reported, named after what they saw: rows, topics and Kafka.
 
-docs/evidence/failure-modes.md has the whole list.
+docs/internals/failure-modes.md has the whole list.
 """
 
 import os

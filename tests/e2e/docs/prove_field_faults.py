@@ -1,4 +1,4 @@
-"""Every row of docs/evidence/failure-modes.md: the failure, its tests, and their results.
+"""Every row of docs/internals/failure-modes.md: the failure, its tests, and their results.
 
 The long form reads them from the last `.ci/run`, which runs all of them, and begins one if there
 is none newer than the binary. The short form only looks whether each test exists.

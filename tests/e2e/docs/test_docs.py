@@ -107,6 +107,23 @@ def test_pages_and_sections_that_the_sources_name_exist():
                 assert not section or f"# {section}\n" in read(page), f"{path}: {section}"
 
 
+@pytest.mark.parametrize("page", ["stored-formats.md", "dependencies.md"])
+def test_files_that_the_lists_of_the_internals_name_exist(page):
+    files = [str(path) for folder in ("src", "include", "sql", "tests")
+             for path in Path(ROOT, folder).rglob("*.*")]
+    named = {span for span in code_spans(read(f"docs/internals/{page}"))
+             if span.endswith((".h", ".cc", ".sql", ".py"))} - {"rdkafka_mock.h"}
+    assert len(named) > 10
+    assert [name for name in named if not any(file.endswith(f"/{name}") for file in files)] == []
+
+
+def test_each_of_our_tables_is_among_the_stored_formats():
+    scripts = "".join(path.read_text() for path in Path(ROOT, "sql").glob("*.sql"))
+    tables = set(re.findall(r"TABLE IF NOT EXISTS outrider\w*\.(\w+)", scripts))
+    assert len(tables) > 10
+    assert tables - set(code_spans(read("docs/internals/stored-formats.md"))) == set()
+
+
 def test_every_page_can_be_reached_from_the_readme():
     linked = set()
     for page in PAGES:

@@ -67,7 +67,7 @@ const Option kWebhookOptions[] = {
     {PIPELINE_OPTION(webhook.content_type), "`Content-Type` of a payload.", {}},
     {PIPELINE_OPTION(webhook.header_prefix), "Prefix for the names of record headers.", {}},
     {PIPELINE_OPTION(webhook.base64_headers),
-     "Send the values of those headers in base64.",
+     "Send the values of the record headers that get `header_prefix` in base64.",
      {.advanced = true}},
     {PIPELINE_OPTION(webhook.format),
      "`debezium`: the headers and batches of Debezium Server, and no tombstones.",
