@@ -142,13 +142,18 @@ InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& r
   const std::string unmanaged = fmt::format("{} AND {} AND NOT {}", from_outbox_classes(rule),
                                             ranged_by_time_sql(pipeline.cleanup.time_column),
                                             manages_partitions_sql(quote_literal(role)));
+  // The same run may create the table, after it has asked what is there.
+  std::string is_shared = fmt::format("NOT EXISTS (SELECT {})", unmanaged);
+  for (const QualifiedName& table : rule.names()) {
+    is_shared += fmt::format(" AND EXISTS ({})", relation_present(table.schema, table.table));
+  }
   return {InitPart::ownership,
           "the role may replace partitions: the outbox passes to a role outrider_for_OWNER, which "
           "it shares with the present owner",
           do_block(fmt::format(kShareOwnership, fmt::arg("unmanaged", unmanaged),
                                fmt::arg("role", quote_literal(role)),
                                fmt::arg("tree", table_tree_sql("outbox.oid")))),
-          holds_for_role(role, fmt::format("NOT EXISTS (SELECT {})", unmanaged))};
+          holds_for_role(role, is_shared)};
 }
 
 /// Returns the grants on the sequences of serial columns, and on inheritance children, which the
