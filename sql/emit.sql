@@ -52,7 +52,7 @@ SELECT string_agg(quote_ident(attname), ', ' ORDER BY place) AS columns,
                 ELSE format_type(coalesce(nullif(typbasetype, 0), atttypid), NULL) END)
          FILTER (WHERE place = 5) AS payload_type,
        string_agg('$' || place, ', ' ORDER BY place) AS places,
-       array_agg(attname ORDER BY place) AS taken,
+       array_agg(attname ORDER BY place)::text AS taken,
        coalesce(max('(' || pg_get_expr(adbin, adrelid) || ')::uuid') FILTER (WHERE place = 2),
                 'gen_random_uuid()') AS new_id,
        count(*) FILTER (WHERE place = 2 AND typcategory = 'N') > 0 AS numeric_id,
@@ -119,7 +119,8 @@ WHERE attrelid = format('%I.%I', :'schema', :'table')::regclass AND attnum > 0
        strpos(:'installed', format('json_column CONSTANT text := %L;', attname)) > 0)) \gset
 
 -- The settings are recorded in each function's first line, for the next run and for doctor.
-SELECT outbox, deletes, encodes, reserved, deletes AND :'needs_rows'::boolean AS loses_events,
+SELECT outbox, deletes, encodes, reserved::text,
+       deletes AND :'needs_rows'::boolean AS loses_events,
        jsonb_build_object('delete_at_once', deletes, 'base64', encodes,
                           'reserved_columns', reserved) AS settings
 FROM (

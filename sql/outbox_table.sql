@@ -57,10 +57,57 @@ FROM (VALUES ('_pending', 'number', ''),
              ('_refused', 'aggregate_id', ' AND attempts > 0')) AS i(suffix, columns, refused)
 \gexec
 
--- What was refused for good; the relay sets retry_after to infinity then.
-SELECT format('CREATE OR REPLACE VIEW %I.%I AS SELECT * FROM %I.%I '
-              'WHERE processed_at IS NULL AND attempts > 0 AND retry_after = ''infinity''',
-              :'schema', left(:'table', 50) || '_dead_letters', :'schema', :'table') \gexec
+SELECT format('%I.%I', :'schema', :'table') AS view_table, view,
+       'o.processed_at IS NULL' AS view_waits,
+       format('SELECT WHERE to_regclass(%L) IS NOT NULL', view) AS view_present
+FROM format('%I.%I', :'schema', left(:'table', 50) || '_dead_letters') AS view \gset
+-- begin of objects
+-- What was refused for good; the relay sets retry_after to infinity then. PostgreSQL refuses to
+-- alter a column that a view names, so this view hands the whole row to two functions. It names
+-- only attempts and retry_after, which can therefore be updated through it.
+SELECT NOT EXISTS (:view_present) AS view_is_missing \gset
+\if :view_is_missing
+-- The planner inlines this function, and so finds the index of the refused rows.
+SELECT format('CREATE OR REPLACE FUNCTION %s(o anyelement) RETURNS boolean LANGUAGE sql STABLE '
+              'AS %L', :'view', 'SELECT ' || :'view_waits') \gexec
+CREATE OR REPLACE FUNCTION :view(o anyelement, field text, OUT value text)
+LANGUAGE plpgsql STABLE AS $function$
+BEGIN
+  EXECUTE pg_catalog.format('SELECT ($1).%I', field) INTO value USING o;
+EXCEPTION WHEN undefined_column THEN
+  value := NULL;
+END
+$function$;
+GRANT EXECUTE ON FUNCTION :view(anyelement), :view(anyelement, text) TO PUBLIC;
+
+-- A view that is replaced hands down its columns, owner and grants.
+SELECT relowner::regrole::text AS view_owner, relkind = 'v' AS view_is_replaced,
+       coalesce(relacl, acldefault('r', relowner))::text AS view_grants, (
+  SELECT string_agg(CASE WHEN attname IN ('attempts', 'retry_after') THEN attname::text
+    ELSE format('%s(o.*, %L)::%s AS %2$I', :'view', attname, CASE typnamespace
+      WHEN 'pg_catalog'::regnamespace THEN format_type(atttypid, -1) ELSE 'text' END) END,
+    ', ' ORDER BY attnum)
+  FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid
+  WHERE attrelid = c.oid AND attnum > 0) AS view_columns
+FROM pg_catalog.pg_class c WHERE oid = coalesce(to_regclass(:'view'), :'view_table'::regclass) \gset
+SELECT concat(CASE WHEN :'view_is_replaced' THEN format('DROP VIEW %s; ', :'view') END,
+  format('CREATE VIEW %s AS SELECT %s FROM %s o WHERE %1$s(o.*) AND attempts > 0 '
+         'AND retry_after = ''infinity''', :'view', :'view_columns', :'view_table')) \gexec
+SELECT format('ALTER VIEW %1$s OWNER TO %2$s; ALTER FUNCTION %1$s(anyelement) OWNER TO %2$s; '
+              'ALTER FUNCTION %1$s(anyelement, text) OWNER TO %2$s', :'view', :'view_owner')
+FROM pg_catalog.pg_class WHERE oid = :'view'::regclass AND (current_setting('is_superuser')::boolean
+  OR pg_has_role(:'view_owner'::regrole, 'USAGE')
+     AND has_schema_privilege(:'view_owner'::regrole, relnamespace, 'CREATE')) \gexec
+SELECT format(statement, privilege_type, :'view',
+              CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
+              CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END)
+FROM pg_catalog.pg_class, LATERAL (
+  VALUES (1, 'REVOKE %s ON %s FROM %s', relacl),
+         (2, 'GRANT %s ON %s TO %s %s', :'view_grants'::aclitem[])) AS s(step, statement, acl),
+  aclexplode(acl)
+WHERE oid = :'view'::regclass AND :'view_is_replaced' AND grantee <> relowner ORDER BY step \gexec
+\endif
+-- end of objects
 \elif :is_new
 -- Receipts and the clean-up find rows by their time.
 CREATE INDEX ON :"schema".:"table" (created_at);

@@ -1,8 +1,8 @@
 -- Removes what the other files made: slot, event trigger, publication, functions, dead-letter table,
 -- receipts, checkpoint, role and, when told to, the outbox table and the inbox. While the database
 -- has another slot or a running relay, only the slot and its receipts go. A role that another
--- database uses stays. A stopped relay that polls cannot be seen, so run this after
--- the database's last pipeline.
+-- database uses stays. A stopped relay that polls cannot be seen, nor can a slot on a standby, so
+-- run this after the database's last pipeline.
 --
 -- Who:   a superuser, or the owner of these objects with REPLICATION and CREATEROLE; after the relay
 --        was stopped (a slot in use is not dropped, and the script stops there).
@@ -104,7 +104,9 @@ WHERE a.grantee = (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = :'role') 
 
 -- In this order, for the table's ids may come from outrider.uuidv7(), and those of emit() with them.
 \if :drop_table
-SELECT format('DROP VIEW IF EXISTS %I.%I', :'schema', left(:'table', 50) || '_dead_letters') \gexec
+SELECT format('DROP VIEW IF EXISTS %1$s; '
+              'DROP FUNCTION IF EXISTS %1$s(anyelement), %1$s(anyelement, text)',
+              format('%I.%I', :'schema', left(:'table', 50) || '_dead_letters')) \gexec
 DROP TABLE IF EXISTS :"schema".:"table";
 \endif
 SELECT format('DROP FUNCTION %s', p.oid::regprocedure)

@@ -267,6 +267,9 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_option("--write-config", flags.write_config,
                    "write a starter configuration to this new file (see --bootstrap-servers)")
       ->excludes("--config", "--debezium", "--only", "--upgrade");
+  init->add_flag("--migration", flags.migration,
+                 "print plain SQL that installs or upgrades the schema, for a migration tool")
+      ->excludes("--apply", "--upgrade", "--write-config");
   init->footer(
       "The configuration file is optional, and may be incomplete. One pipeline is prepared in the\n"
       "database of --dsn, and each of several in that of its source.dsn.\n"

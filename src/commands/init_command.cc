@@ -14,6 +14,7 @@
 #include "commands/doctor/doctor_reader.h"
 #include "commands/existing_outbox.h"
 #include "commands/init_failover.h"
+#include "commands/init_migration.h"
 #include "commands/init_notice.h"
 #include "commands/init_targets.h"
 #include "commands/start_check.h"
@@ -33,6 +34,7 @@
 #include "postgres/schema/emit_settings.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_helpers.h"
+#include "postgres/schema/init_index.h"
 #include "postgres/schema/init_matches.h"
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
@@ -147,7 +149,9 @@ class StepRunner {
   Result<const char*> attempt(const InitStatement& statement) {
     const InitPart part = statement.part;
     // A slot must not be older than its publication.
-    if (statement.alone && refusal_) return facts_.may_replicate ? "postponed" : leave(statement);
+    if (part == InitPart::slot && refusal_) {
+      return facts_.may_replicate ? "postponed" : leave(statement);
+    }
     // These would do nothing, and not fail, while their table is left to the administrator.
     const bool unchecked = part == InitPart::table && statement.present.empty();
     if (refusal_ && (unchecked || part == InitPart::ownership)) return leave(statement);
@@ -197,7 +201,9 @@ class StepRunner {
     if (statement.part == InitPart::slot) return session_.query(kSlotPatience + statement.sql);
     if (statement.script.empty()) return session_.query(statement.sql);
     const RunStatement query = [this](const std::string& sql) { return session_.query(sql); };
-    OUTRIDER_TRY(run_psql_script(statement.script, statement.variables, query));
+    OUTRIDER_TRY(statement.part == InitPart::index
+                     ? build_index(session_, statement)
+                     : run_psql_script(statement.script, statement.variables, query));
     return QueryResult();
   }
 
@@ -440,18 +446,18 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     if (!commits) std::printf("rolled back: nothing was changed\n");
     return fail(std::move(done).error());
   }
-  Result<> slot = index < steps.size() ? runner.run(steps.back(), steps.size()) : Result<>();
+  for (; done && index < steps.size(); ++index) done = runner.run(steps[index], index + 1);
   runner.give_up();
-  if (!slot && plan.fallback_plugin &&
-      is_plugin_unavailable(slot.error().code, slot.error().message, plan.plugin)) {
+  if (!done && plan.fallback_plugin &&
+      is_plugin_unavailable(done.error().code, done.error().message, plan.plugin)) {
     std::printf("the server does not have or allow wal2json: the slot is made with pgoutput\n");
     OUTRIDER_TRY(plan_slot(pipeline, facts, plan, plan.fallback_plugin));
     options.plugin = plan.plugin;
     OUTRIDER_TRY(steps, plan_steps(session, pipeline, options));
-    slot = runner.run(steps.back(), steps.size());
+    done = runner.run(steps.back(), steps.size());
     runner.give_up();
   }
-  OUTRIDER_TRY(slot ? runner.hand_over() : slot);
+  OUTRIDER_TRY(done ? runner.hand_over() : done);
   if (options.receipts.registers && !options.receipts.is_registered && options.create_slot) {
     if (const Result<> begun = begin_registered_receipts(session, pipeline, facts.rule); !begun) {
       warn_from_init("the receipts could not begin yet: " + begun.error().message,
@@ -623,6 +629,8 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   options.database = facts.database;
+  options.lacks_version =
+      options.wants("dead_letters", true) && schema_version(*session).value_or(std::nullopt) == 0;
   OUTRIDER_TRY(follow_installed_emit(*session, facts, pipeline, options, warnings));
   OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
   if (!options.helpers_only) propose_columns(*session, pipeline, facts, flags, warnings);
@@ -848,7 +856,8 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
     OUTRIDER_TRY(created, write_starter(loaded, targets.front(), options, flags));
   }
   std::vector<Error> warnings;
-  Result<> done = prepare_all(targets, options, flags, created, warnings);
+  Result<> done = flags.migration ? print_migration(targets, options, flags, warnings)
+                                  : prepare_all(targets, options, flags, created, warnings);
   for (const Error& each : warnings) warn_from_init(each.message, each.hint);
   // The next attempt may have other flags, and would not overwrite it.
   if (!done && created && std::remove(flags.write_config.c_str()) == 0) {

@@ -1,8 +1,9 @@
 // `outrider init`: print the SQL that prepares a database for the relay, or apply it.
 //
 // Printing connects only when a dsn is known, to choose the plugin and learn the database's name.
-// Applying looks first what is there, then tries the rest in one transaction; only the slot comes
-// after it. What lacks a privilege is printed for an administrator, and any other error undoes all.
+// Applying looks first what is there, then tries the rest in one transaction; only the slot and
+// the indexes of existing tables come after it.
+// What lacks a privilege is printed for an administrator, and any other error undoes all.
 // Blocks. Several pipelines are prepared one after the other, up to the first such error.
 #pragma once
 
@@ -23,6 +24,7 @@ struct InitFlags {
   std::string publication;
   std::vector<std::string> tables;
   bool apply = false;
+  bool migration = false;  ///< Print plain SQL for a migration tool.
   bool no_event_trigger = false;
   bool all_tables = false;
   bool failover = false;          ///< Short for source.failover_slot.

@@ -47,15 +47,14 @@ class Notice {
   std::string text_;
 };
 
-/// Warns that building indexes blocks writers, unless the same run creates the table.
 void tell_of_indexes(const std::vector<InitStatement>& adding, Notice& notice) {
-  const auto builds_index = [](const InitStatement& each) { return each.part == InitPart::index; };
-  const auto first = std::ranges::find_if(adding, builds_index);
-  const auto creates_table = [](const InitStatement& each) { return !each.tables.empty(); };
-  if (first == adding.end() || std::any_of(adding.begin(), first, creates_table)) return;
-  notice.say("Writers",
-             "inserts into the outbox wait while its indexes for polling are built. If the table "
-             "is large, first create them as init without --apply prints them, but CONCURRENTLY.");
+  const auto is_concurrent = [](const InitStatement& each) {
+    return each.part == InitPart::index && each.alone;
+  };
+  if (std::ranges::none_of(adding, is_concurrent)) return;
+  notice.say("Indexes",
+             "missing ones are built concurrently, so inserts go on. Each build waits for the "
+             "transactions that are open in this database. If you interrupt it, run init again.");
 }
 
 }  // namespace

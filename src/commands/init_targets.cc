@@ -103,6 +103,7 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
     if (!one_server) own.merge(server_of(sources.parameters[i]));
     if (!one_server || sources.names.size() > 1) target.database = conninfo_text(own);
     if (flags.dsn.empty()) {
+      if (flags.migration) continue;
       OUTRIDER_TRY(target.conninfo, resolve_conninfo(source.dsn));
       continue;
     }
@@ -211,6 +212,8 @@ Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFla
   InitTarget& target = targets.front();
   OUTRIDER_TRY(target.pipeline, choose_pipeline(config, flags));
   target.siblings = config.pipelines;
+  // A migration is printed where the relay's role and secrets need not exist.
+  if (flags.migration && flags.dsn.empty()) return targets;
   const SecretText dsn = flags.dsn.empty() ? target.pipeline.source.dsn : SecretText{flags.dsn};
   OUTRIDER_TRY(target.conninfo, resolve_conninfo(dsn));
   return targets;

@@ -28,6 +28,7 @@
 #include "postgres/schema/doctor_facts.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/receipt_state.h"
+#include "postgres/schema/refused_view.h"
 
 namespace outrider {
 namespace {
@@ -287,8 +288,7 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   }
   for (const QualifiedName& table : found.tables) {
     steps.push_back({"table " + quote_table_name(table) + " with all its rows",
-                     "DROP VIEW IF EXISTS " + quote_table_name(refused_view(table)) +
-                         "; " + drop_with_children_sql(table)});
+                     drop_refused_view_sql(table) + "; " + drop_with_children_sql(table)});
   }
   if (found.has_functions) {
     steps.push_back(

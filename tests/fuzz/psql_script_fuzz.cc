@@ -15,5 +15,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     return outrider::QueryResult{{"flag", "none"}, {{"t", std::nullopt}}};
   };
   (void)outrider::run_psql_script(script, {{"table", "a'\"\\;"}}, server).has_value();
+  (void)outrider::psql_as_plpgsql(script, {{"table", "$sql$"}}).has_value();
   return 0;
 }

@@ -13,6 +13,7 @@
 #include "outrider/base/check.h"
 #include "outrider/base/large_buffers.h"
 #include "outrider/base/text.h"
+#include "postgres/client/concurrent_ddl.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/lock_watch.h"
 
@@ -308,7 +309,7 @@ Result<> Connection::begin_statement(const std::string& sql, Now now,
   pending_ = Answer{};
   copy_both_seen_ = false;
   const int sent =
-      needs_local_settings()
+      needs_local_settings() && !is_concurrent_ddl(sql)
           ? PQsendQuery(conn_, (set_local_sql(options_, server_version()) + sql).c_str())
           : PQsendQuery(conn_, sql.c_str());
   return after_send(sent != 0, now, timeout);

@@ -250,7 +250,9 @@ Result<> check_slot_created(const SlotFacts& slot, const std::string& name) {
               "replication slot \"" + name + "\" is still being created by process " + pid +
                   ", and does not see events that are committed before that is done",
               "wait, or end the transactions that hold it up: SELECT pg_blocking_pids(" + pid +
-                  "); a relay then continues by itself, and any other command must be run again");
+                  "); once the slot is complete a relay continues by itself, and any other command "
+                  "must be run again; if init gives up first, repeat it and restart any relay that "
+                  "has exited");
 }
 
 Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {

@@ -181,9 +181,11 @@ Result<InitStatement> fixed_layout_statement(std::string_view file, const Qualif
 InitStatement partitions_statement(const QualifiedName& table, const CleanupConfig& cleanup) {
   PsqlVariables variables = table_variables(table);
   variables["time_column"] = cleanup.time_column;
-  return script_statement("outbox_table_partitioned",
-                          "daily partitions of " + quote_table_name(table), std::move(variables),
-                          "outrider_created_at_is_fixed");
+  InitStatement statement =
+      script_statement("outbox_table_partitioned", "daily partitions of " + quote_table_name(table),
+                       std::move(variables), "outrider_created_at_is_fixed");
+  statement.new_table = table;
+  return statement;
 }
 
 Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& rule,

@@ -13,7 +13,9 @@
 #include "postgres/polling/backlog_notice.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/polled_order.h"
+#include "postgres/schema/init_index.h"
 #include "postgres/schema/init_sql.h"
+#include "postgres/schema/refused_view.h"
 
 namespace outrider {
 namespace {
@@ -26,18 +28,14 @@ std::string refused_index_key(const PipelineConfig& pipeline) {
   return pipeline.outbox.key != RecordKey::none && !parse_column_path(mapped) ? mapped : "attempts";
 }
 
-/// A statement around the key's column, which a table that is there may spell in several ways.
-std::string on_recognised_key(const std::string& table, const std::string& before,
-                              const std::string& after) {
+/// The expression for the key's quoted column, which a table may spell in several ways.
+std::string recognised_key(const std::string& table) {
   const std::string column =
       "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = pg_catalog.to_regclass(" +
       quote_literal(table) +
       ") AND pg_catalog.lower(attname) IN ('aggregate_id', 'aggregateid') ORDER BY attname <> "
       "'aggregate_id', attname <> 'aggregateid', attnum LIMIT 1";
-  const std::string block = "BEGIN EXECUTE " + quote_literal(before) +
-                            " || pg_catalog.quote_ident(coalesce((" + column +
-                            "), 'aggregate_id')) || " + quote_literal(after) + "; END";
-  return "DO " + quote_literal(block);
+  return "pg_catalog.quote_ident(coalesce((" + column + "), 'aggregate_id'))";
 }
 
 std::string polling_index_name(const QualifiedName& table, PollingIndex kind) {
@@ -46,20 +44,8 @@ std::string polling_index_name(const QualifiedName& table, PollingIndex kind) {
   return stem + (kind == PollingIndex::refused ? "_refused" : "_pending");
 }
 
-std::string create_index_on(const QualifiedName& table, PollingIndex kind) {
-  return fmt::format("CREATE INDEX IF NOT EXISTS {} ON {} ",
-                     quote_identifier(polling_index_name(table, kind)), quote_table_name(table));
-}
-
-InitStatement polling_index(const QualifiedName& table, PollingIndex kind, std::string sql) {
-  const std::string index = polling_index_name(table, kind);
-  return {InitPart::index,
-          fmt::format("index {} of rows that wait in {}", index, quote_table_name(table)),
-          std::move(sql), relation_present(table.schema, index)};
-}
-
 /// The condition of a waiting row in a table as init would create it.
-std::string shipped_waits(const MarkConfig& marks) {
+std::string shipped_waits(const MarkConfig& marks, std::string_view row = {}) {
   std::vector<ColumnTraits> columns;
   if (!marks.sent_time_column.empty()) {
     columns.push_back({.name = marks.sent_column, .type = kBoolOid, .not_null = true});
@@ -67,7 +53,7 @@ std::string shipped_waits(const MarkConfig& marks) {
   for (const auto& name : {std::string("processed_at"), marks.sent_column, marks.status_column}) {
     if (!name.empty()) columns.push_back({name});
   }
-  return Bookkeeping::of(columns, marks).waits();
+  return Bookkeeping::of(columns, marks).waits(row);
 }
 
 std::string shipped_due_index(const PollingConfig& polling) {
@@ -81,32 +67,28 @@ void add_shipped_indexes(const QualifiedName& table, const PipelineConfig& pipel
     const bool of_refused = kind == PollingIndex::refused;
     const std::string column =
         of_refused ? refused_index_key(pipeline) : pipeline.source.polling.order_by;
-    const std::string before = create_index_on(table, kind) + "(";
     const std::string after = fmt::format(") WHERE {}{}", shipped_waits(pipeline.source.polling),
                                           of_refused ? " AND attempts > 0" : "");
-    statements.push_back(
-        polling_index(table, kind,
-                      column.empty() ? on_recognised_key(quote_table_name(table), before, after)
-                                     : before + quote_identifier(column) + after));
+    const std::string definition =
+        column.empty() ? fmt::format("'(' || {} || {}", recognised_key(quote_table_name(table)),
+                                     quote_literal(after))
+                       : quote_literal("(" + quote_identifier(column) + after);
+    statements.push_back(index_of_new_table(table, polling_index_name(table, kind), definition));
   }
   if (pipeline.source.polling.due_column.empty()) return;
-  const std::string sql =
-      create_index_on(table, PollingIndex::due) + shipped_due_index(pipeline.source.polling);
-  statements.push_back(polling_index(table, PollingIndex::due, sql));
+  const std::string due = quote_literal(shipped_due_index(pipeline.source.polling));
+  statements.push_back(
+      index_of_new_table(table, polling_index_name(table, PollingIndex::due), due));
 }
 
-/// `any_name`: an index of another name counts too, as a tenant's migration chooses its own.
-void add_fitted_indexes(const PolledTable& polled, bool any_name,
-                        std::vector<InitStatement>& statements) {
+void add_fitted_indexes(const PolledTable& polled, std::vector<InitStatement>& statements) {
   const QualifiedName& table = polled.table.name;
   for (const auto kind : {PollingIndex::pending, PollingIndex::refused, PollingIndex::due}) {
     if (kind == PollingIndex::due && !polled.due) continue;
     if (kind == PollingIndex::refused && !polled.book.notes_refusals()) continue;
-    statements.push_back(polling_index(
-        table, kind, create_index_on(table, kind) + polling_index_definition(polled, kind)));
-    if (any_name || kind == PollingIndex::due) {
-      statements.back().present += " UNION ALL " + polling_index_present_sql(polled, kind);
-    }
+    statements.push_back(index_of_existing_table(table, polling_index_name(table, kind),
+                                                 polling_index_definition(polled, kind),
+                                                 polling_index_present_sql(polled, kind)));
   }
 }
 
@@ -132,8 +114,18 @@ QualifiedName refused_view(const QualifiedName& table) {
   return {table.schema, table.table.substr(0, kStemBytesMax) + "_dead_letters"};
 }
 
+// The index of waiting rows may be the team's own. Init has then still made a place for refusals:
+// their index, or a side table for a role that may also update the outbox.
 std::string polled_present_sql(const QualifiedName& table) {
-  return relation_present(table.schema, polling_index_name(table, PollingIndex::pending));
+  return fmt::format(
+      "{} UNION ALL {} AND c.relkind IN ('i', 'I') UNION ALL {} AND EXISTS (SELECT FROM "
+      "pg_catalog.pg_class side, pg_catalog.aclexplode(side.relacl) a JOIN "
+      "pg_catalog.aclexplode(c.relacl) b USING (grantee, privilege_type) WHERE side.relname = "
+      "'polling_refusals' AND side.relnamespace = pg_catalog.to_regnamespace('outrider') AND "
+      "privilege_type = 'UPDATE' AND grantee NOT IN (side.relowner, c.relowner))",
+      relation_present(table.schema, polling_index_name(table, PollingIndex::pending)),
+      relation_present(table.schema, polling_index_name(table, PollingIndex::refused)),
+      relation_present(table.schema, table.table));
 }
 
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
@@ -193,29 +185,22 @@ void add_indexes_of_matches(const InitOptions& options, std::vector<InitStatemen
   const std::set<QualifiedName> matches(options.polled_matches.begin(),
                                         options.polled_matches.end());
   for (const PolledTable& table : options.polled_tables) {
-    if (matches.contains(table.table.name)) add_fitted_indexes(table, true, statements);
+    if (matches.contains(table.table.name)) add_fitted_indexes(table, statements);
   }
 }
 
 void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,
                             const InitOptions& options, std::vector<InitStatement>& statements) {
-  const std::string name = quote_table_name(table);
   const PolledTable* polled = find_polled(options, table);
   if (polled == nullptr) {
     add_shipped_indexes(table, pipeline, statements);
-  } else {
-    add_fitted_indexes(*polled, false, statements);
-  }
-  if (polled == nullptr || polled->book.notes_refusals()) {
-    const QualifiedName view = refused_view(table);
     statements.push_back(
-        {InitPart::table, "view of the rows that were refused for good",
-         fmt::format(
-             "CREATE OR REPLACE VIEW {} AS SELECT * FROM {} WHERE {} AND attempts > 0 AND "
-             "retry_after = 'infinity'",
-             quote_table_name(view), name,
-             polled == nullptr ? shipped_waits(pipeline.source.polling) : polled->book.waits()),
-         relation_present(view.schema, view.table)});
+        refused_view_statement(table, shipped_waits(pipeline.source.polling, "o.")));
+    statements.back().new_table = table;
+  } else {
+    add_fitted_indexes(*polled, statements);
+    if (!polled->book.notes_refusals()) return;
+    statements.push_back(refused_view_statement(table, polled->book.waits("o.")));
   }
 }
 

@@ -24,6 +24,8 @@
 #include "postgres/schema/init_matches.h"
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
+#include "postgres/schema/plpgsql_writer.h"
+#include "postgres/schema/schema_upgrade.h"
 
 namespace outrider {
 
@@ -34,11 +36,7 @@ std::string relation_present(const std::string& schema, const std::string& name)
 }
 
 std::string do_block(const std::string& body) {
-  std::string tag = "$outrider$";
-  while (body.find(tag) != std::string::npos) {
-    tag.insert(tag.size() - 1, "_");
-  }
-  return "DO " + tag + "\nBEGIN\n" + body + "END\n" + tag;
+  return "DO " + dollar_quoted("outrider", "\nBEGIN\n" + body + "END\n");
 }
 
 namespace {
@@ -324,7 +322,8 @@ InitStatement message_functions(bool replace) {
           .installed = message_functions_present_sql()};
 }
 
-void add_dead_letters(const std::string& role, std::vector<InitStatement>& statements) {
+Result<> add_dead_letters(const InitOptions& options, std::vector<InitStatement>& statements) {
+  const std::string& role = options.role;
   statements.push_back({
       InitPart::dead_letters,
       "dead-letter table outrider.dead_letters and view outrider.outbox_dead_letters",
@@ -332,6 +331,11 @@ void add_dead_letters(const std::string& role, std::vector<InitStatement>& state
       dead_letter_objects_present_sql(),
   });
   statements.back().tables = tables_created_by(sql_file_objects("dead_letters"));
+  if (options.lacks_version) {
+    OUTRIDER_TRY(const std::string upgrade, schema_upgrade_sql(0));
+    statements.back().sql = without_last_semicolon(upgrade);
+    statements.back().present.clear();
+  }
   if (!role.empty()) {
     statements.push_back({
         InitPart::grant,
@@ -340,6 +344,7 @@ void add_dead_letters(const std::string& role, std::vector<InitStatement>& state
         dead_letter_grants_present_sql(role),
     });
   }
+  return {};
 }
 
 void add_checkpoints(const std::string& role, std::vector<InitStatement>& statements) {
@@ -499,9 +504,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
         !options.helpers.contains("relays") && pipeline.delivery.receipts != Receipts::on;
   }
   if (functions) statements.push_back(message_functions(options.helpers.contains("messages")));
-  if (dead_letters) {
-    add_dead_letters(options.role, statements);
-  }
+  if (dead_letters) OUTRIDER_TRY(add_dead_letters(options, statements));
   if (checkpoints) {
     add_checkpoints(options.role, statements);
   }
@@ -524,6 +527,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   if (streams && options.create_slot && pipeline.source.snapshot == SnapshotMode::never) {
     statements.push_back(create_slot(pipeline.source, options));
   }
+  std::ranges::stable_partition(statements, [](const auto& each) { return !each.alone; });
   return statements;
 }
 

@@ -3,7 +3,8 @@
 // Each statement stands alone and can be run twice. The order matters: role, tables, publication,
 // slot (a slot decodes with the publication as it was when the WAL was written). The slot comes
 // last and in a transaction of its own: the server refuses to make one in a transaction that has
-// written. Pure; errors are `configuration` (a table name that cannot be read, a server without
+// written. Indexes on existing tables come last too, and are built concurrently.
+// Pure; errors are `configuration` (a table name that cannot be read, a server without
 // logical decoding). Who may run them differs between services, so they are tried, not predicted.
 #pragma once
 
@@ -56,6 +57,7 @@ struct InitOptions {
   bool minimal_grants = false;                     ///< See init_grants.h.
   ReceiptPlan receipts = {};
   bool has_subscribers = false;  ///< A publication carries each new table of ours to them.
+  bool lacks_version = false;    ///< The dead-letter table has none, as after a schema dump.
   std::string payload_type = {};  ///< Of a new table; empty: what suits the pipeline.
   std::optional<bool> delete_at_once = {};  ///< Of outrider.emit(); nothing: as it is installed.
 
@@ -81,7 +83,7 @@ enum class InitPart : std::uint8_t {
   ownership,
   schema,
   table,
-  index,  ///< Blocks the table's writers while it is built.
+  index,
   functions,
   dead_letters,
   registration,  ///< Of the pipeline's receipts, or their removal.
@@ -104,6 +106,8 @@ struct InitStatement {
   std::string installed = {};         ///< As `present`, for a helper that is always replaced.
   /// The pipeline works without it, so init does not fail if it is left for an administrator.
   bool is_extra = false;
+  /// Set if it assumes our layout of that table. A migration runs it only if it made the table.
+  std::optional<QualifiedName> new_table = {};
 };
 
 Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipeline,

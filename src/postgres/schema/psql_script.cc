@@ -1,19 +1,23 @@
 #include "postgres/schema/psql_script.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <utility>
 #include <vector>
 
 #include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/schema/plpgsql_writer.h"
 
 namespace outrider {
 namespace {
 
 class PsqlScript {
  public:
-  PsqlScript(std::string_view script, PsqlVariables variables, const RunStatement& run)
-      : rest_(script), variables_(std::move(variables)), run_(run) {}
+  /// With a `writer`, whatever depends on the server's answers goes there.
+  PsqlScript(std::string_view script, PsqlVariables variables, const RunStatement& run,
+             PlpgsqlWriter* writer = nullptr)
+      : rest_(script), variables_(std::move(variables)), run_(run), writer_(writer) {}
 
   Result<> run() {
     while (!rest_.empty()) {
@@ -25,12 +29,19 @@ class PsqlScript {
   }
 
  private:
+  enum class Branch : std::uint8_t { taken, skipped, deferred };
+
   static tl::unexpected<Error> unsupported(const std::string& what) {
     return fail(ErrorKind::fatal, "cannot run the SQL script: " + what,
                 "leave out --apply and run the output with psql");
   }
 
-  bool active() const { return std::ranges::find(branches_, false) == branches_.end(); }
+  bool active() const { return std::ranges::count(branches_, Branch::skipped) == 0; }
+
+  /// Whether the variable gets its value only when the written block runs.
+  bool is_deferred(std::string_view name) const {
+    return writer_ != nullptr && !variables_.contains(name);
+  }
 
   std::string_view take(std::size_t count) {
     const std::string_view taken = rest_.substr(0, count);
@@ -84,8 +95,13 @@ class PsqlScript {
     const bool identifier = rest_.starts_with(":\"");
     const std::size_t quote = literal || identifier ? 1 : 0;
     take(1 + quote);
-    OUTRIDER_TRY(const std::string value, value_of(take(name_end(0))));
+    const std::string_view name = take(name_end(0));
     take(quote);
+    if (is_deferred(name)) {
+      if (literal) return PlpgsqlWriter::placeholder(name, "quote_literal");
+      return PlpgsqlWriter::placeholder(name, identifier ? "quote_ident" : "");
+    }
+    OUTRIDER_TRY(const std::string value, value_of(name));
     if (literal) return quote_literal(value);
     return identifier ? quote_always(value) : value;
   }
@@ -109,34 +125,60 @@ class PsqlScript {
     return unsupported("\\if needs a boolean");
   }
 
+  Result<> begin_branch(std::string_view word) {
+    if (active() && word.starts_with(':') && !word.starts_with(":{") &&
+        is_deferred(word.substr(1))) {
+      if (!take_statement().empty()) return unsupported("\\if divides a statement");
+      writer_->begin_if(word.substr(1));
+      branches_.push_back(Branch::deferred);
+      return {};
+    }
+    OUTRIDER_TRY(const bool taken, active() ? condition(word) : Result<bool>(false));
+    branches_.push_back(taken ? Branch::taken : Branch::skipped);
+    return {};
+  }
+
+  void switch_branch(Branch& branch) {
+    if (branch == Branch::deferred) {
+      writer_->begin_else();
+    } else {
+      branch = branch == Branch::taken ? Branch::skipped : Branch::taken;
+    }
+  }
+
   Result<> meta_command() {
     std::vector<std::string_view> words = split_at(take(rest_.find_first_of("\\\n", 1)), ' ');
     std::erase(words, std::string_view());
     const std::string_view command = words.front();
     if (command == "\\if" && words.size() == 2) {
-      OUTRIDER_TRY(const bool taken, active() ? condition(words[1]) : Result<bool>(false));
-      branches_.push_back(taken);
+      OUTRIDER_TRY(begin_branch(words[1]));
     } else if (command == "\\else" && !branches_.empty()) {
-      branches_.back() = !branches_.back();
+      switch_branch(branches_.back());
     } else if (command == "\\endif" && !branches_.empty()) {
+      if (branches_.back() == Branch::deferred) writer_->end_if();
       branches_.pop_back();
     } else if (!active()) {
       return {};
     } else if (command == "\\set" && (words.size() == 2 || words.size() == 3)) {
       variables_[std::string(words[1])] = words.size() == 3 ? words[2] : std::string_view();
     } else if (command == "\\gset" && words.size() == 1) {
-      return set_from_row();
+      if (writer_ == nullptr) return set_from_row();
+      writer_->set_from_row(take_statement());
     } else if (command == "\\gexec" && words.size() == 1) {
-      return run_each_value();
+      if (writer_ == nullptr) return run_each_value();
+      writer_->run_each_value(take_statement());
     } else {
       return unsupported(std::string(command) + " is not supported here");
     }
     return {};
   }
 
+  std::string take_statement() {
+    return std::string(trim(std::exchange(statement_, {}), " \t\r\n"));
+  }
+
   Result<QueryResult> send() {
-    const std::string sql(trim(statement_, " \t\r\n"));
-    statement_.clear();
+    const std::string sql = take_statement();
     return sql.empty() ? Result<QueryResult>(QueryResult()) : run_(sql);
   }
 
@@ -164,8 +206,9 @@ class PsqlScript {
   std::string_view rest_;
   PsqlVariables variables_;
   const RunStatement& run_;
+  PlpgsqlWriter* writer_;
   std::string statement_;
-  std::vector<bool> branches_;  ///< For each open \if: whether its present branch is taken.
+  std::vector<Branch> branches_;  ///< The present branch of each open \if.
 };
 
 }  // namespace
@@ -173,6 +216,16 @@ class PsqlScript {
 Result<> run_psql_script(std::string_view script, PsqlVariables variables,
                          const RunStatement& run) {
   return PsqlScript(script, std::move(variables), run).run();
+}
+
+Result<std::string> psql_as_plpgsql(std::string_view script, PsqlVariables variables) {
+  PlpgsqlWriter writer;
+  const RunStatement write = [&writer](const std::string& sql) -> Result<QueryResult> {
+    writer.run(sql);
+    return QueryResult();
+  };
+  OUTRIDER_TRY(PsqlScript(script, std::move(variables), write, &writer).run());
+  return writer.block();
 }
 
 std::string psql_set_lines(const PsqlVariables& variables) {

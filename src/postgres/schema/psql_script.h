@@ -21,6 +21,10 @@ using RunStatement = std::function<Result<QueryResult>(const std::string&)>;
 
 Result<> run_psql_script(std::string_view script, PsqlVariables variables, const RunStatement& run);
 
+/// Returns a PL/pgSQL block, without its final semicolon, that does what psql would do with the
+/// script. plpgsql_writer.h has the limits.
+Result<std::string> psql_as_plpgsql(std::string_view script, PsqlVariables variables);
+
 /// Returns the \set lines that give psql these variables.
 std::string psql_set_lines(const PsqlVariables& variables);
 

@@ -1,0 +1,113 @@
+#include "postgres/schema/init_index.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/concurrent_ddl.h"
+#include "postgres/client/sql_text.h"
+
+namespace outrider {
+
+extern const std::string_view kConcurrentIndexSql;
+
+namespace {
+
+std::string regclass_of(const QualifiedName& table) {
+  return fmt::format("pg_catalog.to_regclass({})", quote_literal(quote_table_name(table)));
+}
+
+/// Returns the expression for the first of NAME, NAME2 and so on that is free, or belongs to an
+/// index of this table whose row of pg_index is `reusable`.
+std::string free_index_name(const QualifiedName& table, const std::string& name,
+                            std::string_view reusable) {
+  return fmt::format(
+      "(SELECT candidate FROM generate_series(1, 999) k, concat({}, nullif(k, 1)) candidate "
+      "WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_class c WHERE relname = candidate::name AND "
+      "relnamespace = to_regnamespace({}) AND c.oid NOT IN (SELECT indexrelid FROM "
+      "pg_catalog.pg_index WHERE indrelid = {} AND {})) ORDER BY k LIMIT 1)",
+      quote_literal(name), quote_literal(quote_identifier(table.schema)), regclass_of(table),
+      reusable);
+}
+
+/// `name` and `definition` are expressions.
+std::string create_index_plpgsql(const QualifiedName& table, const std::string& name,
+                                 const std::string& definition) {
+  return fmt::format(
+      "  EXECUTE format('CREATE INDEX IF NOT EXISTS %I ON %s %s',\n    {},\n    {}, {});\n", name,
+      quote_literal(quote_table_name(table)), definition);
+}
+
+InitStatement index_statement(const QualifiedName& table, const std::string& name,
+                              const std::string& body, std::string present) {
+  return {InitPart::index,
+          fmt::format("index {} of rows that wait in {}", name, quote_table_name(table)),
+          do_block(body), std::move(present)};
+}
+
+/// No writer waits for such a statement, and a timeout would only leave an invalid index.
+Result<QueryResult> run_without_timeout(SqlSession& session, const std::string& sql) {
+  OUTRIDER_TRY(const QueryResult before, session.query("SHOW lock_timeout"));
+  if (!session.pooled()) OUTRIDER_TRY(session.query("SET lock_timeout = 0"));
+  OUTRIDER_TRY(session.send(sql, {}));
+  OUTRIDER_TRY(const Answer answer, session.receive());
+  const std::string restore = "SET lock_timeout = " + quote_literal(before.text(0, "lock_timeout"));
+  if (!session.pooled()) OUTRIDER_TRY(session.query(restore));
+  if (!answer.error) return QueryResult();
+  Error error = classify_server_error("the index was not built", *answer.error);
+  error.hint = "no event is affected: run the command again, which replaces the unfinished index";
+  return fail(std::move(error));
+}
+
+}  // namespace
+
+InitStatement index_of_new_table(const QualifiedName& table, const std::string& name,
+                                 const std::string& definition) {
+  const std::string chosen = free_index_name(table, name, "indisvalid");
+  InitStatement statement = index_statement(
+      table, name, create_index_plpgsql(table, chosen, definition),
+      fmt::format("{} AND c.oid IN (SELECT indexrelid FROM pg_catalog.pg_index WHERE indisvalid "
+                  "AND indrelid = {})",
+                  relation_present(table.schema, name), regclass_of(table)));
+  statement.new_table = table;
+  return statement;
+}
+
+InitStatement index_of_existing_table(const QualifiedName& table, const std::string& name,
+                                      const std::string& definition, const std::string& present) {
+  const std::string target = quote_table_name(table);
+  const std::string postponed =
+      fmt::format("outrider: left for outrider init --apply: CREATE INDEX CONCURRENTLY {} ON {} {}",
+                  quote_identifier(name), target, definition);
+  const std::string if_empty = fmt::format(
+      "  IF (SELECT sum(pg_relation_size(part)) FROM unnest({}) part) > 0 THEN\n"
+      "    RAISE WARNING USING MESSAGE = {};\n    RETURN;\n  END IF;\n{}",
+      table_tree_sql(regclass_of(table)), quote_literal(postponed),
+      create_index_plpgsql(table, free_index_name(table, name, "false"),
+                           quote_literal(definition)));
+  InitStatement statement = index_statement(table, name, if_empty, present);
+  statement.alone = true;
+  statement.script = kConcurrentIndexSql;
+  statement.variables = {{"index_table", target},
+                         {"index_definition", definition},
+                         {"index_free_name", free_index_name(table, name, "NOT indisvalid")},
+                         {"index_present", present}};
+  return statement;
+}
+
+Result<> build_index(SqlSession& session, const InitStatement& statement) {
+  const RunStatement run = [&session](const std::string& sql) -> Result<QueryResult> {
+    if (is_concurrent_ddl(sql)) return run_without_timeout(session, sql);
+    QueryResult rows;
+    const auto work = [&]() -> Result<> {
+      OUTRIDER_TRY(rows, session.query(sql));
+      return {};
+    };
+    OUTRIDER_TRY(session.change_schema(work));
+    return rows;
+  };
+  return run_psql_script(statement.script, statement.variables, run);
+}
+
+}  // namespace outrider

@@ -1,0 +1,130 @@
+#include "postgres/schema/migration_sql.h"
+
+#include <fmt/format.h>
+
+#include <set>
+
+#include "outrider/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/schema/plpgsql_writer.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kMigrationHeading[] =
+    R"(-- Installs or upgrades Outrider's objects. It is one statement for the database's owner,
+-- and can be run again. See docs/guides/migration-tools.md.
+--
+-- Second step, in each environment, BEFORE the application writes its first event:
+--     outrider init --apply --dsn ADMINISTRATOR   (with the same configuration and flags)
+-- That adds what the pipeline still needs: the relay's role and grants, the event trigger, the
+-- slot and its receipts, and indexes on a table that has rows.
+)";
+
+// The tool's transaction goes on after the block, so the settings are put back.
+constexpr char kMigrationBlock[] = R"(
+DECLARE
+  former_path CONSTANT text := pg_catalog.current_setting('search_path');
+  former_jit CONSTANT text := pg_catalog.current_setting('jit');
+  former_tables CONSTANT oid[] := ARRAY(
+    SELECT oid FROM pg_catalog.pg_class WHERE relkind IN ('r', 'p'));
+  -- What an administrator has installed is upgraded in the second step.
+  installed_by_other CONSTANT boolean := EXISTS (SELECT FROM pg_catalog.pg_namespace
+    WHERE nspname = 'outrider' AND NOT pg_catalog.pg_has_role(nspowner, 'USAGE'));
+BEGIN
+SET LOCAL search_path = pg_catalog, pg_temp;
+SET LOCAL jit = off;
+{}
+PERFORM set_config('search_path', former_path, true), set_config('jit', former_jit, true);
+END
+)";
+
+constexpr char kLeaveIfRefused[] = R"(BEGIN
+{}EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
+  IF NOT ({}) THEN RAISE; END IF;
+  RAISE WARNING 'outrider: left for outrider init --apply: % (%)', {}, SQLERRM;
+END;
+)";
+
+bool belongs_in_migration(InitPart part) {
+  switch (part) {
+    case InitPart::role:
+    case InitPart::ownership:
+    case InitPart::registration:
+    case InitPart::all_tables:
+    case InitPart::event_trigger:
+    case InitPart::slot:
+      return false;
+    case InitPart::grant:
+    case InitPart::app_grant:
+    case InitPart::schema:
+    case InitPart::table:
+    case InitPart::index:
+    case InitPart::functions:
+    case InitPart::dead_letters:
+    case InitPart::publication:
+      break;
+  }
+  return true;
+}
+
+std::string only_if(const std::string& condition, const std::string& body) {
+  return fmt::format("IF {} THEN\n{}END IF;\n", condition, body);
+}
+
+std::string role_exists_sql(const std::string& role) {
+  return fmt::format("EXISTS (SELECT FROM pg_roles WHERE rolname = {})", quote_literal(role));
+}
+
+Result<std::string> statement_as_plpgsql(const InitStatement& statement) {
+  if (!statement.sql.empty()) return statement.sql + ";\n";
+  OUTRIDER_TRY(const std::string block, psql_as_plpgsql(statement.script, statement.variables));
+  // A script that grants to the application must also install its objects before that role exists.
+  PsqlVariables variables = statement.variables;
+  const auto app = variables.extract("app");
+  if (app.empty()) return block + ";\n";
+  OUTRIDER_TRY(const std::string ungranted, psql_as_plpgsql(statement.script, variables));
+  return only_if(role_exists_sql(app.mapped()), fmt::format("{};\nELSE\n{};\n", block, ungranted));
+}
+
+Result<std::string> migration_step(const InitStatement& statement, const InitOptions& options) {
+  const InitPart part = statement.part;
+  OUTRIDER_TRY(std::string body, statement_as_plpgsql(statement));
+  if (!statement.present.empty()) body = only_if("NOT EXISTS (" + statement.present + ")", body);
+  if (part == InitPart::grant) body = only_if(role_exists_sql(options.role), body);
+  if (part == InitPart::app_grant) body = only_if(role_exists_sql(options.app_role), body);
+  if (statement.new_table) {
+    body = only_if(fmt::format("to_regclass({})::oid <> ALL (former_tables)",
+                               quote_literal(quote_table_name(*statement.new_table))),
+                   body);
+  }
+  // An unpublished table would hide its rows, so that refusal always fails the migration.
+  if (part != InitPart::publication) {
+    const std::string exists =
+        statement.installed.empty() ? "" : " OR EXISTS (" + statement.installed + ")";
+    body = fmt::format(kLeaveIfRefused, body, "installed_by_other" + exists,
+                       quote_literal(statement.purpose));
+  }
+  return fmt::format("\n-- {}\n{}", as_comment_text(statement.purpose), body);
+}
+
+}  // namespace
+
+Result<std::string> migration_sql(const std::vector<InitStatement>& statements,
+                                  const InitOptions& options) {
+  std::string steps;
+  std::set<std::string> seen;  // Pipelines share most objects.
+  for (const InitStatement& statement : statements) {
+    if (!belongs_in_migration(statement.part)) continue;
+    OUTRIDER_TRY(const std::string step, migration_step(statement, options));
+    if (seen.insert(step).second) steps += step;
+  }
+  if (steps.empty()) {
+    return fail(ErrorKind::configuration, "nothing of this can be installed by a migration",
+                "leave out --migration, and run init as an administrator");
+  }
+  return fmt::format("{}DO {};\n", kMigrationHeading,
+                     dollar_quoted("migration", fmt::format(kMigrationBlock, steps)));
+}
+
+}  // namespace outrider
