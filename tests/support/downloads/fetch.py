@@ -93,3 +93,10 @@ def python_with(name, requirements):
         run(folder / "bin/python", "-m", "pip", "install", "-q", "-r", folder / "requirements.txt")
 
     return fetched(name, requirements, install) / "bin/python"
+
+
+def node_modules(name, *packages):
+    """A folder for NODE_PATH with these packages from npm."""
+    command = ("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", *packages)
+    folder = fetched(name, " ".join(packages), lambda to: run(*command, "--prefix", to))
+    return folder / "node_modules"

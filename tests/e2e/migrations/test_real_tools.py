@@ -1,0 +1,118 @@
+"""The real Flyway, Alembic and TypeORM, used as the guide says."""
+
+import re
+import textwrap
+from pathlib import Path
+
+import pytest
+
+from support.downloads.fetch import jars, node_modules, python_with
+from support.rigs.migrated import OWNER, POLLING, guide_block
+from support.rigs.recovering import SENDING
+
+pytestmark = pytest.mark.full
+
+ALEMBIC = "alembic==1.20.1\nSQLAlchemy==2.1.10\npsycopg[binary]==3.3.11\n"
+SQLALCHEMY_MODEL = """
+from alembic.autogenerate import compare_metadata
+from alembic.migration import MigrationContext
+from sqlalchemy import BigInteger, Column, Index, Text, create_engine, text
+from sqlalchemy.orm import declarative_base
+
+class Outbox(declarative_base()):
+    __tablename__ = "outbox"
+    number = Column(BigInteger, primary_key=True)
+    aggregate_id = Column(Text)
+{declared}
+with create_engine("postgresql+psycopg://{address}").connect() as connection:
+    print(compare_metadata(MigrationContext.configure(connection), Outbox.metadata))
+"""
+# A decorator is a function of its class, so no compiler is needed.
+TYPEORM_MODEL = """
+const {{ Column, DataSource, Entity, Index, PrimaryColumn }} = require("typeorm");
+class Outbox {{}}
+Entity("outbox")(Outbox);
+PrimaryColumn("uuid")(Outbox.prototype, "id");
+Column("bigint")(Outbox.prototype, "number");
+Column("text")(Outbox.prototype, "aggregate_id");
+{declared}
+new DataSource({{ type: "postgres", url: "postgresql://{address}", entities: [Outbox] }})
+  .initialize().then(async (source) => {{
+    console.log((await source.driver.createSchemaBuilder().log()).upQueries);
+    await source.destroy();
+  }});
+"""
+
+
+def address(t):
+    return f"127.0.0.1:{t.cluster.port}/{t.dbname}"
+
+
+def flyway(t, folder, sql):
+    for version in (1, 2):
+        (folder / f"V{version}__outrider.sql").write_text(sql)
+    libraries = jars("flyway", "flyway_pom.xml") / "*"
+    program = Path(__file__).with_name("Migrate.java")
+    t.tool("java", "-cp", libraries, program, f"jdbc:postgresql://{address(t)}", OWNER, folder)
+    assert t.sql("SELECT installed_by, success FROM flyway_schema_history") == [(OWNER, True)] * 2
+
+
+def alembic(t, folder, sql):
+    command = (python_with("alembic", ALEMBIC), "-m", "alembic")
+    t.tool(*command, "init", "db", cwd=folder)
+    settings = folder / "alembic.ini"
+    url = f"sqlalchemy.url = postgresql+psycopg://{OWNER}@{address(t)}"
+    settings.write_text(re.sub(r"(?m)^sqlalchemy.url = .*", url, settings.read_text()))
+    for name, before in (("one", None), ("two", "one")):
+        (folder / f"db/versions/{name}.sql").write_text(sql)
+        (folder / f"db/versions/{name}.py").write_text(
+            f"revision, down_revision = {name!r}, {before!r}\n" + guide_block("Alembic", "python")
+        )
+    t.tool(*command, "upgrade", "head", cwd=folder)
+    assert t.sql("TABLE alembic_version") == [("two",)]
+
+
+@pytest.mark.parametrize("tool", [flyway, alembic])
+def test_one_file_installs_two_databases_that_deliver_and_recover(team, tmp_path_factory, tool):
+    first = team(SENDING)
+    flags = ("--with", "emit,messages,inbox,uuidv7")
+    sql = first.migration(*flags)
+    for t in (first, team(SENDING, role=first.role)):
+        tool(t, tmp_path_factory.mktemp("project"), sql)
+        t.complete()
+        t.assert_recovers_a_lost_slot()
+        t.migrate("SELECT outrider.emit('made', 'k', '4')")
+        t.expect([1, 2, 3, 4])
+
+
+@pytest.mark.parametrize("tool", [flyway, alembic])
+def test_patterns_partitions_and_the_view_pass_the_tools_parser(team, tmp_path, tool):
+    t = team({**POLLING, "outbox": {"tables": ["outbox", "tenant_*.outbox"]}})
+    tool(t, tmp_path, t.migration("--with", "outbox_table_partitioned,outbox_notify"))
+    assert all("role" in did for did in t.complete())
+    t.write(1)
+    t.start().expect([1])
+
+
+def alembic_changes(t, declared):
+    declared = textwrap.indent(declared, "    ")
+    model = SQLALCHEMY_MODEL.format(declared=declared, address=f"{OWNER}@{address(t)}")
+    return t.tool(python_with("alembic", ALEMBIC), "-c", model)
+
+
+def typeorm_changes(t, declared):
+    declared = re.sub(r"@(.*)", r"\1(Outbox);", declared)
+    model = TYPEORM_MODEL.format(declared=declared, address=f"{OWNER}@{address(t)}")
+    modules = node_modules("typeorm", "typeorm@1.1.4", "pg@8.23.1")
+    return t.tool("node", "-e", model, NODE_PATH=str(modules))
+
+
+@pytest.mark.parametrize(
+    ("changes", "language"), [(alembic_changes, "python"), (typeorm_changes, "typescript")]
+)
+def test_a_generated_migration_keeps_the_indexes_that_the_model_declares(team, changes, language):
+    t = team(POLLING)
+    t.migrate(t.migration())
+    ours = re.compile("outbox_pending|outbox_refused")
+    assert len(set(ours.findall(changes(t, "")))) == 2
+    assert not ours.search(changes(t, guide_block("Declaring the indexes in a model", language)))
