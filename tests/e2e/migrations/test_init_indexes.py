@@ -111,3 +111,34 @@ def test_other_servers_get_the_indexes_and_the_new_view(major):
         outrider(*init, "--apply")
         assert "init adds nothing" in outrider(*init, "--apply").stdout
         assert cluster.query("TABLE outbox_dead_letters") == cluster.query("TABLE outbox")
+
+
+def status(*waiting, sent="done"):
+    return {"status_column": "Mark", "waiting_values": list(waiting), "sent_value": sent}
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("column", "polling"),
+    [
+        ("varchar(20)", status("new", "it's (a) try::1", "a\\b")),
+        ("char(8)", status("new", "again")),
+        ('"My Enum"', status("new", "again")),
+        ("word", status("new", "again")),
+        ("smallint", status("0", "-1", sent="2")),
+        ("bigint", status("0", "-1", sent="2")),
+        ("boolean", {"sent_column": "Mark"}),
+        ("bigint", {"sent_column": "Mark", "zero_waits": True}),
+        ("timestamp(3)", {"due_column": "Mark"}),
+    ],
+)
+def test_init_knows_its_own_indexes_again_for_each_kind_of_mark(team, column, polling):
+    t = team({"source": {"mode": "polling", "polling": polling}})
+    t.migrate(
+        """CREATE TYPE "My Enum" AS ENUM ('new', 'again', 'done'); CREATE DOMAIN word AS text;"""
+        f' {NUMBERED}; ALTER TABLE outbox ADD "Mark" {column}'
+    )
+    t.complete()
+    if column.startswith("varchar"):
+        t.migrate('ALTER TABLE outbox ALTER "Mark" TYPE varchar(50)')
+    assert t.complete() == [] and t.migrate("TABLE outbox_dead_letters") == []
