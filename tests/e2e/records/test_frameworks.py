@@ -17,6 +17,7 @@ def recipes():
     return {
         section.partition("\n")[0]: dict(re.findall(r"^```(\w+)\n(.*?)^```", section, re.M | re.S))
         for section in page.split("\n## ")[1:]
+        if "```" in section
     }
 
 
