@@ -62,6 +62,18 @@ std::optional<std::string_view> enum_literal(std::string_view expression, std::s
   return quoted && name == type ? std::optional(value.substr(1, value.size() - 2)) : std::nullopt;
 }
 
+/// An array's default counts only as a literal of one dimension, without quotes or NULLs.
+std::optional<std::string_view> array_literal(std::string_view expression) {
+  const std::size_t end = expression.find_first_of("'\"\\{}", 2);
+  if (!expression.starts_with("'{") || end == std::string_view::npos ||
+      !expression.substr(end).starts_with("}'::") || !expression.ends_with("[]")) {
+    return std::nullopt;
+  }
+  const bool has_null = std::ranges::count(split_at(expression.substr(2, end - 2), ','),
+                                           std::string_view("NULL")) > 0;
+  return has_null ? std::nullopt : std::optional(expression.substr(1, end));
+}
+
 /// What a function's result is taken for.
 std::string_view placeholder(const ColumnKind& kind, const TypeFacts& type) {
   if (type.name == "json" || type.name == "jsonb") return "{}";
@@ -96,7 +108,9 @@ ConnectValue default_of(const ColumnKind& kind, const TypeFacts& type, std::stri
     return {};
   }
   std::optional<std::string> text;
-  if (type.kind == 'e') {
+  if (kind.what == What::array) {
+    text = array_literal(expression);
+  } else if (type.kind == 'e') {
     text = enum_literal(expression, type.name);
   } else if (is_function(expression)) {
     text = placeholder(kind, type);

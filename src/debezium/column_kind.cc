@@ -71,6 +71,7 @@ ColumnKind money_kind(const ColumnSettings& settings) {
   return make(What::money, std::move(schema), false, settings.money_digits);
 }
 
+// Debezium makes bytes of varbit(1), which cannot follow the boolean in a registered schema.
 ColumnKind bits_kind(std::int64_t length) {
   if (length <= 1) {
     return make(What::boolean, plain(ConnectType::boolean), true);
@@ -234,7 +235,7 @@ bool has_no_array(std::string_view element) {
 
 /// Elements of these arrays may not be null, by an omission: one null loses the whole value.
 bool refuses_nulls(const TypeFacts& element) {
-  return element.kind == 'e' || element.name == "tsvector" || element.name == "isbn";
+  return element.name == "tsvector" || element.name == "isbn";
 }
 
 std::optional<ColumnKind> array_kind(const ColumnFacts& column, const ColumnSettings& settings) {
@@ -252,7 +253,8 @@ std::optional<ColumnKind> array_kind(const ColumnFacts& column, const ColumnSett
   ConnectSchema of_element = element->schema;
   of_element.optional = !refuses_nulls(*column.element);
   schema.value_schema = std::make_shared<const ConnectSchema>(std::move(of_element));
-  ColumnKind kind = make(What::array, std::move(schema));
+  const bool has_default = column.element->name == "text" || column.element->name == "varchar";
+  ColumnKind kind = make(What::array, std::move(schema), has_default);
   kind.element = std::make_shared<const ColumnKind>(std::move(*element));
   return kind;
 }

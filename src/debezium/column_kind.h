@@ -1,6 +1,6 @@
 // ColumnKind: which Connect schema a column's type has, and how its text becomes a value.
 //
-// The rules of Debezium's PostgreSQL connector 3.7.1, quirks included. Pure. Errors: none; a type
+// The rules of Debezium's PostgreSQL connector 3.8.0, quirks included. Pure. Errors: none; a type
 // without a schema has no kind, and its column is no part of the row.
 #pragma once
 

@@ -103,7 +103,7 @@ Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& recor
   record.headers.assign(change.headers.begin(), change.headers.end());
   if (columns_.trace) {
     const auto* trace = row.values[*columns_.trace].get<std::string>();
-    if (trace != nullptr) trace_.put_headers(*trace, record.headers);
+    if (trace != nullptr) trace_.put_headers(*trace, options_.trace_is_json, record.headers);
   }
   record.headers.push_back({"id", std::move(id)});
   if (options_.expand) OUTRIDER_TRY(expand_payload(payload));

@@ -119,6 +119,9 @@ Result<RouterOptions> RouterOptions::from(const DebeziumProperties& properties) 
   if (has_telemetry) {
     options.trace =
         find_property(properties, "tracing.span.context.field").value_or("tracingspancontext");
+    // Debezium refuses an unknown word here, but release 0.4.0 ran with it.
+    options.trace_is_json =
+        is_word(find_property(properties, "tracing.span.context.format").value_or(""), "json");
   }
   if (options.expand) {  // Else nobody looks at the word.
     OUTRIDER_TRY(options.json.names, read_name_adjustment(properties, kFieldNamesKey));

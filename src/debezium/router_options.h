@@ -40,6 +40,7 @@ struct RouterOptions {
   std::optional<std::string> timestamp;
   std::optional<std::string> schema_version;
   std::optional<std::string> trace;  ///< Only where the Java process would have OpenTelemetry.
+  bool trace_is_json = false;
   std::vector<ColumnPlacement> placements;
   bool has_envelope = false;  ///< Whether a column is placed there.
   bool missing_is_error = true;

@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "debezium/connect/json_document.h"
 #include "outrider/base/java_properties.h"
 
 namespace outrider {
@@ -18,12 +20,22 @@ bool is_traceparent(std::string_view text) {
   });
 }
 
+std::vector<std::pair<std::string, std::string>> json_strings(std::string_view text) {
+  const JsonNode document = read_json_document(text).value_or(JsonNode());
+  std::vector<std::pair<std::string, std::string>> strings;
+  for (const auto& [name, value] : document.members) {
+    if (value.kind == JsonNode::Kind::string) strings.emplace_back(name, value.text);
+  }
+  return strings;
+}
+
 }  // namespace
 
-void TraceContext::put_headers(std::string_view text, std::vector<ConnectHeader>& headers) {
+void TraceContext::put_headers(std::string_view text, bool is_json,
+                               std::vector<ConnectHeader>& headers) {
   static const auto kText = std::make_shared<const ConnectSchema>();
   constexpr std::array<std::string_view, 3> kNames = {"traceparent", "tracestate", "baggage"};
-  const auto properties = parse_java_properties(text);
+  const auto properties = is_json ? json_strings(text) : parse_java_properties(text);
   if (!properties) return;
   for (std::size_t i = 0; i < kNames.size(); ++i) {
     const auto found = std::find_if(properties->rbegin(), properties->rend(),

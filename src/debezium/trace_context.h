@@ -16,8 +16,8 @@ namespace outrider {
 
 class TraceContext {
  public:
-  /// `text` has lines as Java's properties: traceparent=00-…-01.
-  void put_headers(std::string_view text, std::vector<ConnectHeader>& headers);
+  /// `text` is a JSON object, or else has lines as Java's properties: traceparent=00-…-01.
+  void put_headers(std::string_view text, bool is_json, std::vector<ConnectHeader>& headers);
 
  private:
   std::array<ConnectValue, 3> values_;

@@ -76,6 +76,14 @@ std::string_view logical_type_of(const ConnectSchema& schema) {
   return schema.name == kConnectTimestamp ? "timestamp-millis" : "";
 }
 
+/// Avro checks a default against the first type of a union, which for an array's optional items is
+/// null. Confluent's converter leaves out a default that fails this check.
+bool has_field_default(const ConnectSchema& schema) {
+  if (schema.default_value == nullptr) return false;
+  const auto* list = schema.default_value->get<ConnectList>();
+  return list == nullptr || list->empty() || !schema.value_schema->optional;
+}
+
 /// Writes a schema's default value as JSON. Bytes become the characters U+0000 to U+00FF.
 class AvroDefaultWriter {
  public:
@@ -257,10 +265,10 @@ class AvroSchemaWriter {
       append_json_text(out_, name);
       put_member("type");
       OUTRIDER_TRY(put(*field.schema, space));
-      if (field.schema->default_value != nullptr) {
+      if (has_field_default(*field.schema)) {
         put_member("default");
         AvroDefaultWriter(out_, true).put(*field.schema, *field.schema->default_value);
-      } else if (field.schema->optional) {
+      } else if (field.schema->optional && field.schema->default_value == nullptr) {
         out_ += ",\"default\":null";
       }
       out_ += '}';

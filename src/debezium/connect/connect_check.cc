@@ -106,32 +106,11 @@ Result<> check_fits(const ConnectSchema& schema, const ConnectValue& value,
       "Debezium: outrider reload --restart NAME");
 }
 
-// Each type's number is that of an enum constant, which Java makes up at its start. Defaults and
-// parameters do not count here: what a payload is expanded to has none.
-std::uint32_t java_schema_hash(const ConnectSchema& schema, SchemaHashes* known) {
-  static constexpr std::array<std::uint32_t, 12> kTypes = {
-      0x05A9B3E1, 0x015CEF57, 0x214F652C, 0x47D02EA2, 0x3B518CEE, 0x58C61850,
-      0x76524576, 0x0EC5DB80, 0x72A80963, 0x58FD664C, 0x46D5F7D8, 0x1978904F};
-  const auto of_schema = [known](const ConnectSchemaPtr& part) {
-    if (part == nullptr) return 0U;
-    if (known == nullptr || part->fields.empty()) return java_schema_hash(*part, known);
-    if (const auto found = known->find(part); found != known->end()) return found->second;
-    return known->emplace(part, java_schema_hash(*part, known)).first->second;
-  };
-  std::uint32_t fields = schema.type == ConnectType::structure ? 1 : 0;
-  for (std::uint32_t i = 0; i < schema.fields.size(); ++i) {
-    const ConnectField& field = schema.fields[i];
-    const std::uint32_t named = (31U + java_hash(field.name)) * 31U + i;
-    fields = fields * 31U + named * 31U + of_schema(field.schema);
-  }
-  std::uint32_t hash = 1;
-  for (std::uint32_t part :
-       {kTypes[static_cast<std::size_t>(schema.type)], schema.optional ? 1231U : 1237U, 0U, fields,
-        of_schema(schema.key_schema), of_schema(schema.value_schema),
-        schema.name ? java_hash(*schema.name) : 0U,
-        static_cast<std::uint32_t>(schema.version.value_or(0)),
-        schema.doc ? java_hash(*schema.doc) : 0U, 0U}) {
-    hash = hash * 31U + part;
+std::size_t SchemaHash::operator()(const ConnectSchemaPtr& schema) const {
+  if (schema == nullptr) return 0;
+  std::size_t hash = static_cast<std::size_t>(schema->type) + 31 * (*this)(schema->value_schema);
+  for (const ConnectField& field : schema->fields) {
+    hash = (hash * 31 + std::hash<std::string>()(field.name)) * 31 + (*this)(field.schema);
   }
   return hash;
 }

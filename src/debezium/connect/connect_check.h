@@ -1,5 +1,5 @@
 // Whether a value may stand where its schema is, as Kafka Connect's Struct.put asks, and the hash
-// of schemas by which Java looks them up. Pure. Errors: `poison`, without the value.
+// of schemas by which they are looked up. Pure. Errors: `poison`, without the value.
 #pragma once
 
 #include <cstddef>
@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 
 #include "outrider/base/result.h"
 #include "outrider/debezium/connect_data.h"
@@ -29,16 +28,8 @@ bool fits_schema(const ConnectSchema& schema, const ConnectValue& value);
 
 Result<> check_fits(const ConnectSchema& schema, const ConnectValue& value, std::string_view field);
 
-/// ConnectSchema.hashCode(). In Java it differs from start to start, by numbers that each type gets
-/// anew; here it is what one of those starts would have.
-/// `known`: hashes of the structs within, remembered for whoever asks about each level of a tree.
-using SchemaHashes = std::unordered_map<ConnectSchemaPtr, std::uint32_t>;
-std::uint32_t java_schema_hash(const ConnectSchema& schema, SchemaHashes* known = nullptr);
-
 struct SchemaHash {
-  std::size_t operator()(const ConnectSchemaPtr& schema) const {
-    return schema == nullptr ? 0 : java_schema_hash(*schema);
-  }
+  std::size_t operator()(const ConnectSchemaPtr& schema) const;
 };
 struct SchemaEqual {
   bool operator()(const ConnectSchemaPtr& left, const ConnectSchemaPtr& right) const {

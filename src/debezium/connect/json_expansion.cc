@@ -1,15 +1,12 @@
 #include "debezium/connect/json_expansion.h"
 
+#include <algorithm>
 #include <array>
-#include <set>
 #include <unordered_map>
-#include <unordered_set>
 #include <utility>
 #include <vector>
 
-#include "debezium/connect/connect_check.h"
 #include "debezium/connect/json_document.h"
-#include "debezium/java/java_values.h"
 
 namespace outrider {
 namespace {
@@ -45,123 +42,96 @@ tl::unexpected<Error> no_expansion(std::string reason) {
 constexpr std::size_t kExpandedBytesMax = 256UL * 1024 * 1024;
 constexpr std::size_t kNodeBytes = 64;
 
-/// Below, above or equal, as strcmp() says it. What is inferred has no parameters and no defaults.
-int compare_shapes(const ConnectSchemaPtr& left, const ConnectSchemaPtr& right) {
-  if (left == right) return 0;
-  if (left == nullptr || right == nullptr) return left == nullptr ? -1 : 1;
-  if (left->type != right->type) return left->type < right->type ? -1 : 1;
-  if (left->optional != right->optional) return left->optional ? 1 : -1;
-  if (left->name != right->name) return left->name < right->name ? -1 : 1;
-  if (left->fields.size() != right->fields.size()) {
-    return left->fields.size() < right->fields.size() ? -1 : 1;
-  }
-  for (std::size_t i = 0; i < left->fields.size(); ++i) {
-    const ConnectField& field = left->fields[i];
-    int order = field.name.compare(right->fields[i].name);
-    if (order == 0) order = compare_shapes(field.schema, right->fields[i].schema);
-    if (order != 0) return order;
-  }
-  return compare_shapes(left->value_schema, right->value_schema);
-}
-
-/// Not by Java's hashes: whoever writes the names can make them all alike, and then each shape
-/// would be compared with all others.
-struct ShapeOrder {
-  bool operator()(const ConnectSchemaPtr& left, const ConnectSchemaPtr& right) const {
-    return compare_shapes(left, right) < 0;
-  }
-};
-
-/// One struct for objects of several shapes: each member by the first shape that has it, but a
-/// member that was null there by the first that knows better. No longer optional.
-ConnectSchemaPtr merged(const std::vector<ConnectSchemaPtr>& shapes) {
-  ConnectSchema all{.type = ConnectType::structure, .name = shapes.front()->name};
-  std::unordered_map<std::string_view, std::size_t> places;  // Names are the shapes'.
-  for (const ConnectSchemaPtr& shape : shapes) {
-    for (const ConnectField& field : shape->fields) {
-      const auto [place, is_new] = places.emplace(field.name, all.fields.size());
-      if (is_new) {
-        all.fields.push_back(field);
-      } else if (all.fields[place->second].schema->type == ConnectType::bytes) {
-        all.fields[place->second].schema = field.schema;
-      }
-    }
-  }
-  return std::make_shared<const ConnectSchema>(std::move(all));
-}
+/// The values that must share a schema: the items of an array, or a member of all such items.
+using JsonNodes = std::vector<const JsonNode*>;
 
 class Inference {
  public:
   explicit Inference(const JsonRules& rules) : rules_(rules) {}
 
-  /// Nothing: the value has no schema and is left out.
-  Result<ConnectSchemaPtr> schema_of(const Name& name, const JsonNode& node) const {
-    if (node.kind == Kind::object) return schema_of_object(name, node);
-    if (node.kind == Kind::array) return schema_of_array(name, node);
-    if (node.kind == Kind::null && rules_.nulls_as_bytes) {
+  Result<ConnectSchemaPtr> schema_of(const Name& name, JsonNodes nodes) const {
+    std::erase_if(nodes, [](const JsonNode* node) { return node->kind == Kind::null; });
+    if (nodes.empty()) {
       static const ConnectSchemaPtr kBytes = plain_schema(ConnectType::bytes);
       return kBytes;
     }
-    return schema_of_scalar(node.kind);
+    const Kind kind = nodes.front()->kind;
+    const auto differs = [kind](const JsonNode* node) {
+      return node->kind != kind && (schema_of_scalar(kind) == nullptr ||
+                                    schema_of_scalar(kind) != schema_of_scalar(node->kind));
+    };
+    if (std::ranges::any_of(nodes, differs)) {
+      return no_expansion("an array's members differ in type");
+    }
+    if (kind == Kind::object) return schema_of_objects(name, nodes);
+    if (kind == Kind::array) return schema_of_arrays(name, nodes);
+    return schema_of_scalar(kind);
   }
 
  private:
-  Result<ConnectSchemaPtr> schema_of_object(const Name& name, const JsonNode& node) const {
+  struct Member {
+    std::string field;
+    JsonNodes values = {};
+    const JsonNode* last_object = nullptr;
+  };
+
+  bool has_schema(const JsonNode& node) const {
+    if (node.kind == Kind::null) return rules_.nulls_as_bytes;
+    return node.kind != Kind::array || !node.items.empty() || rules_.keeps_empty_arrays;
+  }
+
+  /// In the order of the document. If two names of an object are adjusted to one, the first counts.
+  std::vector<Member> members_of(const JsonNodes& objects) const {
+    const bool names_can_meet = objects.size() > 1 || rules_.names != JsonRules::Names::none;
+    std::vector<Member> members;
+    std::unordered_map<std::string, std::size_t> places;
+    for (const JsonNode* object : objects) {
+      for (const auto& [name, value] : object->members) {
+        if (!has_schema(value)) continue;
+        std::string field = adjusted_field_name(name, rules_.names);
+        std::size_t place = members.size();
+        if (names_can_meet) place = places.try_emplace(field, place).first->second;
+        if (place == members.size()) members.push_back({std::move(field)});
+        Member& member = members[place];
+        if (std::exchange(member.last_object, object) != object) member.values.push_back(&value);
+      }
+    }
+    return members;
+  }
+
+  Result<ConnectSchemaPtr> schema_of_objects(const Name& name, const JsonNodes& objects) const {
     ConnectSchema schema{.type = ConnectType::structure, .optional = true, .name = name};
     const std::string path =
         name && name->find_first_not_of(" \t\n\r") != std::string::npos ? *name + "." : "";
-    std::unordered_set<std::string> known;  // Only adjusted names can meet.
-    for (const auto& [member, value] : node.members) {
-      std::string field = adjusted_field_name(member, rules_.names);
-      OUTRIDER_TRY(spend(path.size() + field.size() + kNodeBytes));
-      OUTRIDER_TRY(ConnectSchemaPtr inferred, schema_of(path + field, value));
-      if (inferred == nullptr) continue;
-      if (rules_.names != JsonRules::Names::none && !known.insert(field).second) continue;
-      if (field.empty()) return no_expansion("a member has an empty name");
-      schema.fields.push_back({std::move(field), std::move(inferred)});
+    for (Member& member : members_of(objects)) {
+      if (member.field.empty()) return no_expansion("a member has an empty name");
+      OUTRIDER_TRY(spend(path.size() + member.field.size() + objects.size() * kNodeBytes));
+      OUTRIDER_TRY(ConnectSchemaPtr inferred,
+                   schema_of(path + member.field, std::move(member.values)));
+      schema.fields.push_back({std::move(member.field), std::move(inferred)});
     }
     return std::make_shared<const ConnectSchema>(std::move(schema));
   }
 
-  Result<ConnectSchemaPtr> schema_of_array(const Name& name, const JsonNode& node) const {
+  Result<ConnectSchemaPtr> schema_of_arrays(const Name& name, const JsonNodes& arrays) const {
+    JsonNodes items;
+    for (const JsonNode* array : arrays) {
+      const std::size_t before = items.size();
+      for (const JsonNode& item : array->items) {
+        if (has_schema(item)) items.push_back(&item);
+      }
+      if (!array->items.empty() && items.size() == before) {
+        return no_expansion("an array's members have no type");
+      }
+    }
     ConnectSchema schema{.type = ConnectType::array, .optional = true};
-    if (node.items.empty()) {
-      if (!rules_.keeps_empty_arrays) return ConnectSchemaPtr{};
-      schema.value_schema = schema_of_scalar(Kind::string);
-      return std::make_shared<const ConnectSchema>(std::move(schema));
-    }
-    OUTRIDER_TRY(const JsonNode* sample, sample_of(node));
-    if (sample->kind == Kind::object) {
-      OUTRIDER_TRY(schema.value_schema, schema_of_members(name, node));
-    } else {
-      OUTRIDER_TRY(schema.value_schema, schema_of({}, *sample));
-      if (schema.value_schema == nullptr) return no_expansion("an array's members have no type");
+    schema.value_schema = schema_of_scalar(Kind::string);
+    if (!items.empty()) {
+      // Objects in an array of arrays have no name.
+      const bool is_named = std::ranges::find(items, Kind::object, &JsonNode::kind) != items.end();
+      OUTRIDER_TRY(schema.value_schema, schema_of(is_named ? name : Name(), std::move(items)));
     }
     return std::make_shared<const ConnectSchema>(std::move(schema));
-  }
-
-  /// Java keeps the shapes in a HashSet, and its order decides which one has the first word.
-  Result<ConnectSchemaPtr> schema_of_members(const Name& name, const JsonNode& node) const {
-    std::set<ConnectSchemaPtr, ShapeOrder> known;
-    std::vector<ConnectSchemaPtr> shapes;
-    for (const JsonNode& item : node.items) {
-      if (item.kind != Kind::object) continue;
-      OUTRIDER_TRY(ConnectSchemaPtr shape, schema_of(name, item));
-      if (known.insert(shape).second) shapes.push_back(std::move(shape));
-    }
-    const ConnectSchemaPtr all = shapes.size() == 1 ? shapes.front() : merged(in_order(shapes));
-    OUTRIDER_TRY(spend(node.items.size() * all->fields.size() * kNodeBytes));
-    return all;
-  }
-
-  std::vector<ConnectSchemaPtr> in_order(const std::vector<ConnectSchemaPtr>& shapes) const {
-    std::vector<std::uint32_t> hashes;
-    for (const ConnectSchemaPtr& shape : shapes) {
-      hashes.push_back(java_schema_hash(*shape, &hashes_));
-    }
-    std::vector<ConnectSchemaPtr> ordered;
-    for (std::size_t i : hash_order(hashes)) ordered.push_back(shapes[i]);
-    return ordered;
   }
 
   Result<> spend(std::size_t bytes) const {
@@ -173,23 +143,8 @@ class Inference {
                 "send it as text: set table.expand.json.payload=false", kJsonTooLarge);
   }
 
-  /// The first member that is not null, once all of them are found to be alike.
-  static Result<const JsonNode*> sample_of(const JsonNode& node) {
-    const JsonNode* sample = nullptr;
-    for (const JsonNode& item : node.items) {
-      if (item.kind == Kind::null) continue;
-      if (sample == nullptr) sample = &item;
-      const bool alike = item.kind == sample->kind ||
-                         (schema_of_scalar(item.kind) != nullptr &&
-                          schema_of_scalar(item.kind) == schema_of_scalar(sample->kind));
-      if (!alike) return no_expansion("an array's members differ in type");
-    }
-    return sample == nullptr ? &node.items.front() : sample;
-  }
-
   const JsonRules& rules_;
   mutable std::size_t spent_ = 0;
-  mutable SchemaHashes hashes_;
 };
 
 /// False where the value does not fit, which Java only finds out here.
@@ -255,8 +210,8 @@ Result<ExpandedJson> expand_json(std::string_view text, const std::optional<std:
   }
   OUTRIDER_TRY(const JsonNode document, read_json_document(text));
   ExpandedJson expanded;
-  OUTRIDER_TRY(expanded.schema, Inference(rules).schema_of(name, document));
-  if (expanded.schema == nullptr || !read_struct(document, expanded.schema, expanded.value)) {
+  OUTRIDER_TRY(expanded.schema, Inference(rules).schema_of(name, {&document}));
+  if (!read_struct(document, expanded.schema, expanded.value)) {
     return no_expansion("its values do not fit one schema");
   }
   return expanded;

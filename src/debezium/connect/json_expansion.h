@@ -1,8 +1,8 @@
 // JsonExpansion: what `table.expand.json.payload` makes of a payload, and what a decoded logical
 // message is: a schema inferred from a JSON text, and the values in it.
 //
-// The rules are Debezium's, defects included. Where arrays hold objects of different shapes,
-// Debezium's outcome changes from start to start; here it is always that of the same one. Pure.
+// The rules are Debezium's, defects included. The objects of an array share one struct, which has
+// the members of them all. Pure.
 // Errors: `poison`: no struct fits the values, and Debezium sends the text as it was.
 #pragma once
 

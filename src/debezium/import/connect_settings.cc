@@ -252,7 +252,7 @@ void use_current_names(ConnectorFile& file) {
   warn_of_overridden_tls(settings);
   if (is_version_1) {
     file.notices.emplace_back(
-        "the file is of Debezium 1.x, and the records are those of 3.7: to keep its "
+        "the file is of Debezium 1.x, and the records are those of 3.8: to keep its "
         "__debezium.context headers out, add extended.headers.enabled=false");
   }
 }

@@ -188,6 +188,8 @@ constexpr KeyRule kConnectionKeys[] = {
     custom_key("database.initial.statements", kIgnored, "no record depends on a session's settings",
                take_initial_statements),
     ignored_key("database.query.timeout.ms", "catalog queries have their own timeouts"),
+    ignored_key("database.shutdown.drain.timeout.ms",
+                "the relay follows the server's shutdown by its own rules"),
     rejected_key("database.connection.factory.class", "is Java code"),
     ignored_key("connection.validation.timeout.ms", "use source.connect_timeout_ms"),
 };

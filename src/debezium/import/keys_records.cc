@@ -52,6 +52,14 @@ KeyVerdict take_trace_column(ImportDraft& draft, const std::string& value) {
   return hint_of_tracing(draft, kHonoured);
 }
 
+KeyVerdict take_trace_format(ImportDraft& draft, const std::string& value) {
+  if (!is_word(value, "json") && !is_word(value, "properties")) {
+    return {kIgnored, "is neither json nor properties, so the context is read as properties", true};
+  }
+  draft.properties["transforms." + draft.router + ".tracing.span.context.format"] = value;
+  return hint_of_tracing(draft, kHonoured);
+}
+
 KeyVerdict take_span_name(ImportDraft& draft, const std::string& /*value*/) {
   return hint_of_tracing(draft, kIgnored);
 }
@@ -176,6 +184,7 @@ constexpr KeyRule kTableKeys[] = {
     ignored_key("database.include.list", "a slot reads one database"),
     ignored_key("database.exclude.list", "a slot reads one database"),
     ignored_key("table.ignore.builtin", "a system table is no outbox"),
+    ignored_key("table.filter.excluded.cache.size", "sizes a cache within Debezium"),
     ignored_key("memory.management.*", "the outbox tables are few"),
     ignored_key("guardrail.*", "the outbox tables are few"),
     property_key("include.unknown.datatypes"),
@@ -266,13 +275,15 @@ constexpr KeyRule kRouterKeys[] = {
     custom_key("tracing.span.context.field", kHonoured,
                "read only with otel.java.global-autoconfigure.enabled; see Tracing",
                take_trace_column),
+    custom_key("tracing.span.context.format", kHonoured, "properties or json; see Tracing",
+               take_trace_format),
     custom_key("tracing.operation.name", kIgnored, "names a span, and none are made",
                take_span_name),
     custom_key("tracing.with.context.field.only", kIgnored,
                "a row without a trace context gets no trace headers either way; see Tracing",
                take_untraced),
     property_key("field.name.adjustment.mode"),
-    // What Debezium 3.7 does not read.
+    // What Debezium does not read.
     ignored_key("table.fields.additional.error.on.missing",
                 "Debezium dropped it with 3.6: table.field.additional.missing took its place"),
     ignored_key("table.field.payload",

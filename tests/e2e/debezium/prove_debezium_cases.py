@@ -1,7 +1,7 @@
 """What the real Debezium connector made of real rows, from the same connector file.
 
 Each case's table and rows on a real PostgreSQL, its connector options given to `outrider run
---debezium`, and the records in a real Kafka compared with those recorded from Debezium 3.7.1:
+--debezium`, and the records in a real Kafka compared with those recorded from Debezium 3.8.0:
 topic, partition, key, value, headers in order and timestamp, byte for byte but for what the case
 marks as variable, or the failure with its cause. What differs is listed exactly, with its reasons,
 in tests/debezium/differences.json, and nothing else may.
@@ -23,8 +23,10 @@ SHORT = """
     types-numbers-envelope-On types-time-envelope-On envelope-default-null-On
     route-illegal-space types-binary-hex-envelope-On op-update-default op-update-fatal
     placement-missing-header type-num-arr-noscale-header schema-name-avro field-name-avro
-    field-name-pattern field-name-own propagate-source-type
-""".split() + list(cases.CHANGED_IN_3_7)
+    field-name-pattern field-name-own propagate-source-type expand-misfits-On
+    expand-empty-arrays-nested default-with-quotes time-edges-adaptive expand-merged-members
+    array-enum-null array-defaults varbit-of-one
+""".split()
 
 
 def prove(short):

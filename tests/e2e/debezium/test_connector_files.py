@@ -414,6 +414,14 @@ def test_the_servers_values_are_expanded(imported):
     assert checked.code == 0 and "hunter2" not in checked.text + checked.told, checked.told
 
 
+def test_a_replacement_that_is_escaped_twice_is_refused(imported):
+    """The real Server unescapes it once, and fails with "Illegal group reference"."""
+    more = {"debezium.transforms.route.route.topic.replacement": "shop.$$$${routedByValue}"}
+    checked = imported(properties(of_server(more)), ("check-config", "--debezium"))
+    assert checked.code == EXIT_CONFIGURATION
+    assert "route.topic.replacement" in checked.told and "write ${routedByValue}" in checked.told
+
+
 def test_what_the_servers_sink_does_is_followed_or_named(imported):
     more = {
         "debezium.sink.type": "pubsub",

@@ -145,9 +145,7 @@ def check_look_up_and_refusal(cluster, kafka, registry):
         ),
     ]
     names = [case.name for case in again]
-    slots = "FROM pg_replication_slots WHERE slot_name = ANY(%s)"
-    wait_until(lambda: not cluster.query(f"SELECT {slots} AND active", (names,)), 30, "the slots")
-    cluster.query(f"SELECT pg_drop_replication_slot(slot_name) {slots}", (names,))
+    cases.drop_slots(cluster, again)
     cases.create_slots(cluster, again)
     cases.insert_rows(cluster, again)
     ours = cases.run_relay(cluster, kafka, registry.url, again)

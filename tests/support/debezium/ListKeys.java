@@ -5,6 +5,7 @@ import io.debezium.connector.postgresql.PostgresConnectorConfig;
 import io.debezium.connector.postgresql.transforms.DecodeLogicalDecodingMessageContent;
 import io.debezium.transforms.outbox.EventRouter;
 import io.debezium.transforms.outbox.EventRouterConfigDefinition;
+import io.debezium.transforms.tracing.ActivateTracingSpan;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
@@ -17,6 +18,8 @@ public class ListKeys {
   public static void main(String[] arguments) throws IllegalAccessException {
     addFields("", PostgresConnectorConfig.class);
     addFields("transforms.outbox.", EventRouterConfigDefinition.class);
+    // The router passes its whole configuration to this transform.
+    addFields("transforms.outbox.", ActivateTracingSpan.class);
     add("", new PostgresConnector().config());
     add("transforms.outbox.", new EventRouter<>().config());
     add("transforms.decode.", new DecodeLogicalDecodingMessageContent<>().config());

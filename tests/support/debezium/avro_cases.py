@@ -86,7 +86,22 @@ def _strategy(name):
     return {"value.converter.value.subject.name.strategy": _STRATEGY + name}
 
 
+#: Release 0.4.0 registered other schemas for these.
+EVOLVED = [
+    _envelope("enum_array", ("a mood[]",), "'{sad,NULL}'"),
+    _envelope(
+        "empty_array_defaults",
+        ("a text[] DEFAULT '{}'", "b varchar[] NOT NULL DEFAULT '{}'"),
+        "'{z}', '{z}'",
+    ),
+    _envelope("array_default", ("a text[] DEFAULT '{x,y}'",), "'{z}'"),
+    _envelope("required_array_default", ("a text[] NOT NULL DEFAULT '{x}'",), "'{z}'"),
+    Case("array_payload_default", ["'k', '{z}'", "'k', NULL"], "text[] DEFAULT '{x}'"),
+    _json("json_merged", '{"a":[{"y":1,"o":{"p":1}},{"x":2,"o":{"q":2}}]}'),
+]
+
 CASES = [
+    *EVOLVED,
     Case("jsonb", ["'k', '{\"a\": 1}'", "'k', '{}'", "'k', NULL"]),
     Case("jsonb_required", ["'k', '{\"a\": \"é\"}'"], "jsonb NOT NULL"),
     Case("text", ["'k', ''", "'k', 'grüß 😀'", "'k', repeat('x', 70)"], "text"),
@@ -242,6 +257,13 @@ def create_slots(cluster, cases):
     )
 
 
+def drop_slots(cluster, cases):
+    names = ([case.name for case in cases],)
+    slots = "FROM pg_replication_slots WHERE slot_name = ANY(%s)"
+    cleanup.wait_until(lambda: not cluster.query(f"SELECT {slots} AND active", names), 30, "slots")
+    cluster.query(f"SELECT pg_drop_replication_slot(slot_name) {slots}", names)
+
+
 def insert_rows(cluster, cases):
     for case in cases:
         names = ", ".join(("aggregatetype", "aggregateid", "payload", *case.columns))
@@ -266,7 +288,7 @@ def _imported(file, bootstrap_servers):
     return pipeline
 
 
-def run_relay(cluster, kafka, url, cases):
+def run_relay(cluster, kafka, url, cases, program=None):
     """Relays the cases' slots; returns {name: its new records}. Expected faults must happen."""
     begin = {(case.topic, 0): kafka.count(case.topic) for case in cases}
     pipelines = [
@@ -275,7 +297,7 @@ def run_relay(cluster, kafka, url, cases):
     ]
     config = {"on_pipeline_failure": "isolate"}
     with Relay(*pipelines, config=config, env={"DATABASE_PASSWORD": cluster.password}) as relay:
-        relay.start(wait_ready=False)
+        relay.start(wait_ready=False, program=program)
         left = list(cases)
 
         def ended(case):

@@ -1,7 +1,7 @@
 """Cases of the real Debezium connector, run through `outrider run --debezium` and compared.
 
 tests/debezium/connector_cases.jsonl has one case a line: the table, the statements, the connector's
-options, and the records (or the failure) that Debezium 3.7.1 made of them. A Lane runs cases one
+options, and the records (or the failure) that Debezium 3.8.0 made of them. A Lane runs cases one
 after the other on a database and a broker of its own; several lanes run side by side.
 """
 
@@ -32,9 +32,6 @@ The cases with heartbeats or OpenTelemetry, the public files and Debezium Server
 file of a folder. Of 31 public files, Debezium ran 24. With 23 the events were equal, and one was
 refused for `slot.drop.on.stop`. None was for Debezium Server or had Confluent's Avro converter.
 """
-
-CHANGED_IN_3_7 = ("expand-misfits-On", "expand-empty-arrays-nested", "default-with-quotes",
-                  "time-edges-adaptive")
 
 TIMEOUT_S = 60
 HANG_S = 4
@@ -83,7 +80,7 @@ def markdown():
     """The part of docs/reference/debezium.md that the cases and the listed differences make."""
     total, (by_case, listed) = len(load()), differences()
     lines = [HEADING, "",
-             f"`./dev prove debezium-cases` compares the relay with Debezium 3.7.1.Final in "
+             f"`./dev prove debezium-cases` compares the relay with Debezium 3.8.0.Final in "
              f"{total} recorded cases,",
              f"byte for byte. {total - len(by_case)} are equal; where Debezium fails, the relay "
              "stops for the same cause.",

@@ -12,7 +12,7 @@ from support.downloads.fetch import fetched, from_conda, from_maven, run
 from support.process import OwnedProcess, start_server
 from support.rigs.relay import environment
 
-# Maven Central has the connector of 3.7.1, but no archive of its Server.
+# Maven Central has the connector of 3.8.0, but no archive of its Server.
 VERSION = "3.6.1.Final"
 _JAVA = "openjdk=25"
 

@@ -146,7 +146,7 @@ TEST(ColumnValues, ArraysLoseWhatTheConnectorLoses) {
   of_enum.type = type("_kind");
   of_enum.element = type("kind", 'e', "red,green");
   EXPECT_EQ(OneColumn(of_enum)("{red}"), value(ConnectList{text("red")}));
-  EXPECT_TRUE(OneColumn(of_enum)("{red,NULL}").is_null());
+  EXPECT_EQ(OneColumn(of_enum)("{red,NULL}"), value(ConnectList{text("red"), ConnectValue{}}));
   EXPECT_FALSE(OneColumn(array_of(column("interval"))).is_there());
 }
 
@@ -185,6 +185,13 @@ TEST(ColumnValues, DefaultsAreLiteralsOrNonsense) {
   ColumnFacts kind;
   kind.type = type("kind", 'e', "red,green");
   EXPECT_EQ(default_of(kind, "'red'::public.kind"), text("red"));
+  ColumnFacts texts = column("_text");
+  texts.element = type("text");
+  const std::string literal = "'{a,b}'::text[]";
+  EXPECT_EQ(default_of(texts, literal.c_str()), value(ConnectList{text("a"), text("b")}));
+  for (std::size_t size = 0; size < literal.size(); ++size) {
+    EXPECT_TRUE(default_of(texts, literal.substr(0, size).c_str()).is_null()) << size;
+  }
 }
 
 TEST(ColumnValues, NamesComeFromTableAndPrefix) {

@@ -122,6 +122,13 @@ TEST(OutboxRouter, SendsATraceContextOnWhereTelemetryRuns) {
   EXPECT_EQ(headers(with, "garbage"), "id=1;");
   EXPECT_EQ(headers(with, "traceparent=" + parent + "0"), "id=1;");
   EXPECT_EQ(headers({{"tracing.span.context.field", "type"}}, context), "id=1;");
+
+  DebeziumProperties json = with;
+  json["tracing.span.context.format"] = " JSON";
+  const std::string object = R"({"baggage":"a=b","tracestate":1,"traceparent":")" + parent + "\"}";
+  EXPECT_EQ(headers(json, object), "traceparent=" + parent + ";baggage=a=b;id=1;");
+  EXPECT_EQ(headers(json, context), "id=1;");
+  EXPECT_EQ(headers(json, "[1]"), "id=1;");
 }
 
 TEST(TransformChain, RenamesTopicsAfterTheRouter) {

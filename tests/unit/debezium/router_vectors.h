@@ -1,11 +1,12 @@
-// Inputs of Debezium's outbox event router and what the real one made of them (3.7.1.Final, Kafka
-// Connect 4.3.1, Java 17), from router_vectors.json. Those with "decode" or "raw" are of 3.6.1, and
-// so is S92, whose unknown word 3.7 refuses.
+// Inputs of Debezium's outbox event router and what the real one made of them (Kafka Connect 4.3.1,
+// Java 17), from router_vectors.json. The values of expanded payloads are of 3.8.0.Final, and the
+// rest of 3.7.1, whose router is otherwise the same. Those with "decode" or "raw" are of 3.6.1, and
+// so is S92, whose unknown word later releases refuse.
 //
 // A vector is a configuration and changes that go through one router in order. An outcome has the
 // topic, partition, timestamp, schemas (as JsonConverter prints them) and the bytes of each
 // converter: text, {"hex"}, {"pattern"} where Java prints an object's number, null, or false where
-// the converter failed. Several outcomes: the real one changes from start to start.
+// the converter failed.
 #pragma once
 
 #include <cstdlib>

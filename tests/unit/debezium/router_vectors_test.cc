@@ -187,7 +187,7 @@ class Player {
     fail("expected " + expected + "\n" + said);
   }
 
-  /// Empty if the outcome is one of the recorded ones.
+  /// Empty if the outcome is the recorded one.
   std::string outcome(const JsonNode& record, const JsonNode& outcomes) {
     const std::string expected = text_at(outcomes.items.front(), "result");
     if (vector_.find("decode") != nullptr) return decoded(record, outcomes, expected);
@@ -241,12 +241,7 @@ class Player {
       return expected == "apply_error" ? "" : "is refused: " + refusal_;
     }
     if (expected != "record") return "is a record";
-    std::string said;
-    for (const JsonNode& outcome : outcomes.items) {
-      said = Comparison(file_, outcome).differences(routed);
-      if (said.empty()) break;
-    }
-    return said;
+    return Comparison(file_, outcomes.items.front()).differences(routed);
   }
 
   const JsonNode& file_;

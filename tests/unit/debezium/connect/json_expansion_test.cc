@@ -41,10 +41,17 @@ TEST(JsonExpansion, HasDebeziumsDefects) {
   EXPECT_EQ(expanded(R"({"n":9223372036854775807})"), R"({"n":9223372036854775807})");
   EXPECT_EQ(expanded(R"({"n":9223372036854775808})"), "text");
   EXPECT_EQ(expanded(R"({"a":[{"x":1},{"y":2}]})"), R"({"a":[{"x":1,"y":null},{"x":null,"y":2}]})");
-  EXPECT_EQ(expanded(R"({"a":[{"x":1},{"y":2},null]})"), "text");
+  EXPECT_EQ(expanded(R"({"a":[[1],[null]]})"), "text");
   EXPECT_EQ(expanded(R"({"a":[{"x":null},{"x":2}]})", {JsonRules::Names::none, true}),
             R"({"a":[{"x":null},{"x":2}]})");
   EXPECT_EQ(expanded(R"({"é1":1,"a":2})", {JsonRules::Names::avro, false}), R"({"_1":null,"a":2})");
+}
+
+TEST(JsonExpansion, GivesTheObjectsOfAnArrayAllTheirMembers) {
+  EXPECT_EQ(expanded(R"({"a":[{"y":1},{"x":2},null]})"),
+            R"({"a":[{"y":1,"x":null},{"y":null,"x":2},null]})");
+  EXPECT_EQ(expanded(R"({"a":[{"x":{"p":1}},{"x":{"q":2}}]})"),
+            R"({"a":[{"x":{"p":1,"q":null}},{"x":{"p":null,"q":2}}]})");
 }
 
 std::string repeated(const std::string& text, std::size_t times) {
@@ -153,13 +160,16 @@ TEST(JsonExpansion, SurvivesAnyBytes) {
 TEST(JsonExpansion, FewBytesDoNotGrowWithoutEnd) {
   std::string members;
   std::string items;
+  std::string nested;
   for (int i = 0; i < 20'000; ++i) {
+    nested += (i == 0 ? "[{\"" : ",[{\"") + std::to_string(i) + "\":1}]";
     members += (i == 0 ? "\"" : ",\"") + std::to_string(i) + "\":{}";
     items += (i == 0 ? "{\"" : ",{\"") + std::to_string(i) + "\":1}";
   }
   const std::string long_name(49'000, 'n');
   for (const std::string& text :
-       {"{\"" + long_name + "\":{" + members + "}}", "{\"items\":[" + items + "]}"}) {
+       {"{\"" + long_name + "\":{" + members + "}}", "{\"items\":[" + items + "]}",
+        "{\"items\":[" + nested + "]}"}) {
     const auto expanded = expand_json(text, "payload", JsonRules{});
     ASSERT_FALSE(expanded);
     EXPECT_EQ(expanded.error().code, kJsonTooLarge);

@@ -53,6 +53,8 @@ constexpr SampleColumn kSample[] = {
     {"trace-id", kTextOid, "text", "t1"},
     {"context", kTextOid, "text",
      "traceparent=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"},
+    {"json_context", kTextOid, "text",
+     R"({"traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"})"},
     {"n", kInt4Oid, "int4", "7"},
     {"at", kTimestampOid, "timestamp", "2026-01-02 03:04:05"},
     {"price", kNumericOid, "numeric", "12.5"},
