@@ -285,8 +285,8 @@ std::string patroni_advice(const char* prefix, const PipelineConfig& pipeline,
 }
 
 std::string slot_advice(const char* prefix, const PipelineConfig& pipeline,
-                        const ServerFacts& facts, Plugin plugin) {
-  return (facts.slot ? "" : plugin_notice(prefix, pipeline.source, plugin)) +
+                        const ServerFacts& facts, Plugin plugin, bool creates_slot) {
+  return (facts.slot ? "" : plugin_notice(prefix, pipeline.source, plugin, creates_slot)) +
          patroni_advice(prefix, pipeline, facts, plugin);
 }
 
@@ -468,7 +468,9 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
   const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
   return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
          failover_advice("", session, pipeline, options, facts) +
-         (options.helpers_only ? "" : slot_advice("", pipeline, facts, plan.plugin));
+         (options.helpers_only
+              ? ""
+              : slot_advice("", pipeline, facts, plan.plugin, options.create_slot));
 }
 
 /// A new slot also misses the rows that commit during its creation, so they are counted afterwards.
@@ -619,7 +621,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
     options.receipts = plan_receipts(pipeline, options);
     OUTRIDER_TRY(print_script(pipeline, options, nullptr, {}));
-    return options.helpers_only ? "" : slot_advice("-- ", pipeline, {}, options.plugin);
+    return options.helpers_only ? "" : slot_advice("-- ", pipeline, {}, options.plugin, true);
   }
   OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
   if (flags.upgrade) {
@@ -679,7 +681,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   options.plugin = plugin_for_script(pipeline, facts);
   OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
   return failover_advice("-- ", *session, pipeline, options, facts) +
-         slot_advice("-- ", pipeline, facts, options.plugin);
+         slot_advice("-- ", pipeline, facts, options.plugin, options.create_slot);
 }
 
 Error naming_pipeline(Error error, const InitTarget& target, std::size_t targets) {

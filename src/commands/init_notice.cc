@@ -122,13 +122,14 @@ std::string receipts_notice(std::string_view prefix, const ReceiptPlan& plan) {
   return notice.text();
 }
 
-std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin) {
+std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin,
+                          bool creates_slot) {
   if (source.plugin != PluginChoice::automatic || source.mode != SourceMode::wal) return {};
-  const bool by_init = source.snapshot == SnapshotMode::never;
+  const bool by_init = creates_slot && source.snapshot == SnapshotMode::never;
   std::string words =
       by_init ? fmt::format("source.plugin is auto, and init chose {} for slot {}.",
                             to_string(plugin), source.slot)
-              : "source.plugin is auto, so the relay chooses when it creates the slot, and prefers "
+              : "source.plugin is auto, so the command that creates the slot chooses, and prefers "
                 "wal2json where that can be used.";
   if (plugin == Plugin::wal2json || !by_init) {
     words +=

@@ -19,7 +19,8 @@ std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
                         const PipelineConfig& pipeline, const std::vector<InitStatement>& adding);
 
 /// Names the plugin that `source.plugin: auto` gives a new slot, and what that costs.
-std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin);
+std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin,
+                          bool creates_slot);
 
 /// Returns what is left to do for subscribers and backups after init; empty if nothing is.
 std::string init_reminder(const Neighbours& before, const Neighbours& after,

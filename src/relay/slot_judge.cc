@@ -196,8 +196,8 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
   const std::string what =
       promoted && !from_primary
           ? " was created after the promotion of this server"
-          : (made_anew ? " was dropped and recreated, as a relay does with a lost slot, or another "
-                         "client has read from it"
+          : (made_anew ? " is a new one that a relay or a person has made in place of a lost slot, "
+                         "or another client has read from it"
                        : " was advanced by somebody else, or replaced after its loss");
   const Error lost = with_lost_slot(
       {ErrorKind::fatal,

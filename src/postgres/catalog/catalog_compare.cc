@@ -163,10 +163,12 @@ std::optional<CatalogFinding> membership_flaw(const Look& look) {
                       look.alter() + "ADD TABLE ONLY " + child);
   }
   if (look.table.kind == 'p' && !look.facts.publication.via_root) {
-    return look.finding(Weight::drift,
-                        look.publication() + " publishes the partitions of " + look.name() +
-                            " under their own names now",
-                        look.alter() + "SET (publish_via_partition_root = true)");
+    CatalogFinding flaw = look.finding(Weight::drift,
+                                       look.publication() + " publishes the partitions of " +
+                                           look.name() + " under their own names now",
+                                       look.alter() + "SET (publish_via_partition_root = true)");
+    flaw.effect = "its rows are relayed, but the relay cannot verify that it gets them all";
+    return flaw;
   }
   return std::nullopt;
 }

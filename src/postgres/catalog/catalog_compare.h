@@ -37,6 +37,8 @@ struct CatalogFinding {
   Evidence evidence = Evidence::certain;
   bool older_rows = false;                ///< Rows of any age, which no range of xids selects.
   std::vector<std::string> members = {};  ///< The OIDs of partitions or children; empty: all rows.
+  /// What a flaw means for a table that a pattern matches, which does not stop the relay.
+  const char* effect = "its rows are not relayed";
 };
 
 using Findings = std::vector<CatalogFinding>;

@@ -164,6 +164,11 @@ Result<> SlotOpener::continue_preflight(Now now) {
     slot_.plan = {};
     return run_statement(0, now);
   }
+  if (const std::optional<SlotFacts>& slot = preflight_->facts().slot;
+      settings_.replaces_lost_slot && !plan && plan.error().kind == ErrorKind::transient && slot &&
+      slot->active && !check_slot_created(*slot, source_.slot)) {
+    return explain_unfinished_slot(plan.error(), slot->active_pid, now);
+  }
   OUTRIDER_TRY(slot_.plan, std::move(plan));
   if (lost_.value_or(model_).chooses_plugin(source_)) {
     slot_.plan.plugin_reason = "the lost slot had it";
@@ -195,6 +200,19 @@ Result<> SlotOpener::read_lost_slot(Now now) {
     }
     if (!answer.error) lost_ = LostSlot::take(answer.rows);
     return begin_preflight(at);
+  };
+  return control_.submit(load_position_sql(source_.slot, false), now, kQueryTimeout, on_answer);
+}
+
+// A first slot misses the events that commit during its creation, but a recovery looks for them.
+Result<> SlotOpener::explain_unfinished_slot(const Error& usual, std::int64_t creator, Now now) {
+  const auto on_answer = [this, usual, creator](const Answer& answer, Now) -> Result<> {
+    if (answer.error || !LostSlot::take(answer.rows)) return fail(usual);
+    return fail(transient(
+        fmt::format("replication slot \"{}\" is still being created by process {}, in place of a "
+                    "lost one; a recovery then looks for unsent rows in the table",
+                    source_.slot, creator),
+        usual.hint));
   };
   return control_.submit(load_position_sql(source_.slot, false), now, kQueryTimeout, on_answer);
 }
@@ -353,7 +371,9 @@ Result<> SlotOpener::prepare(Now now) {
     // Whether a missing slot is the first or a lost one is known only when it is made.
     std::erase(plan.warnings, warning);
   }
+  const std::vector<std::string> told = std::exchange(history_.warnings, plan.warnings);
   for (const std::string& warning : plan.warnings) {
+    if (std::ranges::find(told, warning) != told.end()) continue;
     settings_.note({LogLevel::warn, warning, {}});
   }
   partitions_.begin(plan);

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/sql_runner.h"
@@ -39,7 +40,8 @@ class SlotOpener {
     int leaving_pid = 0;
     int last_pid = 0;  ///< The walsender that last streamed to this relay.
     bool has_warned_of_version = false;
-    LostSlot model;  ///< The next attempt makes a missing slot of this kind.
+    std::vector<std::string> warnings;  ///< Of the last preflight, and so in the log already.
+    LostSlot model;                     ///< The next attempt makes a missing slot of this kind.
   };
 
   /// The stages of opening the slot. Steps share a phase unless the caller or the error handling
@@ -116,6 +118,7 @@ class SlotOpener {
   Result<> continue_preflight(Now now);
   Result<> plan_recreation(Now now);
   Result<> read_lost_slot(Now now);
+  Result<> explain_unfinished_slot(const Error& usual, std::int64_t creator, Now now);
   Result<> drop_invalidated_slot(Now now);
   bool takes_snapshot() const { return source_.snapshot != SnapshotMode::never && !replaces_; }
   void wait_for_slot(Now now, const std::string& holder_pid);

@@ -24,7 +24,7 @@ void TableProblems::update(const CatalogWatch& catalog, const WalSettings& setti
   for (const Error& problem : std::exchange(problems_, {})) told.insert(problem.message);
   for (const CatalogFinding& flaw : catalog.unrelayed()) {
     problems_.push_back({ErrorKind::configuration,
-                         flaw.what + ", so its rows are not relayed; the clean-up keeps them",
+                         flaw.what + ", so " + flaw.effect + "; the clean-up keeps them",
                          flaw.repair + kOrExclude, "TABLE_NOT_RELAYED"});
   }
   // Tenant tables share a few column layouts, so each layout is checked only once.

@@ -9,6 +9,7 @@ import pytest
 from support.cleanup import wait_until
 from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.field_faults import relayed
+from support.rigs.neighbours import outrider
 from support.rigs.polled import PolledRig
 from support.rigs.relay import binary, environment
 
@@ -143,3 +144,12 @@ def test_rows_that_a_lost_slot_has_missed_are_not_marked_unasked(r):
     assert r.pending() == 3
     done(r, "polling", "--gap-is-filled")
     assert r.pending() == 0
+
+
+@pytest.mark.parametrize("flags", [[], ["--apply"]], ids=["script", "apply"])
+def test_init_claims_no_plugin_for_a_slot_that_it_leaves_to_the_change_over(r, flags):
+    r.pipeline["source"].update(mode="wal", plugin="auto")
+    r.relay = r.another_relay()
+    told = outrider("init", "-c", r.relay.config_path, "--role", "", *flags).stdout
+    assert "its slot is left to outrider change-over" in told
+    assert "init chose" not in told and "the command that creates the slot" in told

@@ -2,11 +2,12 @@
 
 import contextlib
 import json
+import re
 
 import pytest
 
 from support.cleanup import wait_until
-from support.rigs.control import command
+from support.rigs.control import command, socket_in
 from support.rigs.failovers import refused_start
 from support.rigs.neighbours import outrider
 from support.rigs.receipts import rows_sql, status_of
@@ -72,3 +73,28 @@ def test_a_recovery_suggests_no_other_pipelines_slot(sending):
     finally:
         r.sql("SELECT pg_drop_replication_slot(%s)", (other,))
     assert other not in r.relay.log_text()
+
+
+def test_a_refused_recovery_blames_nobody_for_the_relays_own_slot(sending):
+    r = sending().lose(f"{rows_sql(5)}; TRUNCATE outrider.receipts")
+    r.assert_stops("nothing is sent from the table", "in place of a lost slot")
+    assert "slot created" in r.relay.log_text()
+    assert "dropped and recreated" not in r.relay.log_text()
+
+
+def test_a_standby_suggests_no_loss_during_a_recovery(sending):
+    r = sending({"source": {"lock_timeout_ms": 600_000}}).lose()
+    with (
+        contextlib.closing(r.cluster.connect(r.dbname, autocommit=False)) as writer,
+        r.another_relay() as standby,
+    ):
+        writer.cursor().execute("INSERT INTO outbox (payload) VALUES ('open')")
+        r.start(wait_ready=False)
+        wait_until(r.slot_state, PATIENCE_S, "the slot's creation to begin")
+        socket_in(standby)
+        standby.start(wait_ready=False).wait_for_log("is still being created", PATIENCE_S)
+        told = status_of(standby)["database_trouble"]
+        writer.commit()
+        assert r.read_all() == ["before", "missed", "open"]
+        assert "a recovery then looks for unsent rows" in told
+        assert not re.search("does not see|may be missing", told + standby.log_text())

@@ -354,3 +354,18 @@ def test_the_cost_is_linear_in_the_tenants(tenants, count):
     assert buffers < 60 * count
     assert Verification(r.relay, EXIT_OK, timeout_s=900).summary["delivered"] == count
     assert r.complaints() == []
+
+
+def test_partitions_that_are_published_by_their_own_names_are_not_called_unrelayed(tenants):
+    r = tenants(
+        {},
+        table("a", f"{COLUMNS} PARTITION BY HASH (id)"),
+        "CREATE TABLE tenant_a.part PARTITION OF tenant_a.outbox"
+        " FOR VALUES WITH (MODULUS 1, REMAINDER 0)",
+        trigger=False,
+    )
+    r.sql(f"ALTER PUBLICATION {r.slot} SET (publish_via_partition_root = false)")
+    r.start().relay.wait_for_log("under their own names")
+    r.sql(row("a", 1))
+    r.expect([1])
+    assert "not relayed" not in r.relay.log_text()
