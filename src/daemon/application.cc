@@ -18,6 +18,7 @@
 #include "outrider/config/load.h"
 #include "outrider/control/automatic_socket.h"
 #include "pipeline/polled_overlap.h"
+#include "postgres/client/login_warnings.h"
 
 namespace outrider {
 namespace {
@@ -211,6 +212,10 @@ std::optional<MonoTime> Application::next_deadline(Now now) const {
 }
 
 ExitCode Application::run() {
+  const LoginWarnings logged([this](const LoginWarning& warning) {
+    log_.write_limited(LogLevel::warn, warning.headline(), clock_.now(), std::chrono::hours(1),
+                       warning.message(), {{"hint", warning.hint()}});
+  });
   const ExitCode code = turn_until_stopped();
   if (!control_socket_.empty()) {
     control_->drive(clock_.now());  // Sends the answers of the last turn.

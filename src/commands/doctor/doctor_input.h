@@ -73,6 +73,7 @@ struct DoctorInput {
   /// source.dsn as libpq understands it, without passwords.
   std::map<std::string, std::string> connection;
   std::optional<Error> server_fault;  ///< Not reached, or lost while it was asked.
+  std::map<std::string, Error> login_warnings;  ///< Of all connections, by their headlines.
   ServerFacts server;
   SlotIdentity identity;  ///< Its system_id is empty if it is not known.
   Lsn wal_end;            ///< This and the forks come from the replication connection.

@@ -21,6 +21,7 @@
 #include "postgres/catalog/near_matches.h"
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/client/conninfo.h"
+#include "postgres/client/login_warnings.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/preflight.h"
@@ -331,6 +332,9 @@ DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
       config.control.socket == kAutomaticSocket || has_folder(config.control.socket);
   input.http_listen = config.http.listen;
   input.config_problems = std::move(problems);
+  const LoginWarnings kept([&input](const LoginWarning& warning) {
+    input.login_warnings[warning.headline()] = transient(warning.message(), warning.hint());
+  });
   Reader reader(input, flags);
   if (const Result<> read = reader.postgres(); !read) input.server_fault = read.error();
   for (const PipelineConfig& other : config.pipelines) {

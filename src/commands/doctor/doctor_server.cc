@@ -130,9 +130,13 @@ Fix fetch_certificate(const DoctorInput& in) {
 
 Outcome reachable(const DoctorInput& in) {
   if (!in.server_fault) {
-    return passed("PostgreSQL " + in.more.version + " at " + where(in) + ", database \"" +
-                  in.server.database + "\", role \"" + in.server.role + "\", " +
-                  (in.more.tls ? "TLS" : "without TLS"));
+    Outcome outcome = passed("PostgreSQL " + in.more.version + " at " + where(in) +
+                             ", database \"" + in.server.database + "\", role \"" + in.server.role +
+                             "\", " + (in.more.tls ? "TLS" : "without TLS"));
+    for (const auto& [headline, warning] : in.login_warnings) {
+      outcome = warned(outcome.found + "; " + warning.message, warning.hint);
+    }
+    return outcome;
   }
   Outcome outcome = failed(*in.server_fault);
   if (in.server_fault->cause == ErrorCause::untrusted_certificate) {

@@ -16,6 +16,7 @@
 #include "postgres/client/concurrent_ddl.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/lock_watch.h"
+#include "postgres/client/login_warnings.h"
 
 namespace outrider {
 namespace {
@@ -161,11 +162,15 @@ Result<> Connection::start_connecting(Now now) {
 
 /// libpq hands a FATAL that nobody asked for ("terminating connection…") over as a notice.
 void Connection::keep_notice(void* self, const pg_result* notice) {
+  Connection& connection = *static_cast<Connection*>(self);
   std::string severity = field(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
   if (severity == "FATAL" || severity == "PANIC") {
-    static_cast<Connection*>(self)->fatal_notice_ = server_error_of(notice);
+    connection.fatal_notice_ = server_error_of(notice);
   } else if (field(notice, PG_DIAG_SOURCE_FUNCTION) == "LoadPublications") {  // Not translated.
-    static_cast<Connection*>(self)->publication_skipped_ = true;
+    connection.publication_skipped_ = true;
+  } else if (severity == "WARNING" && connection.state_ == State::connecting) {
+    LoginWarnings::report(
+        {PQuser(connection.conn_), connection.names().address, server_error_of(notice)});
   }
 }
 
