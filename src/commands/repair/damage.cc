@@ -111,10 +111,14 @@ Result<bool> has_rekeyed_rows(SqlSession& session, const TableReceipts& table, S
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
                               const std::optional<StoredPosition>& checkpoint) {
   const PipelineConfig pipeline = with_native_columns(given);
-  OUTRIDER_TRY(const ServerFacts server,
-               read_server(session, "outrider_repair", pipeline.source.slot));
+  OUTRIDER_TRY(ServerFacts server, read_server(session, "outrider_repair", pipeline.source.slot));
   const std::string system_id = system_identifier_of(session);
   Damage damage;
+  // The databases of a server share the names of slots.
+  if (server.slot && server.slot->database != server.database) {
+    damage.slot_name_is_taken = true;
+    server.slot.reset();
+  }
   damage.checkpoint = checkpoint;
   damage.contents = CheckpointContents::of(checkpoint);
   damage.has_begun = damage.contents.has_had_slot();

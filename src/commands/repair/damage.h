@@ -24,6 +24,7 @@ struct Damage {
   /// The checkpoint or the receipts show that the pipeline has had a slot.
   bool has_begun = false;
   bool has_slot = false;
+  bool slot_name_is_taken = false;  ///< By a slot that is not of this database.
   bool is_other_server = false;
   /// Why the slot lacks rows, as a clause; empty if nothing shows that.
   std::string slot_loss;

@@ -56,7 +56,8 @@ class PipelineRepair {
       OUTRIDER_TRY(const ServerFacts server,
                    read_server(*session_, kRepairName, config_.source.slot));
       // A relay that has just lost its slot may not have noticed yet.
-      const bool is_held = server.slot && server.slot->active;
+      const bool is_held =
+          server.slot && server.slot->active && server.slot->database == server.database;
       if (is_held == (presence == Presence::streaming)) return is_held;
       if (activity_.now().mono >= end) {
         return fail(ErrorKind::fatal,
@@ -143,6 +144,12 @@ class PipelineRepair {
       OUTRIDER_TRY(stored, place->read(here));
     }
     OUTRIDER_TRY(damage_, examine_damage(*session_, config_, stored));
+    if (damage_.slot_name_is_taken) {
+      return Trouble(transient(
+          fmt::format("slot \"{}\" does not belong to this database", config_.source.slot),
+          "correct source.dsn. If it is right, another reader has taken the name of the lost "
+          "slot: move that reader to another slot, and run this command again"));
+    }
     if (stored) {
       const Lsn wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
       const Result<> same = judge_server(here, wal_end, *stored, config_.sink());

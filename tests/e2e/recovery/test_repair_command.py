@@ -66,6 +66,17 @@ def test_rows_that_the_stream_has_passed_come_late_and_once(sending, guarantee, 
     assert r.read() == ["before", "newer", *payloads(3)]
 
 
+def test_another_databases_slot_is_not_taken_for_the_lost_one(sending):
+    r = sending(REPORTING).lose()
+    r.cluster.query("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
+    try:
+        assert "does not belong to this database" in repair(r, "--apply", code=DECISION)
+    finally:
+        r.cluster.query("SELECT pg_drop_replication_slot(%s)", (r.slot,))
+    repair(r, "--apply")
+    assert r.read() == ["before", "missed"]
+
+
 @full
 def test_backdated_rows_follow_the_recovery(sending):
     r = sending().lose()
