@@ -712,7 +712,8 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
       return fail(
           ErrorKind::configuration,
           "outrider.emit() writes to one table, and the pipelines of a database have several",
-          "install it separately: outrider init --only emit --pipeline NAME");
+          "leave emit out, and then repeat the command with --only emit --pipeline NAME in place "
+          "of --with");
     }
   }
   if (flags.all_tables && std::ranges::none_of(targets, suits_all_tables, &InitTarget::pipeline)) {

@@ -57,7 +57,7 @@ Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
   const PollingFacts facts = take_polling_facts(rows);
   if (samples_rows) {
     const std::vector<Error> advice = advise_on_marks(session, name, table.book, config);
-    warnings.insert(warnings.begin(), advice.begin(), advice.end());  // They are the gravest.
+    warnings.insert(warnings.begin(), advice.begin(), advice.end());
   }
   for (Error& warning : polling_warnings(table, facts, config.source)) {
     if (std::ranges::count(warnings, warning.message, &Error::message) > 0) continue;
@@ -110,6 +110,8 @@ Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
     faults.push_back(*trouble);
   }
   if (!faults.empty()) in.polling_fault = joined_polling_faults(faults);
+  // Only the first gets its SQL printed by itself, and advice on marks may stay for good.
+  std::ranges::stable_partition(warnings, [](const Error& each) { return each.code == kNoIndex; });
   if (!warnings.empty()) in.polling_warning = joined_polling_faults(warnings);
   return {};
 }

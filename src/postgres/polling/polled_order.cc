@@ -59,14 +59,20 @@ Result<> choose_polled_order(PolledTable& polled, const PipelineConfig& pipeline
   if (serial != nullptr) polled.serial = *serial;
   const ColumnTraits* order = description.order(polling.order_by, time);
   if (order == nullptr) order = serial;
+  const bool names_time = !time.empty() && time != CleanupConfig{}.time_column;
+  if (order == nullptr && names_time && !names_order(polling)) {
+    return fail(naming_table(no_time_column("it", time), polled.table.name));
+  }
   if (order == nullptr || (names_order(polling) && order->name != polling.order_by)) {
     const std::string name = quote_table_name(polled.table.name);
     return fail(ErrorKind::configuration,
                 fmt::format("outbox table {} cannot be polled in order: it has no column \"{}\" "
                             "(source.polling.order_by)",
                             name, polling.order_by),
-                add_counter(name, polling.order_by) +
-                    ", or name another column that tells the order of insertion");
+                "name the column that tells the order of insertion there, or the row's time as "
+                "cleanup.time_column; else, since it may number existing rows out of order, at a "
+                "time when no row waits, " +
+                    add_counter(name, polling.order_by));
   }
   polled.order = *order;
   return {};
@@ -91,11 +97,7 @@ std::optional<Error> polled_order_warning(const PolledTable& table, const Pollin
                         ? "no sequence counts up by 1 without a cache: writers that take numbers "
                           "in blocks reorder the events of a key"
                         : "need not be the order of their commits";
-  if (table.has_ties()) {
-    why +=
-        "; among rows with the same value, one that your application updates may change its "
-        "place";
-  }
+  if (table.has_ties()) why += "; rows with the same value may change places";
   return ("for a strict order, " + way_to_strict_order(table) +
           "; see docs/guides/polling.md, \"Order\"")
       .error(ErrorKind::transient,

@@ -445,7 +445,8 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
   const auto lacks = [&](PollingIndex index, const std::string& rows, const char* read) {
     const std::string sql = advised_index_sql(table.table.name, table.table.partitioned,
                                               polling_index_definition(table, index));
-    warnings.push_back(Advice::run(sql).error(
+    const Advice advice = "repeat outrider init --apply for all indexes, or " + Advice::run(sql);
+    warnings.push_back(advice.error(
         ErrorKind::transient,
         fmt::format("no index finds the {}: events are safe, but each poll may read {}", rows,
                     read),

@@ -87,6 +87,13 @@ def test_the_proposed_time_gives_order_and_age(by_init):
     r.expect("012")
 
 
+def test_a_renamed_time_is_named_as_the_cause(by_init):
+    r = by_init(CAMEL, over={"cleanup": {"time_column": "createdAt"}})
+    r.sql('ALTER TABLE outbox RENAME "createdAt" TO written')
+    check = r.polling_check()
+    assert 'no column "createdAt"' in check["found"] and "ADD COLUMN" not in str(check)
+
+
 def test_the_proposed_time_gives_receipts(by_init):
     r = by_init(CAMEL, init=None, over={"source": {"mode": "wal"}})
     name_the_proposed_time(r)
