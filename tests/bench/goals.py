@@ -138,7 +138,7 @@ def _on_the_table():
                Figure("polled-tenfold", POLLER, "rows_per_s"),
                Figure("polled", POLLER, "rows_per_s"), at_least=0.8)
     yield _as_released("polling 500 events/s, p50: the last release's", "polled-500", "p50_ms",
-                       "polling", at_most=1.25)
+                       "polling", at_most=1.15)
     yield _as_released("snapshot: the last release's rate", "snapshot", "rows_per_s", "snapshot",
                        at_least=0.95)
     yield ratio("backlog with receipts: the rate without", "receipts", "rows_per_s",

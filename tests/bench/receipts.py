@@ -52,7 +52,7 @@ def drain(servers, rounds):
 
     measure("off", False)  # The broker warms up.
     lines = {}
-    for deletes, limit in ((False, 0.85), (True, 0.75)):
+    for deletes, limit in ((False, 0.85), (True, 0.8)):
         pairs = _pairs(rounds, lambda mode, deletes=deletes: measure(mode, deletes))
         ratio = statistics.median(on[0] / off[0] for on, off in pairs)
         more = statistics.median(on[1] - off[1] for on, off in pairs)
