@@ -116,7 +116,7 @@ class Stage:
         self.programs = programs
         self.outrider = outrider
         self.released = os.path.abspath(
-            os.environ.get("RELEASED_BIN") or released.optimised_path(released.BASELINE))
+            os.environ.get("RELEASED_BIN") or released.optimised_path(released.LATEST))
         self._say = say
         self._network = self.no_distance = self._data = None
         self.shape = LOOPBACK

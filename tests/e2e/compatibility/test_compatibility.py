@@ -13,6 +13,7 @@ import yaml
 from support import released_values
 from support.cleanup import wait_until
 from support.rigs.relay import ROOT, binary, check_config, environment
+from support.rigs.sending import SendingRig
 from support.rigs.shipped_sql import run_file
 from support.servers.elasticmq import SqsDestination
 
@@ -112,13 +113,16 @@ def test_routes(rig):
 REGISTERED_ONLY = {"outbox_slot_invalidated"}
 #: Served for the other sinks in place of Kafka's.
 SINK_METRICS = "outbox_sink_"
+#: Served under delivery.on_missed_rows: send.
+RECOVERY_METRICS = "outbox_recover"
 
 
 def test_metrics(rig, victim_postgres, victim_kafka):
     """Many have a sample only after some event: a snapshot, a cleanup, a dead letter, a stall."""
     registered = re.findall(r"^\| `(\w+)`", outrider("metrics-docs").stdout, flags=re.M)
     assert released("metric") - set(registered) == set()
-    missing = {name for name in released("metric") if not name.startswith(SINK_METRICS)}
+    elsewhere = (SINK_METRICS, RECOVERY_METRICS)
+    missing = {name for name in released("metric") if not name.startswith(elsewhere)}
     missing -= REGISTERED_ONLY
 
     def expect_all_but(*later):
@@ -155,10 +159,19 @@ def test_metrics(rig, victim_postgres, victim_kafka):
     expect_all_but()
 
 
+def unserved(relay, prefix):
+    wanted = {name for name in released("metric") if name.startswith(prefix)}
+    return wanted - set(re.findall(r"# TYPE (\w+)", relay.get("/metrics", 30)[1]))
+
+
 def test_metrics_of_the_other_sinks(sink_rig, elasticmq):
     r = sink_rig(SqsDestination(elasticmq)).start()
-    wanted = {name for name in released("metric") if name.startswith(SINK_METRICS)}
-    assert wanted - set(re.findall(r"# TYPE (\w+)", r.relay.get("/metrics", 30)[1])) == set()
+    assert unserved(r.relay, SINK_METRICS) == set()
+
+
+def test_metrics_of_recoveries(victim_postgres, victim_kafka):
+    with contextlib.closing(SendingRig(victim_postgres, victim_kafka)) as r:
+        assert unserved(r.begin().relay, RECOVERY_METRICS) == set()
 
 
 # Exit codes

@@ -80,7 +80,7 @@ def test_the_release_to_compare_with_is_the_latest():
     def releases(changelog):
         return re.findall(r"^## (\d\S+)", changelog, re.M)
 
-    then = subprocess.check_output(["git", "show", f"{released.BASELINE}:docs/CHANGELOG.md"],
+    then = subprocess.check_output(["git", "show", f"{released.LATEST}:docs/CHANGELOG.md"],
                                    cwd=CHECKOUT, text=True)
     now = (CHECKOUT / "docs/CHANGELOG.md").read_text()
     # Without unreleased changes, the first heading is this build's own.

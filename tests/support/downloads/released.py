@@ -2,7 +2,7 @@
 
 Upgrade tests let one write what the current build has to pick up. They take the unoptimised build,
 which compiles in a fraction of the time; the benchmark takes an optimised one. `.ci/run` builds
-only the latest release, so a test that needs an older one is marked `full`.
+only FOURTH, the last without receipts, so a test that needs another one is marked `full`.
 """
 
 import argparse
@@ -21,17 +21,16 @@ from support.servers import newest_postgres
 FIRST = "4cbaf54"
 SECOND = "3226b44"
 THIRD = "6409c65"
-LATEST = "1cc161b1"
-#: 0.4.0, the first release with receipts. Only tests that are marked `full` build it.
-WITH_RECEIPTS = "13f0b04d"
-#: The release that the benchmark compares with.
-BASELINE = WITH_RECEIPTS
+FOURTH = "1cc161b1"
+#: 0.4.0, the first release with receipts. The benchmark compares with it.
+LATEST = "13f0b04d"
 #: What each calls itself, oldest first.
 VERSIONS = {
     FIRST: f"0.1.0-{FIRST}",
     SECOND: f"0.1.0-{SECOND}",
     THIRD: f"0.2.0+g{THIRD}",
-    LATEST: f"0.3.0+g{LATEST}",
+    FOURTH: f"0.3.0+g{FOURTH}",
+    LATEST: f"0.4.0+g{LATEST}",
 }
 _FOLDER = BUILD / "released"
 _FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
@@ -41,7 +40,7 @@ def optimised_path(revision):
     return _FOLDER / f"outrider-{revision}"
 
 
-def binary(revision=LATEST, optimised=False):
+def binary(revision=FOURTH, optimised=False):
     """The path of a released binary, which is built if it is not there."""
     if newest_postgres.IS_CHOSEN:
         raise unittest.SkipTest(f"no earlier release supports PostgreSQL {newest_postgres.MAJOR}")
@@ -72,16 +71,16 @@ def _quickly(revision):
     else:
         # Under the build type Release the modules would add their own -O flags.
         options = ["-DCMAKE_BUILD_TYPE=None", f"-DCMAKE_CXX_FLAGS={_FLAGS}"]
-    if revision in (THIRD, LATEST) and shutil.which("clang++"):
+    if revision in (THIRD, FOURTH) and shutil.which("clang++"):
         options.append("-DCMAKE_CXX_COMPILER=clang++")  # It needs less time for this than GCC.
-    layout = THIRD if revision == LATEST else revision  # These two declare their modules alike.
+    layout = THIRD if revision == FOURTH else revision  # These two declare their modules alike.
     injected = Path(__file__).resolve().with_name(f"released_{layout}.cmake")
     return options + [f"-DCMAKE_PROJECT_INCLUDE={injected}"] * injected.exists()
 
 
 def build_unoptimised(source, path):
-    """Builds sources that are laid out as the latest release's, and removes their folder."""
-    _compile(source, path, _quickly(LATEST))
+    """Builds sources that are laid out as those of FOURTH, and removes their folder."""
+    _compile(source, path, _quickly(FOURTH))
 
 
 def _rename_quoted(source):
@@ -115,8 +114,8 @@ def _compile(source, path, options):
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--all", action="store_true", help=f"every release, not only {LATEST}")
-    parser.add_argument("--optimised", action="store_true", help=f"without --all: {BASELINE}")
+    parser.add_argument("--all", action="store_true", help=f"every release, not only {FOURTH}")
+    parser.add_argument("--optimised", action="store_true", help=f"without --all: {LATEST}")
     asked = parser.parse_args()
-    for one in reversed(VERSIONS) if asked.all else [BASELINE if asked.optimised else LATEST]:
+    for one in reversed(VERSIONS) if asked.all else [LATEST if asked.optimised else FOURTH]:
         print(binary(one, asked.optimised))
