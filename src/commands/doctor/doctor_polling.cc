@@ -111,7 +111,8 @@ Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
   }
   if (!faults.empty()) in.polling_fault = joined_polling_faults(faults);
   // Only the first gets its SQL printed by itself, and advice on marks may stay for good.
-  std::ranges::stable_partition(warnings, [](const Error& each) { return each.code == kNoIndex; });
+  std::stable_partition(warnings.begin(), warnings.end(),
+                        [](const Error& each) { return each.code == kNoIndex; });
   if (!warnings.empty()) in.polling_warning = joined_polling_faults(warnings);
   return {};
 }

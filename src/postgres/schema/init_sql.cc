@@ -527,7 +527,8 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   if (streams && options.create_slot && pipeline.source.snapshot == SnapshotMode::never) {
     statements.push_back(create_slot(pipeline.source, options));
   }
-  std::ranges::stable_partition(statements, [](const auto& each) { return !each.alone; });
+  std::stable_partition(statements.begin(), statements.end(),
+                        [](const auto& each) { return !each.alone; });
   return statements;
 }
 
