@@ -28,7 +28,11 @@ class Service:
         self.sql(EFFECTS)
         kafka.create_topics(topic, f"{topic}.dead", partitions=1)
         self._producer = Producer(
-            {"bootstrap.servers": kafka.bootstrap_servers, "message.max.bytes": 10_000_000}
+            {
+                "bootstrap.servers": kafka.bootstrap_servers,
+                "message.max.bytes": 10_000_000,
+                "enable.idempotence": True,
+            }
         )
         self._sent = 0
         self.process = None
@@ -50,6 +54,8 @@ class Service:
 
     def send(self, *payloads, headers=None, topic=None):
         given = {"outrider.event_type": "Placed"} if headers is None else headers
+        # This waits for the leader. Without one, a new topic refuses a batch and takes the next.
+        self.kafka.end_offsets(topic or self.topic)
         for payload in payloads:
             sent = {"id": str(self._sent), **given}
             self._producer.produce(topic or self.topic, payload, "k", headers=sent)

@@ -67,10 +67,13 @@ def assert_each_arrived_once(rig, count):
     assert sorted(map(int, rig.values(count + 1))) == list(range(count + 1))
 
 
+def next_role(relay):
+    """The holder has no role while it reconnects, nor has a standby that saw the slot free then."""
+    return wait_until(lambda: relay.role().replace("none", ""), 30, "the relay's role")
+
+
 def assert_holds_the_slot(rig, standby):
-    """The holder has no role for a moment when it reconnects to stream again."""
-    role = wait_until(lambda: rig.relay.role().replace("none", ""), 30, "the holder's role")
-    assert (role, standby.role()) == ("active", "standby")
+    assert (next_role(rig.relay), next_role(standby)) == ("active", "standby")
 
 
 def test_other_partitions_flow_across_a_forced_reconnect_and_nothing_is_repeated(stuck_site):
