@@ -11,20 +11,20 @@ import time
 import uuid
 
 from support import cleanup
+from support.downloads.released import LATEST
 from support.packaging.client_project import run
 from support.rigs.relay import ROOT
 from support.rigs.shipped_sql import run_file
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 
-RELEASE = "13f0b04d"  # 0.4.0
 EMIT_GOALS = {"emit_event": 1.3, "function": 1.5, "emit_events": 0.4}
 
 
 def compile_loops(level):
     """Returns the program for each way to consume."""
     folder = cleanup.temporary_directory("outrider-loops-")
-    run("git", "archive", "-o", f"{folder}/old.tar", RELEASE, "include/outrider/client", cwd=ROOT)
+    run("git", "archive", "-o", f"{folder}/old.tar", LATEST, "include/outrider/client", cwd=ROOT)
     run("tar", "xf", "old.tar", cwd=folder)
     libraries = run("pkg-config", "--cflags", "--libs", "libpq", "rdkafka").split()
     command = ["g++", "-std=c++17", f"-O{level}", f"{ROOT}/tests/bench/client_loops.cc", *libraries]
