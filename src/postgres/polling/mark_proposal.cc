@@ -102,6 +102,11 @@ std::string name_in_flags(const PipelineConfig& pipeline) {
   return pipeline.name.empty() ? "0" : pipeline.name;
 }
 
+std::string set_flag(const std::string& pipeline, const std::string& option,
+                     const std::string& value) {
+  return "--set " + shell_word(fmt::format("pipelines.{}.{}={}", pipeline, option, value));
+}
+
 std::string hint_to_adopt(const MarkProposal& found, const PipelineConfig& pipeline) {
   return "if that is right, fill in any empty value and put these options in the configuration, or "
          "run init again with: " +
@@ -173,9 +178,8 @@ QueryResult brief_look(SqlSession& session, const std::string& sql) {
 
 std::string MarkProposal::flags(const std::string& pipeline) const {
   std::vector<std::string> words;
-  const auto set = [&](const char* option, const std::string& value) {
-    words.push_back("--set " + shell_word(fmt::format("pipelines.{}.source.polling.{}={}", pipeline,
-                                                      option, value)));
+  const auto set = [&](const std::string& option, const std::string& value) {
+    words.push_back(set_flag(pipeline, "source.polling." + option, value));
   };
   if (!marks.status_column.empty()) {
     set("status_column", marks.status_column);
@@ -248,9 +252,8 @@ Result<> check_due_time_is_heeded(const QualifiedName& table,
   }
   return fail(ErrorKind::configuration, message,
               "to have a row wait for that time, while later rows of its key overtake it, put this "
-              "option in the configuration and run init again: --set " +
-                  shell_word(fmt::format("pipelines.{}.source.polling.due_column={}",
-                                         name_in_flags(pipeline), due->name)));
+              "option in the configuration and run init again: " +
+                  set_flag(name_in_flags(pipeline), "source.polling.due_column", due->name));
 }
 
 std::optional<Error> unnamed_time_warning(const QualifiedName& table,
@@ -268,9 +271,8 @@ std::optional<Error> unnamed_time_warning(const QualifiedName& table,
           pipeline.source.mode == SourceMode::polling
               ? "metrics and alerts cannot tell the age of a backlog"
               : "the table has no receipts, and a lost slot cannot be recovered by them"),
-      "if that is right, put this option in the configuration and run init again: --set " +
-          shell_word(fmt::format("pipelines.{}.cleanup.time_column={}", name_in_flags(pipeline),
-                                 likely->name)),
+      "if that is right, put this option in the configuration and run init again: " +
+          set_flag(name_in_flags(pipeline), "cleanup.time_column", likely->name),
       {}};
 }
 

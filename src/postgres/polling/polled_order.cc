@@ -33,14 +33,16 @@ Advice stop_caching(const std::string& table, const ColumnTraits& column) {
   return Advice::run(fmt::format("ALTER SEQUENCE {} CACHE 1", replace_all(sequence, "''", "'")));
 }
 
-/// A new column numbers the rows that are there by their places, which need not be their order.
+/// A change would sort the waiting rows anew: by their cached numbers, or by their places on disk.
 Advice way_to_strict_order(const PolledTable& table) {
   const TableDescription& description = table.table.description;
   const std::string name = quote_table_name(table.table.name);
   if (const ColumnTraits* counter = description.counter()) {
     return Advice::words("set source.polling.order_by: " + counter->name);
   }
-  if (table.serial && table.serial->sequence_cache > 1) return stop_caching(name, *table.serial);
+  if (table.serial && table.serial->sequence_cache > 1) {
+    return "at a time when no row waits, " + stop_caching(name, *table.serial);
+  }
   if (description.find("number") != nullptr) return Advice::words("order by an identity column");
   return "at a time when no row waits, " + add_counter(name, "number") +
          "; then leave source.polling.order_by at its default, and repeat outrider init";
@@ -69,9 +71,9 @@ Result<> choose_polled_order(PolledTable& polled, const PipelineConfig& pipeline
                 fmt::format("outbox table {} cannot be polled in order: it has no column \"{}\" "
                             "(source.polling.order_by)",
                             name, polling.order_by),
-                "name the column that tells the order of insertion there, or the row's time as "
-                "cleanup.time_column; else, since it may number existing rows out of order, at a "
-                "time when no row waits, " +
+                "set source.polling.order_by to a column that counts the rows, or "
+                "cleanup.time_column to the time of their insertion. If the table has neither, "
+                "then at a time when no row waits, " +
                     add_counter(name, polling.order_by));
   }
   polled.order = *order;

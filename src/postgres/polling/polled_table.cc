@@ -287,7 +287,8 @@ std::string PolledTable::oid_sql() const {
 Result<> check_polled_cleanup(const PolledTable& table, const CleanupConfig& cleanup) {
   if (cleanup.retention_ms == 0 || table.book.marks_with_time()) return {};
   if (table.book.marks.is_named()) {
-    if (table.table.description.time(cleanup.time_column) != nullptr) return {};
+    // A column of another type stops the clean-up, which says so, but not the delivery.
+    if (table.table.description.find(cleanup.time_column) != nullptr) return {};
     return fail(prefixed("cleanup.retention_ms has no time of sending to count from, and ",
                          no_time_column(quote_table_name(table.table.name), cleanup.time_column)));
   }

@@ -27,8 +27,9 @@ std::string index_begins_with_sql(const std::string& column) {
 // PostgreSQL cannot build the index of a partitioned table concurrently.
 std::string advised_index_sql(const QualifiedName& table, bool partitioned,
                               const std::string& definition) {
-  return fmt::format("CREATE INDEX {}ON {} {}", partitioned ? "" : "CONCURRENTLY ",
-                     quote_table_name(table), definition);
+  const std::string target = fmt::format("ON {} {}", quote_table_name(table), definition);
+  return partitioned ? "CREATE INDEX " + target + " /* blocks inserts until it is built */"
+                     : "CREATE INDEX CONCURRENTLY " + target;
 }
 
 }  // namespace outrider

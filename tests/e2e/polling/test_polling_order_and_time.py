@@ -48,6 +48,39 @@ def test_the_advised_column_keeps_order_against_the_clocks(by_init):
     r.expect("1234")
 
 
+def test_the_advice_to_stop_caching_waits_for_the_backlog(by_init):
+    r = by_init(f"{SERIAL}; ALTER SEQUENCE outbox_id_seq CACHE 50")
+    write_in_turns(r, [1, 51, 2])
+    (advised,) = re.findall(r"no row waits, run (.*?CACHE 1);", r.init().stderr)
+    r.start().expect("123")
+    r.sql(advised)
+    assert r.init().returncode == 0 and r.polling_check()["verdict"] == "pass"
+
+
+def test_the_advised_index_of_a_partitioned_table_names_its_lock(by_init):
+    r = by_init(
+        f"""CREATE TABLE outbox (id bigserial PRIMARY KEY, {EVENT}, {BOOKKEEPING})
+        PARTITION BY RANGE (id); CREATE TABLE outbox_rest PARTITION OF outbox DEFAULT"""
+    )
+    r.sql("DROP INDEX outbox_pending")
+    assert "blocks inserts" in r.polling_check()["fix"]["text"]
+    r.follow_doctor("no index finds")
+    assert r.polling_check()["verdict"] == "pass"
+
+
+@pytest.mark.parametrize("time", ["date DEFAULT '2020-01-01'", "bigint DEFAULT 1"])
+def test_a_time_that_the_clean_up_cannot_use_does_not_stop_delivery(by_init, time):
+    r = by_init(
+        f"""CREATE TABLE outbox (id bigserial PRIMARY KEY, {EVENT}, created_at {time},
+        sent boolean NOT NULL DEFAULT false)""",
+        over={"source": {"polling": {"sent_column": "sent"}}},
+    )
+    r.pipeline["cleanup"] = {"retention_ms": 3_600_000}
+    r.relay.write_config()
+    r.start().insert("1")
+    r.expect("1")
+
+
 @pytest.mark.parametrize("sequence", ["INCREMENT BY 50", "CACHE 50"])
 def test_a_named_column_is_used_with_a_warning(by_init, sequence):
     ddl = f"{SERIAL}; ALTER SEQUENCE outbox_id_seq {sequence}"
