@@ -80,32 +80,21 @@ END
 $function$;
 GRANT EXECUTE ON FUNCTION :view(anyelement), :view(anyelement, text) TO PUBLIC;
 
--- A view that is replaced hands down its columns, owner and grants.
-SELECT relowner::regrole::text AS view_owner, relkind = 'v' AS view_is_replaced,
-       coalesce(relacl, acldefault('r', relowner))::text AS view_grants, (
+SELECT relowner::regrole::text AS view_owner, (
   SELECT string_agg(CASE WHEN attname IN ('attempts', 'retry_after') THEN attname::text
     ELSE format('%s(o.*, %L)::%s AS %2$I', :'view', attname, CASE typnamespace
       WHEN 'pg_catalog'::regnamespace THEN format_type(atttypid, -1) ELSE 'text' END) END,
     ', ' ORDER BY attnum)
   FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid
   WHERE attrelid = c.oid AND attnum > 0) AS view_columns
-FROM pg_catalog.pg_class c WHERE oid = coalesce(to_regclass(:'view'), :'view_table'::regclass) \gset
-SELECT concat(CASE WHEN :'view_is_replaced' THEN format('DROP VIEW %s; ', :'view') END,
-  format('CREATE VIEW %s AS SELECT %s FROM %s o WHERE %1$s(o.*) AND attempts > 0 '
-         'AND retry_after = ''infinity''', :'view', :'view_columns', :'view_table')) \gexec
+FROM pg_catalog.pg_class c WHERE oid = :'view_table'::regclass \gset
+SELECT format('CREATE VIEW %s AS SELECT %s FROM %s o WHERE %1$s(o.*) AND attempts > 0 '
+              'AND retry_after = ''infinity''', :'view', :'view_columns', :'view_table') \gexec
 SELECT format('ALTER VIEW %1$s OWNER TO %2$s; ALTER FUNCTION %1$s(anyelement) OWNER TO %2$s; '
               'ALTER FUNCTION %1$s(anyelement, text) OWNER TO %2$s', :'view', :'view_owner')
 FROM pg_catalog.pg_class WHERE oid = :'view'::regclass AND (current_setting('is_superuser')::boolean
   OR pg_has_role(:'view_owner'::regrole, 'USAGE')
      AND has_schema_privilege(:'view_owner'::regrole, relnamespace, 'CREATE')) \gexec
-SELECT format(statement, privilege_type, :'view',
-              CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END,
-              CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END)
-FROM pg_catalog.pg_class, LATERAL (
-  VALUES (1, 'REVOKE %s ON %s FROM %s', relacl),
-         (2, 'GRANT %s ON %s TO %s %s', :'view_grants'::aclitem[])) AS s(step, statement, acl),
-  aclexplode(acl)
-WHERE oid = :'view'::regclass AND :'view_is_replaced' AND grantee <> relowner ORDER BY step \gexec
 \endif
 -- end of objects
 \elif :is_new

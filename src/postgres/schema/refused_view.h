@@ -1,8 +1,7 @@
 // The view of a polled table's dead rows, as sql/outbox_table.sql defines it.
 //
-// Releases up to 0.4.0 made a plain view, which keeps every column from being altered. That one is
-// replaced, with its columns, owner and grants, unless somebody has changed it or built on it.
-// Pure.
+// A view of that name is never replaced: somebody may have changed it, or may update through the
+// plain one of an earlier release. Pure.
 #pragma once
 
 #include <string>

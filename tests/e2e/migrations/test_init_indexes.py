@@ -101,9 +101,7 @@ def test_inserts_go_on_during_a_build_and_a_failed_one_is_replaced(team, table, 
 def test_other_servers_get_the_indexes_and_the_new_view(major):
     with MajorCluster(major, dead_letters=False) as cluster:
         cluster.query(
-            f"{PARTITIONED}; INSERT INTO outbox (attempts, retry_after) VALUES (1, 'infinity');"
-            " CREATE VIEW outbox_dead_letters AS SELECT * FROM outbox"
-            " WHERE processed_at IS NULL AND attempts > 0 AND retry_after = 'infinity'"
+            f"{PARTITIONED}; INSERT INTO outbox (attempts, retry_after) VALUES (1, 'infinity')"
         )
         init = ("init", "--dsn", cluster.dsn(), "--set", "pipelines.0.source.mode=polling")
         cluster.query(outrider(*init, "--migration").stdout)

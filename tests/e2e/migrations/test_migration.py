@@ -149,22 +149,17 @@ def test_a_migration_fails_if_it_may_not_publish_its_table(team):
 
 
 @pytest.mark.parametrize("revision", RELEASES)
-def test_the_view_of_a_release_is_replaced_with_its_columns_and_grants(team, revision):
+def test_the_view_of_a_release_stays_until_it_is_dropped(team, revision):
     t = team(POLLING)
     t.migrate(NUMBERED + "; ALTER TABLE outbox ALTER event_type TYPE varchar(50)")
     t.complete(program=released.binary(revision))
-    t.sql(f"GRANT SELECT ON outbox_dead_letters TO {OWNER} WITH GRANT OPTION")
-    t.sql("ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC")
-    t.migrate("ALTER TABLE outbox ADD secret text")
     t.migrate("INSERT INTO outbox (attempts, retry_after) VALUES (1, 'infinity')")
-    look = "SELECT v.*, relacl FROM outbox_dead_letters v, pg_class WHERE relname ~ '_letters'"
-    before = t.migrate(look)
-    t.sql("CREATE VIEW theirs AS TABLE outbox_dead_letters")
     assert t.complete() == []
-    t.sql("DROP VIEW theirs")
+    assert t.sql("UPDATE outbox_dead_letters SET payload = '7' RETURNING payload") == [("7",)]
+    t.sql("DROP VIEW outbox_dead_letters")
     assert len(t.complete()) == 1 and t.complete() == []
     t.migrate(guide_block("Changing a polled table", "sql"))
-    assert t.migrate(look) == before != []
+    assert t.migrate("TABLE outbox_dead_letters") == t.migrate("TABLE outbox")
 
 
 @pytest.mark.parametrize("loader", ["postgres", OWNER])
