@@ -2,12 +2,13 @@
 --
 -- Who:   the owner of the database, or a role with CREATE on it; only with source.mode: polling, and
 --        only for a table without "attempts" or "retry_after"; outrider init then runs it.
--- How:   psql -d app -f sql/polling_refusals.sql [-v role=outrider_relay]
+-- How:   psql -d app -f sql/polling_refusals.sql [-v role=outrider_relay] [-v polled={outbox}]
 -- Again: does nothing, except that a role that exists by then gets its rights.
 -- Cost:  one look-up a row that is taken. An entry whose row was removed by hand stays. Delete it:
 --        clean-up (cleanup.retention_ms) would keep the row that gets its place.
 \set ON_ERROR_STOP on
 \if :{?role} \else \set role outrider_relay \endif
+\if :{?polled} \else \set polled '{}' \endif
 
 CREATE SCHEMA IF NOT EXISTS outrider;
 
@@ -24,8 +25,18 @@ CREATE TABLE IF NOT EXISTS outrider.polling_refusals (
 COMMENT ON TABLE outrider.polling_refusals IS
   'Rows that Kafka refused, by table and place. retry_after is infinity for those that were given up.';
 
+CREATE TABLE IF NOT EXISTS outrider.polled_tables (relation oid PRIMARY KEY);
+
+COMMENT ON TABLE outrider.polled_tables IS
+  'outrider init makes no slot for these tables, because a slot would not see their waiting rows.';
+
+INSERT INTO outrider.polled_tables
+SELECT to_regclass(name) FROM unnest(:'polled'::text[]) AS name WHERE to_regclass(name) IS NOT NULL
+ON CONFLICT DO NOTHING;
+
 SELECT format(statement, :'role')
 FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
+             ('GRANT SELECT ON outrider.polled_tables TO %I'),
              ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.polling_refusals TO %I'))
   AS grants(statement)
 WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec

@@ -39,6 +39,18 @@ PsqlVariables table_variables(const QualifiedName& table) {
   return {{"schema", table.schema}, {"table", table.table}};
 }
 
+InitStatement refusals_statement(const PipelineConfig& pipeline,
+                                 const std::vector<QualifiedName>& tables,
+                                 const InitOptions& options) {
+  const auto as_element = [](const QualifiedName& table) {
+    return quote_escaping(quote_table_name(table), '"');
+  };
+  const bool polls = pipeline.source.mode == SourceMode::polling;
+  const std::string polled = "{" + (polls ? join(tables, ",", as_element) : "") + "}";
+  return script_statement("polling_refusals", "table outrider.polling_refusals",
+                          {{"role", options.role}, {"polled", polled}}, "polling_refusals");
+}
+
 /// Parses the column names from the CREATE TABLE in an sql/ script, which must list one per line.
 std::vector<Column> columns_created_by(std::string_view file) {
   std::string_view text = sql_file_text(file);
@@ -221,8 +233,7 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
     }
   }
   if (polls && options.helpers.contains("polling_refusals")) {
-    statements.push_back(script_statement("polling_refusals", "table outrider.polling_refusals",
-                                          {{"role", options.role}}, "polling_refusals"));
+    statements.push_back(refusals_statement(pipeline, tables, options));
   }
   if (!options.app_role.empty()) add_app_grants(pipeline, rule, options, statements);
   return {};

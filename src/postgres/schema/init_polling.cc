@@ -114,18 +114,23 @@ QualifiedName refused_view(const QualifiedName& table) {
   return {table.schema, table.table.substr(0, kStemBytesMax) + "_dead_letters"};
 }
 
-// The index of waiting rows may be the team's own. Init has then still made a place for refusals:
-// their index, or a side table for a role that may also update the outbox.
-std::string polled_present_sql(const QualifiedName& table) {
-  return fmt::format(
-      "{} UNION ALL {} AND c.relkind IN ('i', 'I') UNION ALL {} AND EXISTS (SELECT FROM "
-      "pg_catalog.pg_class side, pg_catalog.aclexplode(side.relacl) a JOIN "
-      "pg_catalog.aclexplode(c.relacl) b USING (grantee, privilege_type) WHERE side.relname = "
-      "'polling_refusals' AND side.relnamespace = pg_catalog.to_regnamespace('outrider') AND "
-      "privilege_type = 'UPDATE' AND grantee NOT IN (side.relowner, c.relowner))",
+Result<bool> is_prepared_for_polling(SqlSession& session, const QualifiedName& table) {
+  const QualifiedName view = refused_view(table);
+  // The indexes may all be the team's own. Init has then made the view, which its function tells
+  // from a team's view, or has listed the table.
+  OUTRIDER_TRY(const QueryResult found, session.query(fmt::format(
+      "SELECT EXISTS ({}) OR EXISTS ({} AND (c.relname, c.relnamespace) IN (SELECT proname, "
+      "pronamespace FROM pg_catalog.pg_proc)) AS has_objects, EXISTS ({} AND "
+      "pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') AND "
+      "pg_catalog.has_table_privilege(c.oid, 'SELECT')) AS has_list",
       relation_present(table.schema, polling_index_name(table, PollingIndex::pending)),
-      relation_present(table.schema, polling_index_name(table, PollingIndex::refused)),
-      relation_present(table.schema, table.table));
+      relation_present(view.schema, view.table), relation_present("outrider", "polled_tables"))));
+  if (found.text(0, "has_objects") == "t") return true;
+  if (found.text(0, "has_list") != "t") return false;
+  OUTRIDER_TRY(const QueryResult listed,
+               session.query(relation_present(table.schema, table.table) +
+                             " AND c.oid IN (SELECT relation FROM outrider.polled_tables)"));
+  return !listed.rows.empty();
 }
 
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,

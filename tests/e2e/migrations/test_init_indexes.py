@@ -13,6 +13,8 @@ from support.servers.pgbouncer import PgBouncer
 from support.servers.postgres_majors import MajorCluster
 
 PENDING = "(number) WHERE (processed_at IS NULL)"
+REFUSED = "(aggregate_id) WHERE processed_at IS NULL AND attempts > 0"
+WITHOUT_ATTEMPTS = f"CREATE TABLE outbox ({UUID_EVENT}, number serial, processed_at timestamptz)"
 PARTITIONED = f"""
 CREATE TABLE outbox (id serial PRIMARY KEY, {EVENT}, {BOOKKEEPING}, number bigserial)
   PARTITION BY RANGE (id);
@@ -33,8 +35,8 @@ def pending_indexes(t, table="outbox"):
 
 @pytest.mark.parametrize(
     "table",
-    [NUMBERED, f"CREATE TABLE outbox ({UUID_EVENT}, number serial, processed_at timestamptz)"],
-    ids=["with attempts", "without"],
+    [NUMBERED, f"{NUMBERED}; CREATE INDEX ON outbox {REFUSED}", WITHOUT_ATTEMPTS],
+    ids=["with attempts", "with both indexes", "without attempts"],
 )
 def test_an_equal_index_gets_no_twin_and_the_table_still_counts_as_polled(team, table):
     t = team(POLLING)
@@ -43,6 +45,15 @@ def test_an_equal_index_gets_no_twin_and_the_table_still_counts_as_polled(team, 
     assert pending_indexes(t) == [("theirs", True)]
     t.complete("--set", "source.mode=wal")
     assert t.slot_state() is None
+
+
+def test_a_table_beside_a_polled_one_gets_its_slot(team):
+    t = team(POLLING)
+    t.migrate(f"{WITHOUT_ATTEMPTS}; CREATE TABLE streamed ({UUID_EVENT})")
+    t.complete()
+    t.sql(f"GRANT ALL ON ALL TABLES IN SCHEMA public, outrider TO {t.role}")
+    t.complete("--set", "source.mode=wal", "--table", "public.streamed")
+    assert t.slot_state() is not None
 
 
 @pytest.mark.parametrize(
