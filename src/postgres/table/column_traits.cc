@@ -18,19 +18,22 @@ std::string column_default_sql(std::string_view attribute) {
       attribute);
 }
 
-// A column may own its sequence, or only name it in its default, as a copy of a table does.
+// A column may own its sequence, or only name it in its default, as a copy of a table does. The
+// cache of such a sequence causes only a warning, since released versions polled by it. A larger
+// step means that writers take ids in blocks, unless they cannot write the column.
 std::string sequence_cache_sql(std::string_view attribute) {
   return fmt::format(
       R"(CASE WHEN {0}.attidentity <> '' OR {0}.atthasdef THEN (
   SELECT pg_catalog.max((SELECT seqcache FROM pg_catalog.pg_sequence
-    WHERE seqrelid = used.oid AND seqincrement = 1))
-  FROM (SELECT objid FROM pg_catalog.pg_depend
+    WHERE seqrelid = used.oid AND (used.is_owned OR seqcache = 1)
+      AND (seqincrement = 1 OR seqincrement > 0 AND {0}.attidentity = 'a')))
+  FROM (SELECT objid, true FROM pg_catalog.pg_depend
       WHERE refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass AND classid = refclassid
         AND refobjid = {0}.attrelid AND refobjsubid = {0}.attnum
-    UNION ALL SELECT refobjid FROM pg_catalog.pg_depend
+    UNION ALL SELECT refobjid, false FROM pg_catalog.pg_depend
       WHERE classid = 'pg_catalog.pg_attrdef'::pg_catalog.regclass AND {1} LIKE 'nextval(%'
         AND objid = (SELECT oid FROM pg_catalog.pg_attrdef
-          WHERE adrelid = {0}.attrelid AND adnum = {0}.attnum)) used(oid)) END)",
+          WHERE adrelid = {0}.attrelid AND adnum = {0}.attnum)) used(oid, is_owned)) END)",
       attribute, column_default_sql(attribute));
 }
 

@@ -102,6 +102,22 @@ def test_a_sequence_that_the_column_does_not_own_counts(by_init):
     r.expect("1212")
 
 
+def test_an_identity_that_no_writer_can_set_counts_with_any_step(by_init):
+    r = by_init(SERIAL.replace("bigserial", "bigint GENERATED ALWAYS AS IDENTITY (INCREMENT 2)"))
+    r.sql("INSERT INTO outbox (payload, created_at) VALUES (1, now()), (2, '2020-01-01')")
+    r.start().expect("12")
+
+
+def test_a_shared_sequence_with_a_cache_is_used_with_a_warning(by_init):
+    r = by_init(
+        f"{SERIAL}; CREATE SEQUENCE shared CACHE 20;"
+        " ALTER TABLE outbox ADD number bigint DEFAULT nextval('shared')"
+    )
+    r.start().insert("1")
+    r.expect("1")
+    r.logs("in blocks")
+
+
 def test_the_proposed_time_gives_order_and_age(by_init):
     r = by_init(CAMEL, init=None)
     name_the_proposed_time(r)
