@@ -13,10 +13,11 @@ namespace outrider {
 namespace {
 
 /// Removes what the server adds when it prints an expression: casts, parentheses, quotes and
-/// blanks. `(status)::text = 'NEW'::text` becomes `status=NEW`.
+/// blanks. `(status)::text = 'NEW'::text` becomes `status=NEW`. A cast follows a quote or a
+/// bracket, unlike the colons of a value like `Status::New`.
 std::string bare_expression_sql(const std::string& text) {
   constexpr std::string_view kAdded =
-      R"re(::(character varying|double precision|timestamp with(out)? time zone|)re"
+      R"re((?<=['\])])::(character varying|double precision|timestamp with(out)? time zone|)re"
       R"re(("[^"]*"|[\w.])+)(\[\])?|[()'" ])re";
   return fmt::format("pg_catalog.regexp_replace({}, {}, '', 'g')", text, quote_literal(kAdded));
 }
@@ -63,7 +64,7 @@ std::string polling_index_present_sql(const PolledTable& table, PollingIndex ind
   const std::string begins_right =
       index == PollingIndex::due
           ? fmt::format("{} = {}",
-                        bare_expression_sql("pg_catalog.pg_get_indexdef(i.indexrelid, 1, true)"),
+                        bare_expression_sql("pg_catalog.pg_get_indexdef(i.indexrelid, 1, false)"),
                         bare_literal_sql(table.due->value()))
           : index_begins_with_sql(first_indexed_column(table, index));
   const std::string name = quote_literal(quote_table_name(table.table.name));

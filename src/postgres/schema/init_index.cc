@@ -88,6 +88,7 @@ InitStatement index_of_existing_table(const QualifiedName& table, const std::str
                            quote_literal(definition)));
   InitStatement statement = index_statement(table, name, if_empty, present);
   statement.alone = true;
+  statement.installed = relation_present(table.schema, name);
   statement.script = kConcurrentIndexSql;
   statement.variables = {{"index_table", target},
                          {"index_definition", definition},
@@ -107,7 +108,9 @@ Result<> build_index(SqlSession& session, const InitStatement& statement) {
     OUTRIDER_TRY(session.change_schema(work));
     return rows;
   };
-  return run_psql_script(statement.script, statement.variables, run);
+  PsqlVariables variables = statement.variables;
+  variables["index_how"] = "CONCURRENTLY";
+  return run_psql_script(statement.script, variables, run);
 }
 
 }  // namespace outrider

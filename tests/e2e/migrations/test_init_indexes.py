@@ -107,6 +107,22 @@ def test_inserts_go_on_during_a_build_and_a_failed_one_is_replaced(team, table, 
         assert len(pending_indexes(t, "leaf")) == 1
 
 
+@pytest.mark.parametrize("table", [NUMBERED, PARTITIONED], ids=["plain", "partitioned"])
+def test_the_printed_script_runs_in_one_transaction(team, table):
+    t = team(POLLING)
+    t.migrate(table)
+    t.cluster.psql(f"BEGIN;\n{t.run('init', '--dsn', t.dsn()).stdout}\nCOMMIT;", t.dbname)
+    assert pending_indexes(t) == [("outbox_pending", True)]
+
+
+def test_the_relays_role_can_repeat_init_beside_an_index_of_another_definition(team):
+    t = team(POLLING)
+    t.migrate(NUMBERED)
+    t.complete()
+    t.migrate("DROP INDEX outbox_pending; CREATE INDEX outbox_pending ON outbox (created_at)")
+    assert "kept as it is" in t.run("init", "--apply", "--dsn", t.dsn(t.role)).stdout
+
+
 @pytest.mark.full
 @pytest.mark.parametrize("major", [12, 18])
 def test_other_servers_get_the_indexes_and_the_new_view(major):
@@ -131,6 +147,7 @@ def status(*waiting, sent="done"):
     ("column", "polling"),
     [
         ("varchar(20)", status("new", "it's (a) try::1", "a\\b")),
+        ("text", status("Status::New", sent="Status::Sent")),
         ("char(8)", status("new", "again")),
         ('"My Enum"', status("new", "again")),
         ("word", status("new", "again")),
