@@ -23,6 +23,7 @@ WITH marked AS (SELECT * FROM pg_attribute WHERE attrelid = {table} AND attname 
 rule(name, columns, passes) AS (
   SELECT format('constraint %I', conname), conkey, CASE
       WHEN contype = 'c' THEN pg_get_expr(conbin, conrelid)
+      WHEN row_security_active(confrelid) THEN NULL
       WHEN cardinality(conkey) = 1 THEN format('%I IN (SELECT %I FROM %s)',
         (SELECT attname FROM pg_attribute WHERE attrelid = conrelid AND attnum = conkey[1]),
         (SELECT attname FROM pg_attribute WHERE attrelid = confrelid AND attnum = confkey[1]),

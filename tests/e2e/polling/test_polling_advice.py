@@ -45,6 +45,16 @@ def test_a_refused_status_is_found_without_touching_a_row(by_init, column, rule)
     r.start().until("SELECT status FROM outbox", [("DONE",)])
 
 
+def test_a_status_that_row_security_hides_is_not_called_refused(by_init):
+    r = marked_by(
+        by_init, "status text REFERENCES stages DEFAULT 'NEW'", {**STATUS, "sent_value": "DONE"}
+    )
+    r.sql("ALTER TABLE stages ENABLE ROW LEVEL SECURITY")
+    r.insert("1")
+    assert r.polling_check()["verdict"] == "warn"
+    r.start().until("SELECT status FROM outbox", [("DONE",)])
+
+
 def test_a_constraint_that_ties_the_mark_to_another_column(by_init):
     r = marked_by(by_init, TIED, FLAG)
     assert "outbox_check of public.outbox may refuse" in r.polling_check()["found"]
