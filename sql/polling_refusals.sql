@@ -2,7 +2,7 @@
 --
 -- Who:   the owner of the database, or a role with CREATE on it; only with source.mode: polling, and
 --        only for a table without "attempts" or "retry_after"; outrider init then runs it.
--- How:   psql -d app -f sql/polling_refusals.sql [-v role=outrider_relay] [-v polled={outbox}]
+-- How:   psql -d app -f sql/polling_refusals.sql [-v role=outrider_relay] [-v polled={public.outbox}]
 -- Again: does nothing, except that a role that exists by then gets its rights.
 -- Cost:  one look-up a row that is taken. An entry whose row was removed by hand stays. Delete it:
 --        clean-up (cleanup.retention_ms) would keep the row that gets its place.
@@ -25,18 +25,15 @@ CREATE TABLE IF NOT EXISTS outrider.polling_refusals (
 COMMENT ON TABLE outrider.polling_refusals IS
   'Rows that Kafka refused, by table and place. retry_after is infinity for those that were given up.';
 
-CREATE TABLE IF NOT EXISTS outrider.polled_tables (relation oid PRIMARY KEY);
-
-COMMENT ON TABLE outrider.polled_tables IS
-  'outrider init makes no slot for these tables, because a slot would not see their waiting rows.';
-
-INSERT INTO outrider.polled_tables
-SELECT to_regclass(name) FROM unnest(:'polled'::text[]) AS name WHERE to_regclass(name) IS NOT NULL
-ON CONFLICT DO NOTHING;
+-- This comment lists the polled tables. outrider init makes no slot for them, because a slot would
+-- not see their waiting rows. Unlike a row, a comment is in schema dumps and reaches no subscriber.
+SELECT format('COMMENT ON COLUMN outrider.polling_refusals.relation IS %L',
+              string_agg(DISTINCT name, chr(10) ORDER BY name))
+FROM unnest(:'polled'::text[] || string_to_array(
+  col_description('outrider.polling_refusals'::regclass, 1), chr(10))) AS name \gexec
 
 SELECT format(statement, :'role')
 FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
-             ('GRANT SELECT ON outrider.polled_tables TO %I'),
              ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.polling_refusals TO %I'))
   AS grants(statement)
 WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec

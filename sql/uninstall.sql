@@ -120,7 +120,7 @@ FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespa
 WHERE n.nspname = 'outrider'
   AND p.proname IN ('emit', 'emit_bytes', 'emit_message', 'annotate') \gexec
 
-DROP TABLE IF EXISTS outrider.polling_refusals, outrider.polled_tables;
+DROP TABLE IF EXISTS outrider.polling_refusals;
 DROP TABLE IF EXISTS outrider.pauses, outrider.discards, outrider.active_relays;
 DROP TABLE IF EXISTS outrider.receipt_pipelines, outrider.receipt_tables, outrider.receipts;
 

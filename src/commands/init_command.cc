@@ -490,16 +490,13 @@ Result<std::string> apply_and_count_older_rows(SqlSession& session, const Pipeli
 Result<bool> comes_from_polling(SqlSession& session, const PipelineConfig& pipeline,
                                 const TableRule& rule) {
   if (pipeline.source.mode == SourceMode::polling || rule.empty()) return false;
-  for (const QualifiedName& table : rule.names()) {
-    OUTRIDER_TRY(const bool prepared, is_prepared_for_polling(session, table));
-    if (prepared) return true;
-  }
   // A tenant's migration names no index, so a match is known by its index of refused rows.
-  const std::string sql = fmt::format(
+  std::string sql = fmt::format(
       "SELECT 1 FROM ({}) o, {} c, LATERAL (SELECT indpred FROM "
       "pg_catalog.pg_index WHERE indrelid = c.oid AND NOT o.listed OFFSET 0) i WHERE "
       "pg_catalog.pg_get_expr(i.indpred, c.oid) LIKE '%processed_at IS NULL%attempts > 0%'",
       outbox_tables_sql(rule), kClassOfOutboxTableSql);
+  for (const QualifiedName& table : rule.names()) sql += " UNION ALL " + polled_present_sql(table);
   OUTRIDER_TRY(const QueryResult rows, session.query(sql + " LIMIT 1"));
   return !rows.rows.empty();
 }

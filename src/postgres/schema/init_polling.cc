@@ -114,23 +114,17 @@ QualifiedName refused_view(const QualifiedName& table) {
   return {table.schema, table.table.substr(0, kStemBytesMax) + "_dead_letters"};
 }
 
-Result<bool> is_prepared_for_polling(SqlSession& session, const QualifiedName& table) {
+// The indexes may all be the team's own. Init has then made the view, which its function tells from
+// a team's view, or has listed the table as sql/polling_refusals.sql says.
+std::string polled_present_sql(const QualifiedName& table) {
   const QualifiedName view = refused_view(table);
-  // The indexes may all be the team's own. Init has then made the view, which its function tells
-  // from a team's view, or has listed the table.
-  OUTRIDER_TRY(const QueryResult found, session.query(fmt::format(
-      "SELECT EXISTS ({}) OR EXISTS ({} AND (c.relname, c.relnamespace) IN (SELECT proname, "
-      "pronamespace FROM pg_catalog.pg_proc)) AS has_objects, EXISTS ({} AND "
-      "pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') AND "
-      "pg_catalog.has_table_privilege(c.oid, 'SELECT')) AS has_list",
+  return fmt::format(
+      "{} UNION ALL {} AND (c.relname, c.relnamespace) IN (SELECT proname, pronamespace FROM "
+      "pg_catalog.pg_proc) UNION ALL {} AND EXISTS ({} AND {} = ANY (pg_catalog.string_to_array("
+      "pg_catalog.col_description(c.oid, 1), pg_catalog.chr(10))))",
       relation_present(table.schema, polling_index_name(table, PollingIndex::pending)),
-      relation_present(view.schema, view.table), relation_present("outrider", "polled_tables"))));
-  if (found.text(0, "has_objects") == "t") return true;
-  if (found.text(0, "has_list") != "t") return false;
-  OUTRIDER_TRY(const QueryResult listed,
-               session.query(relation_present(table.schema, table.table) +
-                             " AND c.oid IN (SELECT relation FROM outrider.polled_tables)"));
-  return !listed.rows.empty();
+      relation_present(view.schema, view.table), relation_present(table.schema, table.table),
+      relation_present("outrider", "polling_refusals"), quote_literal(quote_table_name(table)));
 }
 
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,

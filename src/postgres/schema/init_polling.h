@@ -22,9 +22,6 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
                                const PipelineConfig& pipeline, InitOptions& options,
                                std::vector<Error>& warnings);
 
-/// Whether init has prepared this table, which the configuration names, for polling.
-Result<bool> is_prepared_for_polling(SqlSession& session, const QualifiedName& table);
-
 void add_indexes_of_matches(const InitOptions& options, std::vector<InitStatement>& statements);
 
 /// Returns SQL that creates the polling indexes in a tenant's migration. `table` is already quoted.

@@ -126,6 +126,9 @@ std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions&
 /// The view of a polled table's dead rows.
 QualifiedName refused_view(const QualifiedName& table);
 
+/// A query with a row if the table was prepared for polling.
+std::string polled_present_sql(const QualifiedName& table);
+
 /// What a table that is polled needs beside its columns: indexes and the view of dead rows
 /// (init_polling.cc).
 void add_polling_statements(const QualifiedName& table, const PipelineConfig& pipeline,

@@ -47,6 +47,15 @@ def test_an_equal_index_gets_no_twin_and_the_table_still_counts_as_polled(team, 
     assert t.slot_state() is None
 
 
+def test_a_polled_table_is_known_in_a_schema_dump(team):
+    source, copy = team(POLLING), team()
+    source.migrate(f"{WITHOUT_ATTEMPTS}; CREATE INDEX theirs ON outbox {PENDING}")
+    source.complete()
+    copy.cluster.psql(source.tool("pg_dump", "--schema-only", source.dsn()), copy.dbname)
+    copy.complete()
+    assert copy.slot_state() is None
+
+
 def test_a_table_beside_a_polled_one_gets_its_slot(team):
     t = team(POLLING)
     t.migrate(f"{WITHOUT_ATTEMPTS}; CREATE TABLE streamed ({UUID_EVENT})")
