@@ -284,6 +284,8 @@ DECLARE
   keys CONSTANT text[] := ARRAY['smallint', 'integer', 'bigint', 'uuid'];
   types text[];
   grantee text;
+  added regprocedure;
+  owner regrole;
 BEGIN
   FOR types IN
     SELECT ARRAY['text', key, 'jsonb', 'jsonb'] FROM unnest(keys) AS key
@@ -311,6 +313,16 @@ BEGIN
                      'outrider.emit_bytes TO %s',
                      array_to_string(types, ', '), grantee);
     END LOOP;
+  END LOOP;
+  -- A version that an administrator adds must not keep the main one's owner from replacing them.
+  FOR added, owner IN
+    SELECT p.oid, m.proowner
+    FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_proc m USING (pronamespace)
+    WHERE m.oid = main AND p.proname IN ('emit', 'emit_bytes') AND p.proowner <> m.proowner
+      AND pg_get_userbyid(p.proowner) = current_user AND NOT p.prosecdef
+      AND has_schema_privilege(m.proowner, pronamespace, 'CREATE')
+  LOOP
+    EXECUTE format('ALTER FUNCTION %s OWNER TO %s', added, owner);
   END LOOP;
 END
 $overloads$;

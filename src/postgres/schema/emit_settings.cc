@@ -24,11 +24,10 @@ std::string named_mark_column(const SourceConfig& source) {
   return column == "processed_at" ? std::string() : column;
 }
 
-/// Returns an array literal of the columns that decide whether and when a row is sent or removed.
+/// Returns an array literal of the columns that decide whether and when a row is sent.
 std::string reserved_emit_columns(const PipelineConfig& pipeline) {
   const PollingConfig& polling = pipeline.source.polling;
-  std::vector<std::string> columns = {polling.sent_column,      polling.status_column,
-                                      polling.order_by,         pipeline.cleanup.time_column,
+  std::vector<std::string> columns = {polling.sent_column, polling.status_column,
                                       polling.sent_time_column, polling.due_column};
   std::erase(columns, std::string());
   const auto element = [](const std::string& name) {

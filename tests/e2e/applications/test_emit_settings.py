@@ -46,6 +46,18 @@ def test_a_header_named_like_the_mark_does_not_hide_its_event(starter, consumer,
     assert first.value == b"1" and first.header("sent") == b"2020-01-01"
 
 
+def test_headers_fill_the_teams_own_columns_for_order_and_time(starter, consumer):
+    own = "version bigint NOT NULL, occurred_at timestamptz NOT NULL"
+    starter.sql(TABLE.format(f"payload jsonb, processed_at timestamptz, {own}"))
+    named = ("source.polling.order_by=version", "cleanup.time_column=occurred_at")
+    starter.init("--with", "emit", *settings("source.mode=polling", *named))
+    for version in ("2", "1"):
+        headers = json.dumps({"version": version, "occurred_at": "2020-01-01"})
+        starter.as_app("SELECT outrider.emit('e', 1, %s, %s)", version, headers)
+    starter.start()
+    assert [each.value for each in consumer.read_until(starter.name, 2, 120)] == [b"1", b"2"]
+
+
 def test_a_function_that_does_not_know_the_mark_is_reported(starter):
     starter.init(*settings("source.mode=polling", "source.polling.sent_column=sent"))
     reinstall_without_configuration(starter)

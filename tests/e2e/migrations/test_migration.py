@@ -162,6 +162,18 @@ def test_the_view_of_a_release_stays_until_it_is_dropped(team, revision):
     assert t.migrate("TABLE outbox_dead_letters") == t.migrate("TABLE outbox")
 
 
+@pytest.mark.parametrize("revision", RELEASES)
+def test_the_owner_can_replace_emit_after_an_administrator_has_upgraded_it(team, revision):
+    t = team()
+    t.migrate(NUMBERED)
+    as_owner = ("init", "--only", "emit", "--apply", "--dsn", t.dsn(OWNER))
+    t.tool(released.binary(revision), *as_owner)
+    t.complete("--with", "emit")
+    t.run(*as_owner)
+    owners = "SELECT DISTINCT proowner::regrole::text FROM pg_proc WHERE proname ~ '^emit'"
+    assert t.sql(owners) == [(OWNER,)]
+
+
 @pytest.mark.parametrize("loader", ["postgres", OWNER])
 def test_plain_init_completes_a_schema_dump(team, tmp_path, loader):
     source = team()
