@@ -87,10 +87,12 @@ void Pipeline::watch_source(Now now) {
   if (snapshot_ && snapshot_->reads_tables() && !standby) own = {true, snapshot_->answers()};
   const bool recovers = recovery_ && recovery_->is_running() && !standby;
   if (recovers) own = {true, own.advances + recovery_->answers()};
+  // A poller that connects reads its table's indexes, and so waits for a lock as a poll does.
+  const bool reads = relay_->phase() == Phase::streaming || (polling_ && observer_->lock_wait());
   if (relay_->stopping() || relay_->pending_records() > 0 || relay_->trouble() ||
       ((held || recovers) && (sink_trouble() || checkpoint_trouble()))) {
     own.work_ahead = false;
-  } else if (relay_->phase() != Phase::streaming && !held && !standby) {
+  } else if (!reads && !held && !standby) {
     // A source that connects is not ready anyway, but reconnecting is no progress.
     if (!stalled_ || !stalled_->of_source) source_watch_.suspend(now.mono);
     return;

@@ -339,7 +339,6 @@ def test_a_frozen_broker(site):
 # Polling ------------------------------------------------------------------------------------------
 
 
-@full
 def test_a_locked_table_under_polling(site):
     """Each lock timeout, and the reconnect after it, comes before the stall's timeout."""
     short = {"source": {"lock_timeout_ms": 2_000}, "limits": {"stall_timeout_ms": 3_000}}
