@@ -88,7 +88,7 @@ def _repair(rig, rows, withheld):
     _measure(rig, "repair", EXIT_OK, "--republish-missing")
     assert rig.kafka.count(rig.topic) == rows
     kcat = ["kcat", "-Ceq", "-b", rig.kafka.bootstrap_servers, "-t", rig.topic, "-f", "%h\n"]
-    newest = run([*kcat, "-o", f"-{WITHHELD}"]).stdout.splitlines()
+    newest = run([*kcat, "-o", f"-{WITHHELD}"]).stdout.replace(",", " ").split()
     assert [newest.count(f"id={event_id}") for event_id in withheld] == [1] * WITHHELD
     result, _peak_kb = _measure(rig, "check after the repair", EXIT_OK)
     assert (result.events, result.summary["delivered"]) == ([], rows)

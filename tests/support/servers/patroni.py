@@ -259,6 +259,9 @@ class PatroniCluster:
         # Patroni answers 503 if the change takes more than 20 s, and carries it out all the same.
         assert status in (200, 503), text
         self.wait(candidate.is_primary, f"{candidate.name} to be promoted ({text})")
+        # Patroni names its primary before that server has left recovery.
+        writable = "SELECT 1 WHERE NOT pg_is_in_recovery()"
+        self.wait(lambda: candidate.query(writable), f"{candidate.name} to accept writes")
 
     def wait_for_replay(self):
         """libpq gives up at a replica that does not know the role or the database yet."""
