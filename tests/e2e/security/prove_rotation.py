@@ -26,6 +26,7 @@ CERTIFICATE_S = 6
 
 
 @pytest.mark.full
+@pytest.mark.alone
 def prove(short):
     rounds, rate = (1, 200) if short else (4, 400)
     with SecurePostgres(Authority("database authority")) as cluster, \
