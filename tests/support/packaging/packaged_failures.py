@@ -10,6 +10,7 @@ from unittest import mock
 
 from support import cleanup, crash_reports
 from support.proofs import say
+from support.rigs.neighbours import outrider
 from support.rigs.receipts import payloads, rows_sql
 from support.rigs.relay import Relay, pipeline
 from support.rigs.sending import COMPLETE, SendingRig
@@ -61,7 +62,7 @@ def _signal_thread(pid, name):
 
 
 def check_lost_slot(program, postgres, kafka):
-    """The packaged program also runs `init`."""
+    """The packaged program also runs `init`, and `repair` for a second loss."""
     with (
         mock.patch.dict(os.environ, OUTRIDER_BIN=str(program)),
         contextlib.closing(SendingRig(postgres, kafka)) as rig,
@@ -72,4 +73,8 @@ def check_lost_slot(program, postgres, kafka):
         rig.relay.wait_for_log(COMPLETE)
         rig.wait_confirmed(PATIENCE_S)
         assert (rig.count_missing(), rig.gaps()) == (0, [])
-    say(f"the {ROWS} rows of a lost slot arrive once and in order")
+        sent = rig.read()
+        rig.lose(rows_sql(ROWS, "second"))
+        outrider("repair", "--apply", "-c", rig.relay.config_path)
+        assert rig.read() == [*sent, *payloads(ROWS, "second")]
+    say(f"the {ROWS} rows of a lost slot arrive once and in order, unaided and by repair")
