@@ -11,7 +11,7 @@ import time
 import uuid
 
 from support import cleanup
-from support.downloads.released import LATEST
+from support.downloads.released import FIFTH
 from support.packaging.client_project import run
 from support.rigs.relay import ROOT
 from support.rigs.shipped_sql import run_file
@@ -24,7 +24,7 @@ EMIT_GOALS = {"emit_event": 1.3, "function": 1.5, "emit_events": 0.4}
 def compile_loops(level):
     """Returns the program for each way to consume."""
     folder = cleanup.temporary_directory("outrider-loops-")
-    run("git", "archive", "-o", f"{folder}/old.tar", LATEST, "include/outrider/client", cwd=ROOT)
+    run("git", "archive", "-o", f"{folder}/old.tar", FIFTH, "include/outrider/client", cwd=ROOT)
     run("tar", "xf", "old.tar", cwd=folder)
     libraries = run("pkg-config", "--cflags", "--libs", "libpq", "rdkafka").split()
     command = ["g++", "-std=c++17", f"-O{level}", f"{ROOT}/tests/bench/client_loops.cc", *libraries]

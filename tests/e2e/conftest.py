@@ -87,13 +87,13 @@ def _releases(*others):
     return [released.FOURTH, *(pytest.param(one, marks=pytest.mark.full) for one in others)]
 
 
-@pytest.fixture(params=_releases(released.LATEST, released.THIRD, released.SECOND, released.FIRST))
+@pytest.fixture(params=_releases(released.FIFTH, released.THIRD, released.SECOND, released.FIRST))
 def release(request):
     """The binary of each release; all but one are for ./dev test full."""
     return released.binary(request.param)
 
 
-@pytest.fixture(params=_releases(released.LATEST, released.THIRD, released.SECOND))
+@pytest.fixture(params=_releases(released.FIFTH, released.THIRD, released.SECOND))
 def later_release(request):
     """As release, without the first, which had no checkpoint table or event trigger."""
     return released.binary(request.param)

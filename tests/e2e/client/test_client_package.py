@@ -12,7 +12,7 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.downloads.released import LATEST
+from support.downloads.released import FIFTH
 from support.packaging import order_service
 from support.rigs.relay import ROOT, binary, pipeline
 from support.rigs.shipped_sql import run_file
@@ -42,7 +42,7 @@ def prefix(tmp_path_factory):
 def sample(prefix, tmp_path_factory):
     """The folder with the release's sql/ and example, and that one's two programs."""
     folder = str(tmp_path_factory.mktemp("sample"))
-    run("git", "archive", "-o", f"{folder}/files.tar", LATEST, EXAMPLE, "sql", cwd=ROOT)
+    run("git", "archive", "-o", f"{folder}/files.tar", FIFTH, EXAMPLE, "sql", cwd=ROOT)
     run("tar", "xf", "files.tar", cwd=folder)
     run("cmake", "-G", "Ninja", "-S", f"{folder}/{EXAMPLE}", "-B", folder,
         f"-DCMAKE_PREFIX_PATH={prefix}", "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror")

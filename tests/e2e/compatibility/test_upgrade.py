@@ -268,6 +268,6 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     assert [gap.covers(row) for row in (before, hidden, last)] == [False, True, False], gap
     usual = {json.loads(line)["message"] for line in of_the_release}
     alarms = [line for line in r.complaints() if json.loads(line)["message"] not in usual]
-    if released.LATEST in later_release:  # Its receipts may have found the hidden row already.
+    if released.FIFTH in later_release:  # Its receipts may have found the hidden row already.
         alarms = [line for line in alarms if json.loads(line).get("rows") != "1"]
     assert len(alarms) == 1 and GAP_POSSIBLE in alarms[0], alarms

@@ -29,7 +29,7 @@ def roll_to(r, program):
 def test_a_rolling_upgrade_and_its_rollback_keep_gaps_and_recover(
     victim_postgres, victim_kafka, runs_init
 ):
-    old = released.binary(released.LATEST)
+    old = released.binary(released.FIFTH)
     with contextlib.closing(SendingRig(victim_postgres, victim_kafka)) as r:
         admin = ["--role", r.slot, "--dsn", r.cluster.dsn(r.dbname)]
         init = [old, "init", "--apply", "-c", r.relay.config_path, *admin]

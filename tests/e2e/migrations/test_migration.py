@@ -23,7 +23,7 @@ SETUPS = {
     "pattern": ({"outbox": {"tables": ["tenant_*.outbox", "sales.outbox"]}}, "relays"),
     "fixed layout": ({}, "outbox_table_debezium,emit"),
 }
-RELEASES = [released.FOURTH, pytest.param(released.LATEST, marks=pytest.mark.full)]
+RELEASES = [released.FOURTH, pytest.param(released.FIFTH, marks=pytest.mark.full)]
 
 
 def test_an_owners_migration_and_the_second_step_deliver_and_recover(team):

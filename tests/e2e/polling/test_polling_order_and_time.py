@@ -184,7 +184,7 @@ def test_a_row_that_is_updated_between_its_choice_and_its_lock_is_sent_once(by_i
 def test_a_poller_of_the_last_release_shares_the_table(by_init):
     r = by_init(NUMBERED).start()
     with contextlib.closing(Relay(r.pipeline)) as old:
-        old.start(program=released.binary(released.LATEST))
+        old.start(program=released.binary(released.FIFTH))
         r.singles(20_000, keys=100)
         r.drained()
         assert all(each.metric("outbox_events_published_total") > 0 for each in (old, r.relay))

@@ -22,15 +22,17 @@ FIRST = "4cbaf54"
 SECOND = "3226b44"
 THIRD = "6409c65"
 FOURTH = "1cc161b1"
-#: 0.4.0, the first release with receipts. The benchmark compares with it.
-LATEST = "13f0b04d"
+#: 0.4.0, the first release with receipts.
+FIFTH = "13f0b04d"
+#: The benchmark compares with this one.
+LATEST = FIFTH
 #: What each calls itself, oldest first.
 VERSIONS = {
     FIRST: f"0.1.0-{FIRST}",
     SECOND: f"0.1.0-{SECOND}",
     THIRD: f"0.2.0+g{THIRD}",
     FOURTH: f"0.3.0+g{FOURTH}",
-    LATEST: f"0.4.0+g{LATEST}",
+    FIFTH: f"0.4.0+g{FIFTH}",
 }
 _FOLDER = BUILD / "released"
 _FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
