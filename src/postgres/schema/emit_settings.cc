@@ -30,9 +30,7 @@ std::string reserved_emit_columns(const PipelineConfig& pipeline) {
   std::vector<std::string> columns = {polling.sent_column, polling.status_column,
                                       polling.sent_time_column, polling.due_column};
   std::erase(columns, std::string());
-  const auto element = [](const std::string& name) {
-    return '"' + replace_all(replace_all(name, "\\", "\\\\"), "\"", "\\\"") + '"';
-  };
+  const auto element = [](const std::string& name) { return quote_escaping(name, '"'); };
   return "{" + join(columns, ",", element) + "}";
 }
 

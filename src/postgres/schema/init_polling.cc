@@ -114,8 +114,8 @@ QualifiedName refused_view(const QualifiedName& table) {
   return {table.schema, table.table.substr(0, kStemBytesMax) + "_dead_letters"};
 }
 
-// The indexes may all be the team's own. Init has then made the view, which its function tells from
-// a team's view, or has listed the table as sql/polling_refusals.sql says.
+// Any of three traces of `init` counts, because a team may bring its own indexes: our index, our
+// view (which has a function of the same name), or the list in sql/polling_refusals.sql.
 std::string polled_present_sql(const QualifiedName& table) {
   const QualifiedName view = refused_view(table);
   return fmt::format(

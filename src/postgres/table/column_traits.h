@@ -29,7 +29,7 @@ struct ColumnTraits {
   bool is_checked = false;
   std::string default_value = "NULL";    ///< The column's default as SQL text.
   std::vector<std::string> labels = {};  ///< Of an enum.
-  /// How many numbers a session takes at once from its sequence; 0 unless that counts up by 1.
+  /// How many numbers a session takes at once from its sequence; 0 if that gives no order.
   std::int64_t sequence_cache = 0;
 
   /// The default without quotes and casts, or nullopt if it is NULL or not a constant.
