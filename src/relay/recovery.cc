@@ -67,26 +67,36 @@ Result<> Recovery::create_slot(Now now) {
   if (*stored && slot_->plan_slot_like(**stored)) {
     return fail(transient("connecting again, to make a slot of the same kind as the lost one"));
   }
-  // Checkpoint the pending snapshot before creating the slot. Otherwise a crash in between would
-  // leave a slot that looks externally created, and the snapshot would be skipped.
-  const ResumePoint before = written(ResumePoint{slot_->wal_end(), {}, 0, 0});
-  if (!before.snapshot.empty() && checkpoints.durable() < before.lsn) {
-    checkpoints.note_snapshot(before.snapshot, now);
-    checkpoints.save(before.lsn, SaveMode::lazy, now);
-    return {};
-  }
-  // An accepted gap is recorded too: after a crash, the clean-up could not tell the new slot from
-  // the old one.
-  if (before.snapshot.empty() && !record_missing_slot(now)) {
-    return {};
-  }
-  // Reload the checkpoint for the next stream, since it now records the gap or a pending snapshot.
-  is_preloaded_ = before.snapshot.empty() && !checkpoints.loaded();
+  if (!checkpoint_before_slot(*stored, *verdict, now)) return {};
   report(*verdict);
   has_new_slot_ = true;
   slot_->allow_creation();
   // Let the source create the slot now, because no socket event or timer would wake it.
   return ports_.source.drive(now);
+}
+
+/// Stores what a later start has to know about the slot that is made next, and returns true once
+/// that is durable. Otherwise a crash in between would leave a slot that looks like a first one
+/// from `init`: its snapshot would be skipped, and its gap forgotten.
+bool Recovery::checkpoint_before_slot(const std::optional<StoredPosition>& stored,
+                                      const SlotVerdict& verdict, Now now) {
+  CheckpointStore& checkpoints = ports_.checkpoints;
+  const bool has_gap =
+      replaced_server() || std::ranges::any_of(verdict.warnings, &Error::events_may_be_missing);
+  const ResumePoint before = written(ResumePoint{slot_->wal_end(), {}, 0, 0});
+  if (!before.snapshot.empty()) {
+    if (checkpoints.durable() >= before.lsn) return true;
+    checkpoints.note_snapshot(before.snapshot, now);
+    checkpoints.note_catalog(slot_->catalog_before_snapshot(stored ? stored->catalog : "", has_gap),
+                             now);
+    checkpoints.save(before.lsn, SaveMode::lazy, now);
+    return false;
+  }
+  if (checkpoints.loaded()) return record_missing_slot(now);
+  // The next stream need not load the checkpoint again if nothing is written.
+  is_preloaded_ = !has_gap;
+  if (has_gap) checkpoints.save(before.lsn, SaveMode::exact, now);
+  return !has_gap || checkpoints.settled_at(before.lsn);
 }
 
 /// An invalidated slot proves its gap even without a checkpoint.
@@ -386,6 +396,13 @@ Result<> Recovery::validate_slot(std::optional<StoredPosition>& stored, Now now)
   OUTRIDER_TRY(SlotVerdict verdict, std::move(judged));
   if (auto warning = replaced_server()) {
     verdict = {false, {gap_warning(std::move(*warning))}};
+  }
+  // A pending snapshot makes any slot a first one, so only the note tells of its lost predecessor.
+  if (verdict.adopted && stored && slot_ != nullptr && slot_->notes_lost_slot(*stored)) {
+    verdict = {false,
+               {gap_warning("slot \"" + stored->identity.slot +
+                            "\" replaces a lost one; the snapshot sends the rows that are still in "
+                            "the outbox, and other events from before it may be missing")}};
   }
   // `recreate` takes the snapshot that it would have taken if it had made the slot itself.
   if (policy_.takes_snapshot && stored && !ever_streamed_ && !has_new_slot_ &&

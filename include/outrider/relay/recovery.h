@@ -132,6 +132,8 @@ class Recovery {
   Result<SlotVerdict> judge_or_recover(const std::optional<StoredPosition>& stored, Now now);
   Result<SlotVerdict> judge_creation(const std::optional<StoredPosition>& stored) const;
   Result<> replace_slot(Now now);
+  bool checkpoint_before_slot(const std::optional<StoredPosition>& stored,
+                              const SlotVerdict& verdict, Now now);
   bool record_missing_slot(Now now);
   Result<> start_tracker(Now now);
   Result<> apply(const StoredPosition& stored, Joined& joined);

@@ -42,13 +42,18 @@ struct LostSlot {
     return slot;
   }
 
-  static LostSlot of(const StoredPosition& stored) {
-    const std::string text = CatalogState::decode(stored.catalog).slot;
-    LostSlot slot{stored.identity.system_id, text.substr(0, text.find(',')),
-                  stored.identity.timeline, stored.flushed};
+  /// Takes the kind and the note from CatalogState::slot.
+  static LostSlot decode(const std::string& text) {
+    LostSlot slot{"", text.substr(0, text.find(','))};
     if (text.ends_with(",lost")) slot.note = Note::lost;
     if (text.ends_with(",replaced")) slot.note = Note::replaced;
     return slot;
+  }
+
+  static LostSlot of(const StoredPosition& stored) {
+    const LostSlot noted = decode(CatalogState::decode(stored.catalog).slot);
+    return {stored.identity.system_id, noted.kind, stored.identity.timeline, stored.flushed,
+            noted.note};
   }
 
   /// Returns a checkpoint's catalog text with this kind and note.
@@ -63,13 +68,16 @@ struct LostSlot {
   bool chooses_plugin(const SourceConfig& source) const {
     return source.plugin == PluginChoice::automatic && !kind.empty();
   }
+  bool chooses_failover(const SourceConfig& source) const {
+    return !source.names_failover_slot && is_failover();
+  }
 
   /// Sets what the user has left open, so that a new slot is of the same kind.
   void imitate(SourceConfig& source) const {
     if (chooses_plugin(source)) {
       source.plugin = has_wal2json() ? PluginChoice::wal2json : PluginChoice::pgoutput;
     }
-    source.failover_slot |= is_failover();
+    source.failover_slot |= chooses_failover(source);
   }
 };
 

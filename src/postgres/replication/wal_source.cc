@@ -386,14 +386,24 @@ WalOnlyRisk WalSource::wal_only_risk() const {
 bool WalSource::plan_slot_like(const StoredPosition& stored) {
   const LostSlot lost = LostSlot::of(stored);
   const StartPlan& plan = latest().plan;
-  const bool differs = (lost.is_failover() && !plan.failover) ||
+  const bool failover = lost.chooses_failover(settings_.source);
+  const bool differs = (failover && !plan.failover) ||
                        (lost.chooses_plugin(settings_.source) &&
                         lost.has_wal2json() != (plan.plugin == Plugin::wal2json));
   if (!differs || !opener_ || opener_->has_model()) return false;
   // A standby can have no failover slot.
-  if (on_standby_server() && lost.is_failover()) return false;
+  if (on_standby_server() && failover) return false;
   history_.model = lost;
   return true;
+}
+
+std::string WalSource::catalog_before_snapshot(std::string_view former, bool was_lost) const {
+  const CatalogState before = CatalogState::decode(former);
+  LostSlot lost = LostSlot::decode(before.slot);
+  if (was_lost) lost.note = LostSlot::Note::lost;
+  CatalogState kept;
+  kept.gaps = before.gaps;
+  return lost.noted_in(kept.encode());
 }
 
 void WalSource::allow_creation() {

@@ -103,6 +103,7 @@ class WalSource final : public SlotSource {
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return LostSlot::of(stored).note != LostSlot::Note::none;
   }
+  std::string catalog_before_snapshot(std::string_view former, bool was_lost) const override;
   void allow_creation() override;
   /// From now on an invalidated slot leads a new tenure to the state `asking`.
   void recreate_invalidated_slots() { settings_.recreates_slot = true; }

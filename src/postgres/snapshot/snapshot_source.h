@@ -97,6 +97,9 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return inner_.notes_lost_slot(stored);
   }
+  std::string catalog_before_snapshot(std::string_view former, bool was_lost) const override {
+    return inner_.catalog_before_snapshot(former, was_lost);
+  }
   void allow_creation() override { creation_allowed_ = true; }
   SourceState state() const override {
     return creation_allowed_ ? SourceState::opening : inner_.state();

@@ -10,6 +10,7 @@ import pytest
 from support.cleanup import wait_until
 from support.rigs.failovers import PATIENCE_S, refused_start, reported_gaps
 from support.rigs.matrix_site import KafkaDestination
+from support.rigs.receipts import status_of
 from support.rigs.recovering import SENDING, EveryRequest
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, Relay
 from support.rigs.wal_only import (
@@ -296,6 +297,35 @@ def test_recreate_reports_an_invalidated_slot_that_no_relay_has_read(make_site):
     site = make_site("messages", RECREATE)
     site.invalidate_slot()
     assert "was invalidated" in site.start().run("gaps", "list", code=None)
+
+
+@pytest.mark.parametrize("setup", ["receipts", full("topic_once"), full("table")])
+@pytest.mark.parametrize("snapshot", ["initial", "never"])
+def test_a_stop_while_recreate_waits_for_its_slot_keeps_the_gap(make_site, setup, snapshot):
+    """The snapshot replaces the checkpoint. Without one, no relay has written a checkpoint."""
+    site = make_site(setup, RECREATE, {"source": {"snapshot": snapshot, "create_slot": True}})
+    if snapshot == "initial":
+        site.start().relay.stop()
+    missed = site.write(3)
+    site.invalidate_slot()
+    waits = "SELECT FROM pg_stat_activity WHERE wait_event = 'transactionid'"
+    with site.open_transaction("SELECT pg_current_xact_id()"):
+        site.relay.start(wait_ready=False)
+        wait_until(lambda: site.sql(waits), PATIENCE_S, "the creation")
+        site.relay.stop()
+        wait_until(lambda: not site.sql(waits), PATIENCE_S, "its end")
+    assert missed.isdisjoint(site.start().arrived())
+    assert status_of(site.relay)["gaps"]
+
+
+def test_the_snapshot_of_recreate_keeps_an_earlier_gap(make_site):
+    site = make_site("receipts", RECREATE, {"source": {"snapshot": "initial"}}).start()
+    for how in (site.invalidate_slot, site.drop_slot):
+        site.relay.stop()
+        site.write(3)
+        how()
+        site.start()
+    assert "was invalidated" in site.run("gaps", "list", code=None)
 
 
 @pytest.mark.full

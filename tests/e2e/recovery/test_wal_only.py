@@ -11,7 +11,7 @@ from support.rigs.failovers import PATIENCE_S
 from support.rigs.neighbours import outrider
 from support.rigs.receipts import status_of
 from support.rigs.recovering import SENDING, EveryRequest
-from support.rigs.wal_only import INSERT, MESSAGES, NO_RECEIPTS, WalOnly
+from support.rigs.wal_only import INSERT, MESSAGES, NO_RECEIPTS, RECREATE, WalOnly
 from support.servers.postgres_majors import MajorCluster, Standby
 from support.servers.webhook_receiver import WebhookReceiver
 
@@ -144,3 +144,12 @@ def test_the_clean_up_does_not_count_as_deleting_at_once(make_site):
     wait_until(lambda: site.sql(counted), PATIENCE_S, "the clean-up", 0.2)
     assert not verdict_of(site)
     assert ONLY_IN_WAL not in site.check(39)["found"]
+
+
+def test_a_written_failover_flag_outranks_that_of_the_lost_slot(make_site):
+    site = make_site(RECREATE).start()
+    assert site.slot()["failover"]
+    site.relay.stop()
+    site.drop_slot()
+    site.configure({"source": {"failover_slot": False}})
+    assert not site.start().slot()["failover"]
