@@ -24,7 +24,9 @@ std::string expire_table_sql(const RegisteredTable& table, std::size_t rows) {
   return fmt::format(
       R"(WITH old AS NOT MATERIALIZED (SELECT r.second, r.written_at FROM outrider.receipts r
   WHERE {sent} AND r.second < (SELECT least({now} - {age}, t.cleaned_second)
-    FROM outrider.receipt_tables t WHERE {registered}) ORDER BY r.second),
+    FROM outrider.receipt_tables t WHERE {registered} AND (t.cleaned_second IS NOT NULL
+      OR NOT EXISTS (SELECT FROM outrider.receipt_tables other
+        WHERE other.table_oid = t.table_oid AND other.slot <> t.slot))) ORDER BY r.second),
 expired AS (DELETE FROM outrider.receipts r WHERE {sent}
   AND r.second <= (SELECT pg_catalog.max(second) FROM (
     SELECT second FROM old ORDER BY second LIMIT {rows}) oldest)

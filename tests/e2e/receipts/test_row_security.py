@@ -32,3 +32,18 @@ def test_a_short_spell_of_row_security_costs_no_receipt(receipts):
     r.sql(f"{AGE_RECEIPTS}; {SECURED}")
     r.relay.wait_for_log(UNCOMPARED, 60)
     assert r.receipted() == 30
+
+
+def test_receipts_stay_until_the_first_clean_up_of_another_pipeline(receipts):
+    r = receipts(f"{PLAIN}; {SECURED}").start()
+    r.sql(
+        "INSERT INTO outrider.receipt_tables (slot, outbox, table_oid)"
+        " VALUES ('other', 'public.outbox', 'outbox'::regclass)"
+    )
+    r.sql(rows_sql(30, "old", LONG_AGO))
+    r.wait_confirmed(60)
+    r.stop()
+    r.sql(AGE_RECEIPTS)
+    r.start().write("young")
+    r.wait_confirmed(60)
+    assert r.receipted() == 31
