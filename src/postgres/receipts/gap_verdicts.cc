@@ -132,12 +132,16 @@ void GapVerdicts::take_census(const std::string& table, const TableCensus& censu
   const std::string doubt = census.doubt();
   for (auto& [number, proof] : proofs_) {
     if (!proof.gap.table.empty() || !proof.counted.insert(table).second) continue;
-    std::optional<Gap> gap = find(number);
-    if (!gap || gap->rows_may_be_gone || doubt.empty()) continue;
-    gap->rows_may_be_gone = true;
-    gap->cause = one_line_of(gap->cause + "; " + doubt, GapBook::kCauseBytesMax);
-    book_.update(*gap);
+    if (!doubt.empty()) keep_open(number, doubt);
   }
+}
+
+void GapVerdicts::keep_open(std::int64_t number, const std::string& doubt) {
+  std::optional<Gap> gap = find(number);
+  if (!gap || gap->rows_may_be_gone) return;
+  gap->rows_may_be_gone = true;
+  gap->cause = one_line_of(gap->cause + "; " + doubt, GapBook::kCauseBytesMax);
+  book_.update(*gap);
 }
 
 void GapVerdicts::prepare(TableSweep::Order& order) const {
@@ -248,6 +252,9 @@ void GapVerdicts::end_round(const TableDirectory& directory) {
   const auto& tables = directory.tables();
   for (const auto& each : proofs_) {
     const Proof& proof = each.second;
+    for (const auto& [table, doubt] : directory.dropped_since(proof.gap.from)) {
+      if (proof.gap.table.empty() && proof.needs(table)) keep_open(each.first, doubt);
+    }
     const auto is_open = [&proof](const auto& table) {
       return !table.second.is_absent && proof.needs(table.first);
     };

@@ -64,6 +64,8 @@ class GapVerdicts {
   };
 
   std::optional<Gap> find(std::int64_t number) const;
+  /// Notes why rows of this gap may be gone, so that only an operator can close it.
+  void keep_open(std::int64_t number, const std::string& doubt);
   void take_repair(Gap gap, std::int64_t repaired);
 
   GapBook& book_;

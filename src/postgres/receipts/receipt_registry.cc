@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 
 #include "outrider/base/json.h"
@@ -103,19 +104,29 @@ std::string with_points_sql(const std::string& slot) {
   return fmt::format("slot IN ({}, {})", quote_literal(slot), quote_literal(slot + kPointSuffix));
 }
 
-/// A first point has seen no receipt, so it needs no reconciliation to hold.
+/// A first point has seen no receipt, so it needs no reconciliation to hold. A table with a new
+/// name or key keeps its `earlier` point instead, which may be the only evidence of a gap.
 std::string first_points_sql(const std::string& slot, const std::vector<std::string>& values) {
   if (values.empty()) return {};
   return fmt::format(
       R"(INSERT INTO outrider.receipt_tables (slot, outbox, definition)
-SELECT {}, n.outbox, {} || pg_catalog.jsonb_build_object(
-  'key_types', n.key_types, 'activity', n.activity, 'is_new', n.is_new,
-  'converted_at', CASE WHEN n.is_converted THEN {} ELSE 0 END)
-FROM (VALUES {}) n (outbox, id, time_column, key_types, activity, is_new, is_converted)
+SELECT {}, n.outbox, coalesce(n.earlier::jsonb, {} || pg_catalog.jsonb_build_object(
+    'activity', n.activity, 'is_new', n.is_new, 'converted_at', 0))
+  || pg_catalog.jsonb_strip_nulls(pg_catalog.jsonb_build_object(
+    'key_types', n.key_types, 'converted_at', CASE WHEN n.is_converted THEN {} END))
+FROM (VALUES {}) n (outbox, id, time_column, key_types, activity, is_new, is_converted, earlier)
 ON CONFLICT (slot, outbox) DO UPDATE SET definition = excluded.definition;
 )",
       quote_literal(slot + kPointSuffix), present_point_sql("n.id", "n.time_column"),
       receipt_second_sql("pg_catalog.now()"), join(values, ", "));
+}
+
+/// The first of the two that has a verified point, or null. Either may be null.
+const RegisteredTable* with_point(const RegisteredTable* known, const RegisteredTable* former) {
+  for (const RegisteredTable* each : {known, former}) {
+    if (each != nullptr && VerifiedPoint::decode(each->point)) return each;
+  }
+  return nullptr;
 }
 
 /// `known` has this table's name, and `former` had its OID under another name. Either may be null.
@@ -284,6 +295,7 @@ std::string registered_tables_sql(const std::string& slot) {
          "t.absent_since IS NOT NULL AS is_absent, p.position >= coalesce(s.confirmed_flush_lsn, "
          "p.position) OR (SELECT q.xmax::text <> '0' FROM outrider.receipt_pipelines q WHERE "
          "q.slot = s.slot_name) AS is_current, t.earlier_until > p.position AS awaits_earlier, "
+         "(pg_catalog.date_part('epoch', t.absent_since) * 1000000)::bigint AS absent_us, "
          "v.definition AS point FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
          "p USING (slot) LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot "
          "LEFT JOIN outrider.receipt_tables v ON v.outbox = t.outbox AND v.slot = " +
@@ -295,12 +307,13 @@ std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows) {
   std::vector<RegisteredTable> tables;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const auto is = [&](const char* column) { return rows.text(row, column) == "t"; };
-    tables.push_back({rows.text(row, "slot"), rows.text(row, "outbox"), rows.text(row, "table_oid"),
-                      ReceiptDefinition::decode(rows.text(row, "definition")),
-                      rows.number(row, "first_second"),
-                      rows.number(row, "floor_second").value_or(kUndated),
-                      rows.text(row, "renamed_from"), is("is_audit_due"), is("is_absent"),
-                      is("is_current"), is("awaits_earlier"), rows.text(row, "point")});
+    tables.push_back(
+        {rows.text(row, "slot"), rows.text(row, "outbox"), rows.text(row, "table_oid"),
+         ReceiptDefinition::decode(rows.text(row, "definition")), rows.number(row, "first_second"),
+         rows.number(row, "floor_second").value_or(kUndated), rows.text(row, "renamed_from"),
+         is("is_audit_due"), is("is_absent"), is("is_current"), is("awaits_earlier"),
+         rows.text(row, "point"),
+         WallTime(std::chrono::microseconds(rows.number(row, "absent_us").value_or(0)))});
   }
   return tables;
 }
@@ -404,16 +417,17 @@ std::string align_registry_sql(const std::string& slot, const std::vector<Candid
     const auto named = by_name.extract(quote_table_name(table.name));
     const RegisteredTable* known = named ? named.mapped() : nullptr;
     const RegisteredTable* former = by_oid[table.oid];
-    const bool has_point = known != nullptr && VerifiedPoint::decode(known->point);
-    const bool is_converted = has_point && has_converted_key(table, *known);
+    const RegisteredTable* earlier = with_point(known, former);
+    const bool has_point = earlier != nullptr && earlier == known;
+    const bool is_converted = earlier != nullptr && has_converted_key(table, *earlier);
     sql += align_table_sql(slot, table, known, former == known ? nullptr : former,
                            anew || is_converted);
     if (!table.definition || (has_point && !is_converted)) continue;
-    first_points.push_back(
-        fmt::format("({}, {}, {}, {}, {}, {}, {})", quote_literal(quote_table_name(table.name)),
-                    table.oid, quote_literal(table.definition->time),
-                    quote_literal(table.key_types), quote_literal(table.activity),
-                    !anew && known == nullptr && former == nullptr, is_converted));
+    first_points.push_back(fmt::format(
+        "({}, {}, {}, {}, {}, {}, {}, {})", quote_literal(quote_table_name(table.name)), table.oid,
+        quote_literal(table.definition->time), quote_literal(table.key_types),
+        quote_literal(table.activity), !anew && known == nullptr && former == nullptr, is_converted,
+        earlier != nullptr ? quote_literal(earlier->point) : "NULL"));
   }
   for (const auto& [name, table] : by_name) sql += align_absent_sql(*table, anew);
   return sql + first_points_sql(slot, first_points);

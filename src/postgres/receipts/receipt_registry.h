@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "outrider/base/clock.h"
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
 #include "outrider/model/change.h"
@@ -75,6 +76,7 @@ struct RegisteredTable {
   /// The stream has yet to pass some of the earlier rows, which may therefore be unsent.
   bool awaits_earlier_rows = false;
   std::string point = {};  ///< Its VerifiedPoint, as stored; only in the list of one pipeline.
+  WallTime absent_since{};
 
   /// Nothing unless the table's receipts have begun.
   std::optional<TableReceipts> receipts() const;

@@ -160,7 +160,7 @@ std::string TableCensus::doubt() const {
     return table_.outbox +
            " has new or updated rows that are undated or older than its receipts, and are not sent";
   }
-  if (!has_habitual_deletes()) return {};
+  if (!has_habitual_deletes() && !newly_gone_from()) return {};
   return "somebody deletes rows of " + table_.outbox + ", so missed ones may be gone too";
 }
 

@@ -1,6 +1,7 @@
 #include "postgres/receipts/table_directory.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "outrider/route/outbox_layout.h"
@@ -114,6 +115,19 @@ std::vector<Error> TableDirectory::recovery_obstacles() const {
                      "add a unique index on NOT NULL columns of such types, like a counter", ""});
   }
   return found;
+}
+
+std::map<std::string, std::string> TableDirectory::dropped_since(WallTime gap_from) const {
+  std::set<std::string> present;
+  for (const auto& [name, table] : tables_) {
+    if (!table.is_absent) present.insert(table.oid);
+  }
+  std::map<std::string, std::string> dropped;
+  for (const auto& [name, table] : tables_) {
+    if (present.contains(table.oid) || table.absent_since < gap_from) continue;
+    dropped[name] = "table " + name + " was dropped while the slot was lost";
+  }
+  return dropped;
 }
 
 /// The OID outranks the streamed name, which pgoutput does not renew when a schema is renamed. A

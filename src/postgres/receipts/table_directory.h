@@ -50,6 +50,8 @@ class TableDirectory {
   const std::vector<Error>& obstacles() const { return obstacles_; }
   /// The same, and why single tables with receipts cannot be read by a recovery.
   std::vector<Error> recovery_obstacles() const;
+  /// For each table that has gone since a gap began, and not by a rename, a clause that says so.
+  std::map<std::string, std::string> dropped_since(WallTime gap_from) const;
 
   /// Null if the row's table or columns are new, until a refresh has looked for them.
   const IdentityColumns* columns_of(const Insert& insert);

@@ -25,10 +25,9 @@ std::string fix_floors_sql(const std::string& slot, const RecoveryProgress& prog
   return write_carried_receipts_sql(slot, progress) +
          fmt::format(
              "UPDATE outrider.receipt_tables t SET floor_second = {}{} WHERE slot = {} RETURNING "
-             "outbox, floor_second, {} AND absent_since >= pg_catalog.to_timestamp({} / 1e6) AS "
-             "is_dropped",
+             "outbox, floor_second",
              floor_sql(), has_gap ? ", audit_after = absent_since + interval '1 day'" : "",
-             quote_literal(slot), has_gap, progress.delivered_until.time_since_epoch().count());
+             quote_literal(slot));
 }
 
 }  // namespace
@@ -41,6 +40,7 @@ RecoveryChecks::RecoveryChecks(EventLoop& loop, const SourceConfig& source, cons
       note_(std::move(note)),
       late_(std::move(late)),
       floors_sql_(fix_floors_sql(source.slot, progress)) {
+  if (progress.gap_from.is_valid()) doubts_ = directory.dropped_since(progress.delivered_until);
   for (const auto& [name, table] : directory.tables()) {
     const std::optional<TableReceipts> receipts = table.receipts();
     if (!receipts || table.is_absent || !table.renamed_from.empty() || !table.is_sortable) continue;
@@ -99,9 +99,6 @@ void RecoveryChecks::take_floors(const QueryResult& rows, Now now) {
     const std::string table = rows.text(row, "outbox");
     Second& floor = floors_[table] = rows.number(row, "floor_second").value_or(kEndOfTime);
     if (late_.contains(table)) floor = std::max(floor, late_.at(table).first - 1);
-    if (rows.text(row, "is_dropped") == "t") {
-      doubts_[table] = "table " + table + " was dropped while the slot was lost";
-    }
   }
   awaited_since_ = now.mono;
   step_ = is_for_late_rows() ? Step::snapshot : Step::writers;

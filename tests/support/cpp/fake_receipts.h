@@ -21,9 +21,9 @@ inline Answer fake_candidates() {
 inline Answer fake_registry() {
   return rows_answer(
       {"slot", "outbox", "table_oid", "definition", "first_second", "floor_second", "renamed_from",
-       "is_audit_due", "is_absent", "is_current", "awaits_earlier", "point"},
+       "is_audit_due", "is_absent", "is_current", "awaits_earlier", "point", "absent_us"},
       {{"outrider", "public.outbox", "7", fake_definition().encode(), "0", "100", std::nullopt, "f",
-        "f", "t", "f", R"({"format": 1, "key_types": "integer"})"}});
+        "f", "t", "f", R"({"format": 1, "key_types": "integer"})", std::nullopt}});
 }
 
 inline Answer fake_census(const std::string& present, bool has_survivors,

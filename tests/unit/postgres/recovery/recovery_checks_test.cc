@@ -9,8 +9,8 @@ namespace outrider {
 namespace {
 
 Answer answer_after_truncate(const FakeStatement& statement) {
-  if (statement.has("AS is_dropped")) {
-    return rows_answer({"outbox", "floor_second", "is_dropped"}, {{"public.outbox", "100", "f"}});
+  if (statement.has("RETURNING outbox, floor_second")) {
+    return rows_answer({"outbox", "floor_second"}, {{"public.outbox", "100"}});
   }
   if (statement.has("pg_locks")) return {};
   return fake_census(VerifiedPoint().encode(), false, "public.outbox was truncated");
