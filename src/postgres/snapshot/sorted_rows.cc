@@ -35,8 +35,9 @@ std::string list_by_key_sql(const PagedTable& table, const PageRange& range) {
 }
 
 // Another session's UPDATE or DELETE overwrites the cmin of a row that this snapshot still sees. So
-// time and key alone decide which rows a list has, and cmin is read once, to arrange them. Several
-// transactions with one time go by their lowest keys, which may well be in order.
+// time and key alone decide which rows a list has, and cmin is read once, to arrange them. The rows
+// of one time and one writer only change places among themselves, because keys may well ascend
+// across transactions, savepoints and updates, each of which is another writer.
 std::string list_by_command_sql(const PagedTable& table, const PageRange& range) {
   const std::vector<std::string> key = order_columns(table);
   const auto literal = [](const std::string& value) {
@@ -48,12 +49,12 @@ std::string list_by_command_sql(const PagedTable& table, const PageRange& range)
       "rank, pg_catalog.row_number() OVER (ORDER BY {sort}, {key} ROWS CURRENT ROW) AS number{rows}"
       "), listed AS NOT MATERIALIZED (SELECT * FROM ranked WHERE rank <= {ranks} AND number <= "
       "{numbers}), last AS (SELECT * FROM listed ORDER BY number DESC LIMIT 1) "
-      "SELECT pg_catalog.string_agg({address}, '' ORDER BY first, command, ctid), (SELECT "
-      "pg_catalog.count(*) FROM ranked) AS count, (SELECT pg_catalog.concat_ws(', ', {values}) "
-      "FROM "
-      "{table} WHERE tableoid = (SELECT tableoid FROM last) AND ctid = (SELECT ctid FROM last)) AS "
-      "highest FROM (SELECT *, pg_catalog.min(number) OVER (PARTITION BY rank, writer) AS first "
-      "FROM listed) arranged",
+      "SELECT pg_catalog.string_agg(address, '' ORDER BY place), (SELECT pg_catalog.count(*) FROM "
+      "ranked) AS count, (SELECT pg_catalog.concat_ws(', ', {values}) FROM {table} WHERE tableoid "
+      "= (SELECT tableoid FROM last) AND ctid = (SELECT ctid FROM last)) AS highest FROM (SELECT "
+      "pg_catalog.unnest(ARRAY(SELECT {address} FROM listed ORDER BY rank, writer, command, ctid)) "
+      "AS address, pg_catalog.unnest(ARRAY(SELECT number FROM listed ORDER BY rank, writer, "
+      "number)) AS place) arranged",
       fmt::arg("sort", table.sort), fmt::arg("key", join(key, ", ")),
       fmt::arg("rows", rows_sql(table, range)), fmt::arg("numbers", SortedRows::kListRowsMax),
       fmt::arg("ranks", SortedRows::kListRowsMax - kTiedRowsMax),
