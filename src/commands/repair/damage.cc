@@ -39,6 +39,7 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
       if (damage.doubt.empty()) damage.doubt = receipts_doubt(*known);
     } else {
       damage.doubt = name + " has no receipts from before the gap";
+      if (definition && known->receipts()) damage.changed_table = name;
     }
   }
   return {};

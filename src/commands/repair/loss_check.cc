@@ -26,10 +26,12 @@ Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& dam
     return {};
   }
   OUTRIDER_TRY(const UnsentRows rows, count_unsent_rows(session, damage));
-  if (rows.empty()) return {};
-  losses.push_back(
-      transient(fmt::format("{} are unsent, and {}", unsent_rows_words(rows), damage.slot_loss),
-                damage.is_other_server ? kAdoptAdvice : kRepairAdvice));
+  if (rows.empty() && damage.changed_table.empty()) return {};
+  const std::string unsent =
+      rows.empty() ? damage.changed_table + " was renamed or changed and may have unsent rows"
+                   : unsent_rows_words(rows) + " are unsent";
+  losses.push_back(transient(unsent + ", and " + damage.slot_loss,
+                             damage.is_other_server ? kAdoptAdvice : kRepairAdvice));
   return {};
 }
 

@@ -24,6 +24,10 @@ namespace outrider {
 namespace {
 
 constexpr char kRepairName[] = "outrider_repair";
+constexpr char kOnlyWaitingRows[] =
+    "No damage is known, but only a relay that has caught up can tell whether the slot has the "
+    "waiting rows.\nTo find out, and to send those that it lacks, run the command again with "
+    "--apply.";
 /// A relay that has just ended, or that its supervisor restarts in vain, holds the slot briefly.
 constexpr std::chrono::seconds kFreeSlotPatience{10};
 constexpr std::chrono::milliseconds kFreeSlotInterval{200};
@@ -202,7 +206,7 @@ class PipelineRepair {
 
   static ExitCode end_of_plan(const RepairPlan& plan) {
     if (!plan.has_damage()) {
-      fmt::print("\nThere is nothing to repair.\n");
+      fmt::print("\n{}\n", plan.unsent.empty() ? "There is nothing to repair." : kOnlyWaitingRows);
       return kExitOk;
     }
     fmt::print("\nNothing was changed. To do this, run the command again with --apply.\n");

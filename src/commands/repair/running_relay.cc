@@ -42,7 +42,9 @@ Result<> RunningRelay::read_status() {
   if (socket_.empty()) return {};
   OUTRIDER_TRY(const std::optional<JsonDom> process, relay_status(socket_));
   for (const JsonDom& each : process.value_or(JsonDom())["pipelines"].elements()) {
-    if (each["name"].text() == pipeline_.name) status_ = each;
+    if (each["name"].text() == pipeline_.name && each["slot"].text() == pipeline_.source.slot) {
+      status_ = each;
+    }
   }
   return {};
 }

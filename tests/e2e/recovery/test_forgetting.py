@@ -77,3 +77,17 @@ def test_a_change_to_polling_keeps_a_gap_that_polling_cannot_fill(sending):
     assert "was truncated" in refusal and r.slot_state()
     assert "given up" not in run(r, "change-over", "--to", "polling", "--gap-is-filled").stderr
     assert r.slot_state() is None
+
+
+def test_the_rows_of_a_renamed_table_are_not_forgotten(sending):
+    r = sending(REPORTING).lose(f"{rows_sql(3)}; ALTER TABLE outbox RENAME TO events")
+    r.configure({"outbox": {"tables": ["public.events"]}}).relay.write_config()
+    assert "may have unsent rows" in run(r, "forget-position", code=EXIT_CONFIGURATION).stderr
+    run(r, "repair", "--apply")
+    assert r.read() == ["before", *payloads(3)]
+
+
+def test_rows_with_a_converted_time_are_not_torn_down(sending):
+    r = sending().lose(f"{rows_sql(3)}; ALTER TABLE outbox ALTER created_at TYPE timestamptz(3)")
+    done = run(r, "teardown", "--yes", "--dsn", r.cluster.dsn(r.dbname), code=EXIT_CONFIGURATION)
+    assert "may have unsent rows" in done.stderr

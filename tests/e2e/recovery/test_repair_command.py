@@ -295,3 +295,22 @@ def test_a_repair_beside_a_relay_whose_sink_is_down_times_out(victim_postgres):
         bank.destination.receiver.start()
         bank.run("repair", "--apply")
         assert bank.arrived() == dict.fromkeys(range(3), 1)
+
+
+def test_the_plan_does_not_vouch_for_rows_that_no_relay_has_reached(sending):
+    r = sending(REPORTING, plugin="pgoutput")
+    r.stop()
+    r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
+    r.write("hidden")
+    r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE outbox")
+    assert "again with --apply" in repair(r)
+    repair(r, "--apply")
+    assert r.read() == ["before", "hidden"]
+
+
+@full
+def test_the_relay_of_another_slot_is_not_asked(sending):
+    other, r = sending(REPORTING, {"name": "shop"}), sending(REPORTING, {"name": "shop"})
+    r.hide(rows_sql(3))
+    r.wait_missing(3)
+    repair(r, "--apply", "--socket", other.relay.config["control"]["socket"], code=EXIT_FATAL)
