@@ -8,10 +8,11 @@
 --        -v headers_column=NAME names the JSON column that the relay has as outbox.columns.headers.
 --        -v reserved_columns='{a,b}' names columns that no header may fill. ALWAYS name the column
 --        that marks the sent rows of a polled table, unless it is processed_at.
+--        -v waiting_marks='{"status": ["new"]}' lets a header fill such a column with these values.
 --        -v base64=on is for a relay with outbox.payload_encoding: base64.
 --        -v delete_at_once=on deletes each row in the transaction that wrote it. That LOSES EVENTS
 --        under polling or delivery.on_missed_rows: send, and whenever the slot is lost.
---        These four settings stay as they are when you leave them out.
+--        These five settings stay as they are when you leave them out.
 -- Again: replaces the functions. Do so after the table got another default for its id. With
 --        -v redirect=off a function that writes to another table is an error.
 -- Cost:  some microseconds more than the INSERT that it runs; the event is a row like any other.
@@ -37,6 +38,7 @@
 \if :{?headers_column} \else \set headers_column \endif
 \if :{?redirect} \else \set redirect on \endif
 \if :{?reserved_columns} \else \set reserved_columns {} \endif
+\if :{?waiting_marks} \else \set waiting_marks {} \endif
 \if :{?base64} \else \set base64 \endif
 \if :{?delete_at_once} \else \set delete_at_once \endif
 \if :{?needs_rows} \else \set needs_rows off \endif
@@ -119,14 +121,16 @@ WHERE attrelid = format('%I.%I', :'schema', :'table')::regclass AND attnum > 0
        strpos(:'installed', format('json_column CONSTANT text := %L;', attname)) > 0)) \gset
 
 -- The settings are recorded in each function's first line, for the next run and for doctor.
-SELECT outbox, deletes, encodes, reserved::text,
+SELECT outbox, deletes, encodes, reserved::text, waiting,
+       ARRAY(SELECT jsonb_object_keys(waiting))::text AS marks,
        deletes AND :'needs_rows'::boolean AS loses_events,
        jsonb_build_object('delete_at_once', deletes, 'base64', encodes,
-                          'reserved_columns', reserved) AS settings
+                          'reserved_columns', reserved, 'waiting_marks', waiting) AS settings
 FROM (
   SELECT format('%I.%I', :'schema', :'table') AS outbox,
          coalesce(nullif(:'delete_at_once', ''), kept ->> 'delete_at_once', 'off')::bool AS deletes,
          coalesce(nullif(:'base64', ''), kept ->> 'base64', 'off')::bool AS encodes,
+         coalesce(nullif(:'waiting_marks'::jsonb, '{}'), kept -> 'waiting_marks', '{}') AS waiting,
          ARRAY(SELECT unnest(:'reserved_columns'::text[] ||
                              '{created_at,attempts,processed_at,number,retry_after,last_error}')
                UNION SELECT jsonb_array_elements_text(kept -> 'reserved_columns')
@@ -171,7 +175,7 @@ EXCEPTION WHEN datatype_mismatch OR cannot_coerce OR generated_always OR syntax_
     USING ERRCODE = 'datatype_mismatch',
           HINT = 'change the table, or leave out emit and write events with INSERT';
 END
-$check$, :'outbox', :'reserved', :'taken', :'payload_type', format(
+$check$, :'outbox', :'reserved', :'taken'::text[] || :'marks'::text[], :'payload_type', format(
   'PREPARE outrider_emit_check AS INSERT INTO %s (%s) SELECT %s FROM jsonb_to_record(NULL) AS e('
   'event_type text, aggregate_id text, payload bytea, headers jsonb, aggregate_type text, id uuid)',
   :'outbox', :'columns' || :'and_json_column', :'bytea_arguments' || :'and_headers'))) \gexec
@@ -225,7 +229,7 @@ BEGIN
   IF headers IS NULL OR headers = '{}' THEN
     INSERT INTO %1$s (%2$s) VALUES (%3$s)%15$s%16$s;
     RETURN id;
-  ELSIF json_column IS NOT NULL AND jsonb_strip_nulls(headers) = headers
+  ELSIF json_column IS NOT NULL AND jsonb_strip_nulls(headers) = headers AND NOT headers ?| %17$L
       AND jsonb_populate_record(NULL::%1$s, headers - %5$L::text[]) IS NULL THEN
     -- No header is named like a column, so a statement with a cached plan will do.
     INSERT INTO %1$s (%2$s%13$s) VALUES (%3$s%14$s)%15$s%16$s;
@@ -238,7 +242,7 @@ BEGIN
   INTO in_columns, in_json, lacking
   FROM jsonb_each(headers) AS given(header, value)
   LEFT JOIN pg_catalog.pg_attribute ON attrelid = %4$L::regclass AND attname = header
-    AND attnum > 0 AND attname <> ALL (%5$L::name[]);
+    AND attnum > 0 AND (attname <> ALL (%5$L::name[]) OR %18$L::jsonb -> header ? (value #>> '{}'));
   IF lacking IS NOT NULL AND json_column IS NULL THEN
     RAISE EXCEPTION 'the outbox table has no column for header "%%"', lacking
       USING ERRCODE = 'invalid_parameter_value',
@@ -261,11 +265,13 @@ $function$,
   :'outbox', :'columns', arguments, :'outbox', :'taken'::text[] || :'reserved'::text[],
   'INSERT INTO ' || :'outbox' || ' (' || :'columns' || ', ', ') SELECT ' || :'places' || ', ',
   concat(' FROM jsonb_populate_record(NULL::', :'outbox', ', $1)', returning_row), :'json_column',
-  :'settings', make_id, as_bytes, :'and_json_column', :'and_headers', returning_row, delete_row))
+  :'settings', make_id, as_bytes, :'and_json_column', :'and_headers', returning_row, delete_row,
+  :'marks', :'waiting'))
 FROM (VALUES ('emit', 'jsonb', :'jsonb_arguments', 'convert_to(payload::text, ''UTF8'')',
               :'new_id', ''),
              ('emit_bytes', 'bytea', :'bytea_arguments', 'payload',
-              'NULL', 'id := coalesce(id, ' || :'new_id' || ');'))
+              -- The names in this statement are looked up with the caller's rights, if it runs.
+              'NULL', 'IF id IS NULL THEN id := ' || :'new_id' || '; END IF;'))
        AS f(name, type, arguments, as_bytes, id_default, make_id)
 -- A table that is always empty invites a sequential scan, which would read all its dead rows.
 LEFT JOIN (VALUES ('SET enable_seqscan = off SET jit = off', ' RETURNING tableoid, ctid',

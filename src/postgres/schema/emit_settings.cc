@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "outrider/base/json.h"
 #include "outrider/base/text.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
@@ -32,6 +33,19 @@ std::string reserved_emit_columns(const PipelineConfig& pipeline) {
   std::erase(columns, std::string());
   const auto element = [](const std::string& name) { return quote_escaping(name, '"'); };
   return "{" + join(columns, ",", element) + "}";
+}
+
+/// Returns a JSON object with the values of the mark that leave a row waiting. An application may
+/// have to set one by a header, because the column has no such default.
+std::string waiting_emit_marks(const SourceConfig& source) {
+  const std::string column = named_mark_column(source);
+  if (column.empty()) return "{}";
+  JsonWriter json;
+  json.open_object().name(column).open_array();
+  for (const std::string& value : source.polling.waiting_values) json.text(value);
+  if (source.polling.status_column.empty()) json.text("false");
+  if (source.polling.zero_waits) json.text("0");
+  return json.close_array().close_object().json();
 }
 
 /// What the functions do that write to one of the pipeline's tables.
@@ -200,6 +214,7 @@ PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitO
   const bool encodes = pipeline.outbox.payload_encoding == PayloadEncoding::base64;
   // An empty value keeps what is installed: --only is often run without the configuration.
   return {{"reserved_columns", reserved_emit_columns(pipeline)},
+          {"waiting_marks", waiting_emit_marks(pipeline.source)},
           {"base64", encodes || !options.helpers_only ? word(encodes) : ""},
           {"delete_at_once", options.delete_at_once ? word(*options.delete_at_once) : ""},
           {"needs_rows", word(!check_rows_may_go(pipeline))}};
