@@ -163,7 +163,7 @@ class ChangeOver {
     OUTRIDER_TRY(const Damage damage,
                  examine_damage(*session_, config_.pipelines.front(), std::nullopt));
     OUTRIDER_TRY(const Departures departures, find_departures(*session_, damage));
-    std::string harm = departures.clause();
+    std::string harm = damage.uncounted.empty() ? departures.clause() : damage.uncounted;
     for (const Table& table : tables_) {
       for (const auto& [receipts, point] : damage.tables) {
         if (receipts.outbox != quote_table_name(table.name)) continue;

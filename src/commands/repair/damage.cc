@@ -39,8 +39,17 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
       if (damage.doubt.empty()) damage.doubt = receipts_doubt(*known);
     } else {
       damage.doubt = name + " has no receipts from before the gap";
-      if (definition && known->receipts()) damage.changed_table = name;
     }
+  }
+  return {};
+}
+
+std::string uncounted_table(const ReceiptState& state, const Damage& damage) {
+  std::set<std::string> counted;
+  for (const Damage::Table& table : damage.tables) counted.insert(table.receipts.outbox);
+  for (const RegisteredTable& table : state.tables) {
+    if (table.is_absent || !table.receipts() || counted.contains(table.outbox)) continue;
+    return table.outbox + " may have unsent rows, but is gone, renamed, changed or unreadable";
   }
   return {};
 }
@@ -71,7 +80,9 @@ Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
   damage.receipts_were_deleted = rows.text(0, "has_marker") != "t";
   damage.doubt = damage.receipts_were_deleted ? "the receipts were deleted" : "";
   if (damage.receipts_were_deleted) return {};
-  return examine_receipted_tables(session, pipeline, state, damage);
+  OUTRIDER_TRY(examine_receipted_tables(session, pipeline, state, damage));
+  damage.uncounted = uncounted_table(state, damage);
+  return {};
 }
 
 std::string slot_loss_of(const std::optional<SlotFacts>& slot, const Damage& damage) {

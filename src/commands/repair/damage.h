@@ -39,8 +39,8 @@ struct Damage {
     std::optional<std::string> point;  ///< Its verified point; nothing if no relay has seen it.
   };
   std::vector<Table> tables;  ///< Those whose receipts are of their present key and time columns.
-  /// A table whose receipts are of another name, key or time, so that its rows cannot be counted.
-  std::string changed_table;
+  /// Names a table that had receipts and is not among those, as a clause; or empty.
+  std::string uncounted;
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
   std::string doubt;
 };

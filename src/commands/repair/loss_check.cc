@@ -26,10 +26,9 @@ Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& dam
     return {};
   }
   OUTRIDER_TRY(const UnsentRows rows, count_unsent_rows(session, damage));
-  if (rows.empty() && damage.changed_table.empty()) return {};
   const std::string unsent =
-      rows.empty() ? damage.changed_table + " was renamed or changed and may have unsent rows"
-                   : unsent_rows_words(rows) + " are unsent";
+      rows.empty() ? damage.uncounted : unsent_rows_words(rows) + " are unsent";
+  if (unsent.empty()) return {};
   losses.push_back(transient(unsent + ", and " + damage.slot_loss,
                              damage.is_other_server ? kAdoptAdvice : kRepairAdvice));
   return {};

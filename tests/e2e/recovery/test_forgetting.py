@@ -87,7 +87,25 @@ def test_the_rows_of_a_renamed_table_are_not_forgotten(sending):
     assert r.read() == ["before", *payloads(3)]
 
 
-def test_rows_with_a_converted_time_are_not_torn_down(sending):
+@pytest.mark.parametrize(
+    "change",
+    [
+        "ALTER created_at TYPE timestamptz(3)",
+        "RENAME created_at TO at",
+        "ENABLE ROW LEVEL SECURITY",
+        "RENAME TO archive",
+    ],
+)
+def test_rows_that_cannot_be_counted_are_not_forgotten(sending, change):
+    r = sending().lose(f"{rows_sql(3)}; ALTER TABLE outbox {change}")
+    assert "may have unsent rows" in run(r, "forget-position", code=EXIT_CONFIGURATION).stderr
+
+
+def test_rows_with_a_converted_time_keep_their_receipts(sending):
     r = sending().lose(f"{rows_sql(3)}; ALTER TABLE outbox ALTER created_at TYPE timestamptz(3)")
-    done = run(r, "teardown", "--yes", "--dsn", r.cluster.dsn(r.dbname), code=EXIT_CONFIGURATION)
-    assert "may have unsent rows" in done.stderr
+    for words in (
+        ["teardown", "--yes", "--dsn", r.cluster.dsn(r.dbname)],
+        ["change-over", "--to", "polling"],
+    ):
+        done = run(r, *words, code=EXIT_CONFIGURATION)
+        assert "may have unsent rows" in done.stderr
