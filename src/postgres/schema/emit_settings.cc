@@ -51,7 +51,7 @@ std::string waiting_emit_marks(const SourceConfig& source) {
 /// What the functions do that write to one of the pipeline's tables.
 struct InstalledEmit {
   bool deletes = false;
-  std::optional<Error> open_mark;  ///< A header can fill the column that marks sent rows.
+  std::optional<Error> mark_fault;  ///< A header can leave a row that polling never takes.
 };
 
 Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts& facts,
@@ -64,20 +64,30 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
   });
   const std::string sql = fmt::format(
       "SELECT settings -> 'delete_at_once' = 'true' AS deletes, "
-      "settings -> 'reserved_columns' ? {} AS protects {} AND EXISTS (SELECT FROM (VALUES {}) "
+      "settings -> 'reserved_columns' ? {} AS protects, settings -> 'waiting_marks' @> {} AS "
+      "knows_marks {} AND EXISTS (SELECT FROM (VALUES {}) "
       "o(s, t) WHERE pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', s, t)) > 0)",
-      quote_literal(mark), kFromEmitFunctions, tables);
+      quote_literal(mark), quote_literal(waiting_emit_marks(pipeline.source)), kFromEmitFunctions,
+      tables);
   OUTRIDER_TRY(const QueryResult functions, session.query(sql));
   for (std::size_t i = 0; i < functions.rows.size(); ++i) {
     installed.deletes |= functions.text(i, "deletes") == "t";
-    if (mark.empty() || functions.text(i, "protects") == "t") continue;
-    installed.open_mark =
-        Error{ErrorKind::configuration,
-              fmt::format("outrider.emit() writes a header \"{}\" into the column that marks sent "
+    const bool protects = functions.text(i, "protects") == "t";
+    const bool lacks_marks =
+        functions.text(i, "knows_marks") != "t" && !pipeline.source.polling.status_column.empty();
+    if (mark.empty() || (protects && !lacks_marks)) continue;
+    installed.mark_fault = Error{
+        ErrorKind::configuration,
+        protects
+            ? fmt::format(
+                  "outrider.emit() does not know all of source.polling.waiting_values, so an event "
+                  "with such a header \"{}\" gets that column's default, and may never be sent",
+                  mark)
+            : fmt::format("outrider.emit() writes a header \"{}\" into the column that marks sent "
                           "rows, so an event with that header is never sent",
                           mark),
-              "run outrider init --with emit --apply with this configuration",
-              {}};
+        "run outrider init --with emit --apply with this configuration",
+        {}};
   }
   return installed;
 }
@@ -151,7 +161,7 @@ Result<std::optional<Error>> find_emit_fault(SqlSession& session, const ServerFa
                                              const PipelineConfig& pipeline) {
   OUTRIDER_TRY(const InstalledEmit installed, read_installed_emit(session, facts, pipeline));
   const Result<> safe = installed.deletes ? check_rows_may_go(pipeline) : Result<>();
-  return safe ? installed.open_mark : std::optional(safe.error());
+  return safe ? installed.mark_fault : std::optional(safe.error());
 }
 
 Error polled_rows_must_stay() {
@@ -183,8 +193,8 @@ Result<> follow_installed_emit(SqlSession& session, const ServerFacts& facts,
                                const PipelineConfig& pipeline, InitOptions& options,
                                std::vector<Error>& warnings) {
   OUTRIDER_TRY(const InstalledEmit installed, read_installed_emit(session, facts, pipeline));
-  if (installed.open_mark && !options.helpers.contains("emit")) {
-    warnings.push_back(*installed.open_mark);
+  if (installed.mark_fault && !options.helpers.contains("emit")) {
+    warnings.push_back(*installed.mark_fault);
   }
   if (options.helpers.contains("emit") && !facts.tables.empty()) {
     const QualifiedName& table = facts.tables.front().name;

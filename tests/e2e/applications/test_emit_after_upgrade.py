@@ -29,6 +29,9 @@ def test_a_header_that_makes_its_row_wait_is_heeded(starter, consumer, status):
     starter.start()
     first = consumer.read_until(starter.name, 1, 20)[0]
     assert first.value == b"1", (starter.sql("SELECT status FROM outbox"), starter.doctor(45))
+    assert "waiting_values" not in str(starter.doctor(45))
+    one_more = "pipelines.0.source.polling.waiting_values=[pending,urgent]"
+    assert "waiting_values" in str(starter.doctor(45, "--set", one_more))
 
 
 def test_the_ids_default_needs_no_lookup_by_the_caller(starter):
