@@ -125,7 +125,7 @@ std::map<std::string, std::string> TableDirectory::dropped_since(WallTime gap_fr
   std::map<std::string, std::string> dropped;
   for (const auto& [name, table] : tables_) {
     if (present.contains(table.oid) || table.absent_since < gap_from) continue;
-    dropped[name] = "table " + name + " was dropped while the slot was lost";
+    dropped[name] = "table " + name + " was dropped, perhaps while the slot was lost";
   }
   return dropped;
 }

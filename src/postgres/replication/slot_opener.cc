@@ -171,7 +171,7 @@ Result<> SlotOpener::continue_preflight(Now now) {
   }
   OUTRIDER_TRY(slot_.plan, std::move(plan));
   if (lost_.value_or(model_).chooses_plugin(source_)) {
-    slot_.plan.plugin_reason = "the lost slot had it";
+    slot_.plan.plugin_reason = "the lost slot had this plugin";
   }
   if (slot_.plan.slot_active && !settings_.dry_run) {
     wait_for_slot(now, std::to_string(slot_.plan.slot_active_pid));
