@@ -20,9 +20,8 @@ COMMANDS = ("demo", "test")
 _MARK = "outrider-clean-root"
 _USER = "developer"
 _USER_ID = 1000
-_AS_USER = ("setpriv", f"--reuid={_USER}", f"--regid={_USER}", "--init-groups")
-# Debian gives an ordinary user no sbin folder, where some servers' programs are.
-_LOGIN = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOME": f"/home/{_USER}", "USER": _USER}
+# As after a login, the PATH has no sbin folder, where some servers' programs are.
+_AS_USER = ("setpriv", f"--reuid={_USER}", f"--regid={_USER}", "--init-groups", "--reset-env")
 
 
 def prepare(suite, keep=None):
@@ -52,8 +51,9 @@ def _cpu_s():
 def run(root, command, environment, shared):
     """Whether `./dev command` succeeds there, and a line of figures."""
     began, cpu_before = time.monotonic(), _cpu_s()
+    settings = [f"{name}={value}" for name, value in environment.items()]
     words = clean_root.inside(
-        root, *_AS_USER, "/src/dev", *command.split(), environment=environment, shared=shared
+        root, *_AS_USER, "env", *settings, "/src/dev", *command.split(), shared=shared
     )
     code = subprocess.call(words, stdin=subprocess.DEVNULL, preexec_fn=cleanup.child_setup())
     took = f"{time.monotonic() - began:.0f} s (CPU {_cpu_s() - cpu_before:.0f} s)"
@@ -66,7 +66,9 @@ def parse_arguments():
     add("suite", help="bookworm (Debian 12), trixie (Debian 13) or a later one")
     add("commands", nargs="*", metavar="COMMAND", help=f"of ./dev; default: {COMMANDS}")
     add("--keep", metavar="FOLDER", help="make the root there and keep it, or use the one there")
-    add("--ccache", metavar="FOLDER", help="install ccache first, and keep its cache in this folder")
+    add(
+        "--ccache", metavar="FOLDER", help="install ccache first, and keep its cache in this folder"
+    )
     add("--conda", action="store_true", help="copy micromamba in, and use it in place of apt")
     options = parser.parse_intermixed_args()
     if options.conda and not shutil.which("micromamba"):
@@ -81,7 +83,7 @@ def main():
     root = prepare(options.suite, options.keep)
     commit = clean_root.run(root, "git", "-C", "/src", "rev-parse", "--short", "HEAD").stdout
     clean_root.run(root, "chown", "-R", f"{_USER}:", "/src")
-    environment, shared = dict(_LOGIN), None
+    environment, shared = {"LANG": "C.UTF-8"}, None
     if options.ccache:
         shared = os.path.abspath(os.path.join(options.ccache, _MARK))
         os.makedirs(shared, exist_ok=True)
