@@ -21,7 +21,7 @@ _LATENCY_S = 0.001
 _TIMEOUT_S = 2
 _SUBJECTS = "outbox.event.>"
 _PUBLISHED = re.compile(rb"^HPUB \S+ (\S+) |^id: (\S+)", re.M)
-_ANSWERED = re.compile(rb'^H?MSG (\S+) |"seq": ?[1-9]', re.M)
+_ANSWERED = re.compile(rb'^H?MSG (\S+) |"seq": ?([1-9]\d*)', re.M)
 _ANSWERS = {
     "stored": re.compile(rb'"seq": ?[1-9]\d*}'),
     "dropped": re.compile(rb'"seq": ?[1-9]\d*, ?"duplicate"'),
@@ -37,7 +37,7 @@ class Wire:
         self.counts = collections.Counter()
         self.unanswered = {}  # {reply subject: when it was sent}
         self.events = {}  # {reply subject: event id}
-        self.acknowledged = set()  # Reply subjects.
+        self.acknowledged = {}  # {reply subject: sequence number}
         self.last_tap = None  # The one that the relay has last published through.
 
 
@@ -52,12 +52,12 @@ class Tap(TcpProxy):
         side, wire = (link, from_server), self._wire
         lines, _, self._rests[side] = (self._rests.get(side, b"") + data).rpartition(b"\n")
         if from_server:
-            for reply in _ANSWERED.findall(lines):
+            for reply, sequence in _ANSWERED.findall(lines):
                 if reply:
                     self._replies[side] = reply
                     wire.unanswered.pop(reply, None)
                 else:
-                    wire.acknowledged.add(self._replies[side])
+                    wire.acknowledged[self._replies[side]] = int(sequence)
             for name, pattern in _ANSWERS.items():
                 wire.counts[name] += len(pattern.findall(lines))
         else:
@@ -149,9 +149,18 @@ class Broker:
         self._cluster.delete(self._name)
         repeated = repeated_within(self._window_s, messages)
         answers = self._counts - self._before
-        acknowledged = {self._wire.events.get(reply) for reply in self._wire.acknowledged}
+        promised = {
+            (event, sequence)
+            for reply, sequence in self._wire.acknowledged.items()
+            if (event := self._wire.events.get(reply)) in oracle
+        }
+        acknowledged = {event for event, _ in promised}
+        read = {(message.header("id"), place) for place, message in enumerate(messages, 1)}
         figures = {
             "events that no stream acknowledged": len(oracle.keys() - acknowledged),
+            "sequence numbers given to a second event": len(promised)
+            - len({n for _, n in promised}),
+            "events not read at their sequence number": len(promised - read),
             "duplicates within the window": len(repeated),
             "resends that the stream dropped": answers["dropped"],
             "duplicates answered with sequence 0": answers["not stored"],
