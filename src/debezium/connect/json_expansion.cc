@@ -49,7 +49,18 @@ class Inference {
  public:
   explicit Inference(const JsonRules& rules) : rules_(rules) {}
 
-  Result<ConnectSchemaPtr> schema_of(const Name& name, JsonNodes nodes) const {
+  Result<ConnectSchemaPtr> infer(const Name& name, JsonNodes nodes) {
+    if (ConnectSchemaPtr schema = schema_of(name, std::move(nodes))) return schema;
+    if (spent_ <= kExpandedBytesMax) return no_expansion(refusal_);
+    return fail(ErrorKind::poison,
+                "the payload grows beyond " + std::to_string(kExpandedBytesMax / 1024 / 1024) +
+                    " MiB when it is expanded",
+                "send it as text: set table.expand.json.payload=false", kJsonTooLarge);
+  }
+
+ private:
+  /// Null on failure. The recursion can be 1,000 levels deep, so its frames hold no Error.
+  ConnectSchemaPtr schema_of(const Name& name, JsonNodes nodes) {
     std::erase_if(nodes, [](const JsonNode* node) { return node->kind == Kind::null; });
     if (nodes.empty()) {
       static const ConnectSchemaPtr kBytes = plain_schema(ConnectType::bytes);
@@ -61,14 +72,13 @@ class Inference {
                                     schema_of_scalar(kind) != schema_of_scalar(node->kind));
     };
     if (std::ranges::any_of(nodes, differs)) {
-      return no_expansion("an array's members differ in type");
+      return refuse("an array's members differ in type");
     }
     if (kind == Kind::object) return schema_of_objects(name, nodes);
     if (kind == Kind::array) return schema_of_arrays(name, nodes);
     return schema_of_scalar(kind);
   }
 
- private:
   struct Member {
     std::string field;
     JsonNodes values = {};
@@ -99,21 +109,22 @@ class Inference {
     return members;
   }
 
-  Result<ConnectSchemaPtr> schema_of_objects(const Name& name, const JsonNodes& objects) const {
+  ConnectSchemaPtr schema_of_objects(const Name& name, const JsonNodes& objects) {
     ConnectSchema schema{.type = ConnectType::structure, .optional = true, .name = name};
     const std::string path =
         name && name->find_first_not_of(" \t\n\r") != std::string::npos ? *name + "." : "";
     for (Member& member : members_of(objects)) {
-      if (member.field.empty()) return no_expansion("a member has an empty name");
-      OUTRIDER_TRY(spend(path.size() + member.field.size() + objects.size() * kNodeBytes));
-      OUTRIDER_TRY(ConnectSchemaPtr inferred,
-                   schema_of(path + member.field, std::move(member.values)));
+      if (member.field.empty()) return refuse("a member has an empty name");
+      spent_ += path.size() + member.field.size() + objects.size() * kNodeBytes;
+      if (spent_ > kExpandedBytesMax) return nullptr;
+      ConnectSchemaPtr inferred = schema_of(path + member.field, std::move(member.values));
+      if (!inferred) return nullptr;
       schema.fields.push_back({std::move(member.field), std::move(inferred)});
     }
     return std::make_shared<const ConnectSchema>(std::move(schema));
   }
 
-  Result<ConnectSchemaPtr> schema_of_arrays(const Name& name, const JsonNodes& arrays) const {
+  ConnectSchemaPtr schema_of_arrays(const Name& name, const JsonNodes& arrays) {
     JsonNodes items;
     for (const JsonNode* array : arrays) {
       const std::size_t before = items.size();
@@ -121,7 +132,7 @@ class Inference {
         if (has_schema(item)) items.push_back(&item);
       }
       if (!array->items.empty() && items.size() == before) {
-        return no_expansion("an array's members have no type");
+        return refuse("an array's members have no type");
       }
     }
     ConnectSchema schema{.type = ConnectType::array, .optional = true};
@@ -129,22 +140,20 @@ class Inference {
     if (!items.empty()) {
       // Objects in an array of arrays have no name.
       const bool is_named = std::ranges::find(items, Kind::object, &JsonNode::kind) != items.end();
-      OUTRIDER_TRY(schema.value_schema, schema_of(is_named ? name : Name(), std::move(items)));
+      schema.value_schema = schema_of(is_named ? name : Name(), std::move(items));
+      if (!schema.value_schema) return nullptr;
     }
     return std::make_shared<const ConnectSchema>(std::move(schema));
   }
 
-  Result<> spend(std::size_t bytes) const {
-    spent_ += bytes;
-    if (spent_ <= kExpandedBytesMax) return {};
-    return fail(ErrorKind::poison,
-                "the payload grows beyond " + std::to_string(kExpandedBytesMax / 1024 / 1024) +
-                    " MiB when it is expanded",
-                "send it as text: set table.expand.json.payload=false", kJsonTooLarge);
+  ConnectSchemaPtr refuse(const char* reason) {
+    refusal_ = reason;
+    return nullptr;
   }
 
   const JsonRules& rules_;
-  mutable std::size_t spent_ = 0;
+  std::size_t spent_ = 0;
+  const char* refusal_ = "";
 };
 
 /// False where the value does not fit, which Java only finds out here.
@@ -210,7 +219,7 @@ Result<ExpandedJson> expand_json(std::string_view text, const std::optional<std:
   }
   OUTRIDER_TRY(const JsonNode document, read_json_document(text));
   ExpandedJson expanded;
-  OUTRIDER_TRY(expanded.schema, Inference(rules).schema_of(name, {&document}));
+  OUTRIDER_TRY(expanded.schema, Inference(rules).infer(name, {&document}));
   if (!read_struct(document, expanded.schema, expanded.value)) {
     return no_expansion("its values do not fit one schema");
   }
