@@ -37,14 +37,17 @@ std::string reserved_emit_columns(const PipelineConfig& pipeline) {
 
 /// Returns a JSON object with the values of the mark that leave a row waiting. An application may
 /// have to set one by a header, because the column has no such default.
-std::string waiting_emit_marks(const SourceConfig& source) {
+std::string waiting_emit_marks(const SourceConfig& source,
+                               const std::vector<PolledTable>& known = {}) {
   const std::string column = named_mark_column(source);
   if (column.empty()) return "{}";
   JsonWriter json;
   json.open_object().name(column).open_array();
   for (const std::string& value : source.polling.waiting_values) json.text(value);
-  if (source.polling.status_column.empty()) json.text("false");
-  if (source.polling.zero_waits) json.text("0");
+  if (source.polling.status_column.empty()) {
+    json.text("false");
+    if (known.empty() ? source.polling.zero_waits : known.front().book.has_flag()) json.text("0");
+  }
   return json.close_array().close_object().json();
 }
 
@@ -64,8 +67,9 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
   });
   const std::string sql = fmt::format(
       "SELECT settings -> 'delete_at_once' = 'true' AS deletes, "
-      "settings -> 'reserved_columns' ? {} AS protects, settings -> 'waiting_marks' @> {} AS "
-      "knows_marks {} AND EXISTS (SELECT FROM (VALUES {}) "
+      "settings -> 'reserved_columns' ? {0} AS protects, "
+      "settings -> 'waiting_marks' @> {1} AND settings -> 'waiting_marks' <@ {1} AS knows_marks "
+      "{2} AND EXISTS (SELECT FROM (VALUES {3}) "
       "o(s, t) WHERE pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', s, t)) > 0)",
       quote_literal(mark), quote_literal(waiting_emit_marks(pipeline.source)), kFromEmitFunctions,
       tables);
@@ -73,15 +77,15 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
   for (std::size_t i = 0; i < functions.rows.size(); ++i) {
     installed.deletes |= functions.text(i, "deletes") == "t";
     const bool protects = functions.text(i, "protects") == "t";
-    const bool lacks_marks =
+    const bool marks_differ =
         functions.text(i, "knows_marks") != "t" && !pipeline.source.polling.status_column.empty();
-    if (mark.empty() || (protects && !lacks_marks)) continue;
+    if (mark.empty() || (protects && !marks_differ)) continue;
     installed.mark_fault = Error{
         ErrorKind::configuration,
         protects
             ? fmt::format(
-                  "outrider.emit() does not know all of source.polling.waiting_values, so an event "
-                  "with such a header \"{}\" gets that column's default, and may never be sent",
+                  "outrider.emit() was installed with other source.polling.waiting_values, so an "
+                  "event with a header \"{}\" may get a status that is never sent",
                   mark)
             : fmt::format("outrider.emit() writes a header \"{}\" into the column that marks sent "
                           "rows, so an event with that header is never sent",
@@ -224,7 +228,7 @@ PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitO
   const bool encodes = pipeline.outbox.payload_encoding == PayloadEncoding::base64;
   // An empty value keeps what is installed: --only is often run without the configuration.
   return {{"reserved_columns", reserved_emit_columns(pipeline)},
-          {"waiting_marks", waiting_emit_marks(pipeline.source)},
+          {"waiting_marks", waiting_emit_marks(pipeline.source, options.polled_tables)},
           {"base64", encodes || !options.helpers_only ? word(encodes) : ""},
           {"delete_at_once", options.delete_at_once ? word(*options.delete_at_once) : ""},
           {"needs_rows", word(!check_rows_may_go(pipeline))}};

@@ -9,18 +9,18 @@ TABLE = (
 )
 
 
+def install_for_polling(starter, column, *marks):
+    more = f"headers jsonb, number bigserial, created_at timestamptz DEFAULT now(), {column}"
+    starter.sql(TABLE.format("", f"jsonb, {more}"))
+    pairs = ["source.mode=polling", "outbox.columns.headers=headers"]
+    pairs += [f"source.polling.{mark}" for mark in marks]
+    starter.init("--with", "emit", *(w for pair in pairs for w in ("--set", f"pipelines.0.{pair}")))
+
+
 @pytest.mark.parametrize("status", ["text", "text DEFAULT 'draft'", "text NOT NULL"])
 def test_a_header_that_makes_its_row_wait_is_heeded(starter, consumer, status):
-    more = f"headers jsonb, number bigserial, created_at timestamptz DEFAULT now(), status {status}"
-    starter.sql(TABLE.format("", f"jsonb, {more}"))
-    pairs = (
-        "source.mode=polling",
-        "source.polling.status_column=status",
-        "source.polling.waiting_values=[pending]",
-        "source.polling.sent_value=done",
-        "outbox.columns.headers=headers",
-    )
-    starter.init("--with", "emit", *(w for pair in pairs for w in ("--set", f"pipelines.0.{pair}")))
+    marks = ("status_column=status", "waiting_values=[pending,retry]", "sent_value=done")
+    install_for_polling(starter, f"status {status}", *marks)
     starter.sql("""SELECT outrider.emit('e', '1', '1', '{"status": "pending"}')""")
     starter.sql(
         "INSERT INTO outbox (id, aggregate_id, event_type, payload, status)"
@@ -29,9 +29,19 @@ def test_a_header_that_makes_its_row_wait_is_heeded(starter, consumer, status):
     starter.start()
     first = consumer.read_until(starter.name, 1, 20)[0]
     assert first.value == b"1", (starter.sql("SELECT status FROM outbox"), starter.doctor(45))
-    assert "waiting_values" not in str(starter.doctor(45))
-    one_more = "pipelines.0.source.polling.waiting_values=[pending,urgent]"
-    assert "waiting_values" in str(starter.doctor(45, "--set", one_more))
+    for values, differs in (("retry,pending", False), ("pending,retry,new", True), ("retry", True)):
+        setting = f"pipelines.0.source.polling.waiting_values=[{values}]"
+        assert ("waiting_values" in str(starter.doctor(45, "--set", setting))) == differs, values
+
+
+@pytest.mark.parametrize(
+    ("column", "header"), [("bool NOT NULL", "false"), ("int NOT NULL", "0"), ("int", "0")]
+)
+def test_an_event_whose_header_says_unsent_is_sent(starter, consumer, column, header):
+    install_for_polling(starter, f"sent {column}", "sent_column=sent")
+    starter.sql(f"SELECT outrider.emit('e', '1', '1', jsonb_build_object('sent', {header}))")
+    starter.start()
+    assert consumer.read_until(starter.name, 1, 20)[0].value == b"1"
 
 
 def test_the_ids_default_needs_no_lookup_by_the_caller(starter):
