@@ -90,7 +90,7 @@ class Preflight {
 
   /// Errors: configuration or fatal, distinct per cause; transient for what heals by itself
   /// (slots or senders used up, a temporary slot of that name, a standby, a synchronous relay).
-  /// `instead` overrides what `automatic` would choose for a new slot (StartPlan::fallback_plugin).
+  /// `instead` overrides the plugin of a new slot (StartPlan::fallback_plugin).
   Result<StartPlan> judge(std::optional<Plugin> instead = std::nullopt) const;
 
   /// From now on judge() takes the slot for missing, because it will be dropped.

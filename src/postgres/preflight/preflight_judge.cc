@@ -198,13 +198,13 @@ Result<> choose_plugin(const Case& known, const std::vector<OutboxTable>& tables
   if (known.facts.slot) {
     plan.plugin = known.facts.slot->plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
     plan.plugin_reason = "the slot was made with it";
+  } else if (instead) {
+    plan.plugin = *instead;
+    plan.plugin_reason = "the server does not have or allow the other one";
   } else if (known.source.plugin != PluginChoice::automatic) {
     plan.plugin =
         known.source.plugin == PluginChoice::wal2json ? Plugin::wal2json : Plugin::pgoutput;
     plan.plugin_reason = "source.plugin says so";
-  } else if (instead) {
-    plan.plugin = *instead;
-    plan.plugin_reason = "the server does not have or allow the other one";
   } else {
     choose_automatically(known, tables, plan);
   }

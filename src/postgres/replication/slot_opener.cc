@@ -147,7 +147,7 @@ Result<> SlotOpener::continue_preflight(Now now) {
                 "target_session_attrs=read-write; to stream from this standby, restart the relay");
   }
   slot_.in_recovery = preflight_->facts().in_recovery;
-  Result<StartPlan> plan = preflight_->judge();
+  Result<StartPlan> plan = plan_start();
   const bool is_invalidated = !plan && plan.error().cause == ErrorCause::slot_lost;
   if (settings_.replaces_lost_slot && !slot_.in_recovery &&
       (is_invalidated || !preflight_->facts().slot) && !std::exchange(has_read_lost_slot_, true)) {
@@ -170,15 +170,26 @@ Result<> SlotOpener::continue_preflight(Now now) {
     return explain_unfinished_slot(plan.error(), slot->active_pid, now);
   }
   OUTRIDER_TRY(slot_.plan, std::move(plan));
-  if (lost_.value_or(model_).chooses_plugin(source_)) {
-    slot_.plan.plugin_reason = "the lost slot had this plugin";
-  }
   if (slot_.plan.slot_active && !settings_.dry_run) {
     wait_for_slot(now, std::to_string(slot_.plan.slot_active_pid));
     return {};
   }
   history_.next_standby_note = MonoTime{};
   return prepare(now);
+}
+
+// Under `recreate` the gap grows until there is a slot, so the lost one's plugin is only preferred.
+Result<StartPlan> SlotOpener::plan_start() const {
+  Result<StartPlan> plan = preflight_->judge();
+  if (!lost_.value_or(model_).chooses_plugin(source_)) return plan;
+  if (plan) plan->plugin_reason = "the lost slot had this plugin";
+  if (lost_ || !model_.has_wal2json()) return plan;
+  if (plan) {
+    plan->fallback_plugin = Plugin::pgoutput;
+  } else if (is_plugin_unavailable(plan.error().code, plan.error().message, Plugin::wal2json)) {
+    return preflight_->judge(Plugin::pgoutput);
+  }
+  return plan;
 }
 
 // The invalidated slot is evidence of the gap, so it stays until the core allows the new one.

@@ -116,6 +116,7 @@ class SlotOpener {
 
   Result<> begin_preflight(Now now);
   Result<> continue_preflight(Now now);
+  Result<StartPlan> plan_start() const;
   Result<> plan_recreation(Now now);
   Result<> read_lost_slot(Now now);
   Result<> explain_unfinished_slot(const Error& usual, std::int64_t creator, Now now);

@@ -293,6 +293,23 @@ def test_recreate_replaces_an_invalidated_slot_without_a_limit(make_site, setup,
     assert site.lost(reported_gaps(site.relay.log_text())[-1]) == missed
 
 
+@pytest.mark.parametrize("how", ["drop_slot", full("invalidate_slot")])
+@pytest.mark.parametrize("reads_settings", [False, True])
+def test_recreate_takes_pgoutput_where_wal2json_is_not_allowed(make_site, how, reads_settings):
+    site = make_site("topic", RECREATE).start()
+    if not site.cluster.knows_plugin_list:
+        pytest.skip("this PostgreSQL minor release has no output_plugin_libraries")
+    change = "GRANT {} TO {}" if reads_settings else "REVOKE {} FROM {}"
+    site.sql(change.format("pg_read_all_settings", site.name))
+    with unseen(site, "starting"):
+        getattr(site, how)()
+        site.cluster.set("output_plugin_libraries", "pgoutput")
+        site.configure({"source": {"plugin": "auto"}})
+        missed = site.write(3)
+    site.relay.wait_for_log("the gap ends where")
+    assert site.lost(reported_gaps(site.relay.log_text())[-1]) == missed
+
+
 def test_recreate_reports_an_invalidated_slot_that_no_relay_has_read(make_site):
     site = make_site("messages", RECREATE)
     site.invalidate_slot()
