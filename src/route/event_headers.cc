@@ -9,10 +9,12 @@ namespace outrider {
 
 Result<> EventHeaders::add(const OutboxEvent& event, const RowContext& context, bool has_type,
                            KafkaRecord& record) {
+  record.type_header_yields = false;
   if (!cloudevents_.source.empty()) {
     OUTRIDER_TRY(add_cloudevent(event, record));
   } else if (!has_type && needs_type_header(event.event_type, record)) {
     record.headers.push_back({kEventTypeHeader, event.event_type});
+    record.type_header_yields = !by_aggregate_;
   }
   if (with_position_) {
     add_position(context, record);

@@ -36,6 +36,8 @@ struct Record {
   /// The value is in the mapper's scratch memory and nothing else points there, so whoever accepts
   /// the record may move a large one away (base/large_buffers.h) instead of copying it.
   bool value_movable = false;
+  /// The relay has added the type header unasked, so it may be left out where it does not fit.
+  bool type_header_yields = false;
 };
 
 using KafkaRecord = Record;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string_view>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "outrider/model/kafka_record.h"
@@ -21,12 +22,10 @@ inline void remove_header(std::vector<RecordHeader>& headers, std::string_view n
   std::erase_if(headers, [name](const RecordHeader& each) { return each.name == name; });
 }
 
-/// Returns the record without its type header, if it has one. The relay adds that header unasked,
-/// so a record that is too large with it is tried without.
+/// Returns a record that is too large without its type header, if that header yields.
 inline std::optional<Record> without_type_header(Record record) {
-  const std::size_t count = record.headers.size();
+  if (!std::exchange(record.type_header_yields, false)) return std::nullopt;
   remove_header(record.headers, kEventTypeHeader);
-  if (record.headers.size() == count) return std::nullopt;
   return record;
 }
 

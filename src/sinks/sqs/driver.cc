@@ -1,7 +1,4 @@
 // The Amazon SQS driver, which validates settings, creates the transport and runs doctor's checks.
-#include <algorithm>
-
-#include "outrider/model/record_headers.h"
 #include "sinks/keyed/keyed_driver.h"
 #include "sinks/sqs/doctor.h"
 #include "sinks/sqs/sqs_target.h"
@@ -9,12 +6,6 @@
 
 namespace outrider {
 namespace {
-
-/// Whether consumers were promised the type header, whatever other headers a row has.
-bool asks_for_type(const PipelineConfig& config) {
-  return (config.route.topic.empty() && config.route.by == "aggregate_type") ||
-         std::ranges::count(config.outbox.headers, kEventTypeHeader, &HeaderColumn::header) > 0;
-}
 
 class SqsDriver final : public KeyedDriver {
  public:
@@ -44,7 +35,7 @@ class SqsDriver final : public KeyedDriver {
   }
 
   Result<std::unique_ptr<Transport>> make_transport(const SinkContext& context) const override {
-    return make_sqs_transport(context.loop, context.config.sqs, !asks_for_type(context.config));
+    return make_sqs_transport(context.loop, context.config.sqs);
   }
 };
 

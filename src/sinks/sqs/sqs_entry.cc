@@ -170,7 +170,7 @@ SqsEntry make_sqs_entry(const Record& record, std::string_view identity, const S
   }
   const bool queue_names_topic = target.per_topic && is_alnum_or(record.topic, "._-");
   if (!queue_names_topic && !record.topic.empty()) attributes.add(kTopicAttribute, record.topic);
-  add_headers(record.headers, target.type_header_yields, attributes);
+  add_headers(record.headers, record.type_header_yields, attributes);
   attributes.append_to(entry);
   return entry;
 }

@@ -30,8 +30,6 @@ struct SqsTarget {
   std::string region;
   bool per_topic = false;
   bool fifo = false;
-  /// The type header gets only an attribute that no other header needs.
-  bool type_header_yields = false;
 };
 
 /// Returns the `poison` (unsendable record) error for a topic whose queue name would exceed SQS's

@@ -291,10 +291,8 @@ class SqsTransport final : public PacedTransport {
 
 }  // namespace
 
-Result<std::unique_ptr<Transport>> make_sqs_transport(EventLoop& loop, const SqsConfig& config,
-                                                      bool type_header_yields) {
+Result<std::unique_ptr<Transport>> make_sqs_transport(EventLoop& loop, const SqsConfig& config) {
   OUTRIDER_TRY(SqsTarget target, SqsTarget::of(config));
-  target.type_header_yields = type_header_yields;
   OUTRIDER_TRY(CaCertificates authorities, prepare_sqs_calls());
   return std::unique_ptr<Transport>(
       std::make_unique<SqsTransport>(loop, std::move(target), std::move(authorities)));

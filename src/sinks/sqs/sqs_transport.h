@@ -22,7 +22,6 @@ inline constexpr std::size_t kSqsBatchBytesMax = std::size_t{256} << 10U;
 /// The transport takes no more messages while its requests hold this many bytes.
 inline constexpr std::size_t kSqsHeldBytesMax = std::size_t{4} << 20U;
 
-Result<std::unique_ptr<Transport>> make_sqs_transport(EventLoop& loop, const SqsConfig& config,
-                                                      bool type_header_yields = false);
+Result<std::unique_ptr<Transport>> make_sqs_transport(EventLoop& loop, const SqsConfig& config);
 
 }  // namespace outrider

@@ -204,3 +204,15 @@ def test_the_type_is_left_out_of_a_record_that_fits_only_without_it(init_rig, li
     sent = [(len(each.value), each.header("outrider.event_type")) for each in r.records(2)]
     assert sent == [(19_000, b"T" * 400), (19_700, None)]
     assert [reason for reason, _message in wait_letters(r, 1)] == ["too_large"]
+
+
+def test_a_type_header_that_was_asked_for_is_never_left_out(init_rig):
+    over = {
+        "kafka": {"properties": {"message.max.bytes": "20000"}},
+        "outbox": {"headers": ["event_type:outrider.event_type"]},
+    }
+    r = init_rig(plain(), over=over).init().start()
+    for size in (19_700, 19_000):
+        insert(r, "x" * size, event_type="T" * 400)
+    assert r.records(1)[0].header("outrider.event_type") == b"T" * 400
+    assert [reason for reason, _message in wait_letters(r, 1)] == ["too_large"]

@@ -42,7 +42,7 @@ class SqsEntryTest : public ::testing::Test {
 };
 
 TEST_F(SqsEntryTest, AYieldingTypeTakesNoOtherHeadersAttribute) {
-  target_.type_header_yields = true;
+  record_.type_header_yields = true;
   constexpr std::string_view kNames = "abcdefghijkl";
   for (std::size_t count = 1; count <= kNames.size(); ++count) {
     record_.headers.push_back({kNames.substr(count - 1, 1), "v"});
