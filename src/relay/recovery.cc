@@ -81,8 +81,7 @@ Result<> Recovery::create_slot(Now now) {
 bool Recovery::checkpoint_before_slot(const std::optional<StoredPosition>& stored,
                                       const SlotVerdict& verdict, Now now) {
   CheckpointStore& checkpoints = ports_.checkpoints;
-  const bool has_gap =
-      replaced_server() || std::ranges::any_of(verdict.warnings, &Error::events_may_be_missing);
+  const bool has_gap = replaced_server() || verdict.has_gap();
   const ResumePoint before = written(ResumePoint{slot_->wal_end(), {}, 0, 0});
   if (!before.snapshot.empty()) {
     if (checkpoints.durable() >= before.lsn) return true;
@@ -406,8 +405,7 @@ Result<> Recovery::validate_slot(std::optional<StoredPosition>& stored, Now now)
   }
   // `recreate` takes the snapshot that it would have taken if it had made the slot itself.
   if (policy_.takes_snapshot && stored && !ever_streamed_ && !has_new_slot_ &&
-      (receipts_.slot_was_lost() || slot_->notes_lost_slot(*stored)) &&
-      std::ranges::any_of(verdict.warnings, &Error::events_may_be_missing)) {
+      (receipts_.slot_was_lost() || slot_->notes_lost_slot(*stored)) && verdict.has_gap()) {
     stored->point.snapshot = kSnapshotPending;
   }
   // Only the clamp to a promotion lowers the stored position.

@@ -5,6 +5,7 @@
 // Rules: docs/adr/0013-witness-and-stored-position.md, docs/concepts/delivery.md.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,6 +34,8 @@ struct SlotPolicy {
 struct SlotVerdict {
   bool adopted = false;  ///< Nothing was stored: this is the first time.
   std::vector<Error> warnings;
+
+  bool has_gap() const { return std::ranges::any_of(warnings, &Error::events_may_be_missing); }
 };
 
 inline Error gap_warning(std::string message) { return with_gap(transient(std::move(message))); }

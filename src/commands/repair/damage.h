@@ -39,7 +39,7 @@ struct Damage {
     std::optional<std::string> point;  ///< Its verified point; nothing if no relay has seen it.
   };
   std::vector<Table> tables;  ///< Those whose receipts are of their present key and time columns.
-  /// Names a table that had receipts and is not among those, as a clause; or empty.
+  /// A clause that names a table which had receipts and is not in `tables`; empty if there is none.
   std::string uncounted;
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
   std::string doubt;
