@@ -77,9 +77,23 @@ void judge_nats_stream(const std::string& name, const JsonDom& info, Outcome& ke
 }
 
 /// Any user may ask for the statistics of its own account, unless its permissions forbid it.
-bool has_leaf_link(NatsLink& link, const NatsConfig& config) {
+JsonDom account_statistics(NatsLink& link, const NatsConfig& config) {
   const auto body = ask_nats(link, nats_request("$SYS.REQ.ACCOUNT.PING.STATZ"), config);
-  const JsonDom answer = JsonDom::parse(body.value_or("")).value_or(JsonDom());
+  return JsonDom::parse(body.value_or("")).value_or(JsonDom());
+}
+
+/// A cluster of 2.9 has given an acknowledged sequence number to a second event after a fault.
+void judge_nats_version(NatsLink& link, const NatsConfig& config, Outcome& kept) {
+  const JsonDom answer = account_statistics(link, config);
+  const std::string version(answer["server"]["ver"].text());
+  if (!version.starts_with("2.9.")) return;
+  add_nats_finding(kept, Verdict::warn,
+                   "a cluster of NATS " + version + " may lose acknowledged events when nodes fail",
+                   "upgrade the servers to a current release");
+}
+
+bool has_leaf_link(NatsLink& link, const NatsConfig& config) {
+  const JsonDom answer = account_statistics(link, config);
   return std::ranges::any_of(
       answer["data"]["account_statz"].elements(),
       [](const JsonDom& account) { return account["leafnodes"].as_uint64().value_or(0) > 0; });
@@ -144,6 +158,7 @@ std::vector<Check> run_nats_checks(const SinkQuestion& question) {
     add_nats_finding(streams, error.code == "NOT_PERMITTED" ? Verdict::warn : Verdict::fail,
                      error.message, error.hint);
   }
+  bool has_replicas = false;
   for (const auto& [name, subjects] : subjects_of) {
     add_nats_finding(streams, Verdict::pass, name + " stores " + join(subjects, ", "));
     const std::string subject = nats_api_subject(access->config.domain, "STREAM.INFO." + name);
@@ -151,12 +166,14 @@ std::vector<Check> run_nats_checks(const SinkQuestion& question) {
     const JsonDom info = JsonDom::parse(body.value_or("")).value_or(JsonDom());
     if (info.has("config")) {
       judge_nats_stream(name, info, checks[2].outcome, checks[3].outcome);
+      has_replicas |= info["config"]["num_replicas"].as_uint64().value_or(0) > 1;
     } else {
       add_nats_finding(checks[2].outcome, Verdict::warn,
                        "the settings of " + name + " cannot be read",
                        body ? "check that it has a leader" : body.error().hint);
     }
   }
+  if (has_replicas) judge_nats_version(*link, access->config, checks[2].outcome);
   return checks;
 }
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.rigs.nats_rig import assert_each_once_in_order, start, until, wait_status
+from support.rigs.nats_rig import assert_each_once_in_order, outrider, start, until, wait_status
 from support.servers.nats import NatsCluster, Streams
 
 # Any fault that is taken for a missing stream then loses its place.
@@ -56,3 +56,13 @@ def test_a_duplicate_with_sequence_0_is_stored_in_the_end(sink_rig):
         assert cluster.count(r.topic) == 2
         wait_status(r, "duplicate_window")
         assert_each_once_in_order(r, 5, 1)
+
+
+def test_doctor_warns_of_a_cluster_that_is_known_to_lose_events(sink_rig, generation):
+    with NatsCluster(generation) as cluster:
+        r = sink_rig(cluster)
+        cluster.leader(r.topic, whole=True)
+        told = " ".join(outrider(r, "doctor", "--all", code=None).split())
+        version = cluster.client().connected_server_version
+        assert "is replicated on disk" in told
+        assert ("may lose acknowledged" in told) == ((version.major, version.minor) == (2, 9))
