@@ -152,13 +152,14 @@ function confirmed(question, consequence, verb) {
   put(dialog, "question", question);
   put(dialog, "consequence", consequence);
   byId("confirm-yes").textContent = verb;
-  dialog.returnValue = "";
   dialog.showModal();
   byId("confirm-no").focus();
-  return new Promise((resolve) => dialog.addEventListener("close",
-    () => resolve(dialog.returnValue === "yes"), { once: true }));
+  return new Promise((resolve) => {
+    byId("confirm-yes").onclick = () => { dialog.close(); resolve(true); };
+    // The close event of the previous question may come after this one has opened.
+    dialog.onclose = () => { if (!dialog.open) resolve(false); };
+  });
 }
-byId("confirm-yes").addEventListener("click", () => byId("confirm").close("yes"));
 byId("confirm-no").addEventListener("click", () => byId("confirm").close());
 
 // Each returns [text, level].

@@ -111,7 +111,8 @@ def test_discard_asks_first_and_a_pause_holds_events_back(shop, browser):
     assert "only copy" in browser.wait_text("#confirm p", "never be delivered")
     click(browser, "#confirm-no")
     assert "dead-letters.discard" not in shop.relay.log_text()
-    click(browser, "#discard")
+    # Within one task, the cancelled question's close event comes after the next has opened.
+    browser.script("['discard', 'confirm-no', 'discard'].forEach((id) => window[id].click())")
     click(browser, "#confirm-yes")
     browser.wait_text("#letter-said", "✓ Discarded")
     assert shop.sql("SELECT count(*) FROM outrider.dead_letters") == [(0,)]
