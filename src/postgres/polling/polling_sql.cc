@@ -120,8 +120,8 @@ std::string PollingSql::due(const std::string& row) const {
 }
 
 // A note in the side table goes by the row's place and id, so a row that was changed since begins
-// anew. The cast hides the condition from the planner, which would otherwise begin with all rows
-// that wait: see key_is_free().
+// anew. The cast hides the conditions from the planner, which would otherwise begin with all rows
+// that wait, or with the whole index of ids: see key_is_free().
 std::string PollingSql::refused_rows(const std::string& name) const {
   if (table_.book.notes_refusals()) {
     return fmt::format("{0} {1} WHERE {2} AND {1}.attempts > 0", from_, name,
@@ -136,7 +136,7 @@ std::string PollingSql::refused_rows(const std::string& name) const {
   return fmt::format(
       " FROM (SELECT {}x.attempts, x.retry_after, x.last_error, x.relation AS refused_in, x.tid AS "
       "refused_at FROM outrider.polling_refusals x JOIN {} q ON q.tableoid = x.relation AND q.ctid "
-      "= x.tid AND {} = x.event_id WHERE x.attempts > 0 AND ({})::integer = 1) {} WHERE true",
+      "= x.tid WHERE x.attempts > 0 AND ({} = x.event_id AND {})::integer = 1) {} WHERE true",
       columns, name_, id_of("q"), table_.waits("q."), name);
 }
 
