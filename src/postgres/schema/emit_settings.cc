@@ -4,6 +4,7 @@
 
 #include "outrider/base/json.h"
 #include "outrider/base/text.h"
+#include "outrider/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 
