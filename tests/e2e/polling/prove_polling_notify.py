@@ -74,7 +74,7 @@ def _kill_session(r):
 
 def _idle(r, seconds):
     wait_until(lambda: r.pending() == 0, 10, "all rows to be marked")
-    time.sleep(1)
+    time.sleep(6)  # One check for an old snapshot follows the load within five seconds.
     before = len(r.cluster.log_text())
     sleep_with_progress(seconds, "idle")
     asked = re.findall(r"^\[outrider_polling\] LOG:  statement: (.*)",

@@ -185,8 +185,12 @@ def test_a_poller_of_the_last_release_shares_the_table(by_init):
     r = by_init(NUMBERED).start()
     with contextlib.closing(Relay(r.pipeline)) as old:
         old.start(program=released.binary(released.FIFTH))
-        r.singles(20_000, keys=100)
-        r.drained()
-        assert all(each.metric("outbox_events_published_total") > 0 for each in (old, r.relay))
-    numbers = [int(value) for value in r.values(20_000)]
-    assert sorted(numbers, key=lambda n: n % 100) == sorted(range(1, 20_001), key=lambda n: n % 100)
+        # The faster poller may take a whole backlog, so the load lasts until both have a share.
+        rows = 0
+        while not all(each.metric("outbox_events_published_total") for each in (old, r.relay)):
+            assert rows < 200_000, "one of the pollers gets no row"
+            r.singles(20_000, start=rows + 1, keys=100)
+            r.drained()
+            rows += 20_000
+    numbers, written = [int(value) for value in r.values(rows)], range(1, rows + 1)
+    assert sorted(numbers, key=lambda n: n % 100) == sorted(written, key=lambda n: n % 100)
