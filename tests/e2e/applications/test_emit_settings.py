@@ -8,6 +8,7 @@ import uuid
 import pytest
 
 from support.clients.inbox import service_driver
+from support.servers.newest_postgres import available
 from support.servers.pgbouncer import PgBouncer
 
 TABLE = "CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_id text, event_type text, {})"
@@ -103,11 +104,14 @@ def test_a_function_that_could_not_work_is_not_installed(starter, columns):
     assert starter.sql("SELECT FROM pg_proc WHERE proname ~ '^emit'") == []
 
 
+PLUGIN = available("wal2json", "pgoutput")[0]
+
+
 @pytest.mark.parametrize(
     "library, flags, rows",
     [
         ("libpq", ["--minimal-grants"], 6),
-        ("libpqxx", ["--delete-at-once", *settings("source.plugin=wal2json")], 0),
+        ("libpqxx", ["--delete-at-once", *settings(f"source.plugin={PLUGIN}")], 0),
     ],
 )
 def test_cpp_emits_bytes_and_headers_through_a_pooler(starter, consumer, library, flags, rows):

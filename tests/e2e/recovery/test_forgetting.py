@@ -6,6 +6,7 @@ from support.rigs.neighbours import outrider
 from support.rigs.receipts import payloads, rows_sql
 from support.rigs.relay import EXIT_CONFIGURATION
 from support.rigs.sending import REPORTING
+from support.servers.newest_postgres import skip_without
 
 
 def run(r, *words, code=0):
@@ -47,6 +48,7 @@ def test_a_slot_that_is_lost_after_a_change_of_broker_is_recovered(sending, back
 
 
 def test_a_change_of_plugin_does_not_forget_the_rows_that_the_slot_has_skipped(sending):
+    skip_without("wal2json")
     r = sending(REPORTING)
     r.stop()
     r.sql(rows_sql(3))

@@ -54,7 +54,7 @@ def test_the_relays_own_role_is_told_to_let_an_administrator_do_it(postgres, dat
     # Printing needs no right at all, and reads settings that are hidden from such a role.
     shown = init("--dsn", dsn, *fresh)
     assert shown.returncode == 0, shown.stderr
-    assert "'pgoutput')" in shown.stdout
+    assert any(f"'pgoutput'{end}" in shown.stdout for end in (")", ", failover"))
     refused = init("--set", f"pipelines.0.source.dsn={dsn}", "--apply", *fresh)
     assert refused.returncode == 78
     assert "CREATE TABLE" in refused.stdout and "--dsn" in refused.stderr
