@@ -393,6 +393,14 @@ void KafkaClient::lose(Error error) {
   pool().purge_unsent();
 }
 
+std::string KafkaClient::codec_detail(rd_kafka_resp_err_t code) const {
+  if (code != RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT &&
+      code != RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE) {
+    return {};
+  }
+  return "; compression.codec is " + get_property(rd_kafka_conf(handle()), "compression.codec");
+}
+
 // Query each producer with rd_kafka_fatal_error(), because a fatal error's event carries only the
 // code of the underlying cause.
 bool KafkaClient::note_fatal_error() {
@@ -407,12 +415,11 @@ bool KafkaClient::note_fatal_error() {
   Error error = kafka_error(cause, {});
   error.message = std::string("the Kafka producer cannot go on: ") + text.data();
   // Search the fatal error's text for an unsupported compression codec. If the rejected record was
-  // a checkpoint, the producer fails before we read the delivery report that has the error code.
+  // a checkpoint, the producer may fail before we read the delivery report with the error code.
   for (const rd_kafka_resp_err_t code : {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
                                          RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE}) {
     if (std::string_view(text.data()).find(rd_kafka_err2str(code)) == std::string::npos) continue;
-    error.message +=
-        "; compression.codec is " + get_property(rd_kafka_conf(handle()), "compression.codec");
+    error.message += codec_detail(code);
     error.hint = kafka_error(code, {}).hint;
   }
   lose(explain_fencing(std::move(error)));

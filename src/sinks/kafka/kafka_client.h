@@ -112,6 +112,8 @@ class KafkaClient {
   void lose(Error error);
   /// If librdkafka has a fatal error, marks the producer as failed and returns true.
   bool note_fatal_error();
+  /// Returns a clause that names the producer's codec, or "" if `code` is no refusal of a codec.
+  std::string codec_detail(rd_kafka_resp_err_t code) const;
   /// Marks the producer as failed, with librdkafka's fatal error if there is one, else with
   /// `error`.
   void lose_unless_fatal(Error error);

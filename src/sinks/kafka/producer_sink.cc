@@ -416,12 +416,7 @@ bool ProducerSink::take_forbidden(const rd_kafka_message_t& message, SinkReport&
 
 // What the broker's error code leaves out.
 std::string ProducerSink::refusal_detail(const rd_kafka_message_t& message) const {
-  if (message.err == RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT ||
-      message.err == RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE) {
-    return "; compression.codec is " +
-           get_property(rd_kafka_conf(client_.handle()), "compression.codec");
-  }
-  if (!is_too_large(message.err)) return {};
+  if (!is_too_large(message.err)) return client_.codec_detail(message.err);
   const TopicLimits* limits = topic_limits(topic_of(message));
   return ": key and value take " + std::to_string(message.key_len + message.len) +
          " bytes before compression, max.message.bytes of the topic is " +

@@ -266,6 +266,7 @@ void KafkaCheckpointStore::take_report(const rd_kafka_message_t& message) {
   schedule_.lost();
   if (is_purge(message.err) && client_.note_aborted_transaction()) return;
   Error error = position_write_error(message.err, config().position_topic);
+  error.message += client_.codec_detail(message.err);
   if (error.kind == ErrorKind::configuration) {
     failure_ = std::move(error);
     return;
