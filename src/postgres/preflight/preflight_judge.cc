@@ -200,7 +200,7 @@ Result<> choose_plugin(const Case& known, const std::vector<OutboxTable>& tables
     plan.plugin_reason = "the slot was made with it";
   } else if (instead) {
     plan.plugin = *instead;
-    plan.plugin_reason = "the server does not have or allow the other one";
+    plan.plugin_reason = "the other one cannot be used here";
   } else if (known.source.plugin != PluginChoice::automatic) {
     plan.plugin =
         known.source.plugin == PluginChoice::wal2json ? Plugin::wal2json : Plugin::pgoutput;

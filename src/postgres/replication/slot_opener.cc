@@ -184,11 +184,8 @@ Result<StartPlan> SlotOpener::plan_start() const {
   if (!lost_.value_or(model_).chooses_plugin(source_)) return plan;
   if (plan) plan->plugin_reason = "the lost slot had this plugin";
   if (lost_ || !model_.has_wal2json()) return plan;
-  if (plan) {
-    plan->fallback_plugin = Plugin::pgoutput;
-  } else if (is_plugin_unavailable(plan.error().code, plan.error().message, Plugin::wal2json)) {
-    return preflight_->judge(Plugin::pgoutput);
-  }
+  if (!plan) return preflight_->judge(Plugin::pgoutput);
+  plan->fallback_plugin = Plugin::pgoutput;
   return plan;
 }
 
@@ -635,7 +632,6 @@ Result<> SlotOpener::recheck(Now now) {
              " when the relay started and is now one of " + to_string(plugin),
          kRepairAdvice, "SLOT_RECREATED"}));
   }
-  history_.plugin = plugin;
   phase_ = Phase::preparing;
   control_.when_idle([this](Now at) {
     return control_.submit(
@@ -696,6 +692,7 @@ Result<> SlotOpener::on_started(const Answer& answer, Now now) {
     return fail(ErrorKind::transient,
                 "the server did not begin to stream from slot \"" + source_.slot + "\"");
   }
+  history_.plugin = slot_.plan.plugin;
   history_.streamed_timeline = slot_.identity.timeline;
   history_.streamed_system_id = slot_.identity.system_id;
   history_.was_primary = !preflight_->facts().in_recovery;

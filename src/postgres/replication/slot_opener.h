@@ -28,7 +28,7 @@ class SlotOpener {
   /// The state that carries over between attempts to open the slot.
   struct History {
     MonoTime next_standby_note{};
-    /// The slot's output plugin. It must not change, since one decoder serves all connections.
+    /// The plugin of the first stream. It must not change, since one decoder serves all streams.
     std::optional<Plugin> plugin;
     std::uint32_t streamed_timeline = 0;  ///< The server's timeline when the relay last streamed.
     std::string streamed_system_id;

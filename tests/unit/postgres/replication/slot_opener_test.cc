@@ -342,5 +342,22 @@ TEST(SlotOpenerTest, ThePluginCannotChangeBetweenAttempts) {
   EXPECT_THAT(slot.error().message, HasSubstr("was made with wal2json when the relay started"));
 }
 
+TEST(SlotOpenerTest, AStandbyThatLostTheRaceForTheSlotAcceptsAnotherPlugin) {
+  FakePostgres server;
+  OpenerRig rig(server);
+  rig.catalog.have_slot("wal2json");
+  rig.starts_refused = 1;
+  server.handler = [&rig, usual = server.handler](const FakeStatement& statement) {
+    if (statement.has("START_REPLICATION")) {
+      rig.catalog.have_slot("pgoutput");
+      rig.catalog.have_publication();
+    }
+    return usual(statement);
+  };
+  const Result<OpenedSlot> slot = rig.attempt();
+  ASSERT_TRUE(slot) << slot.error().message;
+  EXPECT_EQ(slot->plan.plugin, Plugin::pgoutput);
+}
+
 }  // namespace
 }  // namespace outrider
