@@ -102,6 +102,9 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
   if (const PollingSource* polling = pipeline.polling()) {
     view.state = polling->caught_up() ? CatchUp::State::caught_up : CatchUp::State::catching_up;
     verdict = {Concern::good, polling->caught_up() ? "caught up" : "publishing the waiting rows"};
+    if (polling->caught_up() && polling->tables().has_refused()) {
+      verdict.text += ", except for refused rows and any that wait behind them";
+    }
     if (polling->stands_by()) verdict = {Concern::good, "standing by while the slot exists"};
   }
   if (pipeline.relay().paused_by_operator() && verdict.concern == Concern::good) {

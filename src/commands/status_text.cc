@@ -113,7 +113,7 @@ std::string dead_letter_row(const JsonDom& letters, bool polled) {
     return reason.second.text() + " " + reason.first;
   });
   if (!reasons.empty()) out += " (" + reasons + ")";
-  out += ", " + with_noun(letters["parked_keys"], "key") + " parked";
+  if (!polled) out += ", " + with_noun(letters["parked_keys"], "key") + " parked";
   if (letters["retry_running"].is_true()) out += ", a retry is running";
   return status_row("dead letters", out);
 }

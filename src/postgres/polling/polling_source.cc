@@ -568,9 +568,7 @@ void PollingSource::note_slot(PollingSlot slot) {
 }
 
 bool PollingSource::knows_none_waits() const {
-  const auto has_refused = [](const auto& entry) { return entry.second.schedule.has_refused(); };
-  return slot_ == PollingSlot::relayed ||
-         (is_reading() && caught_up() && std::ranges::none_of(tables_.all(), has_refused));
+  return slot_ == PollingSlot::relayed || (is_reading() && caught_up() && !tables_.has_refused());
 }
 
 /// `before`: what ends the last batch, in the same message to the server.

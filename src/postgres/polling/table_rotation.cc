@@ -330,4 +330,9 @@ bool TableRotation::caught_up() const {
   return (!several_ || listed_at_ != MonoTime{}) && std::ranges::all_of(tables_, is_done);
 }
 
+bool TableRotation::has_refused() const {
+  return std::ranges::any_of(tables_,
+                             [](const auto& entry) { return entry.second.schedule.has_refused(); });
+}
+
 }  // namespace outrider

@@ -129,6 +129,8 @@ class TableRotation {
   MonoTime checked_at() const;
   MonoTime empty_at() const;
   bool caught_up() const;
+  /// Whether a refused row waits in any table, for its retry or for an operator.
+  bool has_refused() const;
 
  private:
   struct NoteBudget {

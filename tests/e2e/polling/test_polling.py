@@ -10,6 +10,7 @@ import pytest
 from support import audit as audits
 from support.cleanup import wait_until
 from support.rigs.control import command, socket_in
+from support.rigs.neighbours import outrider
 from support.servers.pgbouncer import PgBouncer
 from support.rigs.polled import POLLING, PolledRig, loaded
 from support.servers.postgres_majors import MajorCluster, each
@@ -254,6 +255,12 @@ def test_a_refused_row_is_given_up_holds_up_its_key_and_comes_back(polled, victi
     time.sleep(0.5)  # It is not tried again.
     assert [one["attempts"] for one in refused()] == [3]
     r.expect([1, 4])
+
+    def status():
+        return outrider("status", "-c", r.relay.config_path).stdout
+
+    wait_until(lambda: "except for refused rows" in status(), 10, "the status to name them")
+    assert "0 keys parked" not in status()
     r.relay.stop()
     victim_kafka.admin.alter_topic(r.topic, {"max.message.bytes": 1_000_000})
     r.start()
