@@ -74,10 +74,12 @@ def _kill_session(r):
 
 def _idle(r, seconds):
     wait_until(lambda: r.pending() == 0, 10, "all rows to be marked")
-    time.sleep(6)  # One check for an old snapshot follows the load within five seconds.
+    time.sleep(1)
     before = len(r.cluster.log_text())
     sleep_with_progress(seconds, "idle")
     asked = re.findall(r"^\[outrider_polling\] LOG:  statement: (.*)",
                        r.cluster.log_text()[before:], flags=re.M)
     say(f"idle for {seconds} s: {len(asked)} statements")
-    assert 1 <= len(asked) <= seconds // 5 + 1, asked
+    snapshot_checks = sum("outrider.passed" in statement for statement in asked)
+    assert snapshot_checks <= 1, "only one check for an old snapshot may follow the load"
+    assert 1 <= len(asked) - snapshot_checks <= seconds // 5 + 1, asked

@@ -97,7 +97,9 @@ def test_init_chooses_the_plugin_as_run_does(server, kafka, consumer, unique, en
         server.query(table, dbname=name)
     line = pipeline(server.dsn(name), kafka.bootstrap_servers, slot=name, topic=name)
     with Relay(line) as relay:
-        assert f"'{name}', 'pgoutput'" in outrider("init", "-c", relay.config_path).stdout
+        failover = ", failover => true" if server.version >= 17 else ""
+        script = outrider("init", "-c", relay.config_path).stdout
+        assert f"'{name}', 'pgoutput'{failover})" in script
         done = outrider("init", "-c", relay.config_path, "--apply")
         assert done.returncode == 0, done.stderr
         assert server.slot(name)["plugin"] == "pgoutput"

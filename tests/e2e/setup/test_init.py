@@ -54,7 +54,8 @@ def test_the_relays_own_role_is_told_to_let_an_administrator_do_it(postgres, dat
     # Printing needs no right at all, and reads settings that are hidden from such a role.
     shown = init("--dsn", dsn, *fresh)
     assert shown.returncode == 0, shown.stderr
-    assert any(f"'pgoutput'{end}" in shown.stdout for end in (")", ", failover"))
+    failover = ", failover => true" if postgres.version >= 17 else ""
+    assert f"'pgoutput'{failover})" in shown.stdout
     refused = init("--set", f"pipelines.0.source.dsn={dsn}", "--apply", *fresh)
     assert refused.returncode == 78
     assert "CREATE TABLE" in refused.stdout and "--dsn" in refused.stderr
