@@ -22,7 +22,7 @@ inline void remove_header(std::vector<RecordHeader>& headers, std::string_view n
   std::erase_if(headers, [name](const RecordHeader& each) { return each.name == name; });
 }
 
-/// Returns a record that is too large without its type header, if that header yields.
+/// Shortens an oversized record by its type header. Returns nothing if that header has to stay.
 inline std::optional<Record> without_type_header(Record record) {
   if (!std::exchange(record.type_header_yields, false)) return std::nullopt;
   remove_header(record.headers, kEventTypeHeader);

@@ -187,9 +187,8 @@ Result<> SlotReplacer::write_note(LostSlot lost, LostSlot::Note note, Now now) {
 
 Result<> SlotReplacer::create(const LostSlot& lost, Now now) {
   const ServerFacts& facts = server_.facts;
-  SourceConfig source = source_;
-  lost.imitate(source);
-  const bool failover = source.failover_slot && check_new_failover_slot(facts).has_value();
+  const bool failover = (source_.failover_slot || lost.chooses_failover(source_)) &&
+                        check_new_failover_slot(facts).has_value();
   note_({LogLevel::info,
          "creating a slot in place of the lost one, which waits for open transactions to end",
          {{"slot", source_.slot}}});

@@ -32,6 +32,8 @@ constexpr std::int64_t kSlowBytesLeast = std::int64_t{8} * 1024;
 /// number, so that the transaction can commit in time.
 constexpr int kDrainsInTransaction = 4;
 constexpr int kAbortPollMs = 2;
+constexpr std::array kCodecRefusals{RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
+                                    RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE};
 
 }  // namespace
 
@@ -394,10 +396,7 @@ void KafkaClient::lose(Error error) {
 }
 
 std::string KafkaClient::codec_detail(rd_kafka_resp_err_t code) const {
-  if (code != RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT &&
-      code != RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE) {
-    return {};
-  }
+  if (std::ranges::count(kCodecRefusals, code) == 0) return {};
   return "; compression.codec is " + get_property(rd_kafka_conf(handle()), "compression.codec");
 }
 
@@ -416,8 +415,7 @@ bool KafkaClient::note_fatal_error() {
   error.message = std::string("the Kafka producer cannot go on: ") + text.data();
   // Search the fatal error's text for an unsupported compression codec. If the rejected record was
   // a checkpoint, the producer may fail before we read the delivery report with the error code.
-  for (const rd_kafka_resp_err_t code : {RD_KAFKA_RESP_ERR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
-                                         RD_KAFKA_RESP_ERR_UNSUPPORTED_COMPRESSION_TYPE}) {
+  for (const rd_kafka_resp_err_t code : kCodecRefusals) {
     if (std::string_view(text.data()).find(rd_kafka_err2str(code)) == std::string::npos) continue;
     error.message += codec_detail(code);
     error.hint = kafka_error(code, {}).hint;
