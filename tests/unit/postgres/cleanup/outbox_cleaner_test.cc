@@ -36,6 +36,8 @@ class CleanupRig {
                             }};
     const auto note = [this](const SourceNote& line) {
       warnings += line.level == LogLevel::warn ? 1 : 0;
+      log += line.message;
+      for (const auto& [name, value] : line.fields) log += " " + value;
     };
     const auto connector = [&server](EventLoop&, const ConnectionOptions& options) {
       EXPECT_TRUE(options.pin_settings);
@@ -64,6 +66,7 @@ class CleanupRig {
   std::string refusal;  ///< SQLSTATE of every delete and drop.
   int marks = 0;
   int warnings = 0;
+  std::string log;
 
  private:
   /// What one session has read, each after the one before.
@@ -230,6 +233,37 @@ TEST(OutboxCleaner, AnotherErrorEndsTheRoundAndIsLoggedOnce) {
   rig.refusal = "42501";
   ASSERT_TRUE(rig.loop.run_until([&] { return server.connects() == 3; }));
   EXPECT_EQ(rig.warnings, 1);
+}
+
+TEST(OutboxCleaner, AnUnfitTableOrServerIsNamedAndNothingIsDropped) {
+  struct Unfit {
+    SourceMode mode;
+    std::string fact;  ///< The flag that is reversed. Without one, the table is missing.
+    const char* words;
+  };
+  for (const Unfit& unfit : {Unfit{SourceMode::wal, "recovery", "the server is a standby"},
+                             Unfit{SourceMode::wal, "may_own", "may not change the partitions"},
+                             Unfit{SourceMode::wal, "by_time", "is not partitioned by"},
+                             Unfit{SourceMode::wal, "", "does not exist"},
+                             Unfit{SourceMode::polling, "", "does not exist"},
+                             Unfit{SourceMode::polling, "has_processed", "has no column"}}) {
+    FakePostgres server;
+    CleanupRig rig(server, CleanupMethod::drop_partitions, unfit.mode);
+    server.handler = [&unfit, usual = server.handler](const FakeStatement& statement) {
+      Answer answer = usual(statement).value_or(Answer());
+      if (!statement.has("AS may_delete")) return answer;
+      QueryResult& facts = answer.rows;
+      for (std::size_t i = 0; i < facts.columns.size(); ++i) {
+        if (facts.columns[i] == unfit.fact) facts.rows[0][i] = facts.rows[0][i] == "t" ? "f" : "t";
+      }
+      return unfit.fact.empty() ? Answer() : answer;
+    };
+    server.drop_connections();  // The first session has asked for the facts already.
+    ASSERT_EQ(server.statements().size(), 1U);
+    ASSERT_TRUE(rig.loop.run_until([&] { return server.connects() == 4; })) << unfit.words;
+    EXPECT_THAT(rig.log, HasSubstr(unfit.words));
+    EXPECT_FALSE(rig.dropped);
+  }
 }
 
 TEST(OutboxCleaner, AMarkIsDroppedWhenCoverageBeginsAnewOrTheRelayStandsBy) {
