@@ -41,6 +41,8 @@ def medians(runs, scenario):
 
 def main_figure(table):
     """(name, whether more is better) of the figure that a table is sorted by."""
+    if any("job_s" in row for row in table.values()):
+        return "p99_ms", False  # The median event may not have met the bulk job at all.
     return next(((name, more) for name, more in _MAIN
                  if any(name in row for row in table.values())), (None, True))
 

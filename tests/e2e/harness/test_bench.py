@@ -48,6 +48,12 @@ def test_ratios_are_of_medians():
         ["debezium-tuned", "0.30", "1.00"]]
 
 
+def test_beside_a_bulk_job_the_ratio_is_of_the_tail():
+    runs = [run(name, scenario="bulk", p50_ms=p50, p99_ms=p99, job_s=3)
+            for name, p50, p99 in ((goals.OURS, 0.5, 1_000), (goals.TUNED, 5_000, 8_000))]
+    assert report.rows(runs, "bulk")[1][:2] == [goals.OURS, "8.00"]
+
+
 def test_a_line_holds_or_not_or_was_not_measured():
     runs = [*some_runs(), run("released-pgoutput", rows_per_s=100_000),
             run("outrider-pgoutput", scenario="bulk", spilled_mb=0, peak_mb=65)]
