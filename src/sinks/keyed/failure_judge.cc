@@ -19,6 +19,13 @@ std::size_t event_of(const QueuedMessage& queued) {
   return text_hash(queued.message->row.event.event_id);
 }
 
+/// The id alone would not do, since rows may share one or have none.
+std::size_t content_of(const QueuedMessage& queued) {
+  const Record& record = queued.message->record;
+  return (event_of(queued) * 31 + text_hash(record.key.value_or(""))) * 31 +
+         text_hash(record.value.value_or(""));
+}
+
 }  // namespace
 
 void FailureJudge::Destination::note_delivery(std::uint64_t ticket, bool had_failed, MonoTime now) {
@@ -167,9 +174,11 @@ bool FailureJudge::blocks_stream(const Failure& failure, Destination& destinatio
   return failure.strikes > 0 || destination.allows(BlindVerdict::with_successor);
 }
 
-bool FailureJudge::believes_invalid(const Record& record) {
-  Destination& own = destination_of(record);
+bool FailureJudge::believes_invalid(const QueuedMessage& queued) {
+  Destination& own = destination_of(queued.message->record);
   if (own.invalid_run >= kInvalidRunMax || calls_all_invalid()) return false;
+  if (counted_invalid_.size() >= kKeysKept) counted_invalid_.clear();
+  if (!counted_invalid_.insert(content_of(queued)).second) return true;
   const auto count = [this](Destination& destination) {
     if (destination.invalid_run++ == 0) destination.run_ticket = last_ticket_;
   };

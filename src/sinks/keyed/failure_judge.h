@@ -3,8 +3,8 @@
 // A message gets a strike when it fails, a later message is delivered, and it then fails again. It
 // is at fault once it has kStrikes and patience has ended; an outage gives no strikes. The state
 // outlives a restart of the sink, since polling restarts it to read other rows. Thread: loop. Pure.
-// Limits: one entry for each failing key, kKeysKept of earlier ones, and kDestinationsMax. Reasons:
-// docs/adr/0038-who-is-at-fault.md.
+// Limits: one entry for each failing key, kKeysKept of earlier ones and of invalid messages, and
+// kDestinationsMax. Reasons: docs/adr/0038-who-is-at-fault.md.
 #pragma once
 
 #include <chrono>
@@ -13,6 +13,7 @@
 #include <optional>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "sinks/keyed/lane_queues.h"
 
@@ -57,8 +58,9 @@ class FailureJudge {
   Verdict failed(const QueuedMessage& queued, bool has_successor, const SendOutcome& outcome,
                  MonoTime now);
 
-  /// Counts a message that was called invalid. Returns false if that is part of an outage.
-  bool believes_invalid(const Record& record);
+  /// Counts a message that was called invalid, but not its retries, which say nothing new about the
+  /// destination. Returns false during an outage.
+  bool believes_invalid(const QueuedMessage& queued);
   /// True if the last kInvalidRunMax messages were all called invalid.
   bool calls_all_invalid() const { return whole_.invalid_run >= kInvalidRunMax; }
   /// True if the record's destination keeps failing while other destinations work.
@@ -125,6 +127,7 @@ class FailureJudge {
   Destination whole_;                                    ///< All destinations together.
   std::unordered_map<std::size_t, Destination> topics_;  ///< By a hash of the topic.
   std::unordered_map<std::size_t, Failure> failures_;    ///< By a hash of the lane's name.
+  std::unordered_set<std::size_t> counted_invalid_;      ///< Hashes of their contents.
   std::size_t sweep_at_ = kKeysKept;
   std::uint64_t last_ticket_ = 0;      ///< Of the last send.
   std::uint64_t newest_sequence_ = 0;  ///< Of the records that were delivered.

@@ -212,7 +212,7 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
     return run_.retries.put_off(std::move(queued), error, now.mono);
   }
   if (outcome.failure == FailureClass::invalid) {
-    const bool believed = judge_.believes_invalid(record);
+    const bool believed = judge_.believes_invalid(queued);
     if (judge_.calls_all_invalid()) {
       all_invalid_ = prefixed("every event is refused: ", error);
       all_invalid_until_ = now.mono + kInvalidRunMemory;

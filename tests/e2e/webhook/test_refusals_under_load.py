@@ -12,6 +12,7 @@ from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
 PATIENCE_S = 90
 ROWS, KEYS = 2_000, 101
 DEFAULT_BURST = 100
+QUICK_RETRIES = {"max_attempts": 7, "retry_first_ms": 300, "retry_max_ms": 300}
 
 
 @pytest.fixture
@@ -86,10 +87,11 @@ def test_the_default_rate_limit_holds_back_an_endpoint_that_refuses_everything(s
 
 
 @pytest.fixture
-def polled(postgres):
-    """A relay that polls."""
+def polled(postgres, request):
+    """A relay that polls. A parameter replaces its settings for dead letters."""
     polling = {"mode": "polling", "polling": {"interval_ms": 50, "hold_max_ms": 2_000}}
-    over = {"source": polling, "dead_letters": {"burst": 10, "retry_first_ms": 100}}
+    letters = getattr(request, "param", {"burst": 10, "retry_first_ms": 100})
+    over = {"source": polling, "dead_letters": letters}
     with WebhookReceiver() as endpoint:
         destination = WebhookDestination(endpoint)
         with contextlib.closing(SinkRig(postgres, destination, table=None, over=over)) as rig:
@@ -115,6 +117,26 @@ def test_a_poller_is_held_back_by_an_endpoint_that_refuses_everything(polled):
 
     endpoint.script = lambda _request: 200
     wait_until(lambda: set(accepted(endpoint)) == set(range(1, 51)), PATIENCE_S, "all events")
+
+
+@pytest.mark.parametrize("polled", [QUICK_RETRIES], indirect=True)
+@pytest.mark.parametrize("bad_rows", [1, 6])
+def test_the_retries_of_polled_rows_are_no_outage(polled, bad_rows):
+    rig, endpoint = polled
+    endpoint.script = lambda request: 422 if int(request.body) % 2 else 200
+    attempts = "SELECT min(attempts) FROM outbox WHERE aggregate_id::int % 2 = 1"
+    for good in range(2, 2 * bad_rows + 1, 2):
+        write_keys(rig, good - 1, good - 1)
+        wait_until(lambda: rig.sql(attempts)[0][0] > 0, PATIENCE_S, "the refusal")
+        write_keys(rig, good, good)
+        wait_until(lambda good=good: good in accepted(endpoint), PATIENCE_S, "the good row")
+
+    def were_retried():
+        assert rig.relay.ready()
+        return rig.sql(attempts)[0][0] == QUICK_RETRIES["max_attempts"]
+
+    wait_until(were_retried, PATIENCE_S, "the last attempt of each row")
+    assert "every event is refused" not in rig.relay.log_text()
 
 
 def test_a_polled_row_that_fails_alone_lets_later_rows_pass(polled):
