@@ -294,7 +294,7 @@ TEST(LoadConfig, RunsWithoutAFileWhenAPipelineIsGiven) {
   Result<LoadedConfig> nothing = load_config({});
   ASSERT_FALSE(nothing);
   EXPECT_EQ(nothing.error().kind, ErrorKind::configuration);
-  EXPECT_THAT(nothing.error().message, HasSubstr("no pipeline is defined"));
+  EXPECT_THAT(nothing.error().message, HasSubstr("no pipeline is defined; give -c a file"));
 }
 
 TEST(LoadConfig, ReadsTheFileOfThePathOrOfTheVariable) {
