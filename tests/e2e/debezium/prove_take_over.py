@@ -97,7 +97,10 @@ def _under_load():
                        180, "Debezium to read again")
             sleep_with_progress(3 * FLUSH_MS / 1000, "Debezium relays again, with pgoutput")
             assert debezium.state() == "RUNNING", debezium.failure()
-            relay = _take_over(guide, cluster, load, "Return to Outrider")
+            debezium.rest(f"/connectors/{debezium.name}/stop", "PUT", 60)
+            wait_until(lambda: not cluster.slot("debezium")["active"], 60, "the slot to be free")
+            guide.run("Return to Outrider")
+            relay = _take_over(guide, cluster, load)
             load.stop()
             _audit(kafka, cluster, guide)
             _stop(guide, relay)
@@ -143,15 +146,13 @@ def _prepare_beside_long_transactions(guide, cluster, debezium):
     assert preparing.wait(180) == 0, guide.log_end()
 
 
-def _take_over(guide, cluster, load, before=None):
+def _take_over(guide, cluster, load):
     """From Debezium to Outrider; returns its process after a while."""
     guide.run("Stop the connector")
     behind = _behind_the_slot(cluster)
     guide.may_repeat |= behind
     say(f"Debezium is stopped at {load.committed():,} rows; {len(behind):,} of them lie behind its "
         "last flush")
-    if before:
-        guide.run(before)
     relay = guide.begin("Start Outrider")
     wait_until(lambda: cluster.slot("debezium")["active"] or relay.poll() is not None, 30,
                "Outrider to read")
