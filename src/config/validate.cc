@@ -87,7 +87,8 @@ class Validator {
     control_socket(loaded_.config.control.socket);
     if (complete_ && loaded_.config.pipelines.empty() && !problems_.has("pipelines")) {
       problems_.add(source_, "pipelines",
-                    "no pipeline is defined; give -c a file that has one, with name, source.dsn and " +
+                    "no pipeline is defined; give -c a file that has one, "
+                    "with name, source.dsn and " +
                         required_sink_options(kSinkKinds));
     }
     for (std::size_t i = 0; i < loaded_.config.pipelines.size(); ++i) {
