@@ -33,6 +33,9 @@ std::string prevention(const std::string& reason) {
   return "raise max_slot_wal_keep_size";
 }
 
+/// The server lists a slot that is being created before it has noted the slot's plugin.
+bool has_plugin(const SlotFacts& slot) { return slot.type == "logical" && !slot.plugin.empty(); }
+
 Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
   const std::string name = "replication slot \"" + known.source.slot + "\"";
   // Its state says nothing of the primary's slot. A former primary keeps one that is not synced.
@@ -127,7 +130,7 @@ std::string drop_invalidated_sql(const std::string& slot, const SlotFacts& seen)
 }
 
 bool has_foreign_plugin(const SlotFacts& slot) {
-  return slot.type == "logical" && slot.plugin != "wal2json" && slot.plugin != "pgoutput";
+  return has_plugin(slot) && slot.plugin != "wal2json" && slot.plugin != "pgoutput";
 }
 
 Result<> check_wal_level(const ServerFacts& facts) {
@@ -276,7 +279,7 @@ Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
         std::string(kTakeOverHint) + "; if it is somebody else's, choose another source.slot");
   }
   const char* wanted = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
-  if (known.source.plugin != PluginChoice::automatic && slot.plugin != wanted) {
+  if (known.source.plugin != PluginChoice::automatic && has_plugin(slot) && slot.plugin != wanted) {
     return fail(ErrorKind::configuration,
                 name + " was made with output plugin \"" + slot.plugin + "\", source.plugin is \"" +
                     wanted + "\"",

@@ -449,6 +449,23 @@ TEST(Preflight, GivesEachCauseAMessageOfItsOwn) {
   EXPECT_EQ(messages.size(), cases);
 }
 
+TEST(Preflight, WaitsForASlotThatHasNoPluginYet) {
+  for (const PluginChoice choice : {PluginChoice::automatic, PluginChoice::wal2json}) {
+    FakeSetup setup;
+    setup.source.plugin = choice;
+    setup.catalog.have_slot("");
+    (*setup.catalog.slot)["confirmed_flush_lsn"] = std::nullopt;
+    (*setup.catalog.slot)["wal_status"] = std::nullopt;
+    (*setup.catalog.slot)["active"] = "t";
+    (*setup.catalog.slot)["active_pid"] = "4711";
+    const Result<StartPlan> verdict = setup.judge();
+    ASSERT_FALSE(verdict.has_value());
+    EXPECT_EQ(verdict.error().kind, kTransient) << describe(verdict.error());
+    EXPECT_FALSE(verdict.error().stops);
+    EXPECT_THAT(verdict.error().message, HasSubstr("is still being created by process 4711"));
+  }
+}
+
 TEST(Preflight, SuggestsNoPluginSettingToServersThatMayNotHaveIt) {
   for (const auto* list : all_cases()) {
     for (const RefusalCase& refusal : *list) {
