@@ -170,11 +170,13 @@ def idle_buffers(r, per=STATE_QUERY):
         wait_until(lambda: r.relay_counts(STATE_QUERY)[0] >= turns, 120, "turns", 0.2)
         return r.relay_counts()[1] / max(r.relay_counts(per)[0], 1)
 
-    measure(24)  # The first turns warm the session.
-    # The relay is not idle while it reconciles the last write, which it may do some time later.
-    for _attempt in range(10):
+    def measure_if_idle():
         before = r.sql(_RECONCILED_AT)
         buffers = measure(30)
-        if r.sql(_RECONCILED_AT) == before and not r.relay_counts(_RECEIPT_TABLES_QUERY)[0]:
-            return buffers
-    raise AssertionError("the relay keeps reconciling although nothing is written")
+        idle = r.sql(_RECONCILED_AT) == before and not r.relay_counts(_RECEIPT_TABLES_QUERY)[0]
+        return [buffers] if idle else None
+
+    measure(24)  # The first turns warm the session.
+    # The relay is not idle while it reconciles the last write, which it may do some time later.
+    (buffers,) = wait_until(measure_if_idle, 120, "the relay to end reconciling its last write")
+    return buffers
