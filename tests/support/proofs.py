@@ -16,9 +16,11 @@ EVENT_TYPES = ("OrderPlaced", "OrderPaid", "OrderShipped")
 
 
 # A proof whose short form is sized by by_form() runs at its middle size in `./dev test full`.
+# That size has the rates of real use, which a machine full of other tests may not reach.
 _MEDIUM = "medium"
-with_medium_form = pytest.mark.parametrize(
-    "short", [pytest.param(True, id="short"), pytest.param(_MEDIUM, marks=pytest.mark.full)])
+with_medium_form = pytest.mark.parametrize("short", [
+    pytest.param(True, id="short"),
+    pytest.param(_MEDIUM, marks=[pytest.mark.full, pytest.mark.alone])])
 
 
 def by_form(short, small, medium, long):

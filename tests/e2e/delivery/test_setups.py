@@ -85,7 +85,8 @@ def test_a_stop_waits_for_the_database_to_confirm_a_delivered_event(rig):
             "--kills 8 --rate 200 --bulk-share 0 --duplicates-per-kill 200 --no-disk-full"
             " --without disk_full,broker_restart",
             id="kafka",
-            marks=pytest.mark.full,
+            # The limit of 200 duplicates is one second of this load.
+            marks=[pytest.mark.full, pytest.mark.alone],
         ),
     ],
 )
