@@ -40,13 +40,13 @@ std::string first_that_passes(const std::vector<std::string>& statements) {
   return "DO " + quote_literal(block + statements.back() + "; END");
 }
 
-/// Returns a FROM clause that gives a table's current name and schema. A cast to regclass would not
-/// do: within a transaction it can give a schema's former name.
-std::string class_with_schema(const std::string& oid) {
-  return fmt::format(
-      "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
-      "c.oid = '{}'",
-      oid);
+/// The current schema and name of the table `c`. A cast to regclass would not do: within a
+/// transaction it can give a schema's former name. A join would take longer to plan for each batch.
+constexpr char kSchemaAndName[] =
+    "(SELECT n.nspname FROM pg_catalog.pg_namespace n WHERE n.oid = c.relnamespace), c.relname";
+
+std::string from_class(const std::string& oid) {
+  return fmt::format("FROM pg_catalog.pg_class c WHERE c.oid = '{}'", oid);
 }
 
 bool has_check(const std::optional<ColumnTraits>& column) { return column && column->is_checked; }
@@ -152,9 +152,9 @@ std::string PollingSql::refuse(const std::string& target,
 std::string PollingSql::marks(const PolledOutcomes& outcomes) const {
   const std::string& target = outcomes.name.empty() ? name_ : outcomes.name;
   std::string sql = fmt::format(
-      "SELECT EXISTS (SELECT {} AND ARRAY[n.nspname, c.relname]::text[] = "
-      "pg_catalog.parse_ident({})) AS in_place; SET LOCAL search_path TO DEFAULT; ",
-      class_with_schema(outcomes.root), quote_literal(target));
+      "SELECT EXISTS (SELECT {} AND ARRAY[{}]::text[] = pg_catalog.parse_ident({})) AS in_place; "
+      "SET LOCAL search_path TO DEFAULT; ",
+      from_class(outcomes.root), kSchemaAndName, quote_literal(target));
   if (!outcomes.published.empty()) sql += publish(target, outcomes) + "; ";
   for (const PolledOutcomes::Refusal& refusal : outcomes.refused) {
     sql += refuse(target, refusal) + "; ";
@@ -163,8 +163,8 @@ std::string PollingSql::marks(const PolledOutcomes& outcomes) const {
 }
 
 std::string locate_table_sql(const std::string& oid) {
-  return "SELECT pg_catalog.format('%I.%I', n.nspname, c.relname) AS name " +
-         class_with_schema(oid);
+  return fmt::format("SELECT pg_catalog.format('%I.%I', {}) AS name {}", kSchemaAndName,
+                     from_class(oid));
 }
 
 MarksProgress marks_progress(const QueryResult& rows) {

@@ -343,8 +343,9 @@ Result<> PollingSource::on_connected(Now now) {
   // A batch may follow a COMMIT in the same message, so it brings its settings along.
   ConnectionOptions of_batch = options_;
   of_batch.hold_max = 2 * hold_max_;
-  begin_ = fmt::format("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; {}; {}; ",
-                       local_settings_sql(of_batch, runner_.connection().server_version()),
+  // The row of `begun` tells marks_progress() that this COMMIT has succeeded.
+  begin_ = fmt::format("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SELECT 1 AS begun; {}{}; ",
+                       set_local_sql(of_batch, runner_.connection().server_version()),
                        PollingSql::plan_settings());
   marking_ = false;
   slot_is_due_ = true;

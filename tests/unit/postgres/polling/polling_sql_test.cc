@@ -55,7 +55,7 @@ TEST(PollingSql, TellsHowFarFailedMarksCame) {
   EXPECT_EQ(marks_progress({{"in_place"}, {{"t"}}}), MarksProgress::failed);
   EXPECT_EQ(marks_progress({{"in_place"}, {{"f"}}}), MarksProgress::renamed);
   EXPECT_EQ(marks_progress({{"marked"}, {{"1"}}}), MarksProgress::failed);
-  EXPECT_EQ(marks_progress({{"set_config"}, {{"UTC"}}}), MarksProgress::committed);
+  EXPECT_EQ(marks_progress({{"begun"}, {{"1"}}}), MarksProgress::committed);
 }
 
 TEST(PollingSql, ReadsWhyThereAreNoRows) {
