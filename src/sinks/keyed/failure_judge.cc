@@ -178,7 +178,8 @@ bool FailureJudge::believes_invalid(const QueuedMessage& queued) {
   Destination& own = destination_of(queued.message->record);
   if (own.invalid_run >= kInvalidRunMax || calls_all_invalid()) return false;
   if (counted_invalid_.size() >= kKeysKept) counted_invalid_.clear();
-  if (!counted_invalid_.insert(content_of(queued)).second) return true;
+  // A dead letter's retry always counts: once all keys are parked, nothing else can show an outage.
+  if (!queued.refused_before && !counted_invalid_.insert(content_of(queued)).second) return true;
   const auto count = [this](Destination& destination) {
     if (destination.invalid_run++ == 0) destination.run_ticket = last_ticket_;
   };

@@ -58,8 +58,8 @@ class FailureJudge {
   Verdict failed(const QueuedMessage& queued, bool has_successor, const SendOutcome& outcome,
                  MonoTime now);
 
-  /// Counts a message that was called invalid, but not its retries, which say nothing new about the
-  /// destination. Returns false during an outage.
+  /// Counts a message that was called invalid, but not a poller's retries of it, which say nothing
+  /// new about the destination. Returns false during an outage.
   bool believes_invalid(const QueuedMessage& queued);
   /// True if the last kInvalidRunMax messages were all called invalid.
   bool calls_all_invalid() const { return whole_.invalid_run >= kInvalidRunMax; }

@@ -1,10 +1,12 @@
-// sim_outages [SEED [STEP]]: runs the matrix of a webhook's failures, or every STEP-th cell of it.
+// sim_outages [SEED [STEP [FAILURE]]]: runs the matrix of a webhook's failures, or every STEP-th
+// cell of it and all cells of the named failure.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
 #include <cstdio>
 #include <random>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -62,7 +64,7 @@ std::string name_of(const Cell& cell) {
                      kPolicyNames.at(static_cast<std::size_t>(cell.policy)));
 }
 
-int run_matrix(std::uint64_t seed, std::size_t step) {
+int run_matrix(std::uint64_t seed, std::size_t step, std::string_view whole) {
   std::mt19937_64 random(seed);
   std::size_t seen = 0;
   std::size_t cells = 0;
@@ -74,7 +76,7 @@ int run_matrix(std::uint64_t seed, std::size_t step) {
     std::optional<double> held_max;
     for (std::size_t index = 0; index < kCellsOfAKind; ++index) {
       const Cell cell = cell_at(index, failure, random());
-      if (seen++ % step != 0) continue;
+      if (seen++ % step != 0 && failure.name != whole) continue;
       const CellResult result = run_cell(cell);
       ++cells;
       if (cell.is_outage()) letters_max = std::max(letters_max, result.dead_letters);
@@ -96,9 +98,9 @@ int run_matrix(std::uint64_t seed, std::size_t step) {
 int main(int argc, char** argv) {
   const auto seed = outrider::parse_number<std::uint64_t>(argc > 1 ? argv[1] : "1");
   const auto step = outrider::parse_number<std::size_t>(argc > 2 ? argv[2] : "1");
-  if (!seed || !step || *step == 0 || argc > 3) {
-    std::fputs("usage: sim_outages [SEED [STEP]]\n", stderr);
+  if (!seed || !step || *step == 0 || argc > 4) {
+    std::fputs("usage: sim_outages [SEED [STEP [FAILURE]]]\n", stderr);
     return 2;
   }
-  return outrider::sim::run_matrix(*seed, *step);
+  return outrider::sim::run_matrix(*seed, *step, argc > 3 ? argv[3] : "");
 }
