@@ -93,7 +93,6 @@ Result<> KafkaClient::start() {
                                .queues = {producers, Partitioner(partitioner, sticky_for), pace},
                                .refresh = MetadataRefresh(client),
                                .stall = StallDiagnosis(log_level),
-                               .credentials = Credentials(settings_),
                                .compresses = compressed,
                                .murmur2 = partitioner.starts_with("murmur2")});
   producer_->stall.set_log_level(client);
@@ -138,13 +137,24 @@ void KafkaClient::replace_producer() {
 void KafkaClient::reload_settings() {
   Result<ProducerSettings> fresh = provider_();
   Result<> checked = fresh ? check_producer_settings(*fresh) : Result<>{};
-  if (fresh && checked) {
-    settings_ = std::move(*fresh);
-    return;
-  }
+  if (fresh && checked) return use_settings(std::move(*fresh));
   const Error& error = fresh ? checked.error() : fresh.error();
   log_(LogLevel::warn,
        "the kafka settings cannot be read again, the old ones stay in force: " + error.message);
+}
+
+// A rotation is logged here, because a producer that is replaced for another reason may read the
+// new password or certificate before poll_credentials() does.
+void KafkaClient::use_settings(ProducerSettings fresh) {
+  const Credentials::Change change = credentials_.compare(fresh);
+  settings_ = std::move(fresh);
+  credentials_ = Credentials(settings_);
+  if (change == Credentials::Change::password) {
+    log_(LogLevel::info, "the Kafka login has changed: the next connection uses the new one");
+  } else if (change == Credentials::Change::other) {
+    log_(LogLevel::info,
+         "the Kafka settings or certificates have changed: the next connection uses the new ones");
+  }
 }
 
 // Backpressure on unacknowledged bytes applies only between PostgreSQL transactions: waiting inside
@@ -200,8 +210,7 @@ void KafkaClient::drive_pool() {
 // have been rotated since the first producer logged in.
 Result<ProducerPool::Recipe> KafkaClient::pool_recipe() const {
   const Result<ProducerSettings> fresh = provider_();
-  const bool rotated =
-      fresh && producer_->credentials.compare(*fresh) == Credentials::Change::password;
+  const bool rotated = fresh && credentials_.compare(*fresh) == Credentials::Change::password;
   OUTRIDER_TRY(ConfHandle conf, make_conf(rotated ? *fresh : settings_));
   static_cast<void>(StallDiagnosis::configure(conf.get()));
   return ProducerPool::Recipe{std::move(conf), settings_.oauth};
@@ -263,7 +272,7 @@ void KafkaClient::poll_credentials() {
   Result<ProducerSettings> fresh = provider_();
   // Ignore invalid settings for now: a credential rotation may be half done.
   if (!fresh || !check_producer_settings(*fresh)) return;
-  const Credentials::Change change = producer_->credentials.compare(*fresh);
+  const Credentials::Change change = credentials_.compare(*fresh);
   if (change == Credentials::Change::none) {
     // Reload the OAuth token, in case there is a newer one than the broker has rejected.
     if (!fresh->oauth.read) return;
@@ -282,10 +291,8 @@ void KafkaClient::poll_credentials() {
       taken = taken && refused == nullptr;
     });
     if (taken) {
-      settings_ = std::move(*fresh);
-      producer_->credentials = Credentials(settings_);
+      use_settings(std::move(*fresh));
       link_.expect_login();
-      log_(LogLevel::info, "the Kafka login has changed: the next connection uses the new one");
       return;
     }
   }

@@ -132,7 +132,6 @@ class KafkaClient {
     PartitionQueues queues;
     MetadataRefresh refresh;
     StallDiagnosis stall;
-    Credentials credentials;
     bool compresses;
     bool murmur2;
     bool events_pending = true;
@@ -146,6 +145,7 @@ class KafkaClient {
   void stop();
   void abort_open_transaction();
   void reload_settings();
+  void use_settings(ProducerSettings fresh);
   void poll_credentials();
   bool can_start(const ProducerSettings& fresh);
   Result<ConfHandle> make_conf(const ProducerSettings& settings) const;
@@ -166,6 +166,7 @@ class KafkaClient {
 
   EventLoop& loop_;
   ProducerSettings settings_;
+  Credentials credentials_{settings_};
   const SettingsProvider provider_;
   const LogFunction log_;
   Now now_{};
