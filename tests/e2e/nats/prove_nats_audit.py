@@ -8,7 +8,12 @@ from support.downloads.nats_tools import GENERATIONS, asked_for
 
 
 def prove(short):
-    for generation in [asked_for() or "2.9"] if short else GENERATIONS:
-        words = ["--sink", "nats", "--nats", generation, "--faults", "24", "--plugin", "pgoutput"]
-        code = audit.main(words)
-        assert code == audit.HOLDS, f"exit code {code} on {generation}; see the table"
+    # Every generation is audited, so that a failure on one does not hide the others' results.
+    generations = [asked_for() or "2.9"] if short else GENERATIONS
+    codes = {generation: _audit(generation) for generation in generations}
+    assert set(codes.values()) == {audit.HOLDS}, f"exit codes {codes}; see the tables"
+
+
+def _audit(generation):
+    words = ["--sink", "nats", "--nats", generation, "--faults", "24", "--plugin", "pgoutput"]
+    return audit.main(words)
