@@ -316,6 +316,7 @@ void Pipeline::turn(Now now) {
   if (reconciler_) {
     const bool streams = relay_->phase() == Phase::streaming || relay_->phase() == Phase::paused;
     reconciler_->set_suspended(recovery_ && (!streams || recovery_->is_running()));
+    reconciler_->set_snapshot_running(sends_older_rows());
     reconciler_->drive(now);
   }
   if (cleaner_) {

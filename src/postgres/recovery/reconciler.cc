@@ -131,6 +131,12 @@ bool Reconciler::waits() const {
   return store_.directory().is_refreshing() || store_.durable() < round_->fence;
 }
 
+// The stored position passes no fence during a snapshot, so a comparison would only slow it. The
+// evidence about a gap cannot wait, because the snapshot's receipts displace it from the census.
+bool Reconciler::defers_sweeps() const {
+  return is_snapshot_running_ && requested_round_ <= rounds_ended_ && source_.gaps().gaps().empty();
+}
+
 std::uint64_t Reconciler::request_round(bool audits) {
   next_round_ = {};
   seen_activity_.reset();
@@ -184,6 +190,10 @@ Result<> Reconciler::prepare_next(Now now) {
   if (table == nullptr) {
     if (!std::exchange(round_->table, {}).empty()) store_.refresh();
     round_->stage = Stage::sweep;
+    if (defers_sweeps()) {
+      seen_activity_.reset();
+      end_round(now.mono);
+    }
     return {};
   }
   const TableReceipts receipts{table->slot, table->outbox, *table->definition};

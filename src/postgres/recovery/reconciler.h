@@ -35,6 +35,8 @@ class Reconciler {
 
   /// No round runs meanwhile: the rows that a recovery has yet to send would seem missing.
   void set_suspended(bool on);
+  /// Meanwhile a round only begins receipts, unless it was requested or a gap is open.
+  void set_snapshot_running(bool on) { is_snapshot_running_ = on; }
 
   void drive(Now now);
   std::optional<MonoTime> deadline() const;
@@ -83,6 +85,7 @@ class Reconciler {
 
   bool has_news(MonoTime now) const;
   bool waits() const;
+  bool defers_sweeps() const;
   void begin_round();
   Result<> advance(Now now);
   const Table* next_table() const;
@@ -107,6 +110,7 @@ class Reconciler {
   WalSource& source_;
   LateRows* const late_rows_;
   bool is_suspended_ = false;
+  bool is_snapshot_running_ = false;
   SideConnection runner_;
   /// The settings go with a connection's first statement, whose failure closes the connection.
   std::string unsent_settings_;

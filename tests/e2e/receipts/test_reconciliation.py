@@ -16,9 +16,12 @@ from support.rigs.receipts import (
     rows_sql,
 )
 from support.rigs.relay import EXIT_OK
+from support.rigs.snapshot_gates import SNAPSHOT, Gates, uuid_at
 
 full = pytest.mark.full
 EXACTLY_ONCE = {"delivery": {"guarantee": "exactly_once"}}
+ROUND_SQL = "pg_snapshot_xmin(s) AS oldest"
+CENSUS_SQL = "AS has_survivors"
 
 
 @pytest.mark.parametrize(
@@ -100,6 +103,57 @@ def test_rows_in_flight_are_not_missing(receipts, victim_kafka):
     victim_kafka.thaw()
     assert r.send_missing() == 0 and r.gaps() == []
     assert len(r.arrived()) == r.receipted() == 12_001
+
+
+def held_snapshot(r):
+    """Starts a snapshot that waits halfway. Returns its gates."""
+    gates = Gates(r)
+    gates.put(uuid_at(0.5))
+    r.start(wait_ready=False)
+    gates.reached()
+    return gates
+
+
+@pytest.mark.parametrize("has_writers", [False, True])
+def test_a_table_is_compared_after_its_snapshot_and_not_beside_it(receipts, has_writers):
+    r = receipts(f"{PLAIN}; {rows_sql(3_000, 'old')}", over=SNAPSHOT)
+    r.sql(f"ALTER ROLE {r.slot} SET log_statement = 'all'")
+    earlier_log = len(r.cluster.log_text())
+
+    def logged(statement):
+        return r.cluster.log_text()[earlier_log:].count(statement)
+
+    gates = held_snapshot(r)
+    if has_writers:
+        r.write("new")
+    r.sql("UPDATE outbox SET id = gen_random_uuid() WHERE payload = 'old1'")
+    rounds = logged(ROUND_SQL)
+    wait_until(lambda: logged(ROUND_SQL) >= rounds + 3, 30, "three more rounds", 0.2)
+    assert logged(CENSUS_SQL) == 0
+
+    gates.open()
+    r.wait_missing(1)
+    assert logged(CENSUS_SQL) > 0
+
+
+def test_a_search_for_missing_rows_gives_no_early_answer_during_a_snapshot(receipts):
+    r = receipts(f"{PLAIN}; {rows_sql(3_000, 'old')}", over=SNAPSHOT)
+    gates = held_snapshot(r)
+    r.sql("UPDATE outbox SET id = gen_random_uuid() WHERE payload = 'old1'")
+    code, _lines, errors = command(r.relay, "republish", "--missing", "--dry-run", "--timeout", "2")
+    assert code != EXIT_OK and "being compared with their receipts" in errors
+    gates.open()
+    r.wait_missing(1)
+
+
+def test_a_snapshot_puts_off_no_census_that_judges_a_gap(receipts):
+    r = receipts(over={**SNAPSHOT, **ACCEPTING}).start()
+    r.sql(rows_sql(3_000, "sent"))
+    r.wait_verified().stop()
+    r.sql("SELECT pg_drop_replication_slot(%s)", (r.slot,))
+    r.sql("DELETE FROM outbox WHERE payload = 'sent1'")
+    held_snapshot(r)
+    wait_until(lambda: "somebody deletes rows" in str(r.gaps()), 30, "the gap's verdict", 0.2)
 
 
 def test_withheld_and_dead_lettered_rows_are_not_missing(receipts):
