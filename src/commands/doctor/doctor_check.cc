@@ -48,8 +48,7 @@ std::vector<Check> all_checks() {
 }
 
 std::vector<Check> judge_all(const DoctorInput& input) {
-  // What these ask for, only a relay that reads the log needs. Number 42 would have rows deleted
-  // that nobody has published yet.
+  // These checks judge only a relay that reads the log.
   constexpr std::array kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31, 32,
                                     33, 34, 35, 36, 37, 38, 39, 41, 42, 44, 50, 51, 69};
   const bool polling = input.pipeline.source.mode == SourceMode::polling;

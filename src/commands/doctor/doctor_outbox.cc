@@ -322,7 +322,7 @@ Outcome old_rows(const DoctorInput& in) {
     return passed("the relay removes them; \"outrider cleanup --dry-run\" tells whether it can");
   }
   std::string told;
-  Outcome outcome;
+  bool has_growing_table = false;
   const auto tell = [&told](const std::string& what, const TableUse& use) {
     told += (told.empty() ? "" : "; ") + what + " about " + std::to_string(use.rows) + " rows, " +
             bytes_words(use.bytes);
@@ -331,30 +331,25 @@ Outcome old_rows(const DoctorInput& in) {
   for (const TableUse& use : in.more.tables) {
     const std::string name = quote_table_name(use.name);
     const bool grows = use.rows >= kManyRows && use.deleted == 0 && !use.partitioned;
-    if (in.server.rule.lists(use.name) || (grows && outcome.verdict != Verdict::warn)) {
+    if (in.server.rule.lists(use.name) || (grows && !has_growing_table)) {
       tell(name + " holds", use);
     } else {
       matches.rows += use.rows;
       matches.bytes += use.bytes;
     }
-    if (!grows) continue;
-    outcome.verdict = Verdict::warn;
-    if (outcome.fix.kind == FixKind::sql) continue;
-    outcome.fix = {FixKind::sql,
-                   "DELETE FROM " + name + " WHERE " +
-                       quote_identifier(in.pipeline.cleanup.time_column) +
-                       " < now() - interval '7 days'",
-                   "run this regularly; the relay reads the WAL, so rows can be deleted as soon as "
-                   "they are committed. Keep those that you may want to republish"};
+    has_growing_table = has_growing_table || grows;
   }
   if (in.server.rule.has_patterns()) {
     tell(told.empty() ? "the matching tables hold" : "further matching tables hold", matches);
   }
   if (messages_only(in)) return skipped("logical messages leave no rows to remove");
   if (told.empty()) return skipped("not checked: no outbox table exists (check 40)");
-  outcome.found = told;
-  if (outcome.verdict == Verdict::warn) outcome.found += ": nothing was ever deleted";
-  return outcome;
+  if (!has_growing_table) return passed(told);
+  return {Verdict::warn,
+          told + ": nothing was ever deleted",
+          {FixKind::config, "cleanup.retention_ms: 604800000",
+           "then run outrider init --apply for the grants. The relay deletes sent rows after those "
+           "7 days; a DELETE of your own may also take rows that were never sent"}};
 }
 
 // Dead letters ---------------------------------------------------------------------------------

@@ -212,7 +212,7 @@ const Fault kFaults[] = {
        in.numbered = {{"shop", "a.outbox", "1", "all", "events"},
                       {"shop", "b.outbox", "2", "all", "events"}};
      }},
-    {42, Verdict::warn, FixKind::sql, "DELETE FROM public.outbox",
+    {42, Verdict::warn, FixKind::config, "cleanup.retention_ms: 604800000",
      [](DoctorInput& in) { in.more.tables.front().rows = 100'000; }},
     {50, Verdict::fail, FixKind::shell, "outrider sql dead_letters | psql -d app -v role=relay",
      [](DoctorInput& in) {
