@@ -60,6 +60,7 @@ class CountedRig(Rig):
                 over or {},
             ),
         )
+        self._loaded = 0
         self.sql("CREATE EXTENSION pg_stat_statements; CREATE EXTENSION pg_buffercache")
         self.sql(create or "CREATE TABLE outbox " + COLUMNS.format(key="id"))
         names = ", ".join(tables)
@@ -69,6 +70,12 @@ class CountedRig(Rig):
             " WITH (publish = 'insert', publish_via_partition_root = true)"
         )
         self.configure("source", dsn=cluster.dsn(self.dbname, user=ROLE))
+
+    def start(self, **options):
+        """PostgreSQL 14 counts rows late, and the relay would search for them as for new ones."""
+        counted = "SELECT sum(n_tup_ins) FROM pg_stat_user_tables WHERE relname <> 'neighbour'"
+        wait_until(lambda: self.sql(counted)[0][0] >= self._loaded, 60, "the rows to be counted")
+        return super().start(**options)
 
     def configure(self, section, **values):
         self.relay.config["pipelines"][0][section].update(values)
@@ -87,6 +94,7 @@ class CountedRig(Rig):
             " FROM generate_series(1, %s) i",
             (age, spread, rows, rows),
         )
+        self._loaded += rows
 
     def rows(self, where="true", table="outbox"):
         return self.sql(f"SELECT count(*) FROM {table} WHERE {where}")[0][0]
