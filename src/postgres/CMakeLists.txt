@@ -4,8 +4,8 @@ outrider_module(postgres outrider_base outrider_loop outrider_aws outrider_decod
 target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
 set(cold checkpoints/ preflight/ catalog/ gaps/ peers/ table/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
-         "client/(message_schema|shutdown_watch|side_connection)"
-         "replication/(slot_gaps|table_problems)"
+         "client/(message_schema|shutdown_watch|side_connection|snapshot_notices)"
+         "replication/(consistency_wait|slot_gaps|table_problems)"
          "replication/(replication_error|replication_sql|slot_opener|wal_only_watch)")
 list(JOIN cold "|" cold)
 outrider_unit(outrider_postgres cold "/postgres/(${cold})" ${OUTRIDER_COLD})

@@ -191,9 +191,15 @@ void Recovery::add_gap_time(Error& error) const {
 
 bool Recovery::recovers_rows() const { return tables_ != nullptr && tables_->is_running(); }
 
+/// Whether a later stream of the tenure may lack commits that this relay has yet to deliver.
+bool Recovery::stream_has_gap() const {
+  const bool is_promoted = ports_.source.identity().timeline != joined_identity_.timeline;
+  return start_.slot_confirmed_lsn > position() || (start_.cut_at.is_valid() && is_promoted);
+}
+
 bool Recovery::is_outdated() const {
   if (tables_ == nullptr || joined_ || !ever_streamed_) return false;
-  const bool has_gap = start_.slot_confirmed_lsn > position();
+  const bool has_gap = stream_has_gap();
   if (!recovers_rows()) return has_gap && receipts_.loaded_position().is_valid();
   return has_gap || tables_->is_broken() || !receipts_.loaded_position().is_valid();
 }
@@ -266,7 +272,7 @@ bool Recovery::poll_loaded(Now now) {
     state_ = State::loading;
   }
   return state_ == State::loading && ports_.checkpoints.is_open() && poll_holding() &&
-         receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.slot_confirmed_lsn) &&
+         receipts_.poll_claimed(ports_.checkpoints, source.identity(), start_.stored_slot_lsn()) &&
          (ports_.letter_writer == nullptr || ports_.letter_writer->ready());
 }
 
@@ -364,6 +370,11 @@ Result<SlotVerdict> Recovery::judge_or_recover(const std::optional<StoredPositio
     exact.emplace().identity = identity;
     exact->flushed = exact->point.lsn = receipts_.exact_position().value_or(Lsn());
   }
+  // The server may skip commits that are known to be delivered, although the checkpoint is older.
+  if (exact && start_.skipped_from.is_valid()) {
+    exact->flushed = std::max(
+        {exact->flushed, receipts_.loaded_position(), ever_streamed_ ? position() : Lsn()});
+  }
   RecoveryRule::Decision decision;
   if (tables_ != nullptr && !ever_streamed_ && !has_new_slot_) {
     OUTRIDER_TRY(decision, rule_.decide({identity, start_, exact, fork, receipts_.loaded_position(),
@@ -430,7 +441,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   ChangeSource& source = ports_.source;
   OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());
   const bool first = !ever_streamed_;
-  if (first || start_.slot_confirmed_lsn > position()) {
+  if (first || stream_has_gap()) {
     OUTRIDER_TRY(validate_slot(stored, now));
   }
   if (recovers_rows()) {

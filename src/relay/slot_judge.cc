@@ -147,9 +147,12 @@ std::optional<StoredPosition> without_margin(std::optional<StoredPosition> store
   return stored;
 }
 
-Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
-                               const std::optional<StoredPosition>& stored,
-                               const SlotPolicy& policy, Lsn fork) {
+namespace {
+
+/// Whether somebody else has moved or replaced the slot.
+Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamStart& start,
+                                   const std::optional<StoredPosition>& stored,
+                                   const SlotPolicy& policy, Lsn fork) {
   SlotVerdict verdict;
   if (!policy.witness) {
     return verdict;
@@ -177,15 +180,15 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
                     between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink)));
     return verdict;
   }
-  if (start.slot_confirmed_lsn <= stored->point.lsn) {
+  if (start.stored_slot_lsn() <= stored->point.lsn) {
     return verdict;
   }
   // A slot that is created on the promoted server begins after the promotion.
   const bool promoted = identity.timeline > stored->identity.timeline;
-  const bool from_primary = promoted && start.slot_confirmed_lsn <= fork;
+  const bool from_primary = promoted && start.stored_slot_lsn() <= fork;
   if (from_primary && policy.checkpoints_fail_over) {
     verdict.warnings.push_back(transient(
-        named(identity) + " is at " + start.slot_confirmed_lsn.to_string() +
+        named(identity) + " is at " + start.stored_slot_lsn().to_string() +
         ", ahead of the last checkpoint that reached this server before its promotion (" +
         stored->flushed.to_string() +
         "); a standby that lagged has no later one, so the relay goes on; no event is lost "
@@ -201,11 +204,58 @@ Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& 
                        : " was advanced by somebody else, or replaced after its loss");
   const Error lost = with_lost_slot(
       {ErrorKind::fatal,
-       named(identity) + what + ": it is at " + start.slot_confirmed_lsn.to_string() +
+       named(identity) + what + ": it is at " + start.stored_slot_lsn().to_string() +
            ", the relay confirmed nothing past " + stored->point.lsn.to_string(),
        lost_slot_hint(), made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED"},
       "; " + between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink));
   OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(lost, policy.on_slot_lost));
+  return verdict;
+}
+
+/// The loss of a stream that lacks undelivered commits, although its slot has not moved. The
+/// checkpoint's margin does not count, because the slot was never confirmed into it.
+Trouble skipped_commits(const SlotIdentity& identity, const StreamStart& start,
+                        const std::optional<StoredPosition>& stored, const SlotPolicy& policy) {
+  const bool is_used = stored && stored->point.snapshot != kSnapshotPending;
+  const Lsn delivered = std::max(start.stored_slot_lsn(), is_used ? stored->flushed : Lsn());
+  const bool skips = delivered < start.slot_confirmed_lsn;
+  // The server goes on cutting until the slot has moved on, but a checkpoint of its timeline shows
+  // that this was dealt with.
+  const bool cuts = start.cut_at.is_valid() &&
+                    (skips || !stored || stored->identity.timeline < identity.timeline);
+  if (!skips && !cuts) return std::nullopt;
+  // Only the end of the WAL bounds the commit of a transaction that was cut.
+  std::string range = "; " +
+                      between(delivered, cuts ? start.server_wal_end : start.slot_confirmed_lsn) +
+                      missing_in(policy.sink);
+  if (cuts) {
+    range += ", but after " + std::max(delivered, start.cut_at).to_string() +
+             " only those of a transaction that was open at " + start.cut_at.to_string();
+  }
+  const std::string remedy =
+      policy.witness ? kRepairAdvice
+                     : "start once with --set delivery.on_slot_lost=recreate, and send the rows "
+                       "with \"outrider republish --since TIME\"";
+  return with_lost_slot(
+      {ErrorKind::fatal,
+       "the server skips commits of " + named(identity) +
+           ", which was copied to it without its snapshot",
+       "if rows are deleted at once, first see \"Commits that the server skips\" in "
+       "docs/operations/lost-slot.md; otherwise " +
+           remedy,
+       "COMMITS_SKIPPED"},
+      range);
+}
+
+}  // namespace
+
+Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
+                               const std::optional<StoredPosition>& stored,
+                               const SlotPolicy& policy, Lsn fork) {
+  OUTRIDER_TRY(SlotVerdict verdict, judge_position(identity, start, stored, policy, fork));
+  if (const Trouble lost = skipped_commits(identity, start, stored, policy)) {
+    OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(*lost, policy.on_slot_lost));
+  }
   return verdict;
 }
 

@@ -96,6 +96,16 @@ struct StreamStart {
   Lsn server_wal_end;      ///< The end of the server's WAL shortly before.
   Lsn slot_confirmed_lsn;  ///< The slot's own word, which may be behind the position above.
   Lsn slot_restart_lsn;    ///< From where the slot needs WAL.
+  /// Valid if the server skips commits because it lacks the slot's snapshot. The slot is then still
+  /// here, and `slot_confirmed_lsn` is the consistent point, at which the skipping ends.
+  Lsn skipped_from = {};
+  /// Valid if a transaction that was open at this position may lack the rows that it wrote before.
+  Lsn cut_at = {};
+
+  /// The position that the server has stored for the slot.
+  Lsn stored_slot_lsn() const {
+    return skipped_from.is_valid() ? skipped_from : slot_confirmed_lsn;
+  }
 };
 
 struct Begin {

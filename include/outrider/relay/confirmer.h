@@ -27,7 +27,7 @@ class Confirmer {
     if (replays) {
       // If the slot's confirmed LSN has moved back, lower the relay's copy too: the server may have
       // been restored from a backup, and have different rows before the previously confirmed LSN.
-      confirmed_ = std::min(confirmed_, start.slot_confirmed_lsn);
+      confirmed_ = std::min(confirmed_, start.stored_slot_lsn());
     }
     sent_at_ = now;
     reply_wanted_ = true;

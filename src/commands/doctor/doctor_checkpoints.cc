@@ -1,6 +1,7 @@
 // Doctor's check 69: judges the slot against its checkpoint, by the rules of a starting relay.
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_input.h"
@@ -33,6 +34,12 @@ Result<SlotVerdict> judge_start(const DoctorInput& in, std::optional<StoredPosit
   StreamStart start;
   start.server_wal_end = in.wal_end;
   start.slot_confirmed_lsn = in.server.slot->confirmed_flush_lsn;
+  if (in.trial.finding == SlotTrial::Finding::skips_commits) {
+    // Only a stream tells where the skipping ends.
+    start.skipped_from = std::exchange(start.slot_confirmed_lsn, in.wal_end);
+  } else if (in.trial.finding == SlotTrial::Finding::cuts_transactions && fork.is_valid()) {
+    start.cut_at = start.slot_confirmed_lsn;
+  }
   return judge_slot(in.identity, start, stored, policy, fork);
 }
 

@@ -18,6 +18,7 @@
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/preflight/slot_trial.h"
 #include "postgres/schema/doctor_facts.h"
 #include "postgres/schema/neighbours.h"
 #include "postgres/schema/receipt_state.h"
@@ -40,6 +41,7 @@ struct StandbyFacts {
   std::string address;  ///< host:port
   std::optional<Error> unreachable = {};
   std::optional<SlotFacts> slot = {};
+  SlotTrial trial = {};  ///< Only of a copy that Patroni has made.
 };
 
 struct RelayFacts {
@@ -78,6 +80,7 @@ struct DoctorInput {
   SlotIdentity identity;  ///< Its system_id is empty if it is not known.
   Lsn wal_end;            ///< This and the forks come from the replication connection.
   std::map<std::uint32_t, Lsn> forks;
+  SlotTrial trial;  ///< Of the slot, unless it is in use.
   DoctorFacts more;
   std::vector<OutboxAccess> access;
   std::optional<Error> other_slots;  ///< What the clean-up waits for in vain, or fails to heed.

@@ -35,6 +35,8 @@ namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_doctor";
+/// Patroni holds its copy of the slot while it advances it.
+constexpr std::chrono::seconds kAdvanceTimeout{5};
 
 /// Where this user may not look, the relay's user may: that counts as there.
 bool has_folder(const std::filesystem::path& file) {
@@ -193,6 +195,9 @@ Result<> Reader::postgres() {
   if (in_.server.may_replicate) {
     if (const Result<> opened = walsender(); !opened) in_.walsender_fault = opened.error();
   }
+  if (may_try_own_slot(in_.server)) {
+    OUTRIDER_TRY(in_.trial, try_slot(**session, in_.pipeline.source.slot));
+  }
   if (!in_.server.in_recovery) standbys(parameters);
   return {};
 }
@@ -254,6 +259,10 @@ Result<bool> Reader::read_standby(const std::string& conninfo, StandbyFacts& fac
   OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, as_the_relay(in_.pipeline, false)));
   OUTRIDER_TRY(const ServerFacts server, read_server(*session, kName, in_.pipeline.source.slot));
   facts.slot = server.slot;
+  if (in_.server.platform == Platform::patroni && server.in_recovery && server.slot &&
+      !server.slot->synced && !server.slot->is_invalidated()) {
+    OUTRIDER_TRY(facts.trial, try_slot(*session, in_.pipeline.source.slot, kAdvanceTimeout));
+  }
   return server.in_recovery;
 }
 

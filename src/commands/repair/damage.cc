@@ -9,6 +9,7 @@
 #include "commands/forget_command.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/preflight/slot_trial.h"
 #include "postgres/receipts/lost_slot.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"
@@ -101,6 +102,23 @@ std::string slot_loss_of(const std::optional<SlotFacts>& slot, const Damage& dam
                      slot->confirmed_flush_lsn.to_string());
 }
 
+/// Whether the server would leave out commits of a slot that is still in its place. A server goes
+/// on cutting transactions for a while, which matters only until a relay has followed its
+/// promotion.
+Result<bool> skips_commits(SqlSession& session, const ServerFacts& server, const std::string& slot,
+                           const std::optional<StoredPosition>& checkpoint) {
+  if (!may_try_own_slot(server)) return false;
+  OUTRIDER_TRY(const SlotTrial trial, try_slot(session, slot));
+  if (trial.finding != SlotTrial::Finding::cuts_transactions || !checkpoint) {
+    return trial.finding == SlotTrial::Finding::skips_commits;
+  }
+  OUTRIDER_TRY(const QueryResult rows,
+               session.query("SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())"));
+  // The name of a WAL file begins with its timeline.
+  return !rows.text(0, "pg_walfile_name")
+              .starts_with(fmt::format("{:08X}", checkpoint->identity.timeline));
+}
+
 /// Sent rows of this second are gone. They were changed, and not deleted, if a row without a
 /// receipt was already there when the first of them was sent.
 Result<bool> has_rekeyed_rows(SqlSession& session, const TableReceipts& table, Second second) {
@@ -139,11 +157,12 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
       checkpoint && !system_id.empty() && checkpoint->identity.system_id != system_id;
   damage.doubt = "a standby server has no receipts";
   if (!server.in_recovery) OUTRIDER_TRY(examine_receipts(session, pipeline, system_id, damage));
-  if (const std::string loss = slot_loss_of(server.slot, damage); !loss.empty()) {
-    damage.slot_loss = fmt::format("slot \"{}\" {}", pipeline.source.slot, loss);
-  }
+  std::string loss = slot_loss_of(server.slot, damage);
+  OUTRIDER_TRY(const bool skips, skips_commits(session, server, pipeline.source.slot, checkpoint));
+  if (loss.empty() && skips) loss = "was copied without its snapshot, so the server skips commits";
+  if (!loss.empty()) damage.slot_loss = fmt::format("slot \"{}\" {}", pipeline.source.slot, loss);
   const Lsn position = damage.receipts_position;
-  damage.receipts_fit_slot = server.slot && !server.slot->is_invalidated() &&
+  damage.receipts_fit_slot = server.slot && !server.slot->is_invalidated() && !skips &&
                              !damage.is_other_server && !damage.receipts_were_deleted &&
                              position.is_valid() && server.slot->confirmed_flush_lsn <= position &&
                              position <= server.slot->server_wal_end;

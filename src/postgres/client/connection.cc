@@ -171,6 +171,10 @@ void Connection::keep_notice(void* self, const pg_result* notice) {
   } else if (severity == "WARNING" && connection.state_ == State::connecting) {
     LoginWarnings::report(
         {PQuser(connection.conn_), connection.names().address, server_error_of(notice)});
+  } else {
+    connection.snapshot_notices_.take(field(notice, PG_DIAG_SOURCE_FUNCTION),
+                                      field(notice, PG_DIAG_MESSAGE_PRIMARY),
+                                      field(notice, PG_DIAG_MESSAGE_DETAIL));
   }
 }
 
@@ -313,6 +317,7 @@ Result<> Connection::begin_statement(const std::string& sql, Now now,
                                      std::chrono::milliseconds timeout) {
   pending_ = Answer{};
   copy_both_seen_ = false;
+  snapshot_notices_ = {};
   const int sent =
       needs_local_settings() && !is_concurrent_ddl(sql)
           ? PQsendQuery(conn_, (set_local_sql(options_, server_version()) + sql).c_str())

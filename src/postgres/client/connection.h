@@ -30,6 +30,7 @@
 #include "postgres/client/libpq_heap.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
+#include "postgres/client/snapshot_notices.h"
 #include "postgres/client/sqlstate.h"
 
 struct pg_conn;
@@ -191,6 +192,9 @@ class Connection final : public SqlConnection {
   /// that is an error; since, only a warning.
   bool publication_skipped() const { return publication_skipped_; }
 
+  /// What the server has said about logical decoding since the last statement was sent.
+  const SnapshotNotices& snapshot_notices() const { return snapshot_notices_; }
+
   /// What ended the connection: the server's last FATAL if one came, else libpq's words. Closes.
   Error lost(std::string_view what);
 
@@ -240,6 +244,7 @@ class Connection final : public SqlConnection {
   Answer pending_;
   std::optional<Answer> answer_;
   std::optional<ServerError> fatal_notice_;
+  SnapshotNotices snapshot_notices_;
 };
 
 /// The fields of an error result.

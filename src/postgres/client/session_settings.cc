@@ -41,7 +41,8 @@ std::vector<SessionSetting> settings_of(const ConnectionOptions& options) {
       {"quote_all_identifiers", "off"},  // Changes how regclass and its kin are printed.
       {"search_path", "pg_catalog"},     // So does this.
       {"standard_conforming_strings", "on"},
-      {"client_min_messages", "warning"},
+      // A walsender names its consistent point only at this level.
+      {"client_min_messages", options.replication ? "log" : "warning"},
       {"jit", "off"},  // Compiling a query of the catalog takes far longer than running it.
       {"default_transaction_isolation", "read committed"},
       {"statement_timeout", std::to_string(server_statement_timeout(options).count())},

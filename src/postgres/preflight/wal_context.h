@@ -1,6 +1,7 @@
 // The data that WalSource's components share: its settings, and facts about the opened slot.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -30,7 +31,11 @@ struct OpenedSlot {
   Lsn server_wal_end;  ///< The end of the server's WAL when the replication connection was made.
   std::string server_started;  ///< The text of pg_postmaster_start_time().
   Lsn restart_lsn;
-  Lsn start_lsn;  ///< The position passed to START_REPLICATION.
+  /// The position passed to START_REPLICATION, or the consistent point once that proves later.
+  Lsn start_lsn;
+  Lsn consistent_point;  ///< Invalid if the server has named none.
+  /// Transactions that were open at the consistent point may lack their earlier rows.
+  bool cuts_transactions = false;
   int walsender_pid = 0;
   bool in_recovery = false;
   bool waited = false;  ///< True if the relay waited for another process to release the slot.
@@ -41,6 +46,9 @@ struct OpenedSlot {
   bool streams_open_transactions = false;
   bool is_replaceable =
       false;  ///< True if the slot is missing, and receipts tell what it has sent.
+
+  /// No stream of this slot can bring an earlier commit.
+  Lsn first_lsn() const { return std::max(plan.confirmed_flush_lsn, consistent_point); }
 
   std::optional<Lsn> fork_of(std::uint32_t timeline) const {
     const auto fork = forks.find(timeline);

@@ -49,6 +49,9 @@ void ReplicationStream::begin(Now now) {
 }
 
 void ReplicationStream::release_message() {
+  if (repeats_) [[unlikely]] {
+    return;
+  }
   if (buffer_bytes_ >= kLargeBytes) [[unlikely]] {
     discard_if_large({buffer_.get(), buffer_bytes_});
   }
@@ -57,6 +60,7 @@ void ReplicationStream::release_message() {
 }
 
 void ReplicationStream::close() {
+  repeats_ = false;
   release_message();
   pending_status_.reset();
   buffered_ = tls_more_ = broken_ = unflushed_ = false;
@@ -153,6 +157,7 @@ void ReplicationStream::send_status(const StandbyStatus& status, bool reply_requ
 
 void ReplicationStream::finish() {
   finish_wanted_ = true;
+  repeats_ = false;
   if (ending_ || broken_) {
     return;
   }
@@ -190,7 +195,18 @@ void ReplicationStream::read(Now now) {
   update_interest();
 }
 
+// During a copy, PQisBusy parses the notices at the head of libpq's buffer and nothing else.
+void ReplicationStream::receive_notices(Now now) {
+  if (connection_.state() != Connection::State::copy_both || ending_) return;
+  if (may_read(now)) read(now);
+  (void)PQisBusy(connection_.raw());
+}
+
 Result<ReplicationStream::Pulled> ReplicationStream::pull(Now now) {
+  if (repeats_) [[unlikely]] {
+    repeats_ = false;
+    return Pulled{Pulled::What::message, std::span<char>(buffer_.get(), buffer_bytes_)};
+  }
   release_message();
   if (connection_.state() != Connection::State::copy_both) {
     return Pulled{};

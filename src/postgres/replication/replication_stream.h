@@ -45,6 +45,10 @@ class ReplicationStream {
   Result<Pulled> pull(Now now);
   /// Frees the last message before the next pull.
   void release_message();
+  /// Makes the next pull give the last message again.
+  void repeat_message() { repeats_ = true; }
+  /// Lets the connection take the notices that precede the next message, and leaves that unread.
+  void receive_notices(Now now);
 
   void set_reading(bool on);
 
@@ -84,6 +88,7 @@ class ReplicationStream {
   MonoTime last_heard_{};
   bool reading_ = true;
   bool buffered_ = false;
+  bool repeats_ = false;
   bool tls_more_ = false;
   bool broken_ = false;
   bool unflushed_ = false;

@@ -16,6 +16,7 @@
 #include "postgres/preflight/server_facts.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/receipt_registry.h"
+#include "postgres/replication/consistency_wait.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/slot_claim.h"
 
@@ -90,6 +91,7 @@ Result<> SlotOpener::drive(Now now) {
     case Phase::asking:
       return creation_allowed_ ? create_slot(now) : Result<>();
     case Phase::creating:
+    case Phase::started:
       return poll_blockers(now);
     case Phase::exporting:
       return exported_snapshot_.empty() ? recheck(now) : Result<>();
@@ -114,7 +116,7 @@ std::optional<MonoTime> SlotOpener::deadline() const {
   if (control_.idle() && phase_ == Phase::waiting) {
     return std::min(next_poll_, slot_watch_.deadline());
   }
-  const bool polls = control_.idle() && phase_ == Phase::creating;
+  const bool polls = control_.idle() && may_await_transaction();
   return earliest(polls ? next_poll_ : control_.deadline(), walsender_.connection().deadline());
 }
 
@@ -560,14 +562,16 @@ Result<> SlotOpener::poll_blockers(Now now) {
   next_poll_ = now.mono + kNoteInterval;
   const auto report = [this](const Answer& answer, Now) {
     const QueryResult& rows = answer.rows;
-    if (!answer.error && !rows.rows.empty()) {
-      blocker_ = transient(
-          "creating the slot waits for the open transaction of process " + rows.text(0, "pid"),
-          "end that transaction", kLockNotAvailable);
-    }
-    for (std::size_t row = 0; !answer.error && row < rows.rows.size(); ++row) {
+    if (answer.error || rows.rows.empty()) return Result<>();
+    const std::string transaction = "the open transaction of process " + rows.text(0, "pid");
+    const bool creates = phase_ == Phase::creating;
+    blocker_ = creates ? transient("creating the slot waits for " + transaction,
+                                   "end that transaction", kLockNotAvailable)
+                       : snapshot_wait_error(transaction);
+    for (std::size_t row = 0; row < rows.rows.size(); ++row) {
       settings_.note({LogLevel::warn,
-                      "creating the slot waits for a transaction to end",
+                      creates ? "creating the slot waits for a transaction to end"
+                              : snapshot_wait_error("this transaction").message,
                       {{"slot", source_.slot},
                        {"pid", rows.text(row, "pid")},
                        {"user", rows.text(row, "usename")},
@@ -698,6 +702,8 @@ Result<> SlotOpener::on_started(const Answer& answer, Now now) {
   history_.was_primary = !preflight_->facts().in_recovery;
   history_.leaving_pid = 0;
   phase_ = Phase::started;
+  blocker_.reset();
+  next_poll_ = now.mono + kBlockersDelay;
   return {};
 }
 

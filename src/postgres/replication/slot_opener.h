@@ -89,8 +89,8 @@ class SlotOpener {
   /// Of the slot, in phase `waiting`.
   const Holder& holder() const { return holder_; }
 
-  /// The transaction that the creation of the slot waits for.
-  Trouble creation_wait() const { return phase_ == Phase::creating ? blocker_ : std::nullopt; }
+  /// The transaction that the creation of the slot, or of a new snapshot for it, waits for.
+  Trouble creation_wait() const { return may_await_transaction() ? blocker_ : std::nullopt; }
 
   /// The stream is to start at the slot's own position after all. Valid in phase `waiting`.
   void forget_position() { resume_from_.reset(); }
@@ -136,6 +136,9 @@ class SlotOpener {
   Result<> require_slot(Now now);
   Result<> copy_slot(Now now);
   Result<> create_slot(Now now);
+  bool may_await_transaction() const {
+    return phase_ == Phase::creating || phase_ == Phase::started;
+  }
   Result<> poll_blockers(Now now);
   Result<> on_slot_created(const QueryResult& rows, Now now);
   Result<> on_slot_refused(const ServerError& error, Now now);

@@ -128,6 +128,7 @@ void WalSource::end_tenure(TenureEnd why) {
 
 void WalSource::disconnect() {
   peers_.closed();
+  consistency_.reset();
   opener_.reset();
   // The stream may hold source.streaming_bytes_max of open transactions.
   if (stream_) free_promptly([this] { stream_.reset(); });
@@ -149,7 +150,7 @@ tl::unexpected<Error> WalSource::close_with(Error error, Now now) {
   }
   // The next preflight finds the slot invalidated, and decides whether to replace it.
   if (settings_.replaces_lost_slot && error.cause == ErrorCause::slot_lost &&
-      (stream_ || in_phase(SlotOpener::Phase::starting))) {
+      has_asked_for_stream()) {
     error = transient(error.headline(), "the next attempt looks at the slot again", error.code);
   }
   error = with_last_good(judge_repeated(std::move(error)));
@@ -184,7 +185,7 @@ int WalSource::count_repeats(const std::string& code) {
 // A row that the server cannot decode ends the stream each time it is reached. It must not be
 // skipped, and to try for ever would only hide it.
 Error WalSource::judge_repeated(Error error) {
-  bool in_stream = state() == SourceState::streaming || in_phase(SlotOpener::Phase::starting);
+  bool in_stream = has_asked_for_stream() && state() != SourceState::finishing;
   if (!in_stream || error.kind != ErrorKind::transient || error.code.empty() ||
       passes_by_itself(error.code)) {
     return error;
@@ -224,7 +225,26 @@ Result<> WalSource::drive_opening(Now now) {
     return {};
   }
   claim_.release();
+  if (!consistency_) consistency_.emplace(replication_, now);
+  Result<bool> is_consistent = consistency_->drive(now);
+  if (!is_consistent) {
+    return fail(explain_stream_error(std::move(is_consistent).error(), settings_.source,
+                                     opener_->slot().plan));
+  }
+  if (*is_consistent) begin_stream(now);
+  return {};
+}
+
+void WalSource::begin_stream(Now now) {
   slot_ = opener_->slot();
+  consistency_->describe(slot_);
+  consistency_.reset();
+  if (!slot_.consistent_point.is_valid() && !std::exchange(has_warned_of_no_notices_, true)) {
+    settings_.note({LogLevel::warn,
+                    "the server does not name its consistent point, so the relay cannot notice if "
+                    "it skips commits of a copied slot",
+                    {{"hint", "keep outbox rows and receipts, which reveal such a gap"}}});
+  }
   peers_.streams(slot_.walsender_pid, slot_.plan.confirmed_flush_lsn);
   progress_.sent_until = slot_.start_lsn;
   opener_.reset();
@@ -236,8 +256,8 @@ Result<> WalSource::drive_opening(Now now) {
                    : make_pgoutput_decoder(settings_.route.router == RouterKind::debezium);
   }
   catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
-                  plan.confirmed_flush_lsn, slot_.decoded ? Lsn() : slot_.restart_lsn,
-                  plan.used_columns, slot_kind_text(to_string(plan.plugin), plan.failover)});
+                  slot_.first_lsn(), slot_.decoded ? Lsn() : slot_.restart_lsn, plan.used_columns,
+                  slot_kind_text(to_string(plan.plugin), plan.failover)});
   slot_gaps_.stream_started(now.wall + plan.clock_ahead);
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
   stream_.emplace(
@@ -251,7 +271,6 @@ Result<> WalSource::drive_opening(Now now) {
                    {"plugin", to_string(plan.plugin)},
                    {"lsn", slot_.start_lsn.to_string()},
                    {"walsender_pid", std::to_string(slot_.walsender_pid)}}});
-  return {};
 }
 
 Result<> WalSource::drive_streaming(Now now) {
@@ -460,7 +479,9 @@ std::optional<MonoTime> WalSource::deadline() const {
   if (stream_) {
     return earliest(stream_->deadline(), others);
   }
-  return opener_ ? earliest(opener_->deadline(), others) : std::nullopt;
+  if (!opener_) return std::nullopt;
+  const std::optional<MonoTime> waiting = consistency_ ? consistency_->deadline() : std::nullopt;
+  return earliest(earliest(opener_->deadline(), waiting), others);
 }
 
 }  // namespace outrider

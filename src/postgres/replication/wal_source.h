@@ -23,6 +23,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
+#include "postgres/replication/consistency_wait.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/slot_claim.h"
 #include "postgres/replication/slot_gaps.h"
@@ -185,8 +186,12 @@ class WalSource final : public SlotSource {
     return opener_ && opener_->identified() ? opener_->slot() : slot_;
   }
   bool in_phase(SlotOpener::Phase phase) const { return opener_ && opener_->phase() == phase; }
+  bool has_asked_for_stream() const {
+    return stream_ || consistency_ || in_phase(SlotOpener::Phase::starting);
+  }
   bool knows_slot(MonoTime now) const;
   Result<> drive_opening(Now now);
+  void begin_stream(Now now);
   Result<> drive_streaming(Now now);
   void disconnect();
   void switch_streaming(Now now);
@@ -224,6 +229,7 @@ class WalSource final : public SlotSource {
   Lsn replay_from_ = Lsn::max();
   Lsn told_flushed_lsn_;  ///< Highest ever, over all connections.
   bool knows_gaps_ = false;
+  bool has_warned_of_no_notices_ = false;
   bool reading_ = true;
   bool returning_ = false;  ///< The next close() is part of a planned reconnect.
   std::uint64_t opens_ = 0;
@@ -231,6 +237,7 @@ class WalSource final : public SlotSource {
   // At most one of them exists; neither while the source is closed.
   std::optional<SlotOpener> opener_;
   std::optional<WalStream> stream_;
+  std::optional<ConsistencyWait> consistency_;  ///< Beside an opener that has started the stream.
 };
 
 }  // namespace outrider

@@ -102,14 +102,17 @@ void WalStream::ask_position(Now now) {
 Result<bool> WalStream::next(Change& change, Now now) {
   if (start_pending_) {
     start_pending_ = false;
+    const Lsn confirmed = slot_.plan.confirmed_flush_lsn;
     change = StreamStart{
         .confirmed_flush_lsn = slot_.start_lsn,
         .wal_sender_timeout = std::chrono::milliseconds(slot_.plan.wal_sender_timeout_ms),
         .after_standby = slot_.follows_another,
         .created = slot_.created,
         .server_wal_end = slot_.server_wal_end,
-        .slot_confirmed_lsn = slot_.plan.confirmed_flush_lsn,
+        .slot_confirmed_lsn = slot_.first_lsn(),
         .slot_restart_lsn = slot_.restart_lsn,
+        .skipped_from = slot_.first_lsn() > confirmed ? confirmed : Lsn(),
+        .cut_at = slot_.cuts_transactions ? slot_.consistent_point : Lsn(),
     };
     return true;
   }

@@ -35,6 +35,38 @@ TEST(SlotJudge, ASlotThatIsWhereItMayBePasses) {
   EXPECT_EQ(code_of(judge_slot(kSlot, start(600, 900), witness(600, 550), {})), "ok");
 }
 
+/// The slot is at 500, and the server's consistent point at 580.
+StreamStart skipping() {
+  StreamStart begin = start(580, 900);
+  begin.skipped_from = at(500);
+  return begin;
+}
+
+TEST(SlotJudge, SkippedCommitsAreAGapEvenWithinTheMargin) {
+  const auto verdict = judge_slot(kSlot, skipping(), witness(600, 550), {});
+  EXPECT_EQ(code_of(verdict), "COMMITS_SKIPPED");
+  EXPECT_EQ(verdict.error().cause, ErrorCause::slot_lost);
+  EXPECT_NE(verdict.error().message.find("between 0/226 and 0/244"), std::string::npos)
+      << verdict.error().message;
+  EXPECT_EQ(code_of(judge_slot(kSlot, skipping(), witness(600, 580), {})), "ok");
+  EXPECT_EQ(code_of(judge_slot(kSlot, skipping(), witness(500, 500), {})), "COMMITS_SKIPPED");
+}
+
+TEST(SlotJudge, SkippedCommitsNeedNoCheckpoint) {
+  EXPECT_EQ(code_of(judge_slot(kSlot, skipping(), std::nullopt, {})), "COMMITS_SKIPPED");
+  EXPECT_EQ(code_of(judge_slot(kSlot, skipping(), std::nullopt, {.witness = false})),
+            "COMMITS_SKIPPED");
+  const SlotPolicy recreate{.on_slot_lost = OnSlotLost::recreate};
+  EXPECT_TRUE(judge_slot(kSlot, skipping(), std::nullopt, recreate).value().has_gap());
+}
+
+TEST(SlotJudge, CutTransactionsAreAGapOnceForEachPromotion) {
+  StreamStart cut = start(500, 900);
+  cut.cut_at = at(400);
+  EXPECT_EQ(code_of(judge_slot(kSlot, cut, witness(600, 550, 2), {}, at(800))), "COMMITS_SKIPPED");
+  EXPECT_EQ(code_of(judge_slot(kSlot, cut, witness(600, 550, 3), {})), "ok");
+}
+
 TEST(SlotJudge, AFirstSlotIsAdopted) {
   EXPECT_TRUE(judge_slot(kSlot, start(500, 900), std::nullopt, {}).value().adopted);
   EXPECT_TRUE(judge_missing_slot(kSlot, at(900), std::nullopt, {}).value().adopted);
