@@ -90,7 +90,22 @@ Outcome patroni_copy(const StandbyFacts& standby, const DoctorInput& in) {
   if (standby.slot->is_invalidated()) {
     return warned(copy + " is invalidated", "Patroni copies it again; see its log on that standby");
   }
-  return passed(copy + " is at " + standby.slot->confirmed_flush_lsn.to_string());
+  if (standby.trial.finding == SlotTrial::Finding::whole) {
+    return passed(copy + " is at " + standby.slot->confirmed_flush_lsn.to_string() +
+                  ", and has its snapshot");
+  }
+  if (standby.trial.finding == SlotTrial::Finding::unknown) {
+    return warned("doctor cannot tell whether a promotion would skip commits of " + copy + ": " +
+                      standby.trial.obstacle,
+                  "run outrider doctor again, as a role that may replicate; do not switch over "
+                  "until this check passes");
+  }
+  return failed(copy + (standby.trial.finding == SlotTrial::Finding::held
+                            ? " stays in use, as when Patroni cannot advance it for lack of its "
+                              "snapshot: a promotion may skip commits"
+                            : " lacks its snapshot: a promotion would skip commits"),
+                "do not switch over yet; keep a relay running, and the copy is safe about a minute "
+                "after the server's oldest writing transaction has ended");
 }
 
 }  // namespace

@@ -100,11 +100,15 @@ class _Lane:
         self.keep_slot = command.group()
         cluster.wait_for_replay()
 
-    def doctor(self):
+    def checks(self):
         checks = json.loads(self._outrider("doctor", "--json", codes=(0, 1)))["checks"]
-        failed = [check for check in checks if check["verdict"] == "fail"]
-        assert not failed, json.dumps(failed)
         return {check["number"]: check for check in checks}
+
+    def doctor(self):
+        checks = self.checks()
+        failed = [check for check in checks.values() if check["verdict"] == "fail"]
+        assert not failed, json.dumps(failed)
+        return checks
 
     def arrival(self, number, timeout_s=120):
         """When a consumer first saw that row."""
@@ -309,6 +313,12 @@ class _Run:
 
     def _wait_for_copies(self):
         self._cluster.wait_for_copies([lane.slot for lane in self._lanes])
+
+        def are_safe():
+            self._cluster.primary().query("CHECKPOINT")
+            return all(lane.checks()[36]["verdict"] == "pass" for lane in self._lanes)
+
+        self._cluster.wait(are_safe, "check 36 to pass")
         number = self._writer.commit(1)
         for lane in self._lanes:
             lane.arrival(number)

@@ -1,4 +1,4 @@
-"""A Patroni cluster on loopback: three nodes of the installed PostgreSQL, and one etcd.
+"""A Patroni cluster on loopback: three nodes of PostgreSQL, and one etcd.
 
 Patroni comes from PyPI into a virtual environment, and etcd from Debian's package, which is
 unpacked and not installed because it would start a service. Both live in build/patroni.
@@ -191,14 +191,14 @@ class Node:
 class PatroniCluster:
     """Running, with a primary and two streaming replicas. Everything is removed by close()."""
 
-    def __init__(self):
+    def __init__(self, bin_dir=None):
         fetch()
         user = unprivileged_user()
         self.owner = (user.pw_uid, user.pw_gid) if user else None
         self.identity = (
             {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []} if user else {}
         )
-        self.bin_dir = find_binaries()
+        self.bin_dir = bin_dir or find_binaries()
         self.parameters = self._plugin_list()
         self.python = self._reachable_venv() / "bin" / "python"
         self.etcd_port = cleanup.free_port()
@@ -222,13 +222,14 @@ class PatroniCluster:
         self._destroy()
         self._cancel_cleanup()
 
-    def dsn(self, dbname="postgres", user="postgres"):
-        """Of all nodes, leading to the primary."""
+    def server(self):
+        """The part of a DSN that names all nodes, and leads to the primary."""
         hosts = ",".join("127.0.0.1" for _node in self.nodes)
         ports = ",".join(str(node.port) for node in self.nodes)
-        return (
-            f"host={hosts} port={ports} dbname={dbname} user={user} target_session_attrs=read-write"
-        )
+        return f"host={hosts} port={ports} target_session_attrs=read-write"
+
+    def dsn(self, dbname="postgres", user="postgres"):
+        return f"{self.server()} dbname={dbname} user={user}"
 
     def primary(self, timeout_s=90):
         return self.wait(

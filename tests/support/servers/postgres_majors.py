@@ -100,11 +100,15 @@ def cluster_with_wal2json(major, **options):
     return PostgresCluster(bin_dir=os.path.join(home, "bin"), **options)
 
 
-def cluster_with_tools(major, **options):
-    """From conda-forge, which has pg_upgrade and the programs that it calls."""
+def bin_dir_with_tools(major):
+    """From conda-forge, which has pg_upgrade, pg_basebackup and the other programs."""
     package = f"postgresql={major}"
     home = fetched(f"postgres/conda-{major}", package, lambda to: from_conda(to, package))
-    return PostgresCluster(bin_dir=os.path.join(for_the_user(str(home)), "bin"),
+    return os.path.join(for_the_user(str(home)), "bin")
+
+
+def cluster_with_tools(major, **options):
+    return PostgresCluster(bin_dir=bin_dir_with_tools(major),
                            settings={"output_plugin_libraries": None}, **options)
 
 

@@ -294,6 +294,17 @@ TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
   EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("on standby \"c\" does not exist"));
   EXPECT_THAT(outcome_of(in, 36).fix.text, HasSubstr("slots.outrider={type: logical"));
   in.standbys[1].slot = in.server.slot;
+  in.standbys[0].trial = {SlotTrial::Finding::whole};
+  in.standbys[1].trial.obstacle = "permission denied";
+  EXPECT_EQ(verdict_of(in, 36), Verdict::warn);
+  EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("cannot tell"));
+  for (const auto finding :
+       {SlotTrial::Finding::skips_commits, SlotTrial::Finding::cuts_transactions,
+        SlotTrial::Finding::held}) {
+    in.standbys[1].trial = {finding};
+    EXPECT_EQ(verdict_of(in, 36), Verdict::fail);
+  }
+  in.standbys[1].trial = {SlotTrial::Finding::whole};
   EXPECT_EQ(verdict_of(in, 36), Verdict::pass);
   in.server.slot->failover = true;
   in.standbys = {{"b"}};
