@@ -28,6 +28,10 @@ Second second_of(WallTime time) {
   return std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
 }
 
+bool is_provable(const Gap& gap) {
+  return gap.kind == Gap::Kind::possible && !gap.rows_may_be_gone;
+}
+
 std::string instant_sql(WallTime time) {
   return fmt::format("pg_catalog.to_timestamp({} / 1000000.0)", time.time_since_epoch().count());
 }
@@ -116,22 +120,31 @@ void GapVerdicts::begin_round(std::int64_t oldest_xid, std::int64_t next_xid) {
   std::erase_if(proofs_, [this](const auto& each) { return find(each.first) != each.second.gap; });
   std::erase_if(reported_, [this](const auto& each) { return !find(each.first); });
   for (const Gap& gap : book_.gaps()) {
-    if (gap.kind != Gap::Kind::possible || gap.rows_may_be_gone) continue;
+    if (!is_provable(gap)) continue;
     Proof& proof = proofs_.try_emplace(gap.number, Proof{gap, next_xid}).first->second;
     proof.writers_ended = oldest_xid >= proof.next_xid;
   }
 }
 
 bool GapVerdicts::awaits_census(const std::string& table) const {
-  return std::ranges::any_of(proofs_, [&table](const auto& each) {
-    return each.second.gap.table.empty() && !each.second.counted.contains(table);
+  return std::ranges::any_of(proofs_,
+                             [&table](const auto& each) { return each.second.counts(table); });
+}
+
+// The book is asked, because a gap has no proof until the next round begins.
+bool GapVerdicts::needs_point(const std::string& table) const {
+  return std::ranges::any_of(book_.gaps(), [&](const Gap& gap) {
+    if (!is_provable(gap) || (!gap.table.empty() && gap.table != table)) return false;
+    const auto proof = proofs_.find(gap.number);
+    return proof == proofs_.end() || !proof->second.counted.contains(table);
   });
 }
 
 void GapVerdicts::take_census(const std::string& table, const TableCensus& census) {
   const std::string doubt = census.doubt();
   for (auto& [number, proof] : proofs_) {
-    if (!proof.gap.table.empty() || !proof.counted.insert(table).second) continue;
+    if (!proof.counts(table)) continue;
+    (proof.writers_ended ? proof.counted : proof.counted_early).insert(table);
     if (!doubt.empty()) keep_open(number, doubt);
   }
 }
@@ -142,6 +155,9 @@ void GapVerdicts::keep_open(std::int64_t number, const std::string& doubt) {
   gap->rows_may_be_gone = true;
   gap->cause = one_line_of(gap->cause + "; " + doubt, GapBook::kCauseBytesMax);
   book_.update(*gap);
+  note_({LogLevel::warn,
+         "a possible gap stays open, because " + doubt,
+         {{"gap", std::to_string(number)}, {"hint", open_gap_remedy(number, true).text}}});
 }
 
 void GapVerdicts::prepare(TableSweep::Order& order) const {
@@ -253,7 +269,7 @@ void GapVerdicts::end_round(const TableDirectory& directory) {
   for (const auto& each : proofs_) {
     const Proof& proof = each.second;
     for (const auto& [table, doubt] : directory.dropped_since(proof.gap.from)) {
-      if (proof.gap.table.empty() && proof.needs(table)) keep_open(each.first, doubt);
+      if (proof.needs(table)) keep_open(each.first, doubt);
     }
     const auto is_open = [&proof](const auto& table) {
       return !table.second.is_absent && proof.needs(table.first);

@@ -3,8 +3,9 @@
 //
 // That no row lacks a receipt proves nothing by itself, since a missed row may have been deleted.
 // Missing rows are repaired when as many have got a receipt. A possible gap is disproved when, in
-// addition to a complete audit, the rows of the receipts around it are still there or went by a
-// clean-up. Pure: the reconciler runs the statements. Thread: loop.
+// addition to a complete audit, the census of each of its tables raises no doubt, and the rows of
+// the receipts around it are still there or went by a clean-up. Pure: the reconciler runs the
+// statements. Thread: loop.
 #pragma once
 
 #include <cstdint>
@@ -34,8 +35,10 @@ class GapVerdicts {
   void forget() { proofs_.clear(); }
 
   std::optional<Gap> missing_in(const std::string& table) const;
-  /// Whether a gap of the slot has yet to be judged by what has left this table.
+  /// Whether a gap is due to be judged by what has changed in this table since its verified point.
   bool awaits_census(const std::string& table) const;
+  /// Whether that point must stay, because a gap's last census is still to come.
+  bool needs_point(const std::string& table) const;
   void take_census(const std::string& table, const TableCensus& census);
   /// Sets what the open gaps of its table require of a sweep.
   void prepare(TableSweep::Order& order) const;
@@ -54,12 +57,17 @@ class GapVerdicts {
     /// Transactions before this one may have written hidden rows, which an audit cannot see yet.
     std::int64_t next_xid = 0;
     bool writers_ended = false;
+    /// New receipts displace the evidence, so a first census does not wait for the writers.
+    std::set<std::string> counted_early = {};
     std::set<std::string> counted = {};
     std::set<std::string> audited = {};
     std::set<std::string> complete = {};
 
     bool needs(const std::string& table) const {
       return (gap.table.empty() || gap.table == table) && !complete.contains(table);
+    }
+    bool counts(const std::string& table) const {
+      return needs(table) && !(writers_ended ? counted : counted_early).contains(table);
     }
   };
 

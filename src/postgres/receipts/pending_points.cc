@@ -17,6 +17,11 @@ void PendingPoints::put(const std::string& table, Change change) {
   find_first_fence();
 }
 
+void PendingPoints::drop_if(const std::function<bool(const std::string&)>& is_dropped) {
+  std::erase_if(changes_, [&is_dropped](const auto& each) { return is_dropped(each.first); });
+  find_first_fence();
+}
+
 void PendingPoints::find_first_fence() {
   first_fence_ = Lsn::max();
   for (const auto& [table, change] : changes_) first_fence_ = std::min(first_fence_, change.fence);

@@ -4,6 +4,7 @@
 // effect. Pure. Thread: loop. Limits: one point for each table.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 
@@ -21,6 +22,7 @@ class PendingPoints {
 
   bool has(const std::string& table) const { return changes_.contains(table); }
   void put(const std::string& table, Change change);
+  void drop_if(const std::function<bool(const std::string& table)>& is_dropped);
   void clear() { *this = {}; }
 
   bool has_passed(Lsn position) const { return !changes_.empty() && first_fence_ <= position; }

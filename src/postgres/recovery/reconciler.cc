@@ -294,15 +294,30 @@ void Reconciler::propose_point(const TableCensus& census, bool is_clean) {
   store_.await(census.fence());
 }
 
+// Until the catalog was checked after a census, that census may lie in a gap that is not known yet.
+Lsn Reconciler::verified_until() const {
+  return std::min(store_.durable(), source_.catalog_watch().last_good().value_or(Lsn()));
+}
+
 // The former point may be the only evidence of a gap that is not stored yet.
 bool Reconciler::has_passed_points() const {
-  return runner_.idle() && points_.has_passed(store_.durable()) && source_.gaps().is_stored();
+  return runner_.idle() && points_.has_passed(verified_until()) && source_.gaps().is_stored();
+}
+
+// A table that is not relayed gets its gap only when it returns.
+bool Reconciler::keeps_point(const std::string& name) const {
+  const auto& tables = store_.directory().tables();
+  const auto table = tables.find(name);
+  return verdicts_.needs_point(name) || table == tables.end() ||
+         !source_.catalog_watch().state().relays(table->second.oid);
 }
 
 Result<> Reconciler::store_points(Now now) {
+  points_.drop_if([this](const std::string& table) { return keeps_point(table); });
+  if (!has_passed_points()) return {};
   const OpenedSlot& slot = source_.slot();
   return runner_.send(
-      points_.take_passed_sql(store_.durable(), slot.identity.slot, same_server_sql(slot)), now,
+      points_.take_passed_sql(verified_until(), slot.identity.slot, same_server_sql(slot)), now,
       [this](const Answer&, Now) -> Result<> {
         // The next round makes a point again if it was refused.
         seen_activity_.reset();

@@ -95,7 +95,9 @@ class Reconciler {
   Result<> begin_table(const Table& table, Now now);
   void take_sweep(MonoTime now);
   void propose_point(const TableCensus& census, bool is_clean);
+  Lsn verified_until() const;
   bool has_passed_points() const;
+  bool keeps_point(const std::string& name) const;
   Result<> store_points(Now now);
   void abandon_round();
   Result<> end_sweep(Now now);
