@@ -50,13 +50,7 @@ Result<> Recovery::create_slot(Now now) {
   const auto stored = checkpoint_in_this_history();
   auto verdict = stored ? judge_creation(*stored) : Result<SlotVerdict>(fail(stored.error()));
   if (!verdict) {
-    // A checkpoint without a slot suggests that the slot was lost. But another relay may have
-    // created both since we looked for the slot, so look once more before failing.
-    if (!std::exchange(slot_missed_before_, true) && verdict.error().kind == ErrorKind::fatal) {
-      return fail(
-          ErrorKind::transient,
-          "the replication slot was not found; checking once more before treating it as lost");
-    }
+    OUTRIDER_TRY(look_once_more(verdict.error()));
     if (verdict.error().code == "SLOT_MISSING") record_missing_slot(now);
     if (tables_ != nullptr && verdict.error().cause == ErrorCause::slot_lost) {
       return fail(unrecovered(std::move(verdict).error(), tables_->obstacle()));
@@ -73,6 +67,14 @@ Result<> Recovery::create_slot(Now now) {
   slot_->allow_creation();
   // Let the source create the slot now, because no socket event or timer would wake it.
   return ports_.source.drive(now);
+}
+
+/// A checkpoint without a slot suggests that the slot was lost. But another relay may have created
+/// both since we looked for the slot, so look once more before failing.
+Result<> Recovery::look_once_more(const Error& error) {
+  if (std::exchange(slot_missed_before_, true) || error.kind != ErrorKind::fatal) return {};
+  return fail(ErrorKind::transient,
+              "the replication slot was not found; checking once more before treating it as lost");
 }
 
 /// Stores what a later start has to know about the slot that is made next, and returns true once
@@ -125,16 +127,29 @@ Result<> Recovery::replace_slot(Now now) {
     OUTRIDER_TRY(rule_.may_replace_slot(
         ports_.sink.trouble(), tracker_.in_flight(AckTracker::Place::sink) > 0, defers, now.mono));
   }
-  // An exactly-once checkpoint has no margin to close, and loading it would fence another relay.
-  if (!exactly_once) {
+  // An exactly-once checkpoint has no margin to close, and loading it aborts the records in flight.
+  // It is needed only by a new tenure, to tell whether the relay will stop.
+  const bool may_stop = policy_.on_slot_lost == OnSlotLost::stop;
+  std::optional<StoredPosition> stored;
+  if (!exactly_once || (may_stop && !ever_streamed_)) {
     if (std::exchange(state_, State::slot_missing) == State::none) load_checkpoint(now);
     if (!ports_.checkpoints.is_open()) return {};
-    OUTRIDER_TRY(const auto stored, checkpoint_in_this_history());
+    OUTRIDER_TRY(stored, checkpoint_in_this_history());
     auto verdict = judge_missing_slot(ports_.source.identity(), slot_->wal_end(), stored, policy_);
     if (stored && !verdict && verdict.error().cause != ErrorCause::slot_lost) {
+      OUTRIDER_TRY(look_once_more(verdict.error()));
       return fail(std::move(verdict).error());
     }
-    if (!record_missing_slot(now)) return {};
+    if (!exactly_once && !record_missing_slot(now)) return {};
+  }
+  if (may_stop) {
+    OUTRIDER_TRY(const auto forecast, tables_->forecast(now));
+    if (!forecast) return {};
+    StreamStart start;
+    start.server_wal_end = slot_->wal_end();
+    OUTRIDER_TRY(rule_.foresee({ports_.source.identity(), start, stored, Lsn(),
+                                forecast->receipts_position, forecast->obstacle},
+                               now.mono));
   }
   tables_->replace_slot();
   return ports_.source.drive(now);

@@ -9,6 +9,8 @@
 namespace outrider {
 namespace {
 
+constexpr char kUnaccounted[] = "the last events in Kafka have no receipt, and would be sent twice";
+
 /// Starts the timer at its first call.
 MonoTime::duration time_since(std::optional<MonoTime>& first, MonoTime now) {
   if (!first) first = now;
@@ -51,12 +53,17 @@ Result<> RecoveryRule::may_replace_slot(const Trouble& sink, bool has_in_flight,
   return {};
 }
 
-Result<RecoveryRule::Decision> RecoveryRule::find_gap(const Facts& facts) const {
+std::optional<StoredPosition> RecoveryRule::known_position(const Facts& facts) {
   std::optional<StoredPosition> known = facts.checkpoint;
   if (const Lsn position = facts.receipts_position; !known && position.is_valid()) {
     known.emplace().identity = facts.identity;
     known->flushed = known->point.lsn = position;
   }
+  return known;
+}
+
+Result<RecoveryRule::Decision> RecoveryRule::find_gap(const Facts& facts) const {
+  const std::optional<StoredPosition> known = known_position(facts);
   SlotPolicy strict = policy_;
   strict.on_slot_lost = OnSlotLost::stop;
   StreamStart start = facts.start;
@@ -77,6 +84,44 @@ bool RecoveryRule::is_accounted(const Facts& facts) const {
   return receipts_account_for(stored->point, facts.receipts_position);
 }
 
+std::string RecoveryRule::find_obstacle(const Facts& facts, bool has_loss) const {
+  if (!snapshot_of(facts.checkpoint).empty()) return "the snapshot is not finished";
+  if (has_loss && !facts.obstacle.empty()) return facts.obstacle;
+  if (!facts.receipts_position.is_valid()) return "the receipts begin anew";
+  return is_accounted(facts) ? "" : kUnaccounted;
+}
+
+Result<> RecoveryRule::await_receipts(const std::string& obstacle, MonoTime now) {
+  if (obstacle != kUnaccounted ||
+      time_since(unaccounted_since_, now) >= 2 * policy_.reconnect_time) {
+    return {};
+  }
+  return fail(transient("the slot was lost, and the last events in Kafka have no receipt yet",
+                        "wait for the relay that has sent them"));
+}
+
+std::string RecoveryRule::foreseen_obstacle(Facts facts) const {
+  // A relay without receipts has gone beyond them, so the next stream would begin them anew.
+  if (const std::optional<StoredPosition>& stored = facts.checkpoint;
+      stored && std::min(stored->receipts_from, stored->flushed) > facts.receipts_position) {
+    facts.obstacle = "the pipeline has no receipts from before the gap";
+  }
+  return find_obstacle(facts, true);
+}
+
+Result<> RecoveryRule::foresee(const Facts& facts, MonoTime now) {
+  const std::optional<StoredPosition> known = known_position(facts);
+  if (!known) return {};
+  Result<SlotVerdict> verdict =
+      judge_missing_slot(facts.identity, facts.start.server_wal_end, known, policy_);
+  if (verdict) return {};
+  if (verdict.error().cause != ErrorCause::slot_lost) return fail(std::move(verdict).error());
+  const std::string obstacle = foreseen_obstacle(facts);
+  if (obstacle.empty()) return {};
+  OUTRIDER_TRY(await_receipts(obstacle, now));
+  return fail(unrecovered(std::move(verdict).error(), obstacle));
+}
+
 Result<RecoveryRule::Decision> RecoveryRule::decide(const Facts& facts, MonoTime now) {
   OUTRIDER_TRY(Decision decision, find_gap(facts));
   const Lsn slot = facts.start.slot_confirmed_lsn;
@@ -85,18 +130,10 @@ Result<RecoveryRule::Decision> RecoveryRule::decide(const Facts& facts, MonoTime
   const bool has_passed_receipts = resumes || slot > facts.receipts_position;
   if (!decision.loss && !has_passed_receipts && !facts.has_late_rows) return decision;
 
-  std::string obstacle = decision.loss ? facts.obstacle : "";
-  if (obstacle.empty() && !facts.receipts_position.is_valid()) obstacle = "the receipts begin anew";
-  if (!snapshot_of(stored).empty()) obstacle = "the snapshot is not finished";
+  const std::string obstacle = find_obstacle(facts, decision.loss.has_value());
   decision.holds_rows =
       facts.receipts_position.is_valid() && has_passed_receipts && !is_accounted(facts);
-  if (obstacle.empty() && !is_accounted(facts)) {
-    obstacle = "the last events in Kafka have no receipt, and would be sent twice";
-    if (decision.loss && time_since(unaccounted_since_, now) < 2 * policy_.reconnect_time) {
-      return fail(transient("the slot was lost, and the last events in Kafka have no receipt yet",
-                            "wait for the relay that has sent them"));
-    }
-  }
+  if (decision.loss) OUTRIDER_TRY(await_receipts(obstacle, now));
   if (obstacle.empty()) {
     // A restart of the server can take the slot back behind what was delivered.
     const Lsn committed = stored && (resumes || stored->exactly_once) ? stored->point.lsn : Lsn();

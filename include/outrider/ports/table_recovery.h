@@ -4,9 +4,11 @@
 // can only begin with a tenure. Thread: loop. Rules: docs/adr/0040-recovery.md.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "outrider/base/clock.h"
 #include "outrider/base/lsn.h"
 #include "outrider/base/result.h"
 
@@ -29,6 +31,14 @@ class TableRecovery {
   /// Why the rows of a lost slot cannot be recovered, as a clause; empty if nothing is known
   /// against it. Valid in the source's state `asking`, and once the receipts are claimed.
   virtual std::string obstacle() const = 0;
+
+  /// What the tables and the receipts say before there is a new slot.
+  struct Forecast {
+    std::string obstacle;  ///< As above.
+    Lsn receipts_position;
+  };
+  /// Asks the server, and returns nothing until it has answered. Valid in state `asking`.
+  virtual Result<std::optional<Forecast>> forecast(Now now) = 0;
 
   /// Creates the missing slot like the lost one, and without a snapshot. Valid in state `asking`.
   virtual void replace_slot() = 0;

@@ -132,6 +132,7 @@ class Recovery {
   Result<> validate_slot(std::optional<StoredPosition>& stored, Now now);
   Result<SlotVerdict> judge_or_recover(const std::optional<StoredPosition>& stored, Now now);
   Result<SlotVerdict> judge_creation(const std::optional<StoredPosition>& stored) const;
+  Result<> look_once_more(const Error& error);
   Result<> replace_slot(Now now);
   bool checkpoint_before_slot(const std::optional<StoredPosition>& stored,
                               const SlotVerdict& verdict, Now now);

@@ -29,7 +29,7 @@ class RecoveryRule {
   /// only fill the disk. `defers`: another relay may have held the lost slot.
   Result<> may_replace_slot(const Trouble& sink, bool has_in_flight, bool defers, MonoTime now);
 
-  /// What is known at the first stream of the tenure.
+  /// What is known at the first stream of the tenure, or of that before there is a new slot.
   struct Facts {
     SlotIdentity identity;
     StreamStart start;
@@ -53,7 +53,17 @@ class RecoveryRule {
   /// Fails if the slot has a gap that is neither recovered nor tolerated.
   Result<Decision> decide(const Facts& facts, MonoTime now);
 
+  /// Fails as decide() would for a new slot. The relay then stops without one, and only a
+  /// replacement, with its limits, can still make it.
+  Result<> foresee(const Facts& facts, MonoTime now);
+  /// The reason for that, as a clause; empty if the rows of a lost slot would be recovered.
+  std::string foreseen_obstacle(Facts facts) const;
+  /// The checkpoint, or else one that stands for the position of the receipts.
+  static std::optional<StoredPosition> known_position(const Facts& facts);
+
  private:
+  std::string find_obstacle(const Facts& facts, bool has_loss) const;
+  Result<> await_receipts(const std::string& obstacle, MonoTime now);
   Result<Decision> find_gap(const Facts& facts) const;
   bool is_accounted(const Facts& facts) const;
 

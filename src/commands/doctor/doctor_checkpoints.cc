@@ -6,10 +6,11 @@
 #include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_input.h"
 #include "outrider/model/remedy.h"
+#include "outrider/ports/table_recovery.h"
+#include "outrider/relay/recovery_rule.h"
 #include "outrider/relay/slot_judge.h"
 #include "pipeline/pipeline.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
-#include "postgres/recovery/recovery_sql.h"
 
 namespace outrider {
 namespace {
@@ -43,22 +44,47 @@ Result<SlotVerdict> judge_start(const DoctorInput& in, std::optional<StoredPosit
   return judge_slot(in.identity, start, stored, policy, fork);
 }
 
-bool may_recover(const DoctorInput& in) {
-  const auto is_sound = [](const RegisteredTable& table) { return receipts_doubt(table).empty(); };
-  return slot_policy(in.pipeline).recovers && in.receipts.state.is_registered &&
-         std::ranges::all_of(in.receipts.state.tables, is_sound);
+/// What a starting relay will know, if it is one that recovers.
+std::optional<RecoveryRule::Facts> recovery_facts(const DoctorInput& in) {
+  const std::optional<RecoveryForecast>& forecast = in.recovery.forecast;
+  if (!forecast) return std::nullopt;
+  const auto fork_of = [&in](std::uint32_t timeline) {
+    return in.forks.contains(timeline) ? in.forks.at(timeline) : Lsn::max();
+  };
+  RecoveryRule::Facts facts;
+  facts.identity = in.identity;
+  facts.checkpoint = *in.checkpoint;
+  if (std::optional<StoredPosition>& stored = facts.checkpoint) {
+    stored->flushed = std::min(stored->flushed, fork_of(stored->identity.timeline));
+    stored->point.lsn = std::min(stored->point.lsn, fork_of(stored->identity.timeline));
+  }
+  facts.receipts_position =
+      forecast->position_on(in.identity.system_id, in.wal_end, fork_of(forecast->timeline()));
+  facts.obstacle = forecast->obstacle();
+  return facts;
+}
+
+Outcome judge_lost_slot(const DoctorInput& in, const RecoveryRule::Facts& facts,
+                        const Error& loss) {
+  const RecoveryRule rule(slot_policy(in.pipeline),
+                          in.pipeline.delivery.guarantee == Delivery::exactly_once);
+  const std::string obstacle = rule.foreseen_obstacle(facts);
+  if (!obstacle.empty()) return failed(unrecovered(loss, obstacle));
+  return warned(
+      loss.message,
+      std::string("the relay sends those rows by itself; if it has stopped, ") + kRepairAdvice);
 }
 
 Outcome checkpoint_fits(const DoctorInput& in) {
   if (!in.checkpoint) return failed(in.checkpoint.error());
   if (!in.wal_end.is_valid()) return skipped("not checked: no replication connection (check 14)");
-  if (!in.server.slot && !*in.checkpoint && !makes_slot(in.pipeline.source))
-    return skipped(kNoSlot);
-  const Result<SlotVerdict> verdict = judge_start(in, *in.checkpoint);
-  if (!verdict && verdict.error().cause == ErrorCause::slot_lost && may_recover(in)) {
-    return warned(
-        verdict.error().message,
-        std::string("the relay sends those rows by itself; if it has stopped, ") + kRepairAdvice);
+  const std::optional<RecoveryRule::Facts> facts = recovery_facts(in);
+  const std::optional<StoredPosition> known =
+      facts ? RecoveryRule::known_position(*facts) : *in.checkpoint;
+  if (!in.server.slot && !known && !makes_slot(in.pipeline.source)) return skipped(kNoSlot);
+  const Result<SlotVerdict> verdict = judge_start(in, known);
+  if (!verdict && verdict.error().cause == ErrorCause::slot_lost && facts) {
+    return judge_lost_slot(in, *facts, verdict.error());
   }
   if (!verdict) return failed(verdict.error());
   if (!verdict->warnings.empty()) return as_warning(failed(verdict->warnings.back()));

@@ -19,6 +19,7 @@
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/preflight/slot_trial.h"
+#include "postgres/recovery/recovery_forecast.h"
 #include "postgres/schema/doctor_facts.h"
 #include "postgres/schema/neighbours.h"
 #include "postgres/schema/receipt_state.h"
@@ -59,6 +60,8 @@ struct DoctorReceipts {
 struct DoctorRecovery {
   std::vector<PagedTable> tables;
   std::int64_t stranded_letters = 0;
+  /// Under on_missed_rows: send, unless a relay reads the slot and keeps its receipts.
+  std::optional<RecoveryForecast> forecast;
   /// Whether the newest sent rows are gone, for each table whose receipts can tell.
   std::map<std::string, bool> deletes_sent_rows;
 };

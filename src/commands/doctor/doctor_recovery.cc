@@ -2,11 +2,14 @@
 // that a move to another server has left behind.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 
+#include "commands/admin_session.h"
 #include "commands/adopt/stranded_letters.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/forget_command.h"
+#include "outrider/debezium/outbox_columns.h"
 #include "pipeline/pipeline.h"
 #include "postgres/snapshot/row_order.h"
 
@@ -49,6 +52,22 @@ Outcome letters_came_along(const DoctorInput& in) {
                 "unless this server is a clone, run outrider adopt --apply");
 }
 
+Result<> read_forecast(SqlSession& session, DoctorInput& in) {
+  const ReceiptState& state = in.receipts.state;
+  if (!slot_policy(in.pipeline).recovers || !state.is_registered || in.server.in_recovery) {
+    return {};
+  }
+  const bool is_read = in.server.slot && in.server.slot->active;
+  if (is_read && std::ranges::all_of(state.tables, &RegisteredTable::is_current)) return {};
+  RecoveryForecast forecast(with_native_columns(in.pipeline));
+  while (!forecast.is_done()) {
+    OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, forecast.statement()));
+    forecast.take(rows);
+  }
+  in.recovery.forecast = std::move(forecast);
+  return {};
+}
+
 constexpr std::array kRecoveryRows = {
     CheckRow{123, "Receipts", "order in the table", tables_have_order, Needs::server},
     CheckRow{124, "Receipts", "former servers", letters_came_along, Needs::server},
@@ -63,6 +82,8 @@ Result<> read_recovery_facts(SqlSession& session, DoctorInput& in) {
       letters && !here.system_id.empty()) {
     in.recovery.stranded_letters = letters->letters();
   }
+  // Without a forecast, check 69 fails for a lost slot, and promises no recovery.
+  static_cast<void>(read_forecast(session, in));
   std::vector<QualifiedName> names;
   for (const CandidateTable& table : in.receipts.tables) names.push_back(table.name);
   if (names.empty()) return {};

@@ -38,7 +38,18 @@ Error table_without_receipts(const CandidateTable& table) {
             ""});
 }
 
+Error unsortable_table(const std::string& name) {
+  return {ErrorKind::configuration, name + " has no unique key of built-in types",
+          "add a unique index on NOT NULL columns of such types, like a counter", ""};
+}
+
 }  // namespace
+
+Trouble recovery_obstacle(const CandidateTable& table) {
+  if (!table.usable_definition()) return table_without_receipts(table);
+  if (!table.is_sortable) return unsortable_table(quote_table_name(table.name));
+  return std::nullopt;
+}
 
 TableDirectory::TableDirectory(const PipelineConfig& config)
     : config_(config),
@@ -111,8 +122,7 @@ std::vector<Error> TableDirectory::recovery_obstacles() const {
   std::vector<Error> found = obstacles_;
   for (const auto& [name, table] : tables_) {
     if (table.is_absent || !table.definition || table.is_sortable) continue;
-    found.push_back({ErrorKind::configuration, name + " has no unique key of built-in types",
-                     "add a unique index on NOT NULL columns of such types, like a counter", ""});
+    found.push_back(unsortable_table(name));
   }
   return found;
 }

@@ -17,6 +17,9 @@
 
 namespace outrider {
 
+/// Why the catalog alone rules out a recovery of this table, with the remedy.
+Trouble recovery_obstacle(const CandidateTable& table);
+
 class TableDirectory {
  public:
   static constexpr std::size_t kLayoutsMax = 10'000;

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "outrider/base/timestamp_text.h"
+#include "postgres/recovery/recovery_forecast.h"
 #include "postgres/recovery/recovery_run.h"
 #include "postgres/recovery/recovery_sql.h"
 #include "postgres/replication/wal_source.h"
@@ -18,6 +19,14 @@ using Stage = RecoveryRun::Stage;
 constexpr std::chrono::seconds kRecoveryNoteInterval{5};
 
 }  // namespace
+
+struct RecoverySource::Inquiry {
+  Inquiry(EventLoop& loop, const PipelineConfig& config, const DsnProvider& dsn)
+      : runner(loop, SideConnection::Purpose::recovery, config.source, dsn), forecast(config) {}
+
+  SideConnection runner;
+  RecoveryForecast forecast;
+};
 
 RecoverySource::RecoverySource(EventLoop& loop, PipelineConfig config, DsnProvider dsn,
                                NoteSink note, ChangeSource& inner, WalSource& wal,
@@ -36,7 +45,7 @@ RecoverySource::RecoverySource(EventLoop& loop, PipelineConfig config, DsnProvid
 RecoverySource::~RecoverySource() = default;
 
 std::string RecoverySource::obstacle() const {
-  if (!config_.outbox.messages.prefixes.empty()) return "logical messages leave no rows";
+  if (!config_.outbox.messages.prefixes.empty()) return kMessagesLeaveNoRows;
   const bool has_receipts = state() == SourceState::asking
                                 ? wal_.slot_is_replaceable()
                                 : receipts_.state() == ReceiptStore::State::open;
@@ -48,6 +57,29 @@ std::string RecoverySource::obstacle() const {
     if (std::string doubt = receipts_doubt(table); !doubt.empty()) return doubt;
   }
   return {};
+}
+
+Result<std::optional<TableRecovery::Forecast>> RecoverySource::forecast(Now now) {
+  if (!inquiry_) inquiry_ = std::make_unique<Inquiry>(loop_, config_, dsn_);
+  auto& [runner, asked] = *inquiry_;
+  if (!asked.is_done()) OUTRIDER_TRY(runner.drive(now));
+  if (asked.is_done()) {
+    runner.close();
+    const Lsn position =
+        asked.position_on(identity().system_id, wal_end(), fork_of(asked.timeline()));
+    return Forecast{asked.obstacle(), position};
+  }
+  const auto on_answer = [this](const Answer& answer, Now) -> Result<> {
+    if (answer.error) {
+      const Error error = classify_server_error(
+          "the slot is lost, and its rows cannot be checked for a recovery", *answer.error);
+      return fail(transient(error.message, "wait: the relay keeps trying", error.code));
+    }
+    inquiry_->forecast.take(answer.rows);
+    return {};
+  };
+  if (runner.idle()) OUTRIDER_TRY(runner.send(asked.statement(), now, on_answer));
+  return std::nullopt;
 }
 
 void RecoverySource::replace_slot() { wal_.allow_replacement(); }
@@ -80,12 +112,16 @@ Result<> RecoverySource::join(std::optional<StoredPosition>& stored, StreamStart
 Result<> RecoverySource::drive(Now now) {
   late_rows_.drive(now.mono);
   Result<> driven = inner_.drive(now);
+  if (state() != SourceState::asking) inquiry_.reset();
   if (driven && run_) driven = run_->drive(now);
   if (!driven && run_) close();
   return driven;
 }
 
 std::optional<MonoTime> RecoverySource::deadline() const {
+  if (inquiry_ && !inquiry_->forecast.is_done()) {
+    return earliest(inner_.deadline(), inquiry_->runner.deadline());
+  }
   return earliest(inner_.deadline(), run_ ? run_->deadline() : late_rows_.deadline());
 }
 
@@ -213,6 +249,7 @@ Result<> RecoverySource::send_status(const StandbyStatus& status, Now now) {
 
 void RecoverySource::close() {
   inner_.close();
+  inquiry_.reset();
   if (run_) run_->link_lost();
 }
 

@@ -91,6 +91,7 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   void allow_creation() override { slot_.allow_creation(); }
 
   std::string obstacle() const override;
+  Result<std::optional<Forecast>> forecast(Now now) override;
   void replace_slot() override;
   bool asks_for_tenure() const override { return !run_ && late_rows_.asks(); }
   bool has_late_rows() const override { return !late_rows_.due().empty(); }
@@ -118,6 +119,8 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   std::function<void(bool had_gap)> on_ended;
 
  private:
+  struct Inquiry;
+
   bool gives_changes() const;
   bool awaits_stored_gaps() const;
   Result<bool> next_of_run(Change& change, Now now);
@@ -135,6 +138,7 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   const ReceiptTable& receipts_;
 
   LateRows late_rows_;
+  std::unique_ptr<Inquiry> inquiry_;  ///< Of the forecast, while the source asks for a slot.
   std::unique_ptr<RecoveryRun> run_;
   Trouble loss_;                      ///< Of the run.
   bool has_reported_doubts_ = false;  ///< Likewise.

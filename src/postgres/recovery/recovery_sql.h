@@ -13,6 +13,8 @@
 
 namespace outrider {
 
+inline constexpr char kMessagesLeaveNoRows[] = "logical messages leave no rows";
+
 /// Why the table's receipts do not tell which rows of a gap are unsent, as a clause; or empty.
 std::string receipts_doubt(const RegisteredTable& table);
 

@@ -75,10 +75,11 @@ def test_a_recovery_suggests_no_other_pipelines_slot(sending):
     assert other not in r.relay.log_text()
 
 
-def test_a_refused_recovery_blames_nobody_for_the_relays_own_slot(sending):
+def test_a_refused_recovery_blames_nobody_for_the_relays_own_slot(sending, victim_postgres):
+    victim_postgres.set("max_slot_wal_keep_size", "1GB")
     r = sending().lose(f"{rows_sql(5)}; TRUNCATE outrider.receipts")
+    assert "the lost slot is replaced" in refused_start(r.relay)
     r.assert_stops("nothing is sent from the table", "in place of a lost slot")
-    assert "slot created" in r.relay.log_text()
     assert "dropped and recreated" not in r.relay.log_text()
 
 

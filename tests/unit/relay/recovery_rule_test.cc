@@ -77,6 +77,26 @@ TEST_F(RecoveryRuleTest, AnUnfinishedSnapshotStops) {
   EXPECT_THAT(decide().error().message, testing::HasSubstr("the snapshot is not finished"));
 }
 
+TEST_F(RecoveryRuleTest, ARefusalIsForeseenWithoutASlot) {
+  facts_.checkpoint = stored_;
+  EXPECT_TRUE(rule_.foresee(facts_, second(0)));
+  facts_.obstacle = "rows are gone";
+  EXPECT_THAT(rule_.foresee(facts_, second(0)).error().message,
+              testing::HasSubstr("rows are gone"));
+  facts_.checkpoint.reset();
+  EXPECT_EQ(rule_.foresee(facts_, second(0)).error().cause, ErrorCause::slot_lost);
+  facts_.receipts_position = Lsn();
+  EXPECT_TRUE(rule_.foresee(facts_, second(0))) << "nothing tells of an earlier slot";
+}
+
+TEST_F(RecoveryRuleTest, ARunWithoutReceiptsIsForeseen) {
+  facts_.receipts_position = wal(450);
+  facts_.checkpoint = stored_;
+  EXPECT_THAT(rule_.foreseen_obstacle(facts_), testing::HasSubstr("no receipts from before"));
+  facts_.checkpoint->receipts_from = wal(100);
+  EXPECT_EQ(rule_.foreseen_obstacle(facts_), "");
+}
+
 TEST_F(RecoveryRuleTest, AStandbyDefersFromTheEndOfAnOutage) {
   const Error down = caused_by(ErrorCause::unreachable, transient("down"));
   EXPECT_FALSE(rule_.may_replace_slot(down, false, false, second(0)));
