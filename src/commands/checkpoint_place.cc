@@ -24,9 +24,19 @@ class CheckpointTablePlace final : public CheckpointPlace {
     return read_checkpoint(*session, identity, config_.source.name);
   }
 
-  Result<> rewrite(const StoredPosition& position) override {
+  Result<> amend(const SlotIdentity& identity, const Amendment& amendment) override {
     OUTRIDER_TRY(const auto session, open_checkpoint_session(config_));
-    return rewrite_checkpoint(*session, position, config_.source.name);
+    for (int attempt = 0; attempt < kAmendmentsMax; ++attempt) {
+      OUTRIDER_TRY(const bool is_done,
+                   amend_checkpoint(*session, identity, config_.source.name, amendment));
+      if (is_done) return {};
+    }
+    return fail(amendments_overtaken());
+  }
+
+  Result<> check_unused(const SlotIdentity& identity) override {
+    OUTRIDER_TRY(const auto session, open_checkpoint_session(config_));
+    return check_checkpoint_unused(*session, identity, config_.source.name);
   }
 
   Result<> forget(const SlotIdentity& identity, bool force) override {
@@ -52,11 +62,13 @@ Result<std::unique_ptr<CheckpointPlace>> checkpoint_place_of(const PipelineConfi
 
 Result<> forbid_slot_replacement(const PipelineConfig& config, const SlotIdentity& identity) {
   OUTRIDER_TRY(const auto place, checkpoint_place_of(config));
-  OUTRIDER_TRY(std::optional<StoredPosition> stored, place->read(identity));
-  if (!stored || LostSlot::of(*stored).kind.empty()) return {};
-  if (!identity.system_id.empty() && stored->identity.system_id != identity.system_id) return {};
-  stored->catalog = LostSlot().noted_in(stored->catalog);
-  return place->rewrite(*stored);
+  return place->amend(identity, [&identity](StoredPosition& stored) {
+    const bool is_foreign =
+        !identity.system_id.empty() && stored.identity.system_id != identity.system_id;
+    if (is_foreign || LostSlot::of(stored).kind.empty()) return false;
+    stored.catalog = LostSlot().noted_in(stored.catalog);
+    return true;
+  });
 }
 
 Result<> check_checkpoint_table_of(const PipelineConfig& config) {

@@ -80,16 +80,20 @@ Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
   return checkpoint_in_use(slot, "is still being written, by a relay of system " + system);
 }
 
-Result<> rewrite_checkpoint(SqlSession& session, const StoredPosition& position,
-                            std::string_view source_name) {
-  const SlotIdentity& slot = position.identity;
-  OUTRIDER_TRY(const QueryResult rows, session.query(load_checkpoint_sql(slot, source_name)));
-  OUTRIDER_TRY(const LoadedCheckpoint loaded, take_loaded_checkpoint(rows, slot, source_name));
+Result<bool> amend_checkpoint(SqlSession& session, const SlotIdentity& slot,
+                              std::string_view source_name,
+                              const std::function<bool(StoredPosition&)>& amendment) {
+  OUTRIDER_TRY(const bool has_table, has_checkpoint_table(session));
+  if (!has_table) return true;
+  OUTRIDER_TRY(QueryResult rows, session.query(load_checkpoint_sql(slot, source_name)));
+  OUTRIDER_TRY(LoadedCheckpoint loaded, take_loaded_checkpoint(rows, slot, source_name));
+  if (!loaded.stored || !amendment(*loaded.stored)) return true;
+  const StoredPosition& position = *loaded.stored;
   const std::string record = encode_position(position, position.written_at.value_or(WallTime()));
   const CheckpointRevision next{position.writer, loaded.revision.number + 1};
   OUTRIDER_TRY(
-      session.query(write_checkpoint_sql(slot, source_name, record, next, loaded.revision)));
-  return {};
+      rows, session.query(write_checkpoint_sql(slot, source_name, record, next, loaded.revision)));
+  return !rows.rows.empty();
 }
 
 Result<> forget_checkpoint(SqlSession& session, const SlotIdentity& slot,

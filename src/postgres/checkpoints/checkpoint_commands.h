@@ -5,6 +5,7 @@
 // counts as empty.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string_view>
 
@@ -27,8 +28,11 @@ Result<std::optional<StoredPosition>> read_checkpoint(SqlSession& session, const
 Result<> check_checkpoint_unused(SqlSession& session, const SlotIdentity& slot,
                                  std::string_view source_name);
 
-Result<> rewrite_checkpoint(SqlSession& session, const StoredPosition& position,
-                            std::string_view source_name);
+/// Stores the checkpoint if `amendment` changes it. Returns false, and stores nothing, if a relay
+/// has written another one meanwhile.
+Result<bool> amend_checkpoint(SqlSession& session, const SlotIdentity& slot,
+                              std::string_view source_name,
+                              const std::function<bool(StoredPosition&)>& amendment);
 
 Result<> forget_checkpoint(SqlSession& session, const SlotIdentity& slot,
                            std::string_view source_name);

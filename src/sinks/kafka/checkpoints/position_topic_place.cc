@@ -63,36 +63,30 @@ class PositionTopicPlace final : public CheckpointPlace {
   explicit PositionTopicPlace(ProducerSettings settings) : settings_(std::move(settings)) {}
 
   Result<std::optional<StoredPosition>> read(const SlotIdentity& identity) override {
-    const SystemClock clock;
-    OUTRIDER_TRY(const auto loop, EventLoop::create());
-    OUTRIDER_TRY(const auto reader,
-                 PositionReader::create(loop.get(), settings_,
-                                        PositionSearch(identity, settings_.source_name),
-                                        PositionRead::committed_if_needed));
-    MonoTime until = clock.now().mono + kPositionReadTimeout;
-    while (true) {
-      OUTRIDER_TRY(const bool done, reader->drive());
-      if (done) {
-        return reader->search().checkpoint();
-      }
-      if (reader->take_progress()) {
-        until = clock.now().mono + kPositionReadTimeout;
-      }
-      if (clock.now().mono >= until || loop->take_signals().stop > 0) {
-        return fail(ErrorKind::transient,
-                    "what the relay has noted about slot \"" + identity.slot +
-                        "\" could not be read: " + reader->wait_reason(),
-                    "see that kafka.bootstrap_servers can be reached, then run the command again");
-      }
-      loop->wait(reader->has_more() ? MonoTime{} : until);
-    }
+    return read_before(identity, std::nullopt);
   }
 
-  Result<> rewrite(const StoredPosition& position) override {
-    const std::string key = encode_position_key(position.identity, settings_.source_name);
-    const std::string value = encode_position(position, position.written_at.value_or(WallTime()));
-    OUTRIDER_TRY(const auto writer, PositionWriter::create(nullptr, settings_, key, value));
-    return writer->wait(std::chrono::steady_clock::now() + kForgetTimeout);
+  // Kafka has no conditional write. So the record that each write has covered is read afterwards,
+  // and if it is not the expected one, it is written again with the amendment.
+  Result<> amend(const SlotIdentity& identity, const Amendment& amendment) override {
+    OUTRIDER_TRY(std::optional<StoredPosition> stored, read(identity));
+    if (!stored) return {};
+    std::string expected = record_of(*stored);
+    if (!amendment(*stored)) return {};
+    for (int attempt = 0; attempt < kAmendmentsMax; ++attempt) {
+      const std::string written = record_of(*stored);
+      OUTRIDER_TRY(const std::int64_t offset, write(stored->identity, written));
+      OUTRIDER_TRY(stored, read_before(identity, offset));
+      // The producer may have written its record twice.
+      if (!stored || record_of(*stored) == expected || record_of(*stored) == written) return {};
+      amendment(*stored);
+      expected = written;
+    }
+    return fail(amendments_overtaken());
+  }
+
+  Result<> check_unused(const SlotIdentity& identity) override {
+    return check_position_unused(settings_, identity);
   }
 
   // After pg_upgrade, on another database or another Kafka cluster the stored position is right to
@@ -112,6 +106,45 @@ class PositionTopicPlace final : public CheckpointPlace {
   }
 
  private:
+  static std::string record_of(const StoredPosition& position) {
+    return encode_position(position, position.written_at.value_or(WallTime()));
+  }
+
+  /// Returns the record's offset.
+  Result<std::int64_t> write(const SlotIdentity& identity, const std::string& record) const {
+    const std::string key = encode_position_key(identity, settings_.source_name);
+    OUTRIDER_TRY(const auto writer, PositionWriter::create(nullptr, settings_, key, record));
+    OUTRIDER_TRY(writer->wait(std::chrono::steady_clock::now() + kForgetTimeout));
+    return writer->offset();
+  }
+
+  Result<std::optional<StoredPosition>> read_before(const SlotIdentity& identity,
+                                                    std::optional<std::int64_t> end) const {
+    const SystemClock clock;
+    OUTRIDER_TRY(const auto loop, EventLoop::create());
+    OUTRIDER_TRY(const auto reader,
+                 PositionReader::create(loop.get(), settings_,
+                                        PositionSearch(identity, settings_.source_name),
+                                        PositionRead::committed_if_needed, end));
+    MonoTime until = clock.now().mono + kPositionReadTimeout;
+    while (true) {
+      OUTRIDER_TRY(const bool done, reader->drive());
+      if (done) {
+        return reader->search().checkpoint();
+      }
+      if (reader->take_progress()) {
+        until = clock.now().mono + kPositionReadTimeout;
+      }
+      if (clock.now().mono >= until || loop->take_signals().stop > 0) {
+        return fail(ErrorKind::transient,
+                    "what the relay has noted about slot \"" + identity.slot +
+                        "\" could not be read: " + reader->wait_reason(),
+                    "see that kafka.bootstrap_servers can be reached, then run the command again");
+      }
+      loop->wait(reader->has_more() ? MonoTime{} : until);
+    }
+  }
+
   const ProducerSettings settings_;
 };
 
