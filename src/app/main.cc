@@ -431,7 +431,8 @@ void add_forget(CLI::App& app, CommandLine& line) {
                    "give up open gaps, and the unsent rows that the slot has skipped");
   forget->footer(
       "Stop the relay first. Its next start accepts the slot's position unchecked, and cannot\n"
-      "detect missed events, so do this only if you know why slot and checkpoint differ.\n");
+      "detect missed events without receipts, so do this only if you know why slot and\n"
+      "checkpoint differ. Open gaps stay open.\n");
   forget->callback(
       [&line] { line.code = reported(forget_command(request_of(line.flags), line.forget)); });
 }

@@ -11,6 +11,7 @@
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
+#include "commands/kept_gaps.h"
 #include "commands/receipt_changes.h"
 #include "commands/repair/damage.h"
 #include "commands/rows_to_mark.h"
@@ -97,8 +98,8 @@ class ChangeOver {
     OUTRIDER_TRY(open());
     OUTRIDER_TRY(const QueryResult slot, find_slot());
     if (slot.rows.empty()) {
-      OUTRIDER_TRY(check_lost_slot(flags));
       OUTRIDER_TRY(check_gaps(flags));
+      OUTRIDER_TRY(check_lost_slot(flags));
       tell("slot \"" + source().slot + "\" is gone already: nothing reads the log");
       tell("if that slot was lost, polling cannot send its deleted rows or logical messages");
       OUTRIDER_TRY(forget_slot());
@@ -147,7 +148,10 @@ class ChangeOver {
     OUTRIDER_TRY(const auto place, checkpoint_place_of(config_.pipelines.front()));
     OUTRIDER_TRY(const SlotIdentity here, identity());
     OUTRIDER_TRY(const auto checkpoint, place->read(here));
-    for (const Gap& gap : CheckpointContents::of(checkpoint).gaps) {
+    std::vector<Gap> gaps = CheckpointContents::of(checkpoint).gaps;
+    OUTRIDER_TRY(const std::vector<Gap> kept, read_kept_gaps(*session_, source().slot));
+    gaps.insert(gaps.end(), kept.begin(), kept.end());
+    for (const Gap& gap : gaps) {
       if (gap.is_accepted || !gap.rows_may_be_gone) continue;
       return fail(ErrorKind::configuration,
                   fmt::format("polling cannot fill gap {}, so no row is marked: {}", gap.number,
@@ -157,13 +161,45 @@ class ChangeOver {
     return {};
   }
 
-  /// A change-over marks the sent rows before it drops the slot, so unmarked ones show a loss.
+  /// Polling sends the missed rows that are in its tables. Of others, the receipts are the only
+  /// evidence.
   Result<> check_lost_slot(const ChangeOverFlags& flags) {
     if (flags.poll_unknown) return {};
     OUTRIDER_TRY(const Damage damage,
                  examine_damage(*session_, config_.pipelines.front(), std::nullopt));
     OUTRIDER_TRY(const Departures departures, find_departures(*session_, damage));
-    std::string harm = damage.uncounted.empty() ? departures.clause() : damage.uncounted;
+    std::string harm = departures.clause();
+    if (!damage.uncounted.empty()) {
+      OUTRIDER_TRY(const QueryResult left_out, session_->query(unpolled_tables_sql()));
+      if (!left_out.rows.empty()) {
+        harm = left_out.text(0, "outbox") + " may have unsent rows, but is gone or not polled";
+      }
+    }
+    if (harm.empty()) return warn_of_repeats(damage);
+    return fail(ErrorKind::configuration,
+                fmt::format("slot \"{}\" is missing, and {}; nothing was changed", source().slot,
+                            harm),
+                "with source.mode: wal, run \"outrider repair --apply\" until it exits with 0, and "
+                "only then this command with --gap-is-filled; or add --poll-unknown to go on all "
+                "the same");
+  }
+
+  /// Lists the tables with receipts that are polled neither under their name nor under a new one.
+  std::string unpolled_tables_sql() {
+    const auto name = [](const Table& table) {
+      return quote_literal(quote_table_name(table.name));
+    };
+    return fmt::format(R"(SELECT outbox
+FROM outrider.receipt_tables
+WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
+  AND NOT EXISTS (SELECT FROM pg_catalog.unnest(ARRAY[{names}]) polled
+    WHERE polled = outbox OR pg_catalog.to_regclass(polled) = table_oid))",
+                       fmt::arg("slot", quote_literal(source().slot)),
+                       fmt::arg("names", join(tables_, ", ", name)));
+  }
+
+  /// A change-over marks the sent rows before it drops the slot, so unmarked ones show a loss.
+  Result<> warn_of_repeats(const Damage& damage) {
     for (const Table& table : tables_) {
       for (const auto& [receipts, point] : damage.tables) {
         if (receipts.outbox != quote_table_name(table.name)) continue;
@@ -171,16 +207,13 @@ class ChangeOver {
             fmt::format("SELECT 1 FROM {} o WHERE ({}) AND {} IS NOT NULL LIMIT 1", receipts.outbox,
                         table.book.waits(), receipts.written_at_sql(kSentKinds));
         OUTRIDER_TRY(const QueryResult sent, scan_outbox(*session_, sql));
-        if (!sent.rows.empty()) harm = "polling would repeat the sent rows of " + receipts.outbox;
+        if (sent.rows.empty()) continue;
+        tell(fmt::format("warning: the slot was lost, so no row of {} is marked as processed. "
+                         "Polling sends the missed rows, and the sent ones a second time",
+                         receipts.outbox));
       }
     }
-    if (harm.empty()) return {};
-    return fail(ErrorKind::configuration,
-                fmt::format("slot \"{}\" is missing, and {}; nothing was changed", source().slot,
-                            harm),
-                "with source.mode: wal, run \"outrider repair --apply\" until it exits with 0, and "
-                "only then this command with --gap-is-filled; or add --poll-unknown to go on all "
-                "the same");
+    return {};
   }
 
   Result<> forget_slot() {

@@ -6,6 +6,7 @@
 #include "commands/admin_session.h"
 #include "commands/adopt/stranded_letters.h"
 #include "commands/checkpoint_place.h"
+#include "commands/kept_gaps.h"
 #include "commands/receipt_changes.h"
 #include "commands/repair/loss_check.h"
 #include "commands/sharing/pipeline_traces.h"
@@ -13,6 +14,7 @@
 #include "outrider/config/secrets.h"
 #include "outrider/model/remedy.h"
 #include "postgres/client/conninfo.h"
+#include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/receipt_registry.h"
 
 namespace outrider {
@@ -124,17 +126,133 @@ Result<std::optional<StoredPosition>> read_if_readable(CheckpointPlace& place,
   return std::nullopt;
 }
 
-Result<> add_stranded_letters(Losses& losses, SqlSession& session, const PipelineConfig& pipeline,
-                              const SlotIdentity& here, const Damage& damage) {
-  if (!damage.is_other_server) return {};
-  const std::string former = damage.checkpoint ? damage.checkpoint->identity.system_id : "";
-  OUTRIDER_TRY(const StrandedLetters found, StrandedLetters::find(session, pipeline, here, former));
-  if (found.letters() == 0) return {};
-  losses.push_back(transient(std::to_string(found.letters()) +
-                                 " dead letter(s) of the former server cannot be listed or retried",
-                             kAdoptAdvice));
-  return {};
-}
+class Forgetting {
+ public:
+  Forgetting(const PipelineConfig& pipeline, const ForgetFlags& flags, CheckpointPlace& place,
+             SlotIdentity identity)
+      : pipeline_(pipeline), flags_(flags), place_(place), identity_(std::move(identity)) {}
+
+  Result<> run() {
+    OUTRIDER_TRY(look());
+    if (flags_.accept_loss || losses_.empty()) return forget_all();
+    if (!flags_.force) OUTRIDER_TRY(place_.check_unused(identity_));
+    OUTRIDER_TRY(forget_all_but_gaps());
+    warn_of_losses(losses_,
+                   "these events stay in an open gap, and the clean-up keeps their rows; once the "
+                   "relay runs, send them with \"outrider repair --apply\" or \"outrider "
+                   "republish\"; to give them up instead, run this command with --accept-loss");
+    tell("the next start adopts the slot as it is, and reports the open gaps");
+    return {};
+  }
+
+ private:
+  Result<> look() {
+    OUTRIDER_TRY(const auto checkpoint, read_if_readable(place_, identity_, flags_.accept_loss));
+    gaps_ = CheckpointContents::of(checkpoint).gaps;
+    session_ = open_source(pipeline_, identity_.database);
+    if (session_) {
+      OUTRIDER_TRY(damage_, examine_damage(*session_, pipeline_, checkpoint));
+      OUTRIDER_TRY(look_at_letters());
+      gaps_ = damage_.contents.gaps;
+    }
+    add_open_gaps(losses_, gaps_);
+    return session_ ? look_at_slot() : Result<>();
+  }
+
+  Result<> look_at_slot() {
+    Losses found;
+    OUTRIDER_TRY(add_departed_rows(found, *session_, damage_));
+    const bool may_be_gone = !found.empty() || !damage_.uncounted.empty() ||
+                             !pipeline_.outbox.messages.prefixes.empty();
+    OUTRIDER_TRY(add_skipped_rows(found, *session_, damage_));
+    if (found.empty()) return {};
+    OUTRIDER_TRY(gaps_.emplace_back(), gap_of_lost_slot(*session_, damage_, may_be_gone));
+    losses_.insert(losses_.begin(), found.begin(), found.end());
+    return {};
+  }
+
+  /// `adopt` still finds the letters in the source database. In another database, which several
+  /// servers may share, only the checkpoint tells which are this pipeline's.
+  Result<> look_at_letters() {
+    if (!damage_.is_other_server) return {};
+    const std::string former = damage_.checkpoint ? damage_.checkpoint->identity.system_id : "";
+    OUTRIDER_TRY(const StrandedLetters found,
+                 StrandedLetters::find(*session_, pipeline_, identity_, former));
+    if (found.letters() == 0) return {};
+    const Losses letters = {
+        transient(std::to_string(found.letters()) +
+                      " dead letter(s) of the former server cannot be listed or retried",
+                  kAdoptAdvice)};
+    if (!pipeline_.dead_letters.dsn.empty()) return refuse_losses(letters, flags_.accept_loss);
+    warn_of_losses(letters, "they stay in their table; once the relay runs, \"outrider adopt "
+                            "--apply\" moves them to this server");
+    return {};
+  }
+
+  /// Receipts that agree with the slot stop no start, and still protect the rows that wait in it.
+  bool receipts_stay() const {
+    return damage_.receipts_fit_slot && !damage_.contents.owes_snapshot();
+  }
+
+  Result<> forget_all() {
+    OUTRIDER_TRY(refuse_losses(losses_, true));
+    OUTRIDER_TRY(place_.forget(identity_, flags_.force));
+    if (receipts_stay() && losses_.empty()) {
+      tell("the next start goes on from the slot, and the receipts stay");
+      return {};
+    }
+    if (session_ && wants_receipts(pipeline_)) {
+      OUTRIDER_TRY(restart_receipts(*session_, identity_.slot));
+      OUTRIDER_TRY(keep_gaps_with_receipts(*session_, identity_.slot, {}));
+    }
+    if (!damage_.slot_loss.empty() && losses_.empty()) {
+      std::fprintf(stderr,
+                   "outrider: warning: %s: any event that was written while no slot saw it is now "
+                   "neither sent nor reported\n",
+                   damage_.slot_loss.c_str());
+    }
+    tell(
+        "the next start adopts the slot as it is, and rows it has passed, or the rest of an "
+        "unfinished snapshot, are not looked for");
+    return {};
+  }
+
+  // In this order, an interruption leaves the gaps on record, and the receipts as they were.
+  Result<> forget_all_but_gaps() {
+    if (!session_) return refuse_losses(losses_, false);
+    bool is_kept = false;
+    if (wants_receipts(pipeline_)) {
+      OUTRIDER_TRY(is_kept, keep_gaps_with_receipts(*session_, identity_.slot, gaps_));
+    }
+    if (!is_kept) {
+      OUTRIDER_TRY(is_kept, keep_gaps_in_checkpoint(*session_, pipeline_, place_, gaps_));
+      return is_kept ? Result<>() : refuse_losses(losses_, false);
+    }
+    OUTRIDER_TRY(place_.forget(identity_, true));
+    if (receipts_stay()) return {};
+    const bool tell_unsent_rows = !damage_.tables.empty() || !damage_.uncounted.empty();
+    if (!tell_unsent_rows || damage_.contents.owes_snapshot()) {
+      return restart_receipts(*session_, identity_.slot);
+    }
+    OUTRIDER_TRY(
+        session_->query(forget_receipts_position_sql(identity_.slot, damage_.is_other_server)));
+    return {};
+  }
+
+  void tell(const char* next_start) const {
+    std::printf("the position of slot \"%s\" in database \"%s\" is forgotten: %s\n",
+                identity_.slot.c_str(), identity_.database.c_str(), next_start);
+  }
+
+  const PipelineConfig& pipeline_;
+  const ForgetFlags& flags_;
+  CheckpointPlace& place_;
+  const SlotIdentity identity_;
+  std::unique_ptr<SqlSession> session_;
+  Damage damage_;
+  std::vector<Gap> gaps_;
+  Losses losses_;  ///< The same, for people.
+};
 
 }  // namespace
 
@@ -146,41 +264,7 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
   identity.slot = pipeline->source.slot;
   OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline, flags.force));
-  OUTRIDER_TRY(const auto checkpoint, read_if_readable(*place, identity, flags.accept_loss));
-  const std::unique_ptr<SqlSession> session = open_source(*pipeline, identity.database);
-  Damage damage;
-  Losses losses;
-  if (session) {
-    OUTRIDER_TRY(damage, examine_damage(*session, *pipeline, checkpoint));
-    OUTRIDER_TRY(add_skipped_rows(losses, *session, damage));
-    OUTRIDER_TRY(add_departed_rows(losses, *session, damage));
-    OUTRIDER_TRY(add_stranded_letters(losses, *session, *pipeline, identity, damage));
-  }
-  add_open_gaps(losses, checkpoint);
-  OUTRIDER_TRY(refuse_losses(losses, flags.accept_loss));
-  OUTRIDER_TRY(place->forget(identity, flags.force));
-  // Receipts that agree with the slot stop no start, and still protect the rows that wait in it.
-  if (damage.receipts_fit_slot && losses.empty() && !damage.contents.owes_snapshot()) {
-    std::printf("the position of slot \"%s\" in database \"%s\" is forgotten: the next start goes "
-                "on from the slot, and the receipts stay\n",
-                identity.slot.c_str(), identity.database.c_str());
-    return {};
-  }
-  if (session && wants_receipts(*pipeline)) {
-    OUTRIDER_TRY(restart_receipts(*session, identity.slot));
-  }
-  if (!damage.slot_loss.empty() && losses.empty()) {
-    std::fprintf(stderr,
-                 "outrider: warning: %s: any event that was written while no slot saw it is now "
-                 "neither sent nor reported\n",
-                 damage.slot_loss.c_str());
-  }
-  std::printf(
-      "the position of slot \"%s\" in database \"%s\" is forgotten: the next start adopts the slot "
-      "as it is, and rows it has passed, or the rest of an unfinished snapshot, are not looked "
-      "for\n",
-      identity.slot.c_str(), identity.database.c_str());
-  return {};
+  return Forgetting(*pipeline, flags, *place, std::move(identity)).run();
 }
 
 }  // namespace outrider

@@ -377,13 +377,14 @@ Result<> run(SqlSession& session, const std::vector<Step>& steps) {
   return {};
 }
 
-/// Only the receipts know these rows. Open gaps stay in the checkpoint.
+/// Only the receipts know these rows and gaps. Other open gaps stay in the checkpoint.
 Result<> check_skipped_rows(SqlSession& session, const PipelineConfig& pipeline, const Found& found,
                             bool accepts_loss) {
   if (!found.receipts.is_registered || !found.receipts.is_writable) return {};
   OUTRIDER_TRY(const Damage damage, examine_damage(session, pipeline, std::nullopt));
   Losses losses;
   OUTRIDER_TRY(add_skipped_rows(losses, session, damage));
+  add_open_gaps(losses, damage.contents.gaps);
   return refuse_losses(losses, accepts_loss);
 }
 

@@ -9,6 +9,7 @@
 #include "commands/forget_command.h"
 #include "outrider/debezium/outbox_columns.h"
 #include "outrider/route/outbox_layout.h"
+#include "postgres/gaps/stored_gaps.h"
 #include "postgres/preflight/slot_trial.h"
 #include "postgres/receipts/lost_slot.h"
 #include "postgres/receipts/position_sql.h"
@@ -55,6 +56,14 @@ std::string uncounted_table(const ReceiptState& state, const Damage& damage) {
   return {};
 }
 
+/// A forgotten checkpoint has left its gaps, and in that of its slot the time of its last delivery.
+void add_kept_gaps(const std::string& text, Damage& damage) {
+  for (const Gap& gap : StoredGaps::decode(text).gaps) {
+    damage.contents.gaps.push_back(gap);
+    if (!damage.checkpoint && gap.table.empty()) damage.contents.delivered_until = gap.from;
+  }
+}
+
 Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
                           const std::string& system_id, Damage& damage) {
   damage.doubt = "the pipeline has no receipts";
@@ -64,6 +73,7 @@ Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
                read_receipt_state(std::bind_front(&SqlSession::query, &session), slot));
   if (!state.is_registered) return {};
   OUTRIDER_TRY(const QueryResult rows, session.query(load_position_sql(slot, false)));
+  add_kept_gaps(rows.text(0, "kept_gaps"), damage);
   const std::optional<LostSlot> stored = LostSlot::take(rows);
   if (!stored) return {};
   const bool was_read = !stored->system_id.empty();

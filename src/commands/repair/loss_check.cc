@@ -11,8 +11,8 @@
 
 namespace outrider {
 
-void add_open_gaps(Losses& losses, const std::optional<StoredPosition>& checkpoint) {
-  for (const Gap& gap : CheckpointContents::of(checkpoint).gaps) {
+void add_open_gaps(Losses& losses, const std::vector<Gap>& gaps) {
+  for (const Gap& gap : gaps) {
     if (gap.is_accepted) continue;
     losses.push_back(
         transient(fmt::format("gap {} is open: {}", gap.number, shown_text(gap_message(gap))),
@@ -43,17 +43,21 @@ Result<> add_departed_rows(Losses& losses, SqlSession& session, const Damage& da
   return {};
 }
 
-Result<> refuse_losses(const Losses& losses, bool are_accepted, const char* consent) {
+Result<> refuse_losses(const Losses& losses, bool are_accepted) {
   if (!losses.empty() && !are_accepted) {
-    return fail(ErrorKind::configuration,
-                join(losses, "; ", &Error::message) + "; nothing was changed",
-                fmt::format("{}; or {} to give these events up", losses.front().hint, consent),
-                "UNSENT_EVENTS");
+    return fail(
+        ErrorKind::configuration, join(losses, "; ", &Error::message) + "; nothing was changed",
+        losses.front().hint + "; or add --accept-loss to give these events up", "UNSENT_EVENTS");
   }
   for (const Error& loss : losses) {
     fmt::print(stderr, "outrider: warning: events are given up: {}\n", loss.message);
   }
   return {};
+}
+
+void warn_of_losses(const Losses& losses, const char* outcome) {
+  for (const Error& loss : losses) fmt::print(stderr, "outrider: warning: {}\n", loss.message);
+  if (!losses.empty()) fmt::print(stderr, "outrider: warning: {}\n", outcome);
 }
 
 }  // namespace outrider

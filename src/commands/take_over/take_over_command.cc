@@ -7,6 +7,7 @@
 #include "commands/connector_source.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/forget_command.h"
+#include "commands/kept_gaps.h"
 #include "commands/receipt_changes.h"
 #include "commands/repair/loss_check.h"
 #include "commands/take_over/take_over_steps.h"
@@ -26,6 +27,7 @@ using ReportLines = std::vector<std::string>;
 constexpr int kFailoverCheck = 34;
 constexpr int kPatroniCheck = 36;
 constexpr int kPublicationCheck = 41;
+constexpr int kCheckpointCheck = 69;  ///< Only for a gap that stays open.
 
 void print_part(const char* heading, const ReportLines& lines) {
   if (lines.empty()) return;
@@ -105,7 +107,7 @@ ReportLines steps_of(const TakeOverPlan& plan) {
 /// Runs doctor's checks on the state after the take-over, so that the connector is not stopped for
 /// a relay that cannot start.
 Result<> check_relay_will_start(DoctorInput input, const TakeOverPlan& plan,
-                                const TakeOverFlags& flags) {
+                                const std::vector<int>& ignored_checks) {
   input.server = plan.afterwards;
   ReportLines warnings;
   ReportLines failures;
@@ -116,7 +118,7 @@ Result<> check_relay_will_start(DoctorInput input, const TakeOverPlan& plan,
       continue;
     const std::string line = "check " + std::to_string(check.number) + ", " + check.name;
     if (!failed || check.number == kFailoverCheck || check.number == kPatroniCheck ||
-        std::ranges::count(flags.ignored_checks, check.number) > 0) {
+        std::ranges::count(ignored_checks, check.number) > 0) {
       warnings.push_back(line + ": " + outcome.found);
       continue;
     }
@@ -133,17 +135,22 @@ Result<> check_relay_will_start(DoctorInput input, const TakeOverPlan& plan,
               "put this right, or pass --ignore-check NUMBER if it fails only on this machine");
 }
 
-/// Receipts that the slot has passed begin anew. Unless a relay has left a checkpoint, it was the
-/// connector that passed them.
-Result<> check_unsent_rows(SqlSession& session, const DoctorInput& input) {
-  const std::optional<StoredPosition> checkpoint = input.checkpoint.value_or(std::nullopt);
-  if (!checkpoint) return {};
-  OUTRIDER_TRY(const Damage damage, examine_damage(session, input.pipeline, checkpoint));
+/// Returns whether there are unsent rows, whose receipts then have to stay. Unless a relay has left
+/// a checkpoint, it was the connector that took the slot past the receipts.
+Result<bool> warn_of_unsent_rows(SqlSession& session, const DoctorInput& input) {
   Losses losses;
-  OUTRIDER_TRY(add_skipped_rows(losses, session, damage));
-  return refuse_losses(
-      losses, false,
-      "else, if the connector has sent them, run \"outrider forget-position --accept-loss\"");
+  if (const auto checkpoint = input.checkpoint.value_or(std::nullopt)) {
+    OUTRIDER_TRY(const Damage damage, examine_damage(session, input.pipeline, checkpoint));
+    OUTRIDER_TRY(add_skipped_rows(losses, session, damage));
+    OUTRIDER_TRY(add_departed_rows(losses, session, damage));
+  }
+  OUTRIDER_TRY(const std::vector<Gap> kept, read_kept_gaps(session, input.pipeline.source.slot));
+  add_open_gaps(losses, kept);
+  warn_of_losses(losses,
+                 "this gap stays open, may stop the relay, and keeps its rows from the clean-up; "
+                 "after the take-over run \"outrider repair --apply\", or \"outrider "
+                 "forget-position --accept-loss\" if the connector has sent these events");
+  return !losses.empty();
 }
 
 void print_done(const PipelineConfig& pipeline, const TakeOverPlan& plan,
@@ -189,13 +196,20 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
     std::printf("done: a relay reads slot \"%s\" already\n", pipeline.source.slot.c_str());
     return {};
   }
-  if (!is_relayed) OUTRIDER_TRY(check_unsent_rows(session.slots(), input));
+  bool has_gap = false;
+  if (!is_relayed) {
+    OUTRIDER_TRY(has_gap, warn_of_unsent_rows(session.slots(), input));
+  }
+  std::vector<int> ignored_checks(flags.ignored_checks.begin(), flags.ignored_checks.end());
+  if (has_gap) ignored_checks.push_back(kCheckpointCheck);
+  // Without a checkpoint, receipts that the slot has passed begin anew, and nothing is recovered.
+  if (!input.checkpoint.value_or(std::nullopt)) input.recovery.forecast.reset();
   ReportLines differences = connector != nullptr ? differences_of_file(*connector) : ReportLines();
   for (std::string& line : differences_of_slot(pipeline, plan, flags)) {
     differences.push_back(std::move(line));
   }
   print_part("What will differ", differences);
-  OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, flags));
+  OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, ignored_checks));
   print_part("Steps", steps_of(plan));
   if (!flags.apply && !flags.prepare) {
     // The user may have stopped the Debezium connector to change its publication, so advise leaving
@@ -211,7 +225,9 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   } else {
     // A connector writes no receipts. A relay whose slot only changes its plugin keeps its own.
     const std::string& slot = flags.new_slot.empty() ? pipeline.source.slot : flags.new_slot;
-    if (!facts.server.in_recovery) OUTRIDER_TRY(restart_stale_receipts(session.slots(), slot));
+    if (!facts.server.in_recovery && !has_gap) {
+      OUTRIDER_TRY(restart_stale_receipts(session.slots(), slot));
+    }
     print_done(pipeline, plan, flags);
   }
   return {};

@@ -129,6 +129,16 @@ void GapBook::adopt(std::string_view text) {
   }
 }
 
+void GapBook::inherit(std::string_view text) {
+  for (Gap& gap : StoredGaps::decode(text).gaps) {
+    const auto is_same = [&gap](const Gap& known) {
+      return known.kind == gap.kind && known.table == gap.table &&
+             (!is_possible_gap(gap) || known.found_at == gap.found_at);
+    };
+    if (std::ranges::none_of(gaps_, is_same)) open(std::move(gap));
+  }
+}
+
 void GapBook::mark_stored() {
   stored_revision_ = revision_;
   stored_text_ = encode();

@@ -75,6 +75,8 @@ class GapBook {
   std::string encode() const;
   /// Takes over the gaps of a loaded checkpoint, and keeps those that its writer cannot have known.
   void adopt(std::string_view text);
+  /// Opens those gaps of a forgotten checkpoint's text that are not open yet.
+  void inherit(std::string_view text);
   /// Grows with every change.
   std::uint64_t revision() const { return revision_; }
   /// The last revision that a durable checkpoint holds.

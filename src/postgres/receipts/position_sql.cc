@@ -17,7 +17,9 @@ std::string load_position_sql(const std::string& slot, bool registers) {
                              quote_literal(slot) + ") ON CONFLICT DO NOTHING; ";
   return (registers ? insert : "") +
          "SELECT format, selection, system_id, timeline, position, slot_kind, "
-         "writers && '{lost,replaced}' AS was_lost, 'replaced' = ANY (writers) AS was_replaced, " +
+         "writers && '{lost,replaced}' AS was_lost, 'replaced' = ANY (writers) AS was_replaced, "
+         "(SELECT pg_catalog.substring(note, '^gaps (.*)') FROM pg_catalog.unnest(writers) note "
+         "WHERE note LIKE 'gaps %') AS kept_gaps, " +
          has_marker_sql(slot) +
          " AS has_marker FROM outrider.receipt_pipelines WHERE slot = " + quote_literal(slot);
 }
@@ -52,7 +54,7 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, 
       "UPDATE outrider.receipt_tables SET table_oid = NULL WHERE slot = (SELECT slot FROM "
       "outrider.receipt_pipelines WHERE slot = {slot} AND system_id <> {system}); "
       "UPDATE outrider.receipt_pipelines SET writers = ARRAY[{writer}] || ARRAY(SELECT note FROM "
-      "pg_catalog.unnest(writers) note WHERE note IN ('lost', 'replaced')), "
+      "pg_catalog.unnest(writers) note WHERE note IN ('lost', 'replaced') OR note LIKE 'gaps %'), "
       "slot_kind = {kind}{reset} "
       "WHERE slot = {slot} AND {server} AND (SELECT coalesce(active_pid = {pid}, "
       "confirmed_flush_lsn = '{confirmed}') FROM pg_catalog.pg_replication_slots WHERE slot_name = "
@@ -94,6 +96,32 @@ std::string note_replaced_slot_sql(const std::string& slot) {
   return "UPDATE outrider.receipt_pipelines SET writers = pg_catalog.array_replace(writers, "
          "'lost', 'replaced') WHERE slot = " +
          quote_literal(slot);
+}
+
+std::string keep_gaps_sql(const std::string& slot, const std::string& gaps) {
+  return fmt::format(
+      R"(UPDATE outrider.receipt_pipelines
+SET writers = ARRAY(SELECT note FROM pg_catalog.unnest(writers) note WHERE note NOT LIKE 'gaps %')
+  || {added}::text[]
+WHERE slot = {slot})",
+      fmt::arg("slot", quote_literal(slot)),
+      fmt::arg("added", gaps.empty() ? "ARRAY[]" : "ARRAY[" + quote_literal("gaps " + gaps) + "]"));
+}
+
+// After a dump and restore the stored OIDs name other tables, and the stored positions other WAL.
+std::string forget_receipts_position_sql(const std::string& slot, bool is_other_server) {
+  return fmt::format(R"(UPDATE outrider.receipt_tables
+SET floor_second = {now} + 1, audit_after = absent_since + interval '1 day',
+  earlier_until = CASE WHEN NOT {moved} THEN earlier_until END,
+  table_oid = CASE WHEN NOT {moved} THEN table_oid
+    WHEN absent_since IS NULL THEN pg_catalog.to_regclass(outbox)::pg_catalog.oid END
+WHERE slot = {slot};
+UPDATE outrider.receipt_pipelines
+SET position = '0/0', system_id = NULL, timeline = NULL,
+  writers = ARRAY(SELECT note FROM pg_catalog.unnest(writers) note WHERE note LIKE 'gaps %')
+WHERE slot = {slot})",
+                     fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
+                     fmt::arg("moved", is_other_server), fmt::arg("slot", quote_literal(slot)));
 }
 
 std::string write_selection_sql(const std::string& slot, std::uint32_t selection) {

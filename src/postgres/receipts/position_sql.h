@@ -35,6 +35,13 @@ std::string extend_position_sql(const SlotIdentity& stream, Lsn stored, Lsn posi
 std::string note_lost_slot_sql(const std::string& slot, Lsn position);
 std::string note_replaced_slot_sql(const std::string& slot);
 
+/// Leaves the next relay a note with these gaps, in the form of StoredGaps; empty removes it. The
+/// note lasts as long as those above.
+std::string keep_gaps_sql(const std::string& slot, const std::string& gaps);
+/// The next relay takes the slot as it is, and the receipts go on. It reports the present rows that
+/// have none, and does not send them unasked.
+std::string forget_receipts_position_sql(const std::string& slot, bool is_other_server);
+
 /// Ends with a semicolon.
 std::string write_selection_sql(const std::string& slot, std::uint32_t selection);
 

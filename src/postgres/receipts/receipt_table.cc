@@ -190,6 +190,7 @@ Result<> ReceiptTable::on_loaded(const QueryResult& rows) {
                                     selection_digest(config_.outbox)));
   if (!stored) return go_without();
   use_.loaded = *stored;
+  use_.kept_gaps = rows.text(0, "kept_gaps");
   if (slot_ != nullptr) {
     const auto timeline = static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0));
     Lsn& position = use_.loaded.position;
@@ -208,6 +209,7 @@ Result<> ReceiptTable::on_loaded(const QueryResult& rows) {
 Result<> ReceiptTable::on_claimed(const QueryResult& rows) {
   if (rows.rows.empty()) return receipts_superseded();
   use_.step = Step::list;
+  if (!use_.kept_gaps.empty() && on_kept_gaps) on_kept_gaps(use_.kept_gaps);
   if (use_.anew) {
     directory_.begin_refresh(
         TableDirectory::Refresh::anew,

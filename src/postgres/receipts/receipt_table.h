@@ -63,6 +63,8 @@ class ReceiptTable final : public ReceiptStore {
 
   /// Is called when the pipeline has to go on without the receipts that it had.
   std::function<void()> on_lost;
+  /// Is called at a claim, with the gaps of a forgotten checkpoint in the form of StoredGaps.
+  std::function<void(const std::string&)> on_kept_gaps;
 
  private:
   enum class Step : std::uint8_t { closed, probe, load, loaded, claim, list, open, unused };
@@ -70,6 +72,7 @@ class ReceiptTable final : public ReceiptStore {
   struct Use {
     Step step = Step::closed;
     StoredReceipts loaded;
+    std::string kept_gaps;
     std::string writer;
     std::string claim_sql;
     bool anew = false;

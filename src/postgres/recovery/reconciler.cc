@@ -73,6 +73,7 @@ Reconciler::Reconciler(EventLoop& loop, const SourceConfig& config, const DsnPro
       runner_(loop, SideConnection::Purpose::reconcile, config, dsn),
       verdicts_(source.gaps(), note_) {
   store_.on_lost = [this] { on_receipts_lost(); };
+  store_.on_kept_gaps = [&book = source.gaps()](const std::string& text) { book.inherit(text); };
 }
 
 void Reconciler::set_suspended(bool on) {

@@ -237,9 +237,8 @@ def test_sent_rows_whose_time_was_updated_are_not_sent_again(sending):
 def test_rows_that_left_with_their_storage_are_neither_forgotten_nor_called_repaired(sending):
     r = sending(REPORTING).lose()
     r.sql("TRUNCATE outbox")
-    refusal = outrider("forget-position", "-c", r.relay.config_path, code=78).stderr
-    assert "was truncated" in refusal
     assert "was truncated" in repair(r, code=NEEDS_APPLY)
+    assert "was truncated" in outrider("forget-position", "-c", r.relay.config_path).stderr
     repair(r, "--apply", code=DECISION)
 
 

@@ -112,10 +112,8 @@ def moved_by_hand(r, has_letters=False):
     with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
         r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
         file = ["-c", r.relay.config_path]
-        if has_letters:
-            refusal = outrider("forget-position", *file, code=78).stderr
-            assert "1 dead letter(s)" in refusal and "outrider adopt" in refusal
-        outrider("forget-position", *file, *["--accept-loss"] * has_letters)
+        warning = outrider("forget-position", *file).stderr
+        assert ("1 dead letter(s)" in warning and "outrider adopt" in warning) == has_letters
         done = outrider("init", *file, "--apply", "--role", r.slot, "--dsn", new.dsn(r.dbname))
         yield new, done.stderr
 
