@@ -100,9 +100,9 @@ Outcome patroni_copy(const StandbyFacts& standby, const DoctorInput& in) {
                   "run outrider doctor again, as a role that may replicate; do not switch over "
                   "until this check passes");
   }
-  return failed(copy + (standby.trial.finding == SlotTrial::Finding::held
-                            ? " stays in use, as when Patroni cannot advance it for lack of its "
-                              "snapshot: a promotion may skip commits"
+  return failed(copy + (standby.trial.finding == SlotTrial::Finding::stalls
+                            ? " is stalled, as when it lacks its snapshot and waits for an old "
+                              "transaction: a promotion may skip commits"
                             : " lacks its snapshot: a promotion would skip commits"),
                 "do not switch over yet; keep a relay running, and the copy is safe about a minute "
                 "after the server's oldest writing transaction has ended");

@@ -29,12 +29,9 @@ SlotTrial trial_of(const SnapshotNotices& notices, const Answer& answer) {
   if (notices.consistent_point().is_valid()) {
     return {notices.cuts_transactions() ? Finding::cuts_transactions : Finding::whole};
   }
-  if (answer.error && answer.error->sqlstate == kObjectInUse) return {Finding::held};
-  // The timeout may also end a slow server's way to a consistent point that is early enough.
   if (answer.error) {
-    return {Finding::unknown, notices.is_building()
-                                  ? "the server lacks its snapshot, and has not built one in time"
-                                  : answer.error->message};
+    const bool stalls = answer.error->sqlstate == kObjectInUse || notices.is_building();
+    return stalls ? SlotTrial{Finding::stalls} : SlotTrial{Finding::unknown, answer.error->message};
   }
   if (notices.is_building()) return {Finding::skips_commits};
   return {Finding::unknown, "the server has named no consistent point before the slot's position"};

@@ -18,7 +18,8 @@ namespace outrider {
 struct SlotTrial {
   enum class Finding : std::uint8_t {
     unknown,
-    held,  ///< Another process has kept the slot for the whole timeout.
+    /// The slot has stayed in use, or the server was still building its snapshot at the timeout.
+    stalls,
     whole,
     skips_commits,      ///< The consistent point lies beyond the slot's position.
     cuts_transactions,  ///< See SnapshotNotices.

@@ -300,7 +300,7 @@ TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
   EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("cannot tell"));
   for (const auto finding :
        {SlotTrial::Finding::skips_commits, SlotTrial::Finding::cuts_transactions,
-        SlotTrial::Finding::held}) {
+        SlotTrial::Finding::stalls}) {
     in.standbys[1].trial = {finding};
     EXPECT_EQ(verdict_of(in, 36), Verdict::fail);
   }
