@@ -84,6 +84,11 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
   if (health && risk.applies()) {
     verdicts.push_back({risk.is_unprotected() ? Concern::watch : Concern::good, risk.words()});
   }
+  if (pipeline.wal() != nullptr) {
+    for (const auto& [address, unread] : pipeline.wal()->unread_slots()) {
+      verdicts.push_back({Concern::watch, unread.message + "; " + unread.hint});
+    }
+  }
   if (const auto age = pipeline.snapshot_age(now);
       age && age->count() >= pipeline.config().limits.stall_timeout_ms) {
     verdicts.push_back(open_snapshot_verdict(to_seconds(*age)));

@@ -184,14 +184,6 @@ Result<> check_intended_target(SqlSession& session, const PipelineConfig& pipeli
   return {};
 }
 
-std::string conninfo_text(const ConninfoParameters& parameters) {
-  return join(parameters, " ", [](const auto& parameter) {
-    const std::string& value = parameter.second;
-    const bool plain = !value.empty() && is_alnum_or(value, "_-.,:/");
-    return parameter.first + "=" + (plain ? value : quote_escaping(value, '\''));
-  });
-}
-
 Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags) {
   add_sets(flags, request.sets);
   request.complete = false;

@@ -47,7 +47,4 @@ Result<ConninfoParameters> parameters_without_passwords(const SecretText& dsn);
 /// Returns the parameters that name the server.
 ConninfoParameters server_of(const ConninfoParameters& all);
 
-/// Formats the parameters as key=value pairs, quoted where libpq needs it.
-std::string conninfo_text(const ConninfoParameters& parameters);
-
 }  // namespace outrider

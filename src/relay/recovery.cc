@@ -452,6 +452,21 @@ Result<> Recovery::validate_slot(std::optional<StoredPosition>& stored, Now now)
   return {};
 }
 
+/// Returns the position before which a slot that has fallen behind need not be replayed. The
+/// receipts share the server's history, so a restore takes their position back too. The checkpoint
+/// has to agree, since a dump may have brought receipts from another copy of the server. While a
+/// gap is open, the replay may hold the only copy of its events.
+Lsn Recovery::delivered_before(const std::optional<StoredPosition>& stored) const {
+  const Lsn receipted = receipts_.position_of_same_selection();
+  if (ports_.sink.transactional() != nullptr || !stored || stored->exactly_once ||
+      !stored->point.snapshot.empty() || ports_.source.traits().gives_older_rows ||
+      receipted > start_.server_wal_end) {
+    return {};
+  }
+  if (slot_ == nullptr || slot_->has_open_gap(*stored)) return {};
+  return receipted <= stored->point.lsn ? receipted : stored->flushed;
+}
+
 Result<Recovery::Joined> Recovery::join(Now now) {
   ChangeSource& source = ports_.source;
   OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());
@@ -465,6 +480,9 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   }
   const StreamStart in_wal = start_;
   OUTRIDER_TRY(source.join(stored, start_, tracker_.flushed_lsn()));
+  if (first) {
+    start_.confirmed_flush_lsn = std::max(start_.confirmed_flush_lsn, delivered_before(stored));
+  }
   const bool forgets = source.traits().begins_anew;
   receipts_.stream_joined(first || forgets ? in_wal.slot_confirmed_lsn : Lsn());
   if (source.traits().replays && (first || forgets)) {

@@ -39,6 +39,8 @@ class ReceiptLedger {
   bool slot_was_lost() const { return slot_was_lost_; }
   /// Every row that was streamed before it has its receipt; invalid if the receipts begin anew.
   Lsn loaded_position() const { return loaded_position_; }
+  /// The same, but invalid if it was reached with other tables or another filter.
+  Lsn position_of_same_selection() const { return selection_differed_ ? Lsn() : loaded_position_; }
   /// Drops the rows that are not settled, which the new stream brings again. Call it before the
   /// tracker forgets any. `begins_at` is valid if this relay knows nothing of the rows before it.
   void stream_joined(Lsn begins_at);

@@ -126,6 +126,7 @@ class Recovery {
   void load_checkpoint(Now now);
   bool poll_holding();
   bool stream_has_gap() const;
+  Lsn delivered_before(const std::optional<StoredPosition>& stored) const;
   Result<std::optional<StoredPosition>> checkpoint_in_this_history() const;
   std::optional<std::string> replaced_server() const;
   Result<Lsn> fork_of(std::uint32_t timeline) const;

@@ -27,7 +27,7 @@ std::vector<CheckRow> common_checks() {
   for (const std::span<const CheckRow> some :
        {configuration_checks(), relay_checks(), server_checks(), slot_checks(), outbox_checks(),
         neighbour_checks(), checkpoint_checks(), gap_checks(), receipt_checks(), recovery_checks(),
-        pause_checks()}) {
+        pause_checks(), unread_slot_checks()}) {
     rows.insert(rows.end(), some.begin(), some.end());
   }
   return rows;

@@ -233,23 +233,10 @@ Result<> Reader::walsender() {
   return {};
 }
 
-// libpq pairs the lists of host, hostaddr and port by position; a single port counts for all.
 void Reader::standbys(const std::map<std::string, std::string>& parameters) {
-  std::map<std::string, std::vector<std::string_view>> lists;
-  std::size_t count = 0;
-  for (const char* name : {"host", "hostaddr", "port"}) {
-    if (const auto list = parameters.find(name); list != parameters.end()) {
-      lists[name] = split_at(list->second, ',');
-      count = std::max(count, lists[name].size());
-    }
-  }
-  for (std::size_t i = 0; count > 1 && i < count; ++i) {
-    std::map<std::string, std::string> one = parameters;
-    one["target_session_attrs"] = "any";
-    for (const auto& [name, items] : lists) one[name] = items[std::min(i, items.size() - 1)];
-    StandbyFacts facts{one[lists.contains("host") ? "host" : "hostaddr"]};
-    if (lists.contains("port")) facts.address += ":" + one["port"];
-    Result<bool> is_standby = read_standby(conninfo_text(one), facts);
+  for (const DsnHost& host : split_hosts(parameters)) {
+    StandbyFacts facts{host.address};
+    Result<bool> is_standby = read_standby(host.conninfo, facts);
     if (!is_standby) facts.unreachable = is_standby.error();
     if (is_standby.value_or(true)) in_.standbys.push_back(std::move(facts));
   }

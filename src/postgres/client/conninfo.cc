@@ -128,4 +128,34 @@ Result<std::map<std::string, std::string>> connection_parameters(const std::stri
   return values;
 }
 
+std::string conninfo_text(const ConninfoParameters& parameters) {
+  return join(parameters, " ", [](const auto& parameter) {
+    const std::string& value = parameter.second;
+    const bool plain = !value.empty() && is_alnum_or(value, "_-.,:/");
+    return parameter.first + "=" + (plain ? value : quote_escaping(value, '\''));
+  });
+}
+
+// libpq pairs the lists of host, hostaddr and port by position; a single port counts for all.
+std::vector<DsnHost> split_hosts(const ConninfoParameters& parameters) {
+  std::map<std::string, std::vector<std::string_view>> lists;
+  std::size_t count = 0;
+  for (const char* name : {"host", "hostaddr", "port"}) {
+    if (const auto list = parameters.find(name); list != parameters.end()) {
+      lists[name] = split_at(list->second, ',');
+      count = std::max(count, lists[name].size());
+    }
+  }
+  std::vector<DsnHost> hosts;
+  for (std::size_t i = 0; count > 1 && i < count; ++i) {
+    ConninfoParameters one = parameters;
+    one["target_session_attrs"] = "any";
+    for (const auto& [name, items] : lists) one[name] = items[std::min(i, items.size() - 1)];
+    std::string address = one[lists.contains("host") ? "host" : "hostaddr"];
+    if (lists.contains("port")) address += ":" + one["port"];
+    hosts.push_back({std::move(address), conninfo_text(one)});
+  }
+  return hosts;
+}
+
 }  // namespace outrider

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "outrider/base/result.h"
 #include "postgres/client/connection.h"
@@ -24,5 +25,15 @@ Result<ConninfoParameters> parse_conninfo(const std::string& dsn, const std::str
 Result<std::map<std::string, std::string>> connection_parameters(const std::string& dsn,
                                                                  const ConnectionOptions& options,
                                                                  std::size_t rotation);
+
+/// Formats the parameters as key=value pairs, quoted where libpq needs it.
+std::string conninfo_text(const ConninfoParameters& parameters);
+
+struct DsnHost {
+  std::string address;   ///< host:port
+  std::string conninfo;  ///< Leads to this host alone, whether it is a primary or a standby.
+};
+/// Empty unless the parameters name several hosts.
+std::vector<DsnHost> split_hosts(const ConninfoParameters& parameters);
 
 }  // namespace outrider

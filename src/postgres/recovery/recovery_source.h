@@ -85,6 +85,9 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return slot_.notes_lost_slot(stored);
   }
+  bool has_open_gap(const StoredPosition& stored) const override {
+    return slot_.has_open_gap(stored);
+  }
   std::string catalog_before_snapshot(std::string_view former, bool was_lost) const override {
     return slot_.catalog_before_snapshot(former, was_lost);
   }

@@ -74,6 +74,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
                                                                settings_.source, dsn)),
              settings_.source.slot, settings_.note),
       shutdown_(loop, settings_.source, dsn, settings_.note),
+      unread_(loop, settings_, dsn),
       catalog_(settings_.source, settings_.outbox),
       slot_gaps_(catalog_.gaps(), !settings_.outbox.messages.prefixes.empty()),
       slot_watch_(settings_.source.slot, milliseconds(settings_.source.watch_interval_ms),
@@ -135,6 +136,7 @@ void WalSource::disconnect() {
   replication_.close();
   control_.close();
   watch_.end();
+  unread_.rest();
   slot_gaps_.stream_ended();
   slot_watch_.lost();
 }
@@ -276,6 +278,7 @@ void WalSource::begin_stream(Now now) {
 Result<> WalSource::drive_streaming(Now now) {
   OUTRIDER_TRY(stream_->drive(now));
   catalog_.passed(stream_->confirmed());
+  unread_.drive(slot_, std::max(stream_->confirmed(), slot_.plan.confirmed_flush_lsn), now);
   if (progress(now.mono).work_ahead) stream_->ask_position(now);
   // A stream from a standby outlives its promotion.
   if (watch_.timeline() > slot_.identity.timeline) {
@@ -477,7 +480,7 @@ bool WalSource::has_buffered() const { return stream_ && stream_->has_buffered()
 std::optional<MonoTime> WalSource::deadline() const {
   const std::optional<MonoTime> others = earliest(claim_.deadline(), shutdown_.deadline());
   if (stream_) {
-    return earliest(stream_->deadline(), others);
+    return earliest(earliest(stream_->deadline(), unread_.deadline()), others);
   }
   if (!opener_) return std::nullopt;
   const std::optional<MonoTime> waiting = consistency_ ? consistency_->deadline() : std::nullopt;

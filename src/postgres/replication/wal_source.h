@@ -32,6 +32,7 @@
 #include "postgres/replication/slot_watch.h"
 #include "postgres/replication/stream_watch.h"
 #include "postgres/replication/table_problems.h"
+#include "postgres/replication/unread_slots.h"
 #include "postgres/replication/wal_only_watch.h"
 #include "postgres/replication/wal_stream.h"
 
@@ -104,6 +105,9 @@ class WalSource final : public SlotSource {
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return LostSlot::of(stored).note != LostSlot::Note::none;
   }
+  bool has_open_gap(const StoredPosition& stored) const override {
+    return !CheckpointContents::of(stored).gaps.empty();
+  }
   std::string catalog_before_snapshot(std::string_view former, bool was_lost) const override;
   void allow_creation() override;
   /// From now on an invalidated slot leads a new tenure to the state `asking`.
@@ -161,6 +165,7 @@ class WalSource final : public SlotSource {
   /// waiting; nothing while there is no control connection.
   const std::optional<SlotHealth>& slot_health() const { return slot_watch_.health(); }
   WalOnlyRisk wal_only_risk() const;
+  const std::map<std::string, Error>& unread_slots() const { return unread_.found(); }
   /// Whether the server streams open transactions now, and the memory that they take here.
   bool streams_open_transactions() const { return stream_ && stream_->commit_gate(); }
   std::uint64_t open_transaction_bytes() const {
@@ -209,6 +214,7 @@ class WalSource final : public SlotSource {
   ReplicationStream replication_;
   SlotClaim claim_;
   ShutdownWatch shutdown_;
+  UnreadSlotWatch unread_;
   CatalogWatch catalog_;
   SlotGaps slot_gaps_;
   PeerWatch peers_{settings_.source.slot};

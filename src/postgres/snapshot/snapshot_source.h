@@ -97,6 +97,9 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return inner_.notes_lost_slot(stored);
   }
+  bool has_open_gap(const StoredPosition& stored) const override {
+    return inner_.has_open_gap(stored);
+  }
   std::string catalog_before_snapshot(std::string_view former, bool was_lost) const override {
     return inner_.catalog_before_snapshot(former, was_lost);
   }

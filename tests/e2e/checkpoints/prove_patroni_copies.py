@@ -90,7 +90,9 @@ class _Switchover:
             bank.start().wait_booked(20)
         outcome = self._audit(kept, deleted)
         assert verdict == "fail" or not outcome["lost"], f"events were lost after {check}"
-        assert verdict == "fail" or not (case.has_old_transaction and case.stops_relays), check
+        # Another slot's copy may have saved the very snapshot that this one needs.
+        is_unsafe = case.has_old_transaction and case.stops_relays and not case.has_second_slot
+        assert verdict == "fail" or not is_unsafe, check
         self._remove_banks()
         return f"check 36: {verdict}{waited}; " + ", ".join(f"{n} {k}" for k, n in outcome.items())
 

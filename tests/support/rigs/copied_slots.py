@@ -59,6 +59,9 @@ class SwitchingBank(Bank):
         checks = json.loads(self.run("doctor", "--json", code=None).stdout)["checks"]
         return next(check for check in checks if check["number"] == number)
 
+    def status(self):
+        return self.run("status", code=None).stdout
+
     def stops(self):
         """Whether the relays end, rather than deliver an event that is booked now."""
         self.sql(self.burst(1))
@@ -122,7 +125,7 @@ class CopyingPair:
         self._stack.close()
 
     def bank(self, destination, *overs, **options):
-        replayed = self.standby.wait_replayed
+        replayed = self._wait_replayed
         bank = SwitchingBank(self.server, destination, *overs, wait_for_replay=replayed, **options)
         return self._stack.enter_context(bank)
 
@@ -140,7 +143,7 @@ class CopyingPair:
             wait_until(has_moved, PATIENCE_S, "the slot's restart position", 0.3)
 
     def copy_slot(self, bank):
-        self.standby.wait_replayed()
+        self._wait_replayed()
         self.standby.stop()
         self.copy(f"pg_replslot/{bank.name}")
         self.standby.start()
@@ -152,9 +155,25 @@ class CopyingPair:
                 self.copy(f"pg_logical/snapshots/{path.name}")
 
     def switch_over(self):
-        self.standby.wait_replayed()
+        self._wait_replayed()
         self.primary.stop()
         self.standby.promote()
+
+    def swap_roles(self):
+        """A switchover after which the former primary, with all its slots, is the standby."""
+        self.switch_over()
+        self.primary, self.standby = self.standby, self.primary
+        Path(self.standby.data_dir, "standby.signal").touch()
+        self.standby.append_settings(
+            {"primary_conninfo": self.primary.dsn(), "primary_slot_name": ""}
+        )
+        self.standby.start()
+        self._wait_replayed()
+
+    def _wait_replayed(self):
+        end = self.primary.scalar("SELECT pg_current_wal_lsn()::text")
+        replayed = "SELECT pg_last_wal_replay_lsn() >= %s::pg_lsn"
+        wait_until(lambda: self.standby.scalar(replayed, (end,)), PATIENCE_S, "the standby")
 
     def copy(self, path):
         """From the primary's data directory to the standby's."""
