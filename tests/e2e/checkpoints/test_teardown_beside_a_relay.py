@@ -5,13 +5,15 @@ import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from support.cleanup import wait_until
 from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.neighbours import outrider
-from support.rigs.positions import store_position, stored_position
+from support.rigs.positions import stored_position
 from support.rigs.receipts import ACCEPTING, PLAIN
 from support.rigs.recovering import PATIENCE_S, EveryRequest
-from support.rigs.wal_only import NO_RECEIPTS, WalOnly
+from support.rigs.wal_only import EXACTLY_ONCE, NO_RECEIPTS, WalOnly
 from support.servers.webhook_receiver import WebhookReceiver
 
 RECREATING = {**ACCEPTING, "source": {"create_slot": True, "plugin": "wal2json"}}
@@ -23,8 +25,9 @@ def assert_amended(stored, relays):
     assert stored["flushed_lsn"] == relays["flushed_lsn"]
 
 
-def test_in_the_position_topic(init_rig):
-    r = init_rig(PLAIN, receipts=False, plugin="wal2json").init().start()
+@pytest.mark.parametrize("guarantee", [{}, EXACTLY_ONCE], ids=["at_least", "exactly"])
+def test_in_the_position_topic(init_rig, guarantee):
+    r = init_rig(PLAIN, receipts=False, plugin="wal2json", over=guarantee).init().start()
     r.write("before")
     r.stop()
     writes, may_write = threading.Event(), threading.Event()
@@ -35,12 +38,6 @@ def test_in_the_position_topic(init_rig):
         writes.set()
         return Action(delay=may_write)
 
-    # The record that the relay writes is its own, from a run that ends before the teardown begins.
-    earlier = stored_position(r)
-    r.drop_slot()
-    r.configure(RECREATING).start().stop()
-    relays = stored_position(r)
-    store_position(r, earlier)
     with (
         KafkaProxy(r.kafka.bootstrap_servers, delay_the_write) as proxy,
         ThreadPoolExecutor() as pool,
@@ -49,7 +46,8 @@ def test_in_the_position_topic(init_rig):
         words += ["--set", f"kafka.bootstrap_servers={proxy.bootstrap_servers}"]
         teardown = pool.submit(outrider, "teardown", *words)
         assert writes.wait(PATIENCE_S)
-        store_position(r, relays)
+        r.configure(RECREATING).start().stop()
+        relays = stored_position(r)
         may_write.set()
         teardown.result()
     assert_amended(stored_position(r), relays)
