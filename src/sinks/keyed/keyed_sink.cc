@@ -12,13 +12,10 @@ constexpr std::size_t kTopicHandlesMax = 4'096;
 /// The most distinct broker error codes that are counted. A code may be free text, and each one
 /// creates a metric series.
 constexpr std::size_t kErrorCodesMax = 64;
-/// Each key may queue as many messages as can be sent in its share of the shutdown timeout, or in
+/// Each key may queue as many messages as can be sent in a quarter of the shutdown timeout, or in
 /// this time if it is longer. The floor keeps a very short timeout from throttling normal traffic.
 constexpr std::chrono::milliseconds kLaneTimeMin{2'000};
 constexpr std::chrono::milliseconds kRoundTripAssumed{50};
-constexpr std::chrono::milliseconds kSlowRoundTripAssumed{500};
-/// A key stands still if it has not advanced for so many round trips, and for kLaneTimeMin.
-constexpr int kRoundTripsOfStandstill = 4;
 constexpr int kRoundTripSmoothing = 16;
 /// A run of invalid messages counts as an outage for so long after the last one.
 constexpr std::chrono::minutes kInvalidRunMemory{2};
@@ -27,12 +24,6 @@ bool is_too_large(const Rejection& error) { return error.reason == RejectReason:
 
 Lanes lanes_of(const Transport& transport, bool parks_keys) {
   return parks_keys && transport.lanes() != Lanes::single ? Lanes::by_key : transport.lanes();
-}
-
-std::chrono::milliseconds lane_time_of(const Transport& transport,
-                                       std::chrono::milliseconds shutdown_timeout) {
-  return std::max(transport.takes_bursts() ? shutdown_timeout * 2 / 3 : shutdown_timeout / 4,
-                  kLaneTimeMin);
 }
 
 /// Derives a deduplication id from that of another message.
@@ -57,7 +48,7 @@ KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
       batch_limits_(transport_->batch_limits()),
       destination_per_topic_(transport_->has_destination_per_topic()),
       letters_(letters),
-      lane_time_max_(lane_time_of(*transport_, shutdown_timeout)),
+      lane_time_max_(std::max(shutdown_timeout / 4, kLaneTimeMin)),
       judge_(transport_->patience(), lanes_, destination_per_topic_),
       run_(lanes_) {
   if (transport_->deduplicates()) identities_.emplace();
@@ -66,7 +57,7 @@ KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
 // produce() only queues the record, so that the next drive() can send many records in one write.
 ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
                                  ProduceOptions options, Now now) {
-  if (run_.halted || lane_is_full(record, now.mono)) return ProduceStatus::busy;
+  if (run_.halted || lane_is_full(record)) return ProduceStatus::busy;
   return counts_.produce_time.run([&] {
     QueuedMessage queued{sequence, nullptr, now.mono};
     const auto copy = [&] {
@@ -92,19 +83,14 @@ ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
 // to send. Shutdown must send them all, or a restart would duplicate later rows of other keys that
 // are already delivered. The limit is lifted while a message keeps failing, because a clean
 // shutdown is then impossible anyway, and the other keys would wait for that message.
-bool KeyedSink::lane_is_full(const Record& record, MonoTime now) {
-  const bool takes_bursts = transport_->takes_bursts();
-  const MonoTime::duration step =
-      round_trip_.value_or(takes_bursts ? kSlowRoundTripAssumed : kRoundTripAssumed);
+bool KeyedSink::lane_is_full(const Record& record) {
+  if (transport_->takes_bursts()) return false;
+  const MonoTime::duration step = round_trip_.value_or(kRoundTripAssumed);
   const auto too_long = [&](std::size_t messages) {
     return step * static_cast<std::int64_t>(messages / batch_limits_.messages) >= lane_time_max_;
   };
-  const auto stands_still = [&] {
-    return now - run_.lanes.advanced_at(record) >=
-           std::max<MonoTime::duration>(kRoundTripsOfStandstill * step, kLaneTimeMin);
-  };
   return too_long(run_.lanes.size()) && !run_.retries.overdue() &&
-         too_long(run_.lanes.length_before(record)) && !(takes_bursts && stands_still());
+         too_long(run_.lanes.length_before(record));
 }
 
 std::string KeyedSink::identity_of(const Record& record, const RecordOrigin* origin) {
@@ -180,7 +166,7 @@ void KeyedSink::take_delivery(QueuedMessage queued, std::uint64_t ticket, Now no
     run_.lanes.put_back(std::move(queued));
     return;
   }
-  run_.lanes.finish(queued, now.mono);
+  run_.lanes.finish(queued);
   run_.delivered.push_back(queued.sequence);
 }
 
@@ -289,7 +275,7 @@ void KeyedSink::drop(std::uint64_t sequence, Now now) {
   auto refused = run_.turned_down.extract(sequence);
   if (refused.empty()) return;
   run_.retries.finished(refused.mapped().first, now.mono);
-  run_.lanes.finish(refused.mapped().first, now.mono);
+  run_.lanes.finish(refused.mapped().first);
 }
 
 void KeyedSink::try_again(std::uint64_t sequence, const Error& why, Now now) {

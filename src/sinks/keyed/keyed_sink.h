@@ -4,8 +4,9 @@
 // transient failure a message is retried while its key waits. A rejected message is reported as
 // TurnedDown, and only its key waits for the relay's answer. Owns and drives the transport and the
 // checkpoint store; drive() returns their errors. Thread: loop. Limits: one copy of each record, so
-// the relay's flow control bounds the memory; a key's queue holds only what can be sent within the
-// shutdown timeout. Reasons: docs/adr/0032-one-message-per-key.md.
+// the relay's flow control bounds the memory; unless the transport takes bursts, a key's queue
+// holds only what can be sent in a quarter of the shutdown timeout. Reasons:
+// docs/adr/0032-one-message-per-key.md.
 #pragma once
 
 #include <chrono>
@@ -115,7 +116,7 @@ class KeyedSink final : public EventSink, private Refusals {
   ProduceResult admit_parts(MessageParts& parts, Now now);
   std::string identity_of(const Record& record, const RecordOrigin* origin);
   IdentityMaker* identities() { return identities_ ? &*identities_ : nullptr; }
-  bool lane_is_full(const Record& record, MonoTime now);
+  bool lane_is_full(const Record& record);
   void take(SendOutcome& outcome, Now now);
   void take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now);
   void take_failure(QueuedMessage queued, SendOutcome& outcome, Now now);

@@ -60,8 +60,8 @@ bool LaneQueues::name_lane(const Record& record) {
 void LaneQueues::add(QueuedMessage queued) {
   ++size_;
   if (name_lane(queued.message->record)) {
-    if (const auto [lane, is_new] = lanes_.try_emplace(name_, Lane{queued.taken_at}); !is_new) {
-      lane->second.behind.push_back(std::move(queued));
+    if (const auto [lane, is_new] = behind_.try_emplace(name_); !is_new) {
+      lane->second.push_back(std::move(queued));
       return;
     }
   }
@@ -70,17 +70,12 @@ void LaneQueues::add(QueuedMessage queued) {
 
 std::size_t LaneQueues::length_before(const Record& record) {
   if (!name_lane(record)) return 0;
-  const auto lane = lanes_.find(name_);
-  return lane == lanes_.end() ? 0 : lane->second.behind.size() + 1;
-}
-
-MonoTime LaneQueues::advanced_at(const Record& record) {
-  name_lane(record);
-  return lanes_.at(name_).advanced_at;
+  const auto lane = behind_.find(name_);
+  return lane == behind_.end() ? 0 : lane->second.size() + 1;
 }
 
 std::list<QueuedMessage>* LaneQueues::lane_of(const QueuedMessage& queued) {
-  return name_lane(queued.message->record) ? &lanes_.at(name_).behind : nullptr;
+  return name_lane(queued.message->record) ? &behind_.at(name_) : nullptr;
 }
 
 std::vector<QueuedMessage> LaneQueues::take(const BatchLimits& limits) {
@@ -169,18 +164,17 @@ void LaneQueues::put_back(QueuedMessage queued) {
   std::ranges::push_heap(ready_, std::greater(), &QueuedMessage::sequence);
 }
 
-void LaneQueues::finish(const QueuedMessage& queued, MonoTime now) {
+void LaneQueues::finish(const QueuedMessage& queued) {
   --size_;
   if (queued.follows || !name_lane(queued.message->record)) return;
-  const auto lane = lanes_.find(name_);
-  OUTRIDER_CHECK(lane != lanes_.end(), "a lane lasts until its last message is finished");
-  if (lane->second.behind.empty()) {
-    lanes_.erase(lane);
+  const auto lane = behind_.find(name_);
+  OUTRIDER_CHECK(lane != behind_.end(), "a lane lasts until its last message is finished");
+  if (lane->second.empty()) {
+    behind_.erase(lane);
     return;
   }
-  lane->second.advanced_at = now;
-  put_back(std::move(lane->second.behind.front()));
-  lane->second.behind.pop_front();
+  put_back(std::move(lane->second.front()));
+  lane->second.pop_front();
 }
 
 }  // namespace outrider

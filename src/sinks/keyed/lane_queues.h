@@ -60,7 +60,7 @@ class LaneQueues {
   /// Removes this message, if it is ready or doubtful.
   std::optional<QueuedMessage> take_out(std::uint64_t sequence);
   void put_back(QueuedMessage queued);
-  void finish(const QueuedMessage& queued, MonoTime now);
+  void finish(const QueuedMessage& queued);
   /// Removes the messages of the same aggregate that wait behind a message that was taken.
   std::list<QueuedMessage> take_followers(const QueuedMessage& queued);
 
@@ -71,9 +71,6 @@ class LaneQueues {
   }
   /// Returns how many messages would have to be delivered before this record could be sent.
   std::size_t length_before(const Record& record);
-  /// Returns since when the first message of this record's lane has been first. The lane must have
-  /// a message.
-  MonoTime advanced_at(const Record& record);
   /// Returns the number of messages that are queued, in flight or awaiting a retry.
   std::size_t size() const { return size_; }
 
@@ -85,11 +82,8 @@ class LaneQueues {
   QueuedMessage take_oldest();
 
   Lanes kind_;
-  struct Lane {
-    MonoTime advanced_at{};
-    std::list<QueuedMessage> behind = {};  ///< What waits behind the first undelivered message.
-  };
-  std::unordered_map<std::string, Lane> lanes_;  ///< By ordering key.
+  /// For each ordering key, the messages that wait behind its first undelivered message.
+  std::unordered_map<std::string, std::list<QueuedMessage>> behind_;
   std::vector<QueuedMessage> ready_;  ///< The sendable messages, as a heap with the oldest on top.
   struct Doubtful {
     std::deque<QueuedMessage> messages;

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from support.downloads import standard_webhooks
-from support.rigs.relay import EXIT_CONFIGURATION
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE
 from support.rigs.webhook_site import PATIENCE_S, numbers_of, until
 from support.servers.certificates import Authority
 from support.servers.login_endpoints import TokenEndpoint, server_tls
@@ -40,31 +40,28 @@ def test_one_worker_handles_each_event_about_once(make_site, receiver, events):
 
 
 def test_a_burst_of_one_key_delays_no_other(make_site, receiver):
-    """The burst takes a third of the time that a stop may take."""
+    """The burst takes 400 s."""
     receiver.script = lambda _request: Answer(delay_s=0.2)
-    site = make_site(over={"limits": {"shutdown_timeout_ms": 120_000}}).start()
+    site = make_site().start()
     site.write("first")
     site.wait_slot_released()
-    *_burst, other = site.write(*["hot"] * 200, "other")
+    *_burst, other = site.write(*["hot"] * 2_000, "other")
     until(lambda: other in site.arrived() or len(receiver.requests) > 20, "the other key's event")
     assert other in site.arrived()[:20]
 
 
-@pytest.mark.parametrize("mixed", [True, pytest.param(False, marks=full)])
-def test_a_stop_within_a_long_burst_of_one_key_repeats_nothing(make_site, receiver, mixed):
-    """The burst takes twice as long as the stop may."""
+def test_a_stop_within_a_long_burst_of_one_key_loses_nothing(make_site, receiver):
     receiver.script = lambda _request: Answer(delay_s=0.2)
-    site = make_site(over={"limits": {"shutdown_timeout_ms": 9_000}}).start()
-    keys = ["hot" if n % 3 == 0 else n for n in range(270)] if mixed else ["hot"] * 90
-    for key in [*keys, *range(50)]:
-        site.write(key)
-    receiver.wait_for(5)
-    code = site.relay.stop()
-    assert len(site.arrived()) < len(site.keys)
+    site = make_site(over={"limits": {"shutdown_timeout_ms": 2_000}}).start()
+    site.write(*["hot"] * 90)
+    (other,) = site.write("other")
+    until(lambda: other in site.arrived(), "the other key's event")
+    assert site.relay.stop() == EXIT_DUPLICATES_POSSIBLE
     receiver.script = lambda _request: 200
     site.start().assert_all_arrive_in_order()
     site.wait_slot_released()
-    assert (code, len(receiver.requests)) == (0, len(site.keys))
+    first, repeat = site.attempts_at(other)
+    assert first.headers["webhook-id"] == repeat.headers["webhook-id"]
 
 
 def test_a_long_burst_behind_an_event_that_hangs_holds_up_no_other_key(make_site, receiver):
