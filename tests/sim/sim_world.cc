@@ -177,9 +177,7 @@ void SimWorld::start_relay() {
   if (keyed_) {
     auto receiver = std::make_unique<FakeReceiver>(random_, broker_, odds_, invariants_);
     receiver_ = receiver.get();
-    keyed_sink_ =
-        std::make_unique<KeyedSink>(std::move(receiver), nullptr, options.shutdown_timeout,
-                                    odds_.policy);
+    keyed_sink_ = std::make_unique<KeyedSink>(std::move(receiver), nullptr, odds_.policy);
   }
   EventSink& sink = keyed_ ? *keyed_sink_ : *sink_;
   receipts_ = std::make_unique<FakeReceipts>(random_, db_, invariants_);

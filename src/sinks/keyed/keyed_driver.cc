@@ -22,9 +22,7 @@ class KeyedPipelineSink final : public PipelineSink {
  public:
   KeyedPipelineSink(std::unique_ptr<Transport> transport,
                     std::unique_ptr<DrivenCheckpointStore> store, const PipelineConfig& config)
-      : sink_(std::move(transport), std::move(store),
-              std::chrono::milliseconds(config.limits.shutdown_timeout_ms), letter_policy(config)) {
-  }
+      : sink_(std::move(transport), std::move(store), letter_policy(config)) {}
 
   EventSink& events() override { return sink_; }
   CheckpointStore& checkpoints() override { return sink_.checkpoints(); }

@@ -12,11 +12,6 @@ constexpr std::size_t kTopicHandlesMax = 4'096;
 /// The most distinct broker error codes that are counted. A code may be free text, and each one
 /// creates a metric series.
 constexpr std::size_t kErrorCodesMax = 64;
-/// Each key may queue as many messages as can be sent in a quarter of the shutdown timeout, or in
-/// this time if it is longer. The floor keeps a very short timeout from throttling normal traffic.
-constexpr std::chrono::milliseconds kLaneTimeMin{2'000};
-constexpr std::chrono::milliseconds kRoundTripAssumed{50};
-constexpr int kRoundTripSmoothing = 16;
 /// A run of invalid messages counts as an outage for so long after the last one.
 constexpr std::chrono::minutes kInvalidRunMemory{2};
 
@@ -40,15 +35,13 @@ class MessageOrigin final : public RecordOrigin {
 }  // namespace
 
 KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
-                     std::unique_ptr<DrivenCheckpointStore> store,
-                     std::chrono::milliseconds shutdown_timeout, const DeadLetterConfig& letters)
+                     std::unique_ptr<DrivenCheckpointStore> store, const DeadLetterConfig& letters)
     : transport_(std::move(transport)),
       store_(std::move(store)),
       lanes_(lanes_of(*transport_, letters.on_poison == OnPoison::park_key)),
       batch_limits_(transport_->batch_limits()),
       destination_per_topic_(transport_->has_destination_per_topic()),
       letters_(letters),
-      lane_time_max_(std::max(shutdown_timeout / 4, kLaneTimeMin)),
       judge_(transport_->patience(), lanes_, destination_per_topic_),
       run_(lanes_) {
   if (transport_->deduplicates()) identities_.emplace();
@@ -57,7 +50,7 @@ KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
 // produce() only queues the record, so that the next drive() can send many records in one write.
 ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
                                  ProduceOptions options, Now now) {
-  if (run_.halted || lane_is_full(record)) return ProduceStatus::busy;
+  if (run_.halted) return ProduceStatus::busy;
   return counts_.produce_time.run([&] {
     QueuedMessage queued{sequence, nullptr, now.mono};
     const auto copy = [&] {
@@ -77,20 +70,6 @@ ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
     run_.lanes.add(std::move(queued));
     return taken;
   });
-}
-
-// Returns true if the record's key already has as many messages queued as a clean shutdown has time
-// to send. Shutdown must send them all, or a restart would duplicate later rows of other keys that
-// are already delivered. The limit is lifted while a message keeps failing, because a clean
-// shutdown is then impossible anyway, and the other keys would wait for that message.
-bool KeyedSink::lane_is_full(const Record& record) {
-  if (transport_->takes_bursts()) return false;
-  const MonoTime::duration step = round_trip_.value_or(kRoundTripAssumed);
-  const auto too_long = [&](std::size_t messages) {
-    return step * static_cast<std::int64_t>(messages / batch_limits_.messages) >= lane_time_max_;
-  };
-  return too_long(run_.lanes.size()) && !run_.retries.overdue() &&
-         too_long(run_.lanes.length_before(record));
 }
 
 std::string KeyedSink::identity_of(const Record& record, const RecordOrigin* origin) {
@@ -137,8 +116,6 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
     outcome.kind = SendOutcome::Kind::refused;
   }
   if (outcome.kind == SendOutcome::Kind::delivered) {
-    const MonoTime::duration took = now.mono - flight.sent_at;
-    round_trip_ = round_trip_ ? *round_trip_ + (took - *round_trip_) / kRoundTripSmoothing : took;
     run_.retries.destination_works(destination_of(flight.messages.front()), run_.lanes, now.mono);
     for (QueuedMessage& each : flight.messages) take_delivery(std::move(each), outcome.ticket, now);
     return;
@@ -351,7 +328,7 @@ void KeyedSink::send_next(Now now) {
   run_.doubtful_in_flight += doubtful ? 1 : 0;
   const std::uint64_t ticket = next_ticket_++;
   Flight& flight = run_.in_flight[ticket] = {
-      doubtful ? run_.lanes.take_doubtful(batch_limits_) : run_.lanes.take(batch_limits_), now.mono,
+      doubtful ? run_.lanes.take_doubtful(batch_limits_) : run_.lanes.take(batch_limits_),
       doubtful};
   run_.messages_in_flight += flight.messages.size();
   for (const QueuedMessage& each : flight.messages) retries_ += each.times_put_off > 0 ? 1 : 0;

@@ -4,9 +4,7 @@
 // transient failure a message is retried while its key waits. A rejected message is reported as
 // TurnedDown, and only its key waits for the relay's answer. Owns and drives the transport and the
 // checkpoint store; drive() returns their errors. Thread: loop. Limits: one copy of each record, so
-// the relay's flow control bounds the memory; unless the transport takes bursts, a key's queue
-// holds only what can be sent in a quarter of the shutdown timeout. Reasons:
-// docs/adr/0032-one-message-per-key.md.
+// the relay's flow control bounds the memory. Reasons: docs/adr/0032-one-message-per-key.md.
 #pragma once
 
 #include <chrono>
@@ -40,7 +38,6 @@ class KeyedSink final : public EventSink, private Refusals {
   /// which faults are worth reporting, and a key that may be parked has one lane for all topics.
   explicit KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store = nullptr,
-                     std::chrono::milliseconds shutdown_timeout = std::chrono::seconds(30),
                      const DeadLetterConfig& letters = {});
 
   Result<> drive(Now now) override;
@@ -78,7 +75,6 @@ class KeyedSink final : public EventSink, private Refusals {
   /// One call of Transport::send() or send_batch().
   struct Flight {
     std::vector<QueuedMessage> messages;
-    MonoTime sent_at{};
     bool doubtful = false;
   };
 
@@ -116,7 +112,6 @@ class KeyedSink final : public EventSink, private Refusals {
   ProduceResult admit_parts(MessageParts& parts, Now now);
   std::string identity_of(const Record& record, const RecordOrigin* origin);
   IdentityMaker* identities() { return identities_ ? &*identities_ : nullptr; }
-  bool lane_is_full(const Record& record);
   void take(SendOutcome& outcome, Now now);
   void take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now);
   void take_failure(QueuedMessage queued, SendOutcome& outcome, Now now);
@@ -140,9 +135,6 @@ class KeyedSink final : public EventSink, private Refusals {
   const BatchLimits batch_limits_;
   const bool destination_per_topic_;
   const DeadLetterConfig letters_;
-  const MonoTime::duration lane_time_max_;
-  /// The moving average of the time from sending a message to its acknowledgement.
-  std::optional<MonoTime::duration> round_trip_;
   NoCheckpoints no_checkpoints_;
   std::optional<IdentityMaker> identities_;
   FailureJudge judge_;

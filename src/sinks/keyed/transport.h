@@ -127,9 +127,6 @@ class Transport : public Pollable {
   virtual bool deduplicates() const { return false; }
   /// Returns true if each topic has a destination of its own, which may fail while others work.
   virtual bool has_destination_per_topic() const { return false; }
-  /// Returns true if one key may fill the relay's window. Its burst then delays no other key, but
-  /// a shutdown may not have the time to send it all.
-  virtual bool takes_bursts() const { return false; }
   virtual BatchLimits batch_limits() const { return {}; }
   /// Returns how long a message that has `failed` is retried before it may count as refused. It is
   /// given up sooner if it is about to hold back the other keys.

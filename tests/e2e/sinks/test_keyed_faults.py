@@ -9,7 +9,8 @@ from support.cleanup import wait_until
 from support.proxies.tcp_proxy import TcpProxy
 from support.rigs.control import command, socket_in
 from support.rigs.log_messages import STALL_BEGAN
-from support.rigs.relay import EXIT_OK
+from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK
+from support.rigs.rig import first_appearances
 from support.servers.elasticmq import SqsDestination
 
 PATIENCE_S = 120
@@ -91,7 +92,7 @@ def test_a_full_queue_gives_the_other_queues_few_duplicates(sink_rig, rabbit):
 
 
 @pytest.mark.parametrize("sink", ["rabbitmq", pytest.param("sqs", marks=full)])
-def test_a_stop_behind_a_hot_key_is_clean(request, sink_rig, sink):
+def test_other_keys_overtake_a_hot_key_and_a_stop_behind_it_loses_nothing(request, sink_rig, sink):
     destination = destination_of(request, sink)
     port = destination.port if sink == "rabbitmq" else urlsplit(destination.server.endpoint).port
     rows = 500
@@ -101,18 +102,19 @@ def test_a_stop_behind_a_hot_key_is_clean(request, sink_rig, sink):
             "rabbitmq": {**PATIENT, "hosts": address},
             "sqs": {"endpoint": f"http://{address}", "timeout_ms": 120_000},
         }
-        over = {sink: through[sink], "limits": {"shutdown_timeout_ms": 16_000}}
+        over = {sink: through[sink], "limits": {"shutdown_timeout_ms": 2_000}}
         rig = sink_rig(destination, over=over).start(timeout_s=PATIENCE_S)
         proxy.latency_s = 0.025  # In each direction, so the hot key needs over 20 s.
         rig.sql(
             f"DO $$ BEGIN FOR i IN 1..{rows} LOOP INSERT INTO outbox (aggregate_id, payload) VALUES"
             " (CASE WHEN i % 10 = 0 THEN i::text ELSE 'hot' END, i); COMMIT; END LOOP; END $$"
         )
-        rig.records(10)
-        assert rig.relay.stop(timeout_s=PATIENCE_S) == EXIT_OK
+        wait_until(lambda: str(rows) in rig.values(), PATIENCE_S, "the last row of another key")
+        assert len(rig.values()) < rows / 2
+        assert rig.relay.stop(timeout_s=PATIENCE_S) == EXIT_DUPLICATES_POSSIBLE
         proxy.latency_s = 0
         rig.start(wait_ready=False).wait_confirmed(PATIENCE_S)
-    numbers = [int(value) for value in rig.values(rows)]
+    numbers = first_appearances(int(value) for value in rig.values(rows))
     assert sorted(numbers) == list(range(1, rows + 1))
     hot = [number for number in numbers if number % 10]
     assert hot == sorted(hot)

@@ -258,7 +258,7 @@ class CellRun {
   KeyedSink sink_{std::make_unique<SimulatedWebhook>(
                       access_, [this](const auto& messages) { return receive(messages); },
                       work_of(cell_), cell_.seed),
-                  nullptr, options_.shutdown_timeout, options_.dead_letters};
+                  nullptr, options_.dead_letters};
   Relay relay_{options_,
                {source_, sink_, sink_.checkpoints(), mapper_, observer_, &letters_, &letters_}};
 };

@@ -80,7 +80,6 @@ class SimulatedWebhook final : public Transport {
   Trouble trouble() const override { return {}; }
   Lanes lanes() const override { return Lanes::by_key; }
   bool has_destination_per_topic() const override { return access_.per_topic; }
-  bool takes_bursts() const override { return true; }
   BatchLimits batch_limits() const override {
     return {static_cast<std::size_t>(access_.config.batch_events_max),
             static_cast<std::size_t>(access_.config.batch_bytes_max), !access_.per_topic};

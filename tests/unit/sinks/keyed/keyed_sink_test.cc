@@ -202,20 +202,17 @@ TEST_F(KeyedSinkTest, AFullQueueDelaysNoRetryOfAnotherTopicOrAnotherError) {
   EXPECT_THAT(reports_, UnorderedElementsAre("101", "102"));
 }
 
-TEST_F(KeyedSinkTest, AHotKeyQueuesOnlyWhatAStopCanSend) {
+TEST_F(KeyedSinkTest, AHotKeyDoesNotHoldUpTheOthersByItsLength) {
   broker_.latency_min_ms = broker_.latency_max_ms = 20;
-  EXPECT_LE(fill("hot"), 150) << "before the first round trip is known";
-  run_for(1s);
-  fill("hot");
-  EXPECT_EQ(sink().waiting() + sink().in_flight(), 375U);
-  EXPECT_TRUE(offer("cold") == ProduceStatus::accepted);
-  run_for(7'500ms);
-  EXPECT_EQ(sink().waiting() + sink().in_flight(), 0U);
+  EXPECT_EQ(fill("hot"), 5'000);
+  ASSERT_TRUE(offer("cold") == ProduceStatus::accepted);
+  run_for(30ms);
+  EXPECT_THAT(reports_, UnorderedElementsAre("1", "5001"));
 }
 
 TEST_F(KeyedSinkTest, AKeyThatIsStuckDoesNotHoldUpTheOthersByItsLength) {
   only_key("stuck", Fate::put_off);
-  EXPECT_LT(fill("stuck"), 5'000);
+  EXPECT_EQ(fill("stuck"), 5'000);
   run_for(5s);
   EXPECT_EQ(fill("stuck"), 5'000);
 }
