@@ -1,8 +1,10 @@
 #include "outrider/relay/dead_letter_retry.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "outrider/base/check.h"
 #include "outrider/relay/annotations.h"
 
 namespace outrider {
@@ -10,7 +12,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Rows get at least so long between two retries.
+/// Rows get at least so long between two retries. A release has a pace of its own.
 constexpr milliseconds kRest{5};
 constexpr milliseconds kAutomaticInterval{1'000};
 /// Letters of a topic that is away stay due, and each run reads them all.
@@ -46,8 +48,11 @@ Result<> check_outcome(MapOutcome outcome, bool message) {
 }  // namespace
 
 DeadLetterRetry::DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& config,
-                                 std::optional<std::uint64_t> jitter_seed)
-    : mapper_(mapper), config_(config), automatic_(retries_automatically(config)) {
+                                 bool exactly_once, std::optional<std::uint64_t> jitter_seed)
+    : mapper_(mapper),
+      config_(config),
+      automatic_(retries_automatically(config)),
+      exactly_once_(exactly_once) {
   if (jitter_seed) jitter_.emplace(*jitter_seed);
 }
 
@@ -55,7 +60,7 @@ DeadLetterRetry::DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& c
 bool DeadLetterRetry::end_automatic_run() { return (!job_ || job_->automatic) && end_run(); }
 
 bool DeadLetterRetry::end_run() {
-  if (fetching_ || (job_ && (sent_ || in_doubt_))) {
+  if (fetching_ || (job_ && (!batch_.empty() || in_doubt_))) {
     return false;  // One is under way; ask again in a moment.
   }
   progress_.running = false;
@@ -78,8 +83,18 @@ bool DeadLetterRetry::start(RetryRequest request) {
   }
   progress_ = RetryProgress{};
   progress_.running = true;
-  job_ = Job{std::move(request), false, 0};
+  begin_job(std::move(request), false);
   return true;
+}
+
+void DeadLetterRetry::begin_job(RetryRequest request, bool automatic) {
+  if (request.release_key) {
+    // A release skips no letter of its key, since a batch is removed by its two ends.
+    DeadLetterFilter whole_key;
+    whole_key.parked_key = std::move(request.filter.parked_key);
+    request.filter = std::move(whole_key);
+  }
+  job_ = Job{std::move(request), automatic, ReleasePace(exactly_once_)};
 }
 
 void DeadLetterRetry::inherit(RetryProgress progress) {
@@ -92,8 +107,7 @@ void DeadLetterRetry::inherit(RetryProgress progress) {
 
 void DeadLetterRetry::end_job(Now now) {
   if (!waiting_.empty()) {
-    const bool automatic = job_ && job_->automatic;
-    job_ = Job{std::move(waiting_.front()), automatic, 0};
+    begin_job(std::move(waiting_.front()), job_ && job_->automatic);
     waiting_.pop_front();
     return;
   }
@@ -103,8 +117,15 @@ void DeadLetterRetry::end_job(Now now) {
   away_.clear();
 }
 
+void DeadLetterRetry::let_rows_catch_up(bool rows_are_behind, Now now) {
+  if (job_ && now.mono >= rest_until_ && job_->pace.lets_rows_catch_up(rows_are_behind, now.mono)) {
+    rest_until_ = now.mono + kRest;
+  }
+}
+
 void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
-  left_one_ = false;
+  needs_timer_ = false;
+  if (job_) job_->pace.drive(now.mono);
   if (fetching_) {
     auto fetched = place.take_fetched();
     if (!fetched) {
@@ -115,7 +136,7 @@ void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
       return;
     }
     const bool none_left = fetched->empty();
-    take_batch(std::move(*fetched));
+    take_page(std::move(*fetched), now);
     // A row may have been parked since the question was asked: then it is asked again.
     if (none_left && !(job_->request.release_key && key_grew_)) {
       if (job_->request.release_key) {
@@ -133,28 +154,38 @@ void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
   if (!job_ && automatic_ && now.mono >= next_automatic_) {
     RetryRequest due;
     due.filter.due_only = true;
-    job_ = Job{std::move(due), true, 0};
+    begin_job(std::move(due), true);
   }
   if (job_ && letters_.empty() && place.unresolved() == 0) {
-    key_grew_ = false;  // The place answers after it has stored what it took before.
-    DeadLetterFilter filter = job_->request.filter;
-    if (job_->request.release_key && place.names_rows()) {
-      // In the order of the rows: one whose Kafka transaction was aborted may get its letter after
-      // a later one. Each page is the first, since a release ends at a letter that stays.
-      filter.rows_from = RowPlace{};
-      filter.rows_before = Lsn::max();
-      job_->after = 0;
-    }
-    place.fetch(filter, job_->after, kBatch, now);
-    fetching_ = true;
-    return;
-  }
-  if (!letters_.empty() && !record_) {
+    fetch_page(place, now);
+  } else if (!letters_.empty() && !record_) {
     prepare(place, now);
   }
 }
 
-void DeadLetterRetry::take_batch(std::vector<StoredLetter> letters) {
+void DeadLetterRetry::fetch_page(DeadLetterReader& place, Now now) {
+  const bool releases = job_->request.release_key;
+  // A page that was read before the rows' turn would lack the letters that they add.
+  if (releases && key_grew_ && !holds_rows() && now.mono < rest_until_) {
+    needs_timer_ = true;
+    return;
+  }
+  if (releases) job_->pace.page_wanted(key_grew_, now.mono);
+  key_grew_ = false;  // The place answers after it has stored what it took before.
+  DeadLetterFilter filter = job_->request.filter;
+  if (releases && place.names_rows()) {
+    // In the order of the rows: one whose Kafka transaction was aborted may get its letter after
+    // a later one. Each page is the first, since a release ends at a letter that stays.
+    filter.rows_from = RowPlace{};
+    filter.rows_before = Lsn::max();
+    job_->after = 0;
+  }
+  place.fetch(filter, job_->after, releases ? ReleasePace::kLettersMax : kPage, now);
+  fetching_ = true;
+}
+
+void DeadLetterRetry::take_page(std::vector<StoredLetter> letters, Now now) {
+  job_->pace.page_read(letters.size(), now.mono);
   for (StoredLetter& letter : letters) {
     job_->after = letter.number;
     if (!letter.parked_key || job_->request.release_key || job_->request.ahead) {
@@ -176,18 +207,48 @@ void DeadLetterRetry::take_batch(std::vector<StoredLetter> letters) {
 }
 
 void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
-  ++attempt_;
-  sent_ = false;
-  if (auto built = build(letters_.front()); !built) {
-    const Error error = built.error();
-    error.kind == ErrorKind::transient ? await_mapper(error, now)
-                                       : finish_letter(place, &error, now);
-  } else if (away_.contains(destination_of(*record_, FaultScope::topic)) ||
-             away_.contains(destination_of(*record_, FaultScope::route))) {
-    // Were it back by now, this one would overtake.
-    left_one_ = true;
-    put_down(true, now);
+  prepared_at_ = now.mono;
+  Result<Record> built = build(letters_.front());
+  if (!built) {
+    const Error& error = built.error();
+    return error.kind == ErrorKind::transient ? await_mapper(error, now)
+                                              : refused(place, error, true, now);
   }
+  record_ = std::move(*built);
+  if (away_.contains(destination_of(*record_, FaultScope::topic)) ||
+      away_.contains(destination_of(*record_, FaultScope::route))) {
+    // Were it back by now, this one would overtake.
+    needs_timer_ = true;
+    put_down(now);
+  }
+}
+
+/// A batch that Kafka refuses costs a producer, and its letters for other topics may still arrive.
+bool DeadLetterRetry::is_trusted(const StoredLetter& letter, const Record& record) const {
+  return letter.attempts == 0 && !job_->suspects.contains(letter.number) &&
+         job_->working.contains(destination_of(record, FaultScope::topic));
+}
+
+std::optional<Record> DeadLetterRetry::next_record() {
+  const std::size_t index = batch_.size();
+  if (index == letters_.size() || index >= job_->pace.batch_max() || goes_alone()) {
+    return std::nullopt;
+  }
+  // Two ends name a batch only if both its numbers and its rows ascend.
+  const StoredLetter& last = letters_[index - 1];
+  StoredLetter& next = letters_[index];
+  if (next.number <= last.number || next.row <= last.row) return std::nullopt;
+  Result<Record> record = build(next);
+  if (!record || !is_trusted(next, *record) ||
+      (!away_.empty() && away_.contains(destination_of(*record, FaultScope::route)))) {
+    return std::nullopt;
+  }
+  return std::move(*record);
+}
+
+void DeadLetterRetry::name_batch(ResumePoint& point) const {
+  point.retried_letter = letters_.front().number;
+  point.retried_row = letters_[batch_.size() - 1].row;
 }
 
 /// While a request is under way, the letter is prepared again in each turn. One that has failed
@@ -226,11 +287,15 @@ Result<> DeadLetterRetry::map_raw_row(StoredLetter& letter) {
   return {};
 }
 
-Result<> DeadLetterRetry::build(StoredLetter& letter) {
+Result<Record> DeadLetterRetry::build(StoredLetter& letter) {
   if (!letter.mapped) {
     OUTRIDER_TRY(map_raw_row(letter));
   }
-  Record& record = record_.emplace(Record{});
+  return record_of(letter);
+}
+
+Record DeadLetterRetry::record_of(const StoredLetter& letter) const {
+  Record record;
   record.topic = letter.topic;
   if (letter.key) record.key = *letter.key;
   if (letter.value) record.value = *letter.value;
@@ -243,10 +308,10 @@ Result<> DeadLetterRetry::build(StoredLetter& letter) {
       std::chrono::floor<milliseconds>(letter.commit_time).time_since_epoch().count();
   record.partition = letter.partition;
   if (!job_->request.topic.empty()) {
-    record_->topic = job_->request.topic;
-    record_->partition.reset();
+    record.topic = job_->request.topic;
+    record.partition.reset();
   }
-  return {};
+  return record;
 }
 
 std::uint64_t DeadLetterRetry::layout_of(const Relation& relation) {
@@ -260,35 +325,79 @@ std::uint64_t DeadLetterRetry::layout_of(const Relation& relation) {
   return at->second;
 }
 
-// A relay that never reached the checkpoint may have discarded letters, so they are read again.
-void DeadLetterRetry::session_opened(const DeadLetterReader& place) {
-  in_doubt_ = false;
-  const std::size_t in_flight = record_ && sent_ ? 1 : 0;
+void DeadLetterRetry::session_opened(const std::optional<StoredPosition>& stored,
+                                     DeadLetterReader& place, Now now) {
+  if (std::exchange(in_doubt_, false) && stored) take_commit(stored->point, place, now);
+  // A relay that never reached the checkpoint may have discarded letters, so they are read again.
+  const std::size_t in_flight = batch_.size();
   if (!job_ || !place.names_rows() || letters_.size() <= in_flight) return;
   job_->after = letters_[in_flight].number - 1;
   if (in_flight == 0) record_.reset();
   letters_.resize(in_flight);
 }
 
-void DeadLetterRetry::lost() {
-  if (record_ && sent_) {
-    sent_ = false;
-    in_doubt_ = true;
-    ++attempt_;
+/// Counts the first letters as delivered if the commit of a lost producer had got through.
+void DeadLetterRetry::take_commit(const ResumePoint& point, DeadLetterReader& place, Now now) {
+  if (!batch_.empty() || letters_.empty() || point.retried_letter != letter().number) return;
+  const auto last = std::ranges::find(letters_, point.retried_row, &StoredLetter::row);
+  if (last == letters_.end()) return;
+  for (auto each = letters_.begin(); each <= last; ++each) {
+    batch_.add();
+    batch_.deliver(batch_.size() - 1);
+    ++progress_.delivered;
   }
+  end_batch(place, now);
 }
 
-void DeadLetterRetry::delivered(DeadLetterReader& place, Now now) {
+void DeadLetterRetry::lost(DeadLetterReader& place, Now now) {
+  if (batch_.empty()) return;
+  in_doubt_ = true;
+  job_->pace.batch_lost(batch_.size(), now.mono);
+  end_batch(place, now);
+}
+
+void DeadLetterRetry::delivered(std::uint64_t sequence, DeadLetterReader& place, Now now) {
+  batch_.deliver(batch_.index_of(sequence));
   ++progress_.delivered;
-  if (catching_up()) {
-    --job_->owed;
+  if (!batch_.is_complete()) return;
+  MonoTime::duration rest = kRest;
+  if (job_->request.release_key) {
+    job_->working.insert(destination_of(*record_, FaultScope::topic));
+    const MonoTime::duration took = now.mono - std::max(prepared_at_, rest_until_);
+    rest = job_->pace.batch_delivered(took, batch_.size() == letters_.size(), now.mono);
   }
-  finish_letter(place, nullptr, now);
+  rest_until_ = now.mono + rest;
+  end_batch(place, now);
 }
 
-void DeadLetterRetry::refused(DeadLetterReader& place, const Error& error, bool uses_attempt,
-                              Now now) {
-  finish_letter(place, &error, now, uses_attempt);
+void DeadLetterRetry::stop_at(std::uint64_t sequence, DeadLetterReader& place, Now now) {
+  const std::int64_t number = letter_of(sequence).number;
+  end_batch(place, now);
+  OUTRIDER_CHECK(letter().number == number, "a key's letters are answered in their order");
+  record_ = record_of(letter());
+}
+
+/// Has the delivered letters removed, each run of them at once, and keeps the others at the front.
+void DeadLetterRetry::end_batch(DeadLetterReader& place, Now now) {
+  record_.reset();
+  std::vector<StoredLetter> left;
+  std::optional<RetryOutcome> run;
+  for (std::size_t index = 0; index < batch_.size(); ++index, letters_.pop_front()) {
+    StoredLetter& letter = letters_.front();
+    if (!batch_.is_delivered(index)) {
+      if (run) place.resolve(*std::exchange(run, std::nullopt), now);
+      left.push_back(std::move(letter));
+      continue;
+    }
+    if (!run) run.emplace().number = letter.number;
+    run->delivered = true;
+    run->row = letter.row;
+    job_->suspects.erase(letter.number);
+  }
+  if (run) place.resolve(*run, now);
+  letters_.insert(letters_.begin(), std::move_iterator(left.begin()),
+                  std::move_iterator(left.end()));
+  batch_.clear();
 }
 
 milliseconds DeadLetterRetry::next_delay(const StoredLetter& letter, bool uses_attempt, Now now) {
@@ -303,35 +412,31 @@ milliseconds DeadLetterRetry::next_delay(const StoredLetter& letter, bool uses_a
   return delay - milliseconds(sooner(*jitter_));
 }
 
-void DeadLetterRetry::finish_letter(DeadLetterReader& place, const Error* error, Now now,
-                                    bool uses_attempt) {
+void DeadLetterRetry::refused(DeadLetterReader& place, const Error& error, bool uses_attempt,
+                              Now now) {
   const StoredLetter& letter = letters_.front();
-  rest_until_ = catching_up() ? now.mono : now.mono + kRest;
+  rest_until_ = now.mono + kRest;
+  ++progress_.refused;
+  if (progress_.running && progress_.refusals.size() < RetryProgress::kRefusalsMax) {
+    progress_.refusals.push_back({letter.number, letter.event_id, error});
+  }
   RetryOutcome outcome;
   outcome.number = letter.number;
   outcome.row = letter.row;
-  outcome.delivered = error == nullptr;
-  if (error != nullptr) {
-    ++progress_.refused;
-    if (progress_.running && progress_.refusals.size() < RetryProgress::kRefusalsMax) {
-      progress_.refusals.push_back({letter.number, letter.event_id, *error});
-    }
-    outcome.code = error->code;
-    outcome.message = error->message;
-    outcome.retry_after = next_delay(letter, uses_attempt, now);
-    outcome.uses_attempt = uses_attempt;
-  }
+  outcome.code = error.code;
+  outcome.message = error.message;
+  outcome.retry_after = next_delay(letter, uses_attempt, now);
+  outcome.uses_attempt = uses_attempt;
   place.resolve(outcome, now);
-  put_down(error != nullptr, now);
+  put_down(now);
 }
 
-/// This run is done with the letter at hand.
-void DeadLetterRetry::put_down(bool with_followers, Now now) {
+/// This run leaves the letter at hand, and so the later ones of its parked key.
+void DeadLetterRetry::put_down(Now now) {
   const bool parked = letters_.front().parked_key.has_value();
   record_.reset();
   letters_.pop_front();
-  sent_ = false;
-  if (with_followers && parked) {
+  if (parked) {
     progress_.skipped += letters_.size();
     letters_.clear();
     end_job(now);
@@ -344,8 +449,8 @@ void DeadLetterRetry::give_up(const Error& error, Now now, FaultScope scope) {
     away_.insert(destination_of(*record_, scope));
   }
   rest_until_ = now.mono + kRest;
-  left_one_ = true;
-  put_down(true, now);
+  needs_timer_ = true;
+  put_down(now);
 }
 
 std::optional<std::string> DeadLetterRetry::take_released_key() {
@@ -360,7 +465,6 @@ std::optional<std::string> DeadLetterRetry::take_released_key() {
 void DeadLetterRetry::parked(std::string_view key) {
   if (job_ && job_->request.release_key && job_->request.filter.parked_key == key) {
     key_grew_ = true;
-    job_->owed += 2;
   }
 }
 
@@ -368,7 +472,7 @@ std::optional<MonoTime> DeadLetterRetry::deadline() const {
   if (held_) {
     return std::nullopt;
   }
-  if (left_one_ || (record_ && !sent_)) {
+  if (needs_timer_ || (record_ && batch_.empty())) {
     return rest_until_;
   }
   if (job_ || !automatic_) {

@@ -92,7 +92,7 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
       counters_(counters),
       traffic_(traffic),
       policy_(options.dead_letters, options.random_seed),
-      retry_(ports.mapper, options.dead_letters,
+      retry_(ports.mapper, options.dead_letters, transactions_ != nullptr,
              answers_ != nullptr ? std::optional(options.random_seed) : std::nullopt) {
   if (ports_.journal != nullptr) ports_.journal->begin_run();
 }
@@ -104,7 +104,9 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
 }
 
 Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
-  if (producer_.isolator.one_alone() || retry_unresolved() || !producer_.turned_down.empty()) {
+  const bool retry_commits = transactions_ != nullptr && retry_.batch_size() > 0;
+  if (producer_.isolator.one_alone() || retry_commits || retry_unresolved() ||
+      !producer_.turned_down.empty()) {
     return false;
   }
   if (!known_letters_.reached(row.place)) {
@@ -172,6 +174,7 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   const std::uint32_t size = in_flight_size(record);
   tracker_.take_row(size, AckTracker::Place::sink, hand_over(record, now));
   static_cast<void>(ports_.mapper.count_topic(record.topic));  // The mapper has checked the limit.
+  producer_.has_unmarked_records = true;
   producer_.isolator.sent(row.sequence, suspect ? Sent::alone : Sent::in_batch);
   note_row(ports_.journal, row, EventStage::sent, now);
   ++counters_.events;
@@ -215,6 +218,7 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
     return;
   }
   producer_.marked = point;
+  producer_.has_unmarked_records = false;
   ResumePoint written = recovery_.written(point);
   written.history = recovery_.mark_of(written);
   // Snapshot rows belong to no transaction, so the sink may commit after any of them.
@@ -392,7 +396,8 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
   DeadLetter letter = letter_of(details_of(row), row.place, reason, error);
   // Before parking (blocking) the key, wait for the rows in flight. If the broker rejects an
   // earlier row of this key, that row must become the key's first dead letter.
-  if (letter.parked_key && reason != DeadLetterReason::key_parked && !producer_.isolator.quiet()) {
+  if (letter.parked_key && reason != DeadLetterReason::key_parked &&
+      may_yet_refuse(*letter.parked_key)) {
     return false;
   }
   const std::string raw_row = row.fault != nullptr ? raw_row_of(row) : std::string();
@@ -407,6 +412,12 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
     count_letter(letter, row.sequence, error, now);
   }
   return taken;
+}
+
+/// A sink that knows its records' keys spares the stream the wait for another key's burst.
+bool Publisher::may_yet_refuse(std::string_view aggregate_id) const {
+  return answers_ != nullptr ? answers_->holds_aggregate(aggregate_id)
+                             : !producer_.isolator.quiet();
 }
 
 /// Notes a dead letter that the store or the sink has taken.
@@ -462,9 +473,9 @@ Result<bool> Publisher::store_letter(std::uint64_t sequence, const DeadLetter& l
   return true;
 }
 
-/// Sends to the dead-letter topic. The record goes alone, so that a rejection is unambiguous.
+/// Sends to the dead-letter topic. Kafka gets the record alone, so that a rejection is unambiguous.
 Result<bool> Publisher::send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now) {
-  if (!producer_.isolator.quiet()) {
+  if (may_yet_refuse(letter.event.aggregate_id)) {
     return false;
   }
   if (const auto why = std::exchange(letter_topic_refusal_, std::nullopt)) {
@@ -516,10 +527,11 @@ void Publisher::delivered(const Delivered& report, Now now) {
     in_broker_log(sequence);
   }
   if (is_retry(sequence)) {
-    ports_.observer.on_retried(retry_.number(), retry_.event_id(), nullptr);
-    policy_.destination_works(retry_.record());
+    const StoredLetter& letter = retry_.letter_of(sequence);
+    ports_.observer.on_retried(letter.number, letter.event_id, nullptr);
+    policy_.destination_works(retry_.record_of(letter));
     streak_.end();
-    retry_.delivered(*ports_.letter_reader, now);
+    retry_.delivered(sequence, *ports_.letter_reader, now);
     return;
   }
   tracker_.acknowledge(sequence);
@@ -543,7 +555,12 @@ void Publisher::in_broker_log(std::uint64_t sequence) {
 
 Result<> Publisher::refused(Refused refused, Now now) {
   const Sent how = producer_.isolator.refused(refused.sequence);
+  if (is_retry(refused.sequence) && how == Sent::in_batch) {
+    retry_.suspect(refused.sequence);
+    return {};
+  }
   if (is_retry(refused.sequence)) {
+    retry_.stop_at(refused.sequence, *ports_.letter_reader, now);
     retry_rejected(refused.error, now);
     return {};
   }
@@ -593,12 +610,7 @@ Result<> Publisher::answer_refusals(Now now) {
 Result<bool> Publisher::answer(const TurnedDown& report, Now now) {
   const Rejection& error = report.error;
   if (is_retry(report.sequence)) {
-    producer_.isolator.accepted(report.sequence);
-    answers_->drop(report.sequence, now);
-    // The journal forgets the attempt, so that the event shows as a dead letter again.
-    EventJournal* const journal = ports_.journal;
-    if (journal != nullptr) journal->note(report.sequence, EventStage::none, {}, {}, now.wall);
-    retry_rejected(error, now, report.blame);
+    retry_turned_down(report, now);
     return true;
   }
   if (skip_ && skips(report.sequence)) {
@@ -672,7 +684,7 @@ Result<bool> Publisher::dead_letter(const TurnedDown& report, DeadLetterReason r
 
 void Publisher::restart_sink(Now now) {
   producer_ = PerProducer{};
-  retry_.lost();
+  if (ports_.letter_reader != nullptr) retry_.lost(*ports_.letter_reader, now);
   ports_.sink.restart(now);
   tracker_.producer_lost();
   if (ports_.journal != nullptr) ports_.journal->producer_lost();
@@ -782,15 +794,21 @@ bool Publisher::retry_unresolved() const {
 
 bool Publisher::rows_wait_for_retry() const {
   return retry_has_turn_ || retry_unresolved() ||
-         (retry_.catching_up() && retry_may_begin() && !retry_awaits_commit());
+         ((retry_is_next_ || retry_.holds_rows()) && retry_may_begin() && !retry_awaits_commit());
+}
+
+/// True if the letter would overtake a row that has to be sent again.
+bool Publisher::follows_lost_row(const StoredLetter& letter) const {
+  return tracker_.lost_records() > 0 && tracker_.front()->row < letter.row;
 }
 
 bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
-  retry_has_turn_ = false;
+  retry_has_turn_ = retry_is_next_ = false;
   if (ports_.letter_reader == nullptr) {
     return false;
   }
   const bool may_begin = !stopping && retry_may_begin();
+  retry_.let_rows_catch_up(row_is_held || ports_.source.has_buffered(), now);
   retry_.drive(*ports_.letter_reader, may_begin, now);
   // Unblock the parked keys whose dead letters the retry has cleared, before more rows with those
   // keys are dead-lettered.
@@ -804,7 +822,7 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
   if (!may_begin || !retry_.wants_turn(now) || producer_.isolator.isolating()) {
     return false;
   }
-  if (tracker_.lost_records() > 0 && tracker_.front()->row < retry_.row()) {
+  if (follows_lost_row(retry_.letter())) {
     retry_.give_up(
         {ErrorKind::transient, "earlier rows are still waiting: " + describe(holdup_.trouble()),
          "run the command again when they are published", ""},
@@ -816,50 +834,81 @@ bool Publisher::serve_retry(bool stopping, bool row_is_held, Now now) {
   // is in flight: the row may have hit the limit on parked keys, and the retry may free a key.
   const bool idle = tracker_.in_flight_records() == 0;
   retry_has_turn_ = !retry_awaits_commit() || (row_is_held && idle);
-  const bool alone =
-      producer_.isolator.quiet() && (transactions_ == nullptr || (retry_has_turn_ && idle));
+  retry_is_next_ = !retry_has_turn_;
   // A sink that names the record that it refuses needs no pause in the rows for that.
-  const bool beside_rows = answers_ != nullptr && !producer_.isolator.one_alone();
-  return (alone || beside_rows) && send_retry(now) && transactions_ != nullptr;
+  const bool alone = answers_ == nullptr && retry_.goes_alone();
+  if (transactions_ != nullptr) {
+    return retry_has_turn_ && idle && producer_.isolator.quiet() && send_retries(alone, now);
+  }
+  const bool may_send = alone ? producer_.isolator.quiet() : !producer_.isolator.one_alone();
+  if (may_send && send_retries(alone, now)) retry_has_turn_ = alone;
+  return false;
 }
 
-bool Publisher::send_retry(Now now) {
-  // A topic that the operator has named instead is not one of the route's.
-  const std::string_view topic = retry_.record().topic;
-  if (topic == retry_.letter().topic) {
-    if (Result<> counted = ports_.mapper.count_topic(topic); !counted) {
-      retry_rejected({std::move(counted).error()}, now);
-      return false;
+/// Sends the letter at hand and those that may go with it. Returns false if none was taken.
+bool Publisher::send_retries(bool alone, Now now) {
+  const Record& first = retry_.record();
+  const ProduceResult produced = send_retry(first, alone ? Sent::alone : Sent::in_batch, now);
+  if (!produced) retry_rejected(produced.error(), now);
+  if (produced != ProduceStatus::accepted) return false;
+  // A letter that is not taken here begins the next batch, where its rejection is handled.
+  while (const std::optional<Record> next = retry_.next_record()) {
+    // Other sinks than Kafka get one send's worth, so that a stop need not wait for more.
+    const bool fits =
+        answers_ == nullptr || answers_->shares_send(first, *next, retry_.batch_size() + 1);
+    if (!fits || follows_lost_row(retry_.next_letter()) ||
+        send_retry(*next, Sent::in_batch, now) != ProduceStatus::accepted) {
+      break;
     }
   }
-  const StoredLetter& letter = retry_.letter();
+  return true;
+}
+
+ProduceResult Publisher::send_retry(const Record& record, Sent how, Now now) {
+  const StoredLetter& letter = retry_.next_letter();
+  const std::uint64_t sequence = retry_.next_sequence();
+  // A topic that the operator has named instead is not one of the route's.
+  if (record.topic == letter.topic) {
+    if (Result<> counted = ports_.mapper.count_topic(record.topic); !counted) {
+      return tl::unexpected(Rejection{std::move(counted).error()});
+    }
+  }
   const LetterOrigin origin(ports_.source.identity(), letter);
   const RowDetails details{{letter.table, letter.event_id, letter.event_type, letter.aggregate_id},
                            0,
                            letter.commit_time};
   // Give the resent record a new timestamp if it is older than the topic's retention. Otherwise the
   // event could be lost: the broker would expire the record, and we would delete its dead letter.
-  auto produced = ports_.sink.produce(
-      retry_.record(), retry_.sequence(),
+  ProduceResult produced = ports_.sink.produce(
+      record, sequence,
       {.stamp_expired = true, .origin = &origin, .row = &details, .refused_before = true}, now);
-  if (!produced) {
-    retry_rejected(produced.error(), now);
-    return false;
-  }
-  if (*produced == ProduceStatus::busy) {
-    return false;
-  }
-  producer_.isolator.sent(retry_.sequence(), answers_ != nullptr ? Sent::in_batch : Sent::alone);
+  if (produced != ProduceStatus::accepted) return produced;
+  producer_.isolator.sent(sequence, how);
   retry_.sent();
   if (ports_.journal != nullptr) {
-    ports_.journal->note(retry_.sequence(), EventStage::sent, details.event, topic, now.wall);
+    ports_.journal->note(sequence, EventStage::sent, details.event, record.topic, now.wall);
   }
-  return true;
+  return produced;
+}
+
+void Publisher::retry_turned_down(const TurnedDown& report, Now now) {
+  std::vector<TurnedDown> unsent = answers_->take_followers(report.sequence);
+  answers_->drop(report.sequence, now);
+  unsent.push_back(report);
+  for (const TurnedDown& each : unsent) {
+    producer_.isolator.accepted(each.sequence);
+    // The journal forgets the attempt, so that the event shows as a dead letter again.
+    EventJournal* const journal = ports_.journal;
+    if (journal != nullptr) journal->note(each.sequence, EventStage::none, {}, {}, now.wall);
+  }
+  retry_.stop_at(report.sequence, *ports_.letter_reader, now);
+  retry_rejected(report.error, now, report.blame);
 }
 
 void Publisher::retry_rejected(const Rejection& error, Now now, Blame blame) {
+  const StoredLetter& letter = retry_.letter();
   if (error.kind == ErrorKind::poison) {
-    ports_.observer.on_retried(retry_.number(), retry_.event_id(), &error);
+    ports_.observer.on_retried(letter.number, letter.event_id, &error);
     Error stored = error;
     stored.message = with_answer(error);
     retry_.refused(*ports_.letter_reader, stored, blame != Blame::unproven, now);
@@ -867,7 +916,7 @@ void Publisher::retry_rejected(const Rejection& error, Now now, Blame blame) {
   }
   if (error.kind == ErrorKind::configuration) {
     ports_.mapper.discount_topic(retry_.record().topic);
-    streak_.blame(error, retry_.event_id(), counters_.acknowledged);
+    streak_.blame(error, letter.event_id, counters_.acknowledged);
   }
   retry_.give_up(error, now, error.scope);
 }
@@ -875,8 +924,7 @@ void Publisher::retry_rejected(const Rejection& error, Now now, Blame blame) {
 void Publisher::mark_retry(Now now) {
   ResumePoint point = producer_.marked;
   point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
-  point.retried_letter = retry_.number();
-  point.retried_row = retry_.row();
+  retry_.name_batch(point);
   point.history = recovery_.mark_of(point);
   transactions_->mark(recovery_.written(point), true, now);
 }
@@ -888,7 +936,7 @@ std::optional<MonoTime> Publisher::retry_deadline(Now now) const {
   // A due retry that waits for a delivery report or a commit needs no timer: both wake the loop.
   const bool waits = retry_.wants_turn(now) &&
                      (retry_has_turn_ || producer_.isolator.isolating() || retry_awaits_commit());
-  return waits ? std::nullopt : retry_.deadline();
+  return earliest(waits ? std::nullopt : retry_.deadline(), retry_.hold_deadline());
 }
 
 }  // namespace outrider

@@ -358,12 +358,9 @@ void Relay::advance_session(Now now) {
     }
     settle(now);
   }
-  if (const auto stored = checkpoints_.loaded();
-      stored && tenure_->publisher.retry().awaits_sending(stored->point)) {
-    // The producer was lost, and its commit had got through.
-    tenure_->publisher.retry().delivered(*reader_, now);
+  if (reader_ != nullptr) {
+    tenure_->publisher.retry().session_opened(checkpoints_.loaded(), *reader_, now);
   }
-  if (reader_ != nullptr) tenure_->publisher.retry().session_opened(*reader_);
   tenure_->recovery.resume(now);
   if (phase_ == Phase::starting) {
     enter(Phase::streaming);

@@ -288,9 +288,12 @@ Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
   if (!tracker_.in_transaction()) {
     return outside_transaction("a commit");
   }
-  if (transactional_ && tracker_.in_flight(AckTracker::Place::dead_letters) > 0) {
+  const bool awaits_letters =
+      transactional_ && tracker_.in_flight(AckTracker::Place::dead_letters) > 0;
+  if (awaits_letters && publisher_.awaits_whole_mark()) {
     // Delay the COMMIT until pending dead letters are durable, so that no checkpoint covers a row
-    // whose dead letter could still be lost.
+    // whose dead letter could still be lost. A transaction without records goes unmarked instead,
+    // or each event of a parked key would stop the stream for a write to the database.
     return Handled::held;
   }
   if (resumes_split() && open_.rows > 0 && open_.rows < recovery_.resumed().partial_rows) {
@@ -311,7 +314,7 @@ Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
     // at the start of its commit record. Advance the LSN to the record's end.
     tracker_.server_sent_all_before(commit.commit_end_lsn);
   }
-  if (newest) {
+  if (newest && !awaits_letters) {
     publisher_.mark(ResumePoint{commit.commit_end_lsn, Lsn{}, 0, 0}, true, now);
   }
   return Handled::committed;

@@ -191,6 +191,8 @@ outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/publ
   "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
 outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/relay/publisher.cc
   "answers_->take_followers(sequence)" "{}")
+outrider_mutant(retry_that_removes_letters_that_are_not_delivered src/relay/dead_letter_retry.cc
+  "!batch_.is_delivered(index)" "!batch_.is_delivered(0)")
 outrider_mutant(relay_without_a_breaker src/relay/publisher.cc "policy_.dead_lettered();" "")
 outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/recovery.cc
   "{durable, history_.verified(), " "{durable, ")

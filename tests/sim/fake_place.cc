@@ -3,6 +3,7 @@
 
 #include "sim/chance.h"
 #include "sim/sim_world.h"
+#include "support/cpp/delivered_letters.h"
 
 namespace outrider::sim {
 
@@ -56,7 +57,7 @@ bool FakePlace::next_stored(std::uint64_t& sequence) {
   return true;
 }
 
-/// A page of two, so that pages end anywhere.
+/// A page of two, so that pages end anywhere; of five for a parked key, so that batches do too.
 std::vector<StoredLetter> FakePlace::select(const DeadLetterFilter& filter, Now now) const {
   std::vector<StoredLetter> page;
   std::set<std::string> waiting_keys;
@@ -77,7 +78,7 @@ std::vector<StoredLetter> FakePlace::select(const DeadLetterFilter& filter, Now 
     std::stable_sort(page.begin(), page.end(),
                      [](const StoredLetter& a, const StoredLetter& b) { return a.row < b.row; });
   }
-  std::size_t size = std::min<std::size_t>(page.size(), 2);
+  std::size_t size = std::min<std::size_t>(page.size(), filter.parked_key.empty() ? 2 : 5);
   while (filter.rows_from && size < page.size() && page[size].row == page[size - 1].row) {
     ++size;
   }
@@ -105,8 +106,10 @@ void FakePlace::apply(const RetryOutcome& outcome, Now now) {
     return;
   }
   if (outcome.delivered) {
-    invariants_.letter_removed(found->second.event_id);
-    table_.rows.erase(found);
+    for (const std::int64_t number : testing::delivered_letters(table_.rows, outcome)) {
+      invariants_.letter_removed(table_.rows.at(number).event_id);
+      table_.rows.erase(number);
+    }
   } else {
     ++found->second.attempts;
     found->second.retry_after = now.wall + outcome.retry_after;

@@ -37,7 +37,9 @@ struct DeadLetterFilter {
   std::optional<std::chrono::seconds> older_than;  ///< Since the last failure.
   std::optional<std::int64_t> since_ms;  ///< The last failure is at or after this Unix time.
   std::optional<std::int64_t> until_ms;  ///< The last failure is before this Unix time.
-  bool due_only = false;  ///< Automatic retry: retry_after has passed, max_attempts not reached.
+  /// For automatic retries: retry_after has passed, and max_attempts is not reached. Of a parked
+  /// key, only the first letter has to be given, and none if that is not due.
+  bool due_only = false;
   /// Letters of rows from here on, given in the order of the rows instead of the letters'. After
   /// a restore several can share a row position; a page has all of them, even beyond its limits.
   std::optional<RowPlace> rows_from;
@@ -54,14 +56,18 @@ struct DeadLetterFilter {
   bool with_discarded = false;
 };
 
-/// What became of one letter that was sent again.
+/// What became of one letter that was sent again, or of a batch that was delivered.
+///
+/// A batch is named by the `number` of its first letter and the `row` of its last, which is the
+/// first later letter of the same parked key at that row. Its other letters are those of the key
+/// that lie between the two by both number and row.
 struct RetryOutcome {
   std::int64_t number = 0;
   bool delivered = false;  ///< The letter is removed.
   std::string code;        ///< Else: the new refusal; attempts grow by one.
   std::string message;
   std::chrono::milliseconds retry_after{0};  ///< Else: earliest next automatic attempt, from now.
-  RowPlace row = {};                         ///< Of the letter.
+  RowPlace row = {};                         ///< Of the letter, or the batch's last one.
   bool uses_attempt = true;                  ///< False if the destination may be at fault.
 };
 

@@ -52,12 +52,12 @@ struct ResumePoint {
   Lsn lsn;
   Lsn partial_commit_lsn;
   std::uint64_t partial_rows = 0;
-  /// The dead letter that was sent again in the same Kafka transaction; 0: none.
+  /// The first dead letter that was sent again in the same Kafka transaction; 0: none.
   std::int64_t retried_letter = 0;
   /// How far a snapshot has come that is published before the stream, in the source's own words;
   /// empty: none is under way (docs/adr/0022).
   std::string snapshot = {};
-  /// The row of `retried_letter`: numbers begin anew in another table.
+  /// The row of the last such letter (see RetryOutcome): numbers begin anew in another table.
   RowPlace retried_row = {};
   /// Of the tables and ids of those `partial_rows`: under other settings the same count names other
   /// rows. 0: not known.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -175,13 +176,18 @@ class Refusals {
   /// Sends a divisible record in its place and under its sequence. Unless that record is accepted,
   /// nothing changes.
   virtual ProduceResult replace(std::uint64_t sequence, const Record& record, Now now) = 0;
-  /// Takes back the records of the same aggregate that wait behind it, in their order.
+  /// Takes back the records of the same aggregate that wait behind it, in their order: rows behind
+  /// a row, and retries behind a dead letter's retry.
   virtual std::vector<TurnedDown> take_followers(std::uint64_t sequence) = 0;
   /// Stops all sending. Refused follows once nothing is in flight, and then SinkLost.
   virtual void halt(std::uint64_t sequence) = 0;
 
   /// True if the sink has an earlier record that this one would have to wait for.
   virtual bool holds_key_of(const Record& record) = 0;
+  /// True if the sink may still turn down a record of this aggregate.
+  virtual bool holds_aggregate(std::string_view aggregate_id) const = 0;
+  /// True if `next` would wait behind `first`, and both fit into one send of `count` records.
+  virtual bool shares_send(const Record& first, const Record& next, std::size_t count) = 0;
 
   /// Returns the oldest row that the sink keeps trying.
   virtual std::optional<StuckEvent> stuck_event() const = 0;

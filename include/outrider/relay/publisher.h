@@ -60,6 +60,10 @@ class Publisher {
   Result<bool> publish(const OutgoingRow& row, Now now);
   /// Tells a transactional sink that it may commit the records up to `point`.
   void mark(const ResumePoint& point, bool whole, Now now);
+  /// True if a record was sent, or a transaction marked in part, since the last whole mark.
+  bool awaits_whole_mark() const {
+    return producer_.has_unmarked_records || producer_.marked.partial_rows > 0;
+  }
   /// The earliest time at which to retry publishing a blocked row.
   MonoTime held_until() const { return held_until_; }
   /// Tells the operator why no rows are delivered, if so.
@@ -80,7 +84,7 @@ class Publisher {
   void restart_sink(Now now);
   void forget_flushed() { refusals_.forget_before(tracker_.flushed_lsn()); }
   const PoisonIsolator& isolator() const { return producer_.isolator; }
-  std::size_t suspects() const { return refusals_.suspects(); }
+  std::size_t suspects() const { return refusals_.suspects() + retry_.suspects(); }
 
   /// Loads the parked (blocked) keys when a stream starts, and the stored dead letters of rows that
   /// will be replayed, so that those rows can be skipped.
@@ -98,8 +102,8 @@ class Publisher {
 
   DeadLetterRetry& retry() { return retry_; }
   const DeadLetterRetry& retry() const { return retry_; }
-  /// Advances dead-letter retries, once per event loop iteration. Returns true if a dead letter was
-  /// resent to a transactional sink; the caller must then call mark_retry() to have it committed.
+  /// Advances dead-letter retries, once per event loop iteration. Returns true if dead letters were
+  /// resent to a transactional sink; the caller must then call mark_retry() to commit them.
   bool serve_retry(bool stopping, bool row_is_held, Now now);
   void mark_retry(Now now);
   bool rows_wait_for_retry() const;
@@ -110,6 +114,7 @@ class Publisher {
   struct PerProducer {
     PoisonIsolator isolator;
     ResumePoint marked;
+    bool has_unmarked_records = false;
     std::deque<TurnedDown> turned_down;
     /// How many of the first records in `turned_down` only follow a parked one.
     std::size_t followers = 0;
@@ -149,6 +154,7 @@ class Publisher {
   Result<bool> store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now);
   Result<bool> send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now);
   Error letter_topic_failed(Error error) const;
+  bool may_yet_refuse(std::string_view aggregate_id) const;
   bool has_letter(const OutgoingRow& row) const;
   void read_known_letters(Now now);
   void in_broker_log(std::uint64_t sequence);
@@ -158,7 +164,10 @@ class Publisher {
   bool retry_may_begin() const;
   bool retry_awaits_commit() const;
   bool retry_unresolved() const;
-  bool send_retry(Now now);
+  bool follows_lost_row(const StoredLetter& letter) const;
+  bool send_retries(bool alone, Now now);
+  ProduceResult send_retry(const Record& record, PoisonIsolator::Sent how, Now now);
+  void retry_turned_down(const TurnedDown& report, Now now);
   void retry_rejected(const Rejection& error, Now now, Blame blame = Blame::record);
 
   const RelayPorts ports_;
@@ -182,6 +191,7 @@ class Publisher {
   KnownLetters known_letters_;
   DeadLetterRetry retry_;
   bool retry_has_turn_ = false;
+  bool retry_is_next_ = false;  ///< It gets its turn when the open PostgreSQL transaction ends.
   MonoTime held_until_{};
   Holdup holdup_;
   LetterStreak streak_;

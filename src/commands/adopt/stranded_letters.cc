@@ -5,6 +5,7 @@
 #include "commands/admin_session.h"
 #include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/dead_letters/dead_letter_sql.h"
 
 namespace outrider {
 
@@ -37,14 +38,17 @@ Result<StrandedLetters> StrandedLetters::find(SqlSession& source, const Pipeline
 // The role may not update these columns. The new place is before every row of this server's WAL.
 Result<> StrandedLetters::move(const ResumePoint& committed) const {
   if (letters_ == 0) return {};
+  const std::string delivered = delivered_letters_sql(
+      condition_, std::to_string(committed.retried_letter),
+      quote_literal(committed.retried_row.commit_lsn.to_string()) + "::pg_lsn",
+      std::to_string(committed.retried_row.index));
   OUTRIDER_TRY(session_->query(fmt::format(
-      "WITH former AS (DELETE FROM outrider.dead_letters d WHERE {} RETURNING d AS letter, number, "
-      "commit_lsn) INSERT INTO outrider.dead_letters OVERRIDING SYSTEM VALUE SELECT moved.* FROM "
+      "WITH former AS (DELETE FROM outrider.dead_letters d WHERE {} RETURNING d AS letter, number) "
+      "INSERT INTO outrider.dead_letters OVERRIDING SYSTEM VALUE SELECT moved.* FROM "
       "former f, pg_catalog.jsonb_populate_record(f.letter, pg_catalog.jsonb_build_object("
       "'system_id', {}, 'commit_lsn', '0/1', 'index_in_transaction', f.number)) moved WHERE "
-      "(f.number, f.commit_lsn) <> ({}, '{}')",
-      condition_, system_id_, committed.retried_letter,
-      committed.retried_row.commit_lsn.to_string())));
+      "f.number NOT IN ({})",
+      condition_, system_id_, delivered)));
   return {};
 }
 

@@ -1,4 +1,6 @@
 // Reading letters back: the other half of postgres/dead_letters/dead_letter_sql.h.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -19,6 +21,15 @@ constexpr char kEmptyContentColumns[] =
     "'{}'::bytea[] AS header_values, ''::bytea AS raw_row";
 constexpr char kBytesWithoutContent[] =
     "d.bytes - coalesce(octet_length(d.payload), 0) - octet_length(d.raw_row)";
+
+// A parked key is found by its first letter, since reading the others would never end while they
+// keep coming. As a join, the subquery could run once per letter while the table lacks statistics.
+constexpr std::string_view kIsFirstOfKey = R"sql(
+(d.parked_key IS NULL OR d.number IN (
+  SELECT pg_catalog.min(number)
+  FROM outrider.dead_letters
+  WHERE {own} AND parked_key IS NOT NULL
+  GROUP BY parked_key)))sql";
 
 std::string bytea_list(Statement& statement, const std::vector<std::string>& items) {
   const std::vector<std::optional<std::string_view>> views(items.begin(), items.end());
@@ -160,12 +171,7 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
     const std::string due =
         "(coalesce(d.retry_after <= statement_timestamp(), true) AND d.attempts < " +
         statement.own(kInt8Oid, binary_int8(fetch.attempts_max)) + ")";
-    from +=
-        " LEFT JOIN (SELECT d.parked_key, min(d.number) AS number FROM outrider.dead_letters "
-        "d WHERE " +
-        own + " AND d.parked_key IS NOT NULL AND NOT " + due +
-        " GROUP BY d.parked_key) AS waiting ON waiting.parked_key = d.parked_key";
-    where += " AND " + due + " AND coalesce(d.number < waiting.number, true)";
+    where += " AND " + due + " AND " + fmt::format(kIsFirstOfKey, fmt::arg("own", own));
   }
   // Sizes are added up before any payload is read. Dead letters of one row position tie in rank
   // and running total, so neither limit separates them.

@@ -1,5 +1,7 @@
 #include "postgres/dead_letters/dead_letter_sql.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <limits>
@@ -52,6 +54,38 @@ constexpr std::size_t letter_column(std::string_view name) {
   return static_cast<std::size_t>(std::ranges::find(kLetterColumns, name, &LetterColumn::name) -
                                   kLetterColumns.begin());
 }
+
+// A batch of one letter reads only the primary key. The other conditions invite a scan of all
+// letters while the table lacks statistics, as it does when a key has just been parked.
+constexpr std::string_view kDeliveredLetters = R"sql(
+WITH numbered AS MATERIALIZED (
+  SELECT number, system_id, slot, parked_key, commit_lsn, index_in_transaction
+  FROM outrider.dead_letters
+  WHERE number = {first_number}
+), head AS (
+  SELECT number, parked_key, commit_lsn, index_in_transaction
+  FROM numbered
+  WHERE {scope}
+), tail AS (
+  SELECT CASE WHEN (commit_lsn, index_in_transaction) = ({last_lsn}, {last_index}) THEN number
+    ELSE (
+      SELECT pg_catalog.min(d.number)
+      FROM outrider.dead_letters d
+      WHERE {scope} AND d.parked_key = head.parked_key AND d.number > head.number
+        AND d.commit_lsn = {last_lsn} AND d.index_in_transaction = {last_index})
+    END AS number
+  FROM head
+)
+SELECT number
+FROM head
+WHERE (TABLE tail) IS NOT NULL
+UNION ALL
+SELECT d.number
+FROM outrider.dead_letters d, head
+WHERE (TABLE tail) > {first_number} AND {scope} AND d.parked_key = head.parked_key
+  AND d.number > {first_number} AND d.number <= (TABLE tail)
+  AND (d.commit_lsn, d.index_in_transaction) > (head.commit_lsn, head.index_in_transaction)
+  AND (d.commit_lsn, d.index_in_transaction) <= ({last_lsn}, {last_index}))sql";
 
 /// The first of them, which name a row.
 constexpr std::size_t kRowColumns = 3;
@@ -229,18 +263,33 @@ std::optional<std::uint64_t> read_letters_count(const QueryResult& rows) {
   return number < 0 ? std::nullopt : std::optional(static_cast<std::uint64_t>(number));
 }
 
-Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
-                           const RowPlace& row) {
+Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers) {
   Statement statement;
   const std::string own = own_letters(statement, identity);
   statement.sql = "DELETE FROM outrider.dead_letters WHERE " + own + " AND number = ANY (" +
                   statement.own(kInt8ArrayOid, binary_int8_array(numbers)) + ")";
-  if (row.commit_lsn.is_valid()) {
-    const auto lsn = static_cast<std::int64_t>(row.commit_lsn.to_wire());
-    const auto index = static_cast<std::int64_t>(row.index);
-    statement.sql += " AND commit_lsn = " + statement.own(kPgLsnOid, binary_int8(lsn)) +
-                     " AND index_in_transaction = " + statement.own(kInt8Oid, binary_int8(index));
-  }
+  return statement;
+}
+
+std::string delivered_letters_sql(std::string_view scope, std::string_view first_number,
+                                  std::string_view last_lsn, std::string_view last_index) {
+  return fmt::format(kDeliveredLetters, fmt::arg("scope", scope),
+                     fmt::arg("first_number", first_number), fmt::arg("last_lsn", last_lsn),
+                     fmt::arg("last_index", last_index));
+}
+
+Statement delivered_statement(const SlotIdentity& identity, std::int64_t first_number,
+                              const RowPlace& last_row) {
+  Statement statement;
+  const auto bind = [&statement](std::uint32_t type_oid, auto value) {
+    return statement.own(type_oid, binary_int8(static_cast<std::int64_t>(value)));
+  };
+  const std::string own = own_letters(statement, identity);
+  const std::string number = bind(kInt8Oid, first_number);
+  const std::string lsn = bind(kPgLsnOid, last_row.commit_lsn.to_wire());
+  const std::string index = bind(kInt8Oid, last_row.index);
+  statement.sql = "DELETE FROM outrider.dead_letters WHERE number = ANY (ARRAY(" +
+                  delivered_letters_sql(own, number, lsn, index) + "))";
   return statement;
 }
 

@@ -89,7 +89,7 @@ struct LetterFetch {
   std::uint32_t attempts_max = 0;  ///< Only for due_only.
 };
 
-/// With due_only a letter of a parked key counts only if every earlier letter of its key is due.
+/// With due_only a letter of a parked key counts only if it is the first of its key.
 Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch);
 
 Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows);
@@ -103,9 +103,15 @@ std::vector<StoredLetter> read_settled_rows(const QueryResult& rows);
 Statement discard_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
                             bool remembers, HolderFence fence);
 
-/// `row`: only the letter of this one, unless it is empty.
-Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
-                           const RowPlace& row = {});
+Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers);
+
+/// A query for the numbers of the letters that were delivered together (see RetryOutcome). `scope`
+/// is a condition on their system_id and slot, and the other arguments are SQL expressions.
+std::string delivered_letters_sql(std::string_view scope, std::string_view first_number,
+                                  std::string_view last_lsn, std::string_view last_index);
+/// Removes those letters, all or none.
+Statement delivered_statement(const SlotIdentity& identity, std::int64_t first_number,
+                              const RowPlace& last_row);
 
 /// `token` is kept with the letter: the same outcome sent twice counts as one attempt.
 Statement refusal_statement(const SlotIdentity& identity, const RetryOutcome& outcome,

@@ -347,25 +347,23 @@ Result<bool> DeadLetterTable::judge_stored(const QueryResult& rows) {
 }
 
 Statement DeadLetterTable::removals() {
+  const Remove& first = std::get<Remove>(work_.front());
+  if (first.row.commit_lsn.is_valid()) {
+    under_way_ = 1;
+    return delivered_statement(*identity_, first.number, first.row);
+  }
   std::vector<std::int64_t> numbers;
-  RowPlace row;
-  const bool discards = std::get<Remove>(work_.front()).discards;
   for (const Work& each : work_) {
     const auto* remove = std::get_if<Remove>(&each);
-    const bool alone = remove != nullptr && remove->row.commit_lsn.is_valid();
-    if (remove == nullptr || remove->discards != discards ||
-        numbers.size() == kStatementRemovalsMax || (alone && !numbers.empty())) {
+    if (remove == nullptr || remove->discards != first.discards ||
+        remove->row.commit_lsn.is_valid() || numbers.size() == kStatementRemovalsMax) {
       break;
     }
     numbers.push_back(remove->number);
-    row = remove->row;
-    if (alone) {
-      break;
-    }
   }
   under_way_ = numbers.size();
-  return discards ? discard_statement(*identity_, numbers, has_discards_, options_.holder())
-                  : delete_statement(*identity_, numbers, row);
+  return first.discards ? discard_statement(*identity_, numbers, has_discards_, options_.holder())
+                        : delete_statement(*identity_, numbers);
 }
 
 Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now /*now*/) {

@@ -99,7 +99,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   };
   struct Remove {
     std::int64_t number = 0;
-    RowPlace row = {};  ///< Only if it is this row's; any, if that is empty.
+    RowPlace row = {};  ///< As RetryOutcome's; if it is empty, the number alone counts.
     bool discards = false;
   };
   struct Refuse {

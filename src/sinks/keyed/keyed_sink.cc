@@ -185,7 +185,7 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
   const Finding finding =
       judge_.failed(queued, run_.lanes.has_successor(queued), outcome, now.mono);
   const bool at_fault = finding == Finding::at_fault || finding == Finding::repeated;
-  // Dead letters are retried one at a time, so one that waited here would hold up all others.
+  // Dead letters are retried one send at a time, so one that waited here would hold up all others.
   if (queued.refused_before) return refuse(at_fault ? Blame::record : Blame::unproven);
   if (at_fault && may_give_up(outcome.failure)) {
     error.hint = "other events were delivered, so look for this one in the receiver's log";
@@ -279,6 +279,11 @@ std::vector<TurnedDown> KeyedSink::take_followers(std::uint64_t sequence) {
     followers.push_back({each.sequence, {}, std::move(each.message)});
   }
   return followers;
+}
+
+bool KeyedSink::shares_send(const Record& first, const Record& next, std::size_t count) {
+  return count <= batch_limits_.messages && run_.lanes.share_lane(first, next) &&
+         (batch_limits_.mixes_topics || first.topic == next.topic);
 }
 
 void KeyedSink::halt(std::uint64_t sequence) {

@@ -106,6 +106,10 @@ class KeyedSink final : public EventSink, private Refusals {
   std::vector<TurnedDown> take_followers(std::uint64_t sequence) override;
   void halt(std::uint64_t sequence) override;
   bool holds_key_of(const Record& record) override { return run_.lanes.length_before(record) > 0; }
+  bool holds_aggregate(std::string_view aggregate_id) const override {
+    return run_.lanes.may_hold_aggregate(aggregate_id);
+  }
+  bool shares_send(const Record& first, const Record& next, std::size_t count) override;
   std::optional<StuckEvent> stuck_event() const override { return run_.retries.oldest(); }
   void recall(std::uint64_t sequence) override;
 

@@ -9,6 +9,10 @@
 namespace outrider {
 namespace {
 
+std::size_t aggregate_hash(std::string_view aggregate_id) {
+  return std::hash<std::string_view>{}(aggregate_id);
+}
+
 /// The messages of one send, as they are gathered.
 class Batch {
  public:
@@ -17,7 +21,9 @@ class Batch {
   bool is_full() const { return messages_.size() >= size_max_; }
   bool admits(const QueuedMessage& next) const {
     const Record& record = next.message->record;
+    // A dead letter may well fail again, so it shares no send with rows.
     return messages_.size() < std::min(size_max_, size_max_of(next)) &&
+           next.refused_before == messages_.front().refused_before &&
            bytes_ + record.value.value_or("").size() <= limits_.bytes &&
            (limits_.mixes_topics || record.topic == messages_.front().message->record.topic);
   }
@@ -37,7 +43,7 @@ class Batch {
 
  private:
   static std::size_t size_max_of(const QueuedMessage& queued) {
-    return queued.parts || queued.suspect || queued.refused_before ? 1 : queued.batch_max;
+    return queued.parts || queued.suspect ? 1 : queued.batch_max;
   }
 
   const BatchLimits& limits_;
@@ -59,6 +65,7 @@ bool LaneQueues::name_lane(const Record& record) {
 
 void LaneQueues::add(QueuedMessage queued) {
   ++size_;
+  ++aggregates_[aggregate_hash(queued.message->row.event.aggregate_id)];
   if (name_lane(queued.message->record)) {
     if (const auto [lane, is_new] = behind_.try_emplace(name_); !is_new) {
       lane->second.push_back(std::move(queued));
@@ -72,6 +79,22 @@ std::size_t LaneQueues::length_before(const Record& record) {
   if (!name_lane(record)) return 0;
   const auto lane = behind_.find(name_);
   return lane == behind_.end() ? 0 : lane->second.size() + 1;
+}
+
+bool LaneQueues::share_lane(const Record& one, const Record& other) {
+  if (!name_lane(one)) return false;
+  const std::string name = name_;
+  return name_lane(other) && name_ == name;
+}
+
+bool LaneQueues::may_hold_aggregate(std::string_view aggregate_id) const {
+  return aggregates_.contains(aggregate_hash(aggregate_id));
+}
+
+void LaneQueues::count_out(const QueuedMessage& queued) {
+  --size_;
+  const auto count = aggregates_.find(aggregate_hash(queued.message->row.event.aggregate_id));
+  if (--count->second == 0) aggregates_.erase(count);
 }
 
 std::list<QueuedMessage>* LaneQueues::lane_of(const QueuedMessage& queued) {
@@ -135,11 +158,12 @@ std::list<QueuedMessage> LaneQueues::take_followers(const QueuedMessage& queued)
   const std::string_view aggregate = queued.message->row.event.aggregate_id;
   for (auto next = lane->begin(); next != lane->end();) {
     const auto each = next++;
-    if (each->message->row.event.aggregate_id == aggregate && !each->refused_before) {
+    if (each->message->row.event.aggregate_id == aggregate &&
+        each->refused_before == queued.refused_before) {
+      count_out(*each);
       followers.splice(followers.end(), *lane, each);
     }
   }
-  size_ -= followers.size();
   return followers;
 }
 
@@ -165,7 +189,7 @@ void LaneQueues::put_back(QueuedMessage queued) {
 }
 
 void LaneQueues::finish(const QueuedMessage& queued) {
-  --size_;
+  count_out(queued);
   if (queued.follows || !name_lane(queued.message->record)) return;
   const auto lane = behind_.find(name_);
   OUTRIDER_CHECK(lane != behind_.end(), "a lane lasts until its last message is finished");

@@ -15,6 +15,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -61,7 +62,8 @@ class LaneQueues {
   std::optional<QueuedMessage> take_out(std::uint64_t sequence);
   void put_back(QueuedMessage queued);
   void finish(const QueuedMessage& queued);
-  /// Removes the messages of the same aggregate that wait behind a message that was taken.
+  /// Removes the messages of the same aggregate that wait behind a message that was taken. Rows
+  /// follow only a row, and dead letters' retries only a retry.
   std::list<QueuedMessage> take_followers(const QueuedMessage& queued);
 
   /// Returns whether another message waits behind this one, which was taken.
@@ -71,6 +73,9 @@ class LaneQueues {
   }
   /// Returns how many messages would have to be delivered before this record could be sent.
   std::size_t length_before(const Record& record);
+  bool share_lane(const Record& one, const Record& other);
+  /// Returns false only if no message of this aggregate is left, in whichever lane.
+  bool may_hold_aggregate(std::string_view aggregate_id) const;
   /// Returns the number of messages that are queued, in flight or awaiting a retry.
   std::size_t size() const { return size_; }
 
@@ -80,6 +85,7 @@ class LaneQueues {
   /// Returns the messages behind the first of this message's lane; null if it needs no ordering.
   std::list<QueuedMessage>* lane_of(const QueuedMessage& queued);
   QueuedMessage take_oldest();
+  void count_out(const QueuedMessage& queued);
 
   Lanes kind_;
   /// For each ordering key, the messages that wait behind its first undelivered message.
@@ -94,6 +100,8 @@ class LaneQueues {
   bool took_untried_ = false;
   std::string name_;
   std::size_t size_ = 0;
+  /// The number of messages by the hash of their aggregate id, which need not be their key.
+  std::unordered_map<std::size_t, std::size_t> aggregates_;
 };
 
 }  // namespace outrider

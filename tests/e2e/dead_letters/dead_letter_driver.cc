@@ -134,6 +134,12 @@ class Driver {
       table_.resolve({std::stoll(fields["number"]), fields["delivered"] == "1", fields["code"],
                       fields["message"], std::chrono::milliseconds(std::stoll(fields["after"]))},
                      now);
+    } else if (words[0] == "delivered") {
+      RetryOutcome batch;
+      batch.delivered = true;
+      batch.number = std::stoll(fields["first"]);
+      batch.row = {Lsn::from_wire(std::stoull(fields["lsn"])), std::stoull(fields["index"])};
+      table_.resolve(batch, now);
     } else if (words[0] == "discard") {
       table_.discard(std::stoll(fields["number"]), now);
     } else {

@@ -530,6 +530,22 @@ def test_outcomes_are_durable_before_a_later_fetch_is_answered(postgres, prepare
     assert (row[0], bytes(row[1]), row[2]) == ("TOO_BIG", HOSTILE, 60)
 
 
+def test_a_delivered_batch_takes_no_other_letter_with_it(table):
+    stored = [("before", "a", 1), ("first", "a", 2), ("other key", "b", 3), ("middle", "a", 4),
+              ("beyond", "a", 9), ("last", "a", 7), ("stored late", "a", 5), ("twin", "a", 7)]
+    for sequence, (name, key, index) in enumerate(stored, 1):
+        table.store(sequence, lsn=100, index=index, topic="t", event_id=name, parked_key=key,
+                    commit_time=sequence)
+    table.stored(len(stored))
+    first = table.fetch()[1]["number"].decode()
+    for no_letter_of_the_key in (3, 6):
+        table.send("delivered", first=first, lsn=100, index=no_letter_of_the_key)
+    assert len(table.fetch()) == len(stored)
+    for _repeat in range(2):
+        table.send("delivered", first=first, lsn=100, index=7)
+        assert ids(table.fetch()) == ["before", "other key", "beyond", "stored late", "twin"]
+
+
 def test_an_outcome_in_doubt_counts_as_one_attempt(postgres, prepared, make):
     with TcpProxy(postgres.port) as proxy:
         table = make(f"host=127.0.0.1 port={proxy.port} dbname={prepared} user={ROLE}")
@@ -561,15 +577,15 @@ def test_due_letters_keep_the_order_of_a_parked_key(postgres, prepared, make):
         table.store(sequence, topic="t", event_id=f"f{sequence}", reason="key_parked", attempts=0,
                     parked_key="a")
     table.stored(11)
-    assert len(table.fetch(due_only=1)) == 7
+    assert ids(table.fetch(due_only=1)) == ["e0", "e1", "e3"]
     first = table.fetch()[0]["number"].decode()
     table.send("resolve", number=first, delivered=0, code="C", message="m", after=3600000)
     assert ids(table.fetch(due_only=1)) == ["e1", "e3"]
     table.send("resolve", number=first, delivered=1, after=0)
-    assert ids(table.fetch(due_only=1)) == ["e1", "e2", "e3", "e4", "f10", "f11"]
-    postgres.query("UPDATE outrider.dead_letters SET attempts = 5 WHERE event_id = 'e4'",
-                   dbname=prepared)
     assert ids(table.fetch(due_only=1)) == ["e1", "e2", "e3"]
+    postgres.query("UPDATE outrider.dead_letters SET attempts = 5 WHERE event_id = 'e2'",
+                   dbname=prepared)
+    assert ids(table.fetch(due_only=1)) == ["e1", "e3"]
 
 
 def test_parked_keys_are_read_at_the_start_and_bounded(postgres, prepared, make):

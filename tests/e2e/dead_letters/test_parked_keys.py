@@ -126,6 +126,8 @@ def test_a_letter_is_sent_by_itself_or_discarded_and_never_both(parking):
     r.insert("0" + TOO_LARGE, key="k0")
     r.numbers(999)
     r.wait_confirmed(60)
+    # A letter that was refused before goes alone, so the batches are small and the retry lasts.
+    r.sql("UPDATE outrider.dead_letters SET attempts = 1 WHERE number % 4 = 0")
     r.pipeline["dead_letters"].update(AUTOMATIC)
     r.relay.write_config()
     repair(r)

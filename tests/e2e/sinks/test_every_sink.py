@@ -14,6 +14,7 @@ import pytest
 from support.cleanup import wait_until
 from support.debezium.take_over import TakeOver
 from support.proxies.tcp_proxy import TcpProxy
+from support.rigs.busy_key import BUSY, OTHER_FIRST, BusyKey
 from support.rigs.control import obeyed, socket_in
 from support.rigs.relay import binary, check_config, environment
 from support.rigs.rig import first_appearances, merged
@@ -267,6 +268,26 @@ def test_a_parked_key_waits_and_is_released_in_order(broker):
     assert broker.values(later, 1) == ["1"]
     r.expect(["other", 2, 3, 4])
     wait_letters(r, [])
+
+
+@full
+def test_a_parked_key_is_released_while_its_events_keep_coming(broker):
+    policy = {"on_poison": "park_key", "automatic_retry": "off"}
+    r = start(broker.rig(over={**BY_TYPE, "dead_letters": policy}))
+    emit(r, "no\ntopic", "0", key=BUSY)
+    r.sql(
+        "INSERT INTO outbox (aggregate_id, event_type, payload)"
+        " SELECT %s, %s, n FROM generate_series(1, 299) AS n",
+        (BUSY, r.topic),
+    )
+    r.wait_confirmed()
+    obeyed(r.relay, "dead-letters", "discard", "--number", "1")
+    with BusyKey(r.cluster.connect(r.dbname), [r.topic], 300, dict, rate=10) as busy:
+        obeyed(r.relay, "dead-letters", "release", BUSY)
+        assert r.sql(LETTERS) == []
+    r.wait_confirmed()
+    wanted = [*range(1, 300), *busy.written]
+    assert [int(each) for each in r.values(len(wanted)) if int(each) < OTHER_FIRST] == wanted
 
 
 @full

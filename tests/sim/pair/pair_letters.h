@@ -11,6 +11,7 @@
 
 #include "outrider/ports/dead_letter_store.h"
 #include "sim/pair/pair_source.h"
+#include "support/cpp/delivered_letters.h"
 
 namespace outrider::sim::pair {
 
@@ -80,7 +81,7 @@ class PairLetters final : public DeadLetterWriter, public DeadLetterReader {
 
   void resolve(const RetryOutcome& outcome, Now /*now*/) override {
     if (!outcome.delivered) return;
-    work_.push_back({Kind::resolve, [this, outcome] { database_.letters.erase(outcome.number); }});
+    work_.push_back({Kind::resolve, [this, outcome] { remove_delivered(outcome); }});
   }
 
   void discard(std::int64_t number, Now /*now*/) override {
@@ -118,6 +119,12 @@ class PairLetters final : public DeadLetterWriter, public DeadLetterReader {
     if (std::ranges::any_of(database_.letters, is_same)) return;
     letter.number = ++database_.last_letter;
     database_.letters.emplace(database_.last_letter, std::move(letter));
+  }
+
+  void remove_delivered(const RetryOutcome& outcome) {
+    for (const std::int64_t number : testing::delivered_letters(database_.letters, outcome)) {
+      database_.letters.erase(number);
+    }
   }
 
   void move_to_discards(std::int64_t number) {

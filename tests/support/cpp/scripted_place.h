@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "outrider/ports/dead_letter_store.h"
+#include "support/cpp/delivered_letters.h"
 #include "support/cpp/scripted_ports.h"
 
 namespace outrider::testing {
@@ -50,7 +51,8 @@ class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
     for (const StoredLetter& letter : letters) {
       const bool in_range = !filter.rows_from || (letter.row >= *filter.rows_from &&
                                                   letter.row.commit_lsn < filter.rows_before);
-      if (letter.number > after && in_range &&
+      const bool of_type = filter.event_type.empty() || letter.event_type == filter.event_type;
+      if (letter.number > after && in_range && of_type &&
           (filter.parked_key.empty() || letter.parked_key == filter.parked_key)) {
         fetched_->push_back(letter);
       }
@@ -60,10 +62,12 @@ class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
     return std::exchange(fetched_, std::nullopt);
   }
   void resolve(const RetryOutcome& outcome, Now) override {
-    trace_.push_back((outcome.delivered ? "resolve " : "again ") + std::to_string(outcome.number));
-    if (outcome.delivered) {
-      std::erase_if(letters,
-                    [&](const StoredLetter& letter) { return letter.number == outcome.number; });
+    if (!outcome.delivered) return trace_.push_back("again " + std::to_string(outcome.number));
+    std::map<std::int64_t, StoredLetter> by_number;
+    for (const StoredLetter& letter : letters) by_number.emplace(letter.number, letter);
+    for (const std::int64_t number : delivered_letters(by_number, outcome)) {
+      trace_.push_back("resolve " + std::to_string(number));
+      std::erase_if(letters, [&](const StoredLetter& letter) { return letter.number == number; });
     }
   }
   void discard(std::int64_t, Now) override {}

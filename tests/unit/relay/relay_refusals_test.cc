@@ -460,6 +460,90 @@ TEST_F(RelayRefusalsTest, AReleaseStopsAtTheFirstLetterThatIsRefusedAgain) {
   EXPECT_EQ(relay_->parked_keys(), 0U) << "nothing of the key is left";
 }
 
+class ReleaseTest : public RelayRefusalsTest {
+ protected:
+  static constexpr std::uint64_t kRetry = DeadLetterRetry::kSequenceBit;
+
+  /// Begins to release the letters 1 to 4 of "x", and acknowledges the first, which goes alone.
+  ReleaseTest() {
+    RelayOptions options;
+    options.dead_letters.on_poison = OnPoison::park_key;
+    options.dead_letters.automatic_retry = AutomaticRetry::off;
+    place_.parked = {{"x", RowPlace{at(50), 1}}};
+    remake(options);
+    settle();
+    for (std::uint64_t number = 1; number <= 4; ++number) {
+      place_.letters.push_back(letter(static_cast<std::int64_t>(number), "x", true));
+      place_.letters.back().row = {at(50), number};
+    }
+    RetryRequest request;
+    request.filter.parked_key = "x";
+    request.release_key = true;
+    relay_->start_retry(request);
+    settle();
+    sink_.reports = {Delivered{kRetry + 1}};
+  }
+
+  long letters_sent() const {
+    return std::ranges::count_if(trace_, [](const std::string& line) {
+      return line.starts_with("produce") && line.ends_with(" x");
+    });
+  }
+};
+
+TEST_F(ReleaseTest, FollowersGoTogetherAndBesideRows) {
+  EXPECT_EQ(letters_sent(), 1);
+  settle();
+  EXPECT_EQ(letters_sent(), 4);
+  queue_transaction(200, {"a"});
+  settle();
+  EXPECT_THAT(trace_, Contains("produce 1 a"));
+}
+
+TEST_F(ReleaseTest, ALostProducerRepeatsOnlyTheLettersThatWereNotAcknowledged) {
+  settle();
+  sink_.reports = {Delivered{kRetry + 4}, Delivered{kRetry + 2},
+                   SinkLost{Error{ErrorKind::transient, "timed out", "", ""}}};
+  sink_.acknowledge_at_once = true;
+  settle();
+  EXPECT_EQ(letters_sent(), 5);
+  EXPECT_EQ(relay_->retry_progress().delivered, 4U);
+  EXPECT_EQ(relay_->parked_keys(), 0U);
+}
+
+TEST_F(ReleaseTest, ALetterThatWasStoredOutOfOrderBeginsABatch) {
+  // Its number is not between those of its neighbours, so two ends could not name it.
+  sink_.acknowledge_at_once = true;
+  settle();
+  place_.letters = {letter(5, "x", true), letter(6, "x", true), letter(8, "x", true),
+                    letter(7, "x", true)};
+  for (std::uint64_t index = 0; index < 4; ++index) place_.letters[index].row = {at(60), index};
+  RetryRequest request;
+  request.filter.parked_key = "x";
+  request.release_key = true;
+  ASSERT_TRUE(relay_->start_retry(request));
+  settle();
+  EXPECT_EQ(letters_sent(), 8);
+  EXPECT_TRUE(place_.letters.empty());
+}
+
+TEST_F(ReleaseTest, NoFurtherConditionMakesItSkipALetter) {
+  sink_.acknowledge_at_once = true;
+  settle();
+  for (std::uint64_t number = 5; number <= 8; ++number) {
+    place_.letters.push_back(letter(static_cast<std::int64_t>(number), "x", true));
+    place_.letters.back().row = {at(60), number};
+    place_.letters.back().event_type = number == 7 ? "other" : "wanted";
+  }
+  RetryRequest request;
+  request.filter.parked_key = "x";
+  request.filter.event_type = "wanted";
+  request.release_key = true;
+  ASSERT_TRUE(relay_->start_retry(request));
+  settle();
+  EXPECT_EQ(letters_sent(), 8);
+}
+
 TEST_F(RelayRefusalsTest, WhatAnotherRelayParkedMeanwhileIsReadAtATakeOver) {
   RelayOptions options;
   options.dead_letters.on_poison = OnPoison::park_key;

@@ -82,6 +82,10 @@ class TableModel {
   }
 
   Answer remove(const FakeStatement& statement) {
+    if (statement.has("WITH numbered")) {
+      rows.erase(number_at(statement, 2));
+      return {};
+    }
     constexpr std::size_t kArrayHeader = 20;
     const std::string array = statement.parameters.at(2).value();
     for (std::size_t at = kArrayHeader + 4; at < array.size(); at += 12) {
