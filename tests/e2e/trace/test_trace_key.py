@@ -111,6 +111,8 @@ def test_deleted_rows_that_are_parked_filtered_or_too_many(traced):
     types = (None, "Draft", ILLEGAL_TOPIC, None)
     ids = [s.emit(each, key=ODD, deleted=True) for each in types]
     wanted = list(zip(ids, ("delivered", "filtered", "dead_letter", "waiting"), strict=True))
+    stored = "SELECT count(*) FROM outrider.dead_letters"
+    wait_until(lambda: s.sql(stored) == [(2,)], PATIENCE_S, "both dead letters")
     assert expect(s, KEY, wanted)[-1]["behind"] == ids[2]
     kept = s.emit("Draft", key="kept")
 
