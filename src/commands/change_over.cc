@@ -109,11 +109,7 @@ class ChangeOver {
       return fail(ErrorKind::configuration, "slot \"" + source().slot + "\" is in use",
                   "stop every relay with source.mode: wal, then run the command again", "55006");
     }
-    if (session_->pooled()) {
-      // The temporary table needs a session of its own, and no pooler shares a walsender.
-      OUTRIDER_TRY(session_,
-                   SqlSession::open(conninfo_, {.application_name = kName, .replication = true}));
-    }
+    OUTRIDER_TRY(leave_pooler());
     RowsToMark rows(config_.pipelines.front(), *session_, tables_);
     OUTRIDER_TRY(const Lsn point, remember_rows(rows));
     tell("publishing from the log what was committed before " + point.to_string());
@@ -175,7 +171,7 @@ class ChangeOver {
         harm = left_out.text(0, "outbox") + " may have unsent rows, but is gone or not polled";
       }
     }
-    if (harm.empty()) return warn_of_repeats(damage);
+    if (harm.empty()) return mark_sent_rows(damage);
     return fail(ErrorKind::configuration,
                 fmt::format("slot \"{}\" is missing, and {}; nothing was changed", source().slot,
                             harm),
@@ -199,20 +195,28 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
   }
 
   /// A change-over marks the sent rows before it drops the slot, so unmarked ones show a loss.
-  Result<> warn_of_repeats(const Damage& damage) {
-    for (const Table& table : tables_) {
-      for (const auto& [receipts, point] : damage.tables) {
-        if (receipts.outbox != quote_table_name(table.name)) continue;
-        const std::string sql =
-            fmt::format("SELECT 1 FROM {} o WHERE ({}) AND {} IS NOT NULL LIMIT 1", receipts.outbox,
-                        table.book.waits(), receipts.written_at_sql(kSentKinds));
-        OUTRIDER_TRY(const QueryResult sent, scan_outbox(*session_, sql));
-        if (sent.rows.empty()) continue;
-        tell(fmt::format("warning: the slot was lost, so no row of {} is marked as processed. "
-                         "Polling sends the missed rows, and the sent ones a second time",
-                         receipts.outbox));
-      }
-    }
+  Result<> mark_sent_rows(const Damage& damage) {
+    if (damage.tables.empty()) return {};
+    std::vector<TableReceipts> receipts;
+    for (const Damage::Table& table : damage.tables) receipts.push_back(table.receipts);
+    OUTRIDER_TRY(leave_pooler());
+    RowsToMark rows(config_.pipelines.front(), *session_, tables_);
+    OUTRIDER_TRY(rows.remember(""));
+    OUTRIDER_TRY(rows.leave_dead_letters());
+    rows.leave_all_but_sent(receipts);
+    OUTRIDER_TRY(const std::int64_t marked, rows.mark());
+    if (marked == 0) return {};
+    tell(fmt::format("warning: the slot was lost. {} rows with a receipt are marked as processed, "
+                     "and polling sends all other unprocessed rows, some perhaps a second time",
+                     marked));
+    return {};
+  }
+
+  /// A temporary table needs a session of its own, and no pooler shares a walsender.
+  Result<> leave_pooler() {
+    if (!session_->pooled()) return {};
+    OUTRIDER_TRY(session_,
+                 SqlSession::open(conninfo_, {.application_name = kName, .replication = true}));
     return {};
   }
 

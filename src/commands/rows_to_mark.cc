@@ -52,11 +52,11 @@ Result<std::int64_t> RowsToMark::count(const std::string& sql) {
 Result<> RowsToMark::remember(const std::string& snapshot) {
   for (std::size_t i = 0; i < tables_.size(); ++i) {
     OUTRIDER_TRY(session_.query(fmt::format(
-        "BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT {}; CREATE TEMPORARY "
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; {}CREATE TEMPORARY "
         "TABLE {} AS SELECT {} AS outrider_id, tableoid AS outrider_relation, xmin AS outrider_xid "
         "FROM {} WHERE {}; COMMIT",
-        quote_literal(snapshot), remembered(i), tables_[i].id, quote_table_name(tables_[i].name),
-        tables_[i].book.waits())));
+        snapshot.empty() ? "" : "SET TRANSACTION SNAPSHOT " + quote_literal(snapshot) + "; ",
+        remembered(i), tables_[i].id, quote_table_name(tables_[i].name), tables_[i].book.waits())));
   }
   return {};
 }
@@ -174,6 +174,15 @@ Result<std::int64_t> RowsToMark::leave_missed() {
     missed += rows;
   }
   return missed;
+}
+
+void RowsToMark::leave_all_but_sent(const std::vector<TableReceipts>& receipts) {
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    const auto own =
+        std::ranges::find(receipts, quote_table_name(tables_[i].name), &TableReceipts::outbox);
+    conditions_[i] =
+        own != receipts.end() ? own->written_at_sql(kSentKinds) + " IS NOT NULL" : "false";
+  }
 }
 
 Result<std::int64_t> RowsToMark::mark() {

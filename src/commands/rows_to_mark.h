@@ -17,6 +17,8 @@
 
 namespace outrider {
 
+struct TableReceipts;
+
 class RowsToMark {
  public:
   struct Table {
@@ -40,7 +42,7 @@ class RowsToMark {
   RowsToMark(const PipelineConfig& config, SqlSession& session, std::vector<Table> tables);
 
   /// Records the rows that are unprocessed in this exported snapshot as candidates for being marked
-  /// as processed.
+  /// as processed. Without a snapshot, it takes the present rows.
   Result<> remember(const std::string& snapshot);
   /// The next two functions exclude dead letters, and rows not known to be published, from being
   /// marked as processed. Call them once the WAL is published up to the snapshot.
@@ -48,6 +50,8 @@ class RowsToMark {
   Result<Unknown> leave_unknown(const Coverage& coverage);
   /// Then also leaves the rows that should have a receipt and have none, and counts them.
   Result<std::int64_t> leave_missed();
+  /// In place of those two, after a lost slot: leaves every row without a receipt for being sent.
+  void leave_all_but_sent(const std::vector<TableReceipts>& receipts);
   /// Marks the recorded rows that were not excluded as processed, and returns their number.
   Result<std::int64_t> mark();
 

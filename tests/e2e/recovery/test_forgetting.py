@@ -105,8 +105,8 @@ def test_a_change_to_polling_after_a_lost_slot_leaves_the_missed_rows_to_polling
     r = sending(REPORTING).lose(rows_sql(3) + change)
     r.sql(f"GRANT UPDATE ON outbox TO {r.slot}")
     told = run(r, "change-over", "--to", "polling").stdout
-    assert change or "the sent ones a second time" in told
-    assert r.left(where="processed_at IS NULL") == ["before", *payloads(3)]
+    assert change or "1 rows with a receipt are marked" in told
+    assert r.left(where="processed_at IS NULL") == ["before"] * bool(change) + payloads(3)
 
 
 def test_a_change_to_polling_keeps_the_only_evidence_of_lost_rows(sending):
