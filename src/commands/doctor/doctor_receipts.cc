@@ -8,6 +8,7 @@
 #include "outrider/base/text.h"
 #include "outrider/route/outbox_layout.h"
 #include "postgres/client/advice.h"
+#include "postgres/receipts/table_directory.h"
 #include "postgres/schema/init_receipts.h"
 
 namespace outrider {
@@ -16,6 +17,9 @@ namespace {
 constexpr char kWithoutReceipts[] =
     "Without receipts a row that the stream has missed is not found, and the clean-up infers from "
     "positions and the catalog which rows were sent";
+
+constexpr char kNoRecovery[] =
+    "a lost slot stops the relay in spite of delivery.on_missed_rows: send";
 
 bool requires_receipts(const DoctorInput& in) {
   return in.pipeline.delivery.receipts == Receipts::on;
@@ -88,6 +92,22 @@ Outcome pipeline_has_receipts(const DoctorInput& in) {
                          "--dsn, and restart the relay; or set delivery.receipts: off"});
 }
 
+bool sends_missed_rows(const DoctorInput& in) {
+  return in.pipeline.delivery.on_missed_rows == OnMissedRows::send;
+}
+
+Outcome tables_suit_recovery(const DoctorInput& in) {
+  std::vector<Error> faults;
+  for (const CandidateTable& table : in.receipts.tables) {
+    if (table.is_sortable || !sends_missed_rows(in)) continue;
+    if (const Trouble obstacle = recovery_obstacle(table)) faults.push_back(*obstacle);
+  }
+  if (faults.empty()) return passed("each outbox table has a primary key and a time");
+  Outcome outcome = as_warning(failed(faults, "the next run names the other tables"));
+  outcome.found += fmt::format(". Events are sent, but {}", kNoRecovery);
+  return outcome;
+}
+
 Outcome tables_suit_receipts(const DoctorInput& in) {
   if (!may_keep_receipts(in) || !(keeps_receipts(in) || gets_receipts_by_default(in.pipeline))) {
     return skipped("the pipeline has no receipts (check 120)");
@@ -105,9 +125,10 @@ Outcome tables_suit_receipts(const DoctorInput& in) {
                                               in.server.role, quote_table_name(table.name))));
     }
   }
-  if (faults.empty()) return passed("each outbox table has a primary key and a time");
+  if (faults.empty()) return tables_suit_recovery(in);
   Outcome outcome = as_warning(failed(faults, "the next run names the other tables"));
   outcome.found += ". Events are sent, but a missed row is not found there";
+  if (sends_missed_rows(in)) outcome.found += fmt::format(", and {}", kNoRecovery);
   return outcome;
 }
 
