@@ -368,7 +368,8 @@ void add_repair(CLI::App& app, CommandLine& line) {
       "Exit code 0: nothing is left to do. 2: the plan needs --apply. 3: it names a decision\n"
       "that is yours. See docs/operations/lost-slot.md.\n");
   repair->callback([&line] {
-    const Result<ExitCode> code = repair_command(request_of(line.flags), line.repair);
+    const Result<ExitCode> code =
+        repair_command(request_of(line.flags), given_flags_of(line.flags), line.repair);
     line.code = code ? static_cast<int>(*code) : static_cast<int>(report_error(code.error()));
   });
 }
@@ -414,8 +415,10 @@ void add_adopt(CLI::App& app, CommandLine& line) {
   adopt->footer(
       "Point source.dsn at the new server first. Writers may go on. Never adopt a clone while\n"
       "its original is in use: both would publish to the same topics.\n");
-  adopt->callback(
-      [&line] { line.code = reported(adopt_command(request_of(line.flags), line.adopt)); });
+  adopt->callback([&line] {
+    line.code =
+        reported(adopt_command(request_of(line.flags), given_flags_of(line.flags), line.adopt));
+  });
 }
 
 void add_forget(CLI::App& app, CommandLine& line) {

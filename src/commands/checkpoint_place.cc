@@ -1,5 +1,6 @@
 #include "commands/checkpoint_place.h"
 
+#include <cstdio>
 #include <utility>
 
 #include "commands/admin_session.h"
@@ -58,6 +59,19 @@ Result<std::unique_ptr<CheckpointPlace>> checkpoint_place_of(const PipelineConfi
     return std::unique_ptr<CheckpointPlace>(std::make_unique<CheckpointTablePlace>(config));
   }
   return driver_of(config.sink()).position_topic(config);
+}
+
+Result<std::optional<StoredPosition>> await_checkpoint(CheckpointPlace& place,
+                                                       const SlotIdentity& identity,
+                                                       std::chrono::seconds patience) {
+  const SystemClock clock;
+  for (const MonoTime end = clock.now().mono + patience;;) {
+    Result<std::optional<StoredPosition>> read = place.read(identity);
+    if (read || read.error().code != kOpenTransactionCode || clock.now().mono >= end) return read;
+    std::fflush(stdout);
+    std::fputs("outrider: waiting for Kafka to abort the open transaction of a former relay\n",
+               stderr);
+  }
 }
 
 Result<> forbid_slot_replacement(const PipelineConfig& config, const SlotIdentity& identity) {

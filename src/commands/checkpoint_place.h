@@ -5,7 +5,9 @@
 // does not answer, else `configuration` or `fatal`, with a hint.
 #pragma once
 
+#include <chrono>
 #include <memory>
+#include <optional>
 
 #include "outrider/base/result.h"
 #include "outrider/config/config.h"
@@ -15,6 +17,12 @@ namespace outrider {
 
 /// Returns a handle to the pipeline's checkpoint store. Resolves secrets, but does not connect.
 Result<std::unique_ptr<CheckpointPlace>> checkpoint_place_of(const PipelineConfig& config);
+
+/// Reads the checkpoint. The Kafka transaction of a killed relay hides it until the broker aborts
+/// that, so this waits for such a transaction for about `patience`, and says so.
+Result<std::optional<StoredPosition>> await_checkpoint(CheckpointPlace& place,
+                                                       const SlotIdentity& identity,
+                                                       std::chrono::seconds patience);
 
 /// Removes the slot's kind from its checkpoint, so that no relay makes the slot again unasked.
 Result<> forbid_slot_replacement(const PipelineConfig& config, const SlotIdentity& identity);

@@ -92,4 +92,10 @@ LoadRequest request_of(ConfigFlags& flags) {
   return request;
 }
 
+GivenFlags given_flags_of(const ConfigFlags& flags) {
+  const ConnectorFlags& connector = flags.connector;
+  if (connector.path.empty()) return {flags.path, false, "", {}, flags.sets};
+  return {connector.path, true, connector.bootstrap_servers, connector.tables, flags.sets};
+}
+
 }  // namespace outrider

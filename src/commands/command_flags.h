@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "commands/advised_commands.h"
 #include "commands/connector_source.h"
 #include "outrider/config/load.h"
 
@@ -42,5 +43,6 @@ void add_time_range(CLI::App& command, const std::string& subject, std::string& 
 void refuse_empty_values(CLI::App& command);
 
 LoadRequest request_of(ConfigFlags& flags);
+GivenFlags given_flags_of(const ConfigFlags& flags);
 
 }  // namespace outrider

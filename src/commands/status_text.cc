@@ -10,6 +10,7 @@
 #include "commands/control_text.h"
 #include "commands/reload_text.h"
 #include "outrider/base/text.h"
+#include "outrider/model/remedy.h"
 
 namespace outrider {
 namespace {
@@ -200,6 +201,15 @@ std::vector<JsonDom> by_urgency(const JsonDom& status) {
   return pipelines;
 }
 
+std::string flags_for_remedy(const JsonDom& status, const JsonDom& pipeline,
+                             const std::string& file_flag) {
+  const bool advises_repair =
+      pipeline["fault"]["remedy"].text().find(kRepairAdvice) != std::string::npos;
+  if (!advises_repair || status["pipelines"].elements().size() == 1) return file_flag;
+  return file_flag + (file_flag.empty() ? "" : " ") + "--pipeline " +
+         shell_word(pipeline["name"].text());
+}
+
 }  // namespace
 
 std::string pipeline_message(const JsonDom& pipeline) {
@@ -212,7 +222,9 @@ std::string status_text(const JsonDom& status, const std::string& file_flag) {
   std::string out;
   for (const JsonDom& pipeline : by_urgency(status)) {
     out += headline(pipeline);
-    if (pipeline["fault"].has("remedy")) out += status_row("add to commands", file_flag);
+    if (pipeline["fault"].has("remedy")) {
+      out += status_row("add to commands", flags_for_remedy(status, pipeline, file_flag));
+    }
     out += pipeline_rows(pipeline);
   }
   out += fmt::format("outrider {}, process {}, up {} s\n", shown_text(status["version"].text()),

@@ -32,6 +32,9 @@ void apply_overrides(const LoadRequest& request, std::string_view file_text, Loa
 /// be: a section, an entry of a map and a misspelt path may not.
 bool override_may_be_secret(std::string_view path);
 
+/// The "path=value" of a valid `--set`, with its secrets masked.
+std::string shown_override(std::string_view text);
+
 /// Whether some section has a secret option of that name, such as "dsn".
 bool is_secret_key(std::string_view key);
 

@@ -11,6 +11,7 @@
 #include "config/yaml.h"
 #include "outrider/base/parse_number.h"
 #include "outrider/base/text.h"
+#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {
@@ -348,6 +349,25 @@ bool override_may_be_secret(std::string_view path) {
   add_pipeline(segments);
   const Option* option = find_option(table_path(segments));
   return option == nullptr || holds_secrets(*option);
+}
+
+std::string shown_override(std::string_view text) {
+  const std::string_view path = text.substr(0, text.find('='));
+  const std::string_view value = text.substr(std::min(path.size() + 1, text.size()));
+  if (!override_may_be_secret(path) || only_references(value)) return std::string(text);
+  std::vector<std::string> segments = segments_of(path);
+  add_pipeline(segments);
+  std::string map_key;
+  const Option* option = find_option(table_path(segments));
+  for (; option == nullptr && segments.size() > 1; option = find_option(table_path(segments))) {
+    map_key = segments.back() + (map_key.empty() ? "" : ".") + map_key;
+    segments.pop_back();
+  }
+  const std::string head = std::string(path) + '=';
+  if (option != nullptr && option->rule.conninfo) return head + mask_conninfo(value);
+  const bool is_secret = option == nullptr || option->rule.hidden || is_secret_property(map_key) ||
+                         (map_key.empty() && is_map(option->default_field()));
+  return is_secret ? head + std::string(kMask) : std::string(text);
 }
 
 bool is_secret_key(std::string_view key) {

@@ -199,8 +199,7 @@ Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamSta
   const std::string what =
       promoted && !from_primary
           ? " was created after the promotion of this server"
-          : (made_anew ? " is a new one that a relay or a person has made in place of a lost slot, "
-                         "or another client has read from it"
+          : (made_anew ? " is a new one in place of a lost slot, or was read by another client"
                        : " was advanced by somebody else, or replaced after its loss");
   const Error lost = with_lost_slot(
       {ErrorKind::fatal,

@@ -17,10 +17,10 @@
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
 #include "commands/init_targets.h"
+#include "commands/repair/kafka_inquiry.h"
 #include "config/time_argument.h"
 #include "outrider/config/secrets.h"
 #include "outrider/debezium/outbox_columns.h"
-#include "outrider/model/remedy.h"
 #include "outrider/relay/recovery_rule.h"
 #include "pipeline/pipeline.h"
 #include "postgres/checkpoints/checkpoint_contents.h"
@@ -30,6 +30,8 @@ namespace outrider {
 namespace {
 
 constexpr char kAdoptName[] = "outrider_adopt";
+/// How long Kafka may take to answer, or to abort a transaction that has timed out.
+constexpr std::chrono::seconds kKafkaPatience{30};
 
 void print_finding(const char* label, const std::string& text) {
   fmt::print("  {:<13} {}\n", label, text);
@@ -41,8 +43,9 @@ tl::unexpected<Error> not_adopted(const std::string& why, std::string hint) {
 
 class Adoption {
  public:
-  Adoption(const PipelineConfig& pipeline, const AdoptFlags& flags, SqlSession& session)
-      : pipeline_(pipeline), flags_(flags), session_(session) {}
+  Adoption(const PipelineConfig& pipeline, const AdoptFlags& flags, const AdvisedCommands& advice,
+           SqlSession& session)
+      : pipeline_(pipeline), flags_(flags), advice_(advice), session_(session) {}
 
   Result<> run(std::optional<Second> since) {
     since_ = since;
@@ -71,6 +74,14 @@ class Adoption {
   }
 
  private:
+  /// An inquiry with what it runs on.
+  struct Kafka {
+    Log log{LogConfig{LogLevel::error, LogFormat::text}};
+    std::unique_ptr<EventLoop> loop;
+    std::optional<verify::Activity> activity;
+    std::optional<KafkaInquiry> inquiry;
+  };
+
   Result<> look() {
     OUTRIDER_TRY(server_, read_server(session_, kAdoptName, pipeline_.source.slot));
     if (server_.in_recovery) return not_adopted("this server is a standby", "promote it first");
@@ -82,7 +93,7 @@ class Adoption {
     }
     OUTRIDER_TRY(check_same_server());
     OUTRIDER_TRY(place_, checkpoint_place_of(pipeline_));
-    OUTRIDER_TRY(checkpoint_, place_->read(here_));
+    OUTRIDER_TRY(checkpoint_, await_checkpoint(*place_, here_, transaction_patience()));
     contents_ = CheckpointContents::of(checkpoint_);
     OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline_.outbox));
     if (!rule.empty()) {
@@ -94,6 +105,40 @@ class Adoption {
                  read_adopted_receipts(session_, pipeline_, tables_, checkpoint_, since_));
     OUTRIDER_TRY(letters_, StrandedLetters::find(session_, pipeline_, here_, former_system()));
     OUTRIDER_TRY(sequences_, find_own_sequences(session_, tables_));
+    return moves_pipeline() && may_resend_history() ? ask_kafka() : Result<>();
+  }
+
+  std::chrono::seconds transaction_patience() const {
+    const std::chrono::milliseconds timeout(pipeline_.delivery.transaction_timeout_ms);
+    return std::chrono::ceil<std::chrono::seconds>(timeout) + kKafkaPatience;
+  }
+
+  /// A checkpoint's point lies at or beyond everything that its relay has confirmed.
+  bool may_resend_history() const {
+    return capabilities_of(pipeline_.sink()).verifiable && receipts_.doubt.empty() &&
+           receipts_.unsent_rows > AdoptedReceipts::kLastWriteRows &&
+           (!checkpoint_ || checkpoint_->point.lsn > receipts_.position);
+  }
+
+  /// If Kafka cannot be asked, the checkpoint's estimate of the delivered rows stands.
+  Result<> ask_kafka() {
+    verify::Scope scope;
+    for (const auto& [table, condition] : receipts_.unsent_sql) scope[table] = {condition, true};
+    kafka_ = std::make_unique<Kafka>();
+    OUTRIDER_TRY(kafka_->loop, EventLoop::create_without_signals());
+    kafka_->activity.emplace(*kafka_->loop, pipeline_.name, false);
+    kafka_->inquiry.emplace(pipeline_, KafkaInquiry::Question{scope, true}, *kafka_->activity,
+                            kafka_->log, kKafkaPatience);
+    const Result<KafkaInquiry::Answer> answer = kafka_->inquiry->ask();
+    if (!answer || !answer->is_whole) {
+      kafka_doubt_ = answer ? answer->doubt : answer.error().message;
+      kafka_.reset();
+      return {};
+    }
+    kafka_doubt_ = answer->doubt;
+    rows_in_kafka_ = static_cast<std::int64_t>(answer->delivered);
+    receipts_.unsent_rows -= std::min(receipts_.unsent_rows, rows_in_kafka_);
+    receipts_.delivered_rows = static_cast<std::int64_t>(answer->undecided);
     return {};
   }
 
@@ -151,6 +196,11 @@ class Adoption {
     if (moves_pipeline() && knows_unsent_rows()) {
       print_finding("rows to send", std::to_string(receipts_.unsent_rows));
     }
+    if (rows_in_kafka_ > 0) {
+      print_finding("in Kafka",
+                    fmt::format("{} delivered rows lack a receipt, and get one", rows_in_kafka_));
+    }
+    if (!kafka_doubt_.empty()) print_finding("Kafka", "cannot tell all rows: " + kafka_doubt_);
     print_finding("dead letters", fmt::format("{} to move, with {} parked key(s)",
                                               letters_.letters(), letters_.parked_keys()));
     for (const OwnSequence& each : sequences_.behind) {
@@ -170,8 +220,8 @@ class Adoption {
     std::vector<std::string> found;
     if (receipts_.are_far_behind()) {
       found.push_back(fmt::format(
-          "the receipts are far behind the checkpoint, so about {} delivered rows would be sent "
-          "again; to choose the rows by time instead, give --since {}",
+          "the receipts may be far behind the checkpoint, so up to {} delivered rows would be sent "
+          "again; --since {} instead sends every row from that time on, delivered or not",
           receipts_.delivered_rows, safe_time().empty() ? "TIME" : safe_time()));
     }
     if (!receipts_.purged_table.empty()) {
@@ -219,6 +269,7 @@ class Adoption {
 
   // A relay that starts meanwhile waits for the pipeline's row, and so sees all or nothing.
   Result<> apply() {
+    if (kafka_) OUTRIDER_TRY(kafka_->inquiry->write_receipts());
     for (const OwnSequence& each : sequences_.behind)
       OUTRIDER_TRY(advance_sequence(session_, each));
     OUTRIDER_TRY(session_.query("BEGIN"));
@@ -241,20 +292,24 @@ class Adoption {
     if (!moves_pipeline()) return "Restart the relays, so that they read its parked keys.";
     if (sends()) {
       return "At its next start the relay makes a slot if there is none,\nand sends the unsent "
-             "rows first. If it runs with this pipeline failed, run: outrider restart";
+             "rows first. If it runs with this pipeline failed, run: " +
+             advice_.to_relay({"restart"});
     }
-    if (knows_unsent_rows()) return fmt::format("Before you start the relay, {}.", kRepairAdvice);
+    if (knows_unsent_rows())
+      return "Before you start the relay, send the unsent rows: " + advice_.repair({"--apply"});
     // The checkpoint is forgotten, and so only this message knows the time.
-    const std::string rows =
-        safe_time().empty() ? "--since TIME" : "--since " + safe_time() + kLocalTimeAdvice;
+    const bool has_time = !safe_time().empty();
     return fmt::format(
         "With delivery.on_missed_rows: report, the relay sends no older row by itself.\n{}Start "
-        "the relay and, unless the former slot was drained, run: outrider republish {}",
-        server_.slot ? "" : "Make the slot with \"outrider init --apply\". ", rows);
+        "the relay and, unless the former slot was drained, send the rows{}: {}",
+        server_.slot ? "" : "Make the slot: " + advice_.on_pipeline({"init", "--apply"}) + "\n",
+        has_time ? kLocalTimeAdvice : "",
+        advice_.to_relay({"republish", "--since", has_time ? safe_time() : "TIME"}));
   }
 
   const PipelineConfig& pipeline_;
   const AdoptFlags& flags_;
+  const AdvisedCommands& advice_;
   SqlSession& session_;
   std::optional<Second> since_;
   ServerFacts server_;
@@ -266,11 +321,15 @@ class Adoption {
   AdoptedReceipts receipts_;
   StrandedLetters letters_;
   OwnSequences sequences_;
+  std::unique_ptr<Kafka> kafka_;  ///< Null unless Kafka has answered.
+  std::int64_t rows_in_kafka_ = 0;
+  std::string kafka_doubt_;
 };
 
 }  // namespace
 
-Result<> adopt_command(const LoadRequest& request, const AdoptFlags& flags) {
+Result<> adopt_command(const LoadRequest& request, const GivenFlags& given,
+                       const AdoptFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
   OUTRIDER_TRY(const PipelineConfig* named, pipeline_named(loaded.config, flags.pipeline));
   const PipelineConfig pipeline = with_native_columns(*named);
@@ -291,7 +350,8 @@ Result<> adopt_command(const LoadRequest& request, const AdoptFlags& flags) {
                resolve_conninfo(is_own ? pipeline.source.dsn : SecretText{flags.dsn}));
   OUTRIDER_TRY(const std::unique_ptr<SqlSession> session,
                open_admin_session(conninfo, kAdoptName, is_own ? "source.dsn" : "--dsn"));
-  return Adoption(pipeline, flags, *session).run(since);
+  const AdvisedCommands advice(given, loaded.config, *named);
+  return Adoption(pipeline, flags, advice, *session).run(since);
 }
 
 }  // namespace outrider

@@ -7,6 +7,7 @@
 
 #include <string>
 
+#include "commands/advised_commands.h"
 #include "outrider/base/result.h"
 #include "outrider/config/load.h"
 
@@ -20,6 +21,7 @@ struct AdoptFlags {
   bool force = false;
 };
 
-Result<> adopt_command(const LoadRequest& request, const AdoptFlags& flags);
+Result<> adopt_command(const LoadRequest& request, const GivenFlags& given,
+                       const AdoptFlags& flags);
 
 }  // namespace outrider

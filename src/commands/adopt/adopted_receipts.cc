@@ -7,9 +7,10 @@
 #include <functional>
 
 #include "commands/admin_session.h"
+#include "commands/repair/row_selection.h"
 #include "outrider/route/outbox_layout.h"
+#include "pipeline/pipeline.h"
 #include "postgres/catalog/slot_notice.h"
-#include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"
@@ -65,13 +66,19 @@ std::string doubt_about_tables(const ReceiptState& state,
   return {};
 }
 
-/// The second up to which rows were delivered, if the checkpoint knows more than the receipts.
-std::optional<Second> delivered_beyond(const AdoptedReceipts& found,
+/// The second up to which rows may have been delivered, if the checkpoint knows more than the
+/// receipts. Its own `delivered_until` is a lower bound, which can lag by many events.
+std::optional<Second> delivered_beyond(const AdoptedReceipts& found, const PipelineConfig& pipeline,
                                        const std::optional<StoredPosition>& checkpoint) {
-  if (!checkpoint || checkpoint->flushed <= found.position) return std::nullopt;
-  const WallTime until = CheckpointContents::of(checkpoint).delivered_until;
+  if (!checkpoint) return std::nullopt;
+  // A relay that did not stop cleanly may have delivered anything within the checkpoint's margin.
+  // If the checkpoint came along with the receipts, its margin tells nothing about them.
+  const bool has_margin = checkpoint->point.lsn > std::max(checkpoint->flushed, found.position);
+  if (has_margin && !slot_policy(pipeline).checkpoints_fail_over) return kEndOfTime;
+  if (checkpoint->flushed <= found.position) return std::nullopt;
+  const WallTime until = checkpoint->written_at.value_or(WallTime());
   if (until == WallTime()) return kEndOfTime;
-  return std::chrono::ceil<std::chrono::seconds>(until).time_since_epoch().count();
+  return std::chrono::floor<std::chrono::seconds>(until).time_since_epoch().count() + 1;
 }
 
 Result<> examine_table(SqlSession& session, const QualifiedName& name,
@@ -92,7 +99,13 @@ Result<> examine_table(SqlSession& session, const QualifiedName& name,
   OUTRIDER_TRY(const std::int64_t unsent,
                count_rows(session, name, recoverable_sql(receipts, floor)));
   found.unsent_rows += unsent;
-  if (!delivered_until || unsent == 0) return {};
+  if (unsent == 0) return {};
+  ReceiptDefinition unaliased = receipts.definition;
+  unaliased.row = quote_always(name.table);
+  found.unsent_sql[receipts.outbox] =
+      unaliased.between_sql(floor, kEndOfTime) + " AND " + lacks_receipt_sql(receipts);
+  if (!delivered_until) return {};
+  if (receipts.definition.lacks_zone()) *delivered_until += kZoneAheadMax;
   OUTRIDER_TRY(const std::int64_t delivered,
                count_rows(session, name,
                           recoverable_sql(receipts, floor) + " AND " +
@@ -123,7 +136,7 @@ Result<AdoptedReceipts> read_adopted_receipts(SqlSession& session, const Pipelin
     const auto known = std::ranges::find(state.tables, all.outbox, &RegisteredTable::outbox);
     OUTRIDER_TRY(examine_table(session, table.name, state.receipts_of(table.name).value_or(all),
                                known != state.tables.end() ? known->point : "",
-                               delivered_beyond(found, checkpoint), found));
+                               delivered_beyond(found, pipeline, checkpoint), found));
   }
   if (since && found.are_far_behind()) found.doubt = "they are far behind the checkpoint";
   if (!since || found.doubt.empty()) return found;

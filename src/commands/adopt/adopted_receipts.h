@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -21,8 +22,9 @@ struct AdoptedReceipts {
   std::string doubt;
   std::string purged_table;  ///< One whose sent rows somebody has deleted.
   std::int64_t unsent_rows = 0;
-  /// Those of them that the checkpoint, being newer than the receipts, shows to be delivered.
+  /// Those of them that may be delivered, as far as a checkpoint beyond the receipts tells.
   std::int64_t delivered_rows = 0;
+  std::map<std::string, std::string> unsent_sql;  ///< By the table, a condition for those rows.
 
   /// More is missing than the last write, as when the receipts were copied but not replicated.
   bool are_far_behind() const { return delivered_rows > kLastWriteRows; }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <functional>
 
 #include "commands/admin_session.h"
@@ -14,8 +15,9 @@
 #include "postgres/receipts/lost_slot.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"
+#include "postgres/receipts/table_directory.h"
+#include "postgres/receipts/verified_point.h"
 #include "postgres/recovery/recovery_sql.h"
-#include "postgres/schema/receipt_state.h"
 
 namespace outrider {
 namespace {
@@ -32,6 +34,16 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
     const auto known = std::ranges::find_if(state.tables, [&](const RegisteredTable& each) {
       return each.outbox == name || each.oid == table.oid;
     });
+    if (!table.is_sortable) {
+      damage.unsortable_table = name;
+      damage.key_fault = recovery_obstacle(table);
+    }
+    if (known != state.tables.end() &&
+        (known->outbox != name || has_converted_key(table, *known) ||
+         was_converted_since(state, name, damage.contents.delivered_until) ||
+         (receipts && !receipts_doubt(*known).empty()))) {
+      damage.doubtful_tables.insert(name);
+    }
     if (definition && known == state.tables.end()) {
       // No relay has seen this table yet, so all of its rows are unsent.
       damage.tables.push_back({{pipeline.source.slot, name, *definition}, std::nullopt});
@@ -76,6 +88,7 @@ Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
   add_kept_gaps(rows.text(0, "kept_gaps"), damage);
   const std::optional<LostSlot> stored = LostSlot::take(rows);
   if (!stored) return {};
+  damage.was_slot_replaced |= stored->note != LostSlot::Note::none;
   const bool was_read = !stored->system_id.empty();
   // A slot that no relay has read is dropped on purpose to get a snapshot.
   damage.has_begun |= was_read || pipeline.source.snapshot == SnapshotMode::never;
@@ -108,8 +121,11 @@ std::string slot_loss_of(const std::optional<SlotFacts>& slot, const Damage& dam
   Lsn left_at = stored ? stored->point.lsn : Lsn::max();
   if (damage.receipts_position.is_valid()) left_at = std::min(left_at, damage.receipts_position);
   if (slot->confirmed_flush_lsn <= left_at) return {};
-  return fmt::format("was replaced or advanced, and has skipped from {} to {}", left_at.to_string(),
-                     slot->confirmed_flush_lsn.to_string());
+  return fmt::format("{} from {} to {}",
+                     damage.was_slot_replaced
+                         ? "was lost, and the relay has made a new one, which lacks the commits"
+                         : "was replaced or advanced, and has skipped",
+                     left_at.to_string(), slot->confirmed_flush_lsn.to_string());
 }
 
 /// Whether the server would leave out commits of a slot that is still in its place. A server goes
@@ -148,6 +164,12 @@ Result<bool> has_rekeyed_rows(SqlSession& session, const TableReceipts& table, S
 
 }  // namespace
 
+const TableReceipts* Damage::receipts_of(const std::string& table) const {
+  const auto found = std::ranges::find_if(
+      tables, [&table](const Table& each) { return each.receipts.outbox == table; });
+  return found != tables.end() ? &found->receipts : nullptr;
+}
+
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
                               const std::optional<StoredPosition>& checkpoint) {
   const PipelineConfig pipeline = with_native_columns(given);
@@ -162,6 +184,7 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
   damage.checkpoint = checkpoint;
   damage.contents = CheckpointContents::of(checkpoint);
   damage.has_begun = damage.contents.has_had_slot();
+  damage.was_slot_replaced = checkpoint && LostSlot::of(*checkpoint).note != LostSlot::Note::none;
   damage.has_slot = server.slot.has_value();
   damage.is_other_server =
       checkpoint && !system_id.empty() && checkpoint->identity.system_id != system_id;
@@ -179,6 +202,13 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
   return damage;
 }
 
+bool was_converted_since(const ReceiptState& state, const std::string& table, WallTime since) {
+  const auto known = std::ranges::find(state.tables, table, &RegisteredTable::outbox);
+  if (known == state.tables.end()) return false;
+  const VerifiedPoint point = VerifiedPoint::decode(known->point).value_or(VerifiedPoint());
+  return point.converted_at > 0 && WallTime(std::chrono::seconds(point.converted_at + 1)) >= since;
+}
+
 Result<Departures> find_departures(SqlSession& session, const Damage& damage) {
   Departures found;
   for (const auto& [table, point] : damage.tables) {
@@ -186,6 +216,7 @@ Result<Departures> find_departures(SqlSession& session, const Damage& damage) {
     TableCensus census(table, *point, !damage.slot_loss.empty());
     OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, census.statement()));
     census.take(rows);
+    if (!census.objection().empty()) found.changed[table.outbox] = census.objection();
     if (found.objection.empty()) found.objection = census.objection();
     if (found.doubt.empty()) found.doubt = census.doubt();
     if (const std::optional<Second> second = census.newly_gone_from()) {

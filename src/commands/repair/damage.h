@@ -15,6 +15,7 @@
 #include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/receipts/receipt_definition.h"
+#include "postgres/schema/receipt_state.h"
 
 namespace outrider {
 
@@ -43,15 +44,29 @@ struct Damage {
   std::string uncounted;
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
   std::string doubt;
+  /// The tables whose receipts exist, but may not match their rows.
+  std::set<std::string> doubtful_tables;
+  std::string unsortable_table;  ///< One whose key lets no rows be sent from it; or empty.
+  Trouble key_fault;             ///< Of that table, with the remedy.
+  /// A relay has made the present slot, before it stopped for the loss of the former one.
+  bool was_slot_replaced = false;
+
+  /// Null unless the table is one of `tables`.
+  const TableReceipts* receipts_of(const std::string& table) const;
 };
 
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
                               const std::optional<StoredPosition>& checkpoint);
 
+/// Whether a relay has noted a new type of the table's key since then. Rows that were sent before
+/// have ids that their records lack.
+bool was_converted_since(const ReceiptState& state, const std::string& table, WallTime since);
+
 /// What a recovery would say about the rows that have left the tables. Each may be empty.
 struct Departures {
   std::string objection;  ///< A row without a receipt may be a sent one that was updated.
   std::string doubt;      ///< Rows of a lost slot may be out of reach.
+  std::map<std::string, std::string> changed;  ///< The objection of each table that has one.
   /// The tables whose sent rows have a new key or time, and so perhaps an id that no record has.
   std::set<std::string> rekeyed;
 

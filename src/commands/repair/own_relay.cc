@@ -48,6 +48,7 @@ Result<> OwnRelay::start_and_catch_up() {
   }
   OUTRIDER_TRY(pipeline_, Pipeline::create(activity_.loop(), log_, activity_.clock(), config,
                                            nullptr, {.address = "outrider repair"}));
+  if (RecoverySource* const recovery = pipeline_->recovery()) recovery->vouch_for(vouched_);
   acknowledged_ = 0;
   progress_at_ = activity_.now().mono;
   activity_.companion = [this] { return turn(); };
@@ -107,10 +108,12 @@ Result<SlotHolder::State> OwnRelay::await_stream() {
                pipeline_->gaps()->gaps()};
 }
 
-Result<RepublishProgress> OwnRelay::republish_missing(bool only_counts) {
+Result<RepublishProgress> OwnRelay::republish_missing(const MissingRows& rows) {
   RepublishOrder order;
   order.missing = true;
-  order.dry_run = only_counts;
+  order.dry_run = rows.only_counts;
+  order.table = rows.table;
+  order.where = rows.where;
   OUTRIDER_TRY(const auto republish, pipeline_->republish(order));
   return run_republish(*republish, activity_, timeout_);
 }

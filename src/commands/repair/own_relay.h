@@ -7,8 +7,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "commands/repair/slot_holder.h"
 
@@ -22,6 +25,8 @@ class OwnRelay final : public SlotHolder {
            std::chrono::seconds timeout);
   ~OwnRelay() override;
 
+  /// As RecoverySource::vouch_for(). Call it before catch_up().
+  void vouch_for(std::map<std::string, std::string> doubts) { vouched_ = std::move(doubts); }
   /// Returns when all that the slot and a recovery can bring has been sent.
   Result<> catch_up();
   /// Drains, and frees the slot. Call it after a failure too.
@@ -30,7 +35,7 @@ class OwnRelay final : public SlotHolder {
   std::uint64_t dead_letters() const;
 
   Result<State> await_stream() override;
-  Result<RepublishProgress> republish_missing(bool only_counts) override;
+  Result<RepublishProgress> republish_missing(const MissingRows& rows) override;
 
  private:
   Result<> start_and_catch_up();
@@ -44,6 +49,7 @@ class OwnRelay final : public SlotHolder {
   Log& log_;
   const std::chrono::seconds timeout_;
   std::string slot_loss_;
+  std::map<std::string, std::string> vouched_;
   bool has_recorded_gap_ = false;
   std::unique_ptr<Pipeline> pipeline_;
   std::uint64_t acknowledged_ = 0;

@@ -14,9 +14,9 @@
 #include "commands/kept_pause.h"
 #include "commands/repair/gap_filler.h"
 #include "commands/repair/own_relay.h"
+#include "commands/repair/repair_lock.h"
 #include "commands/repair/repair_text.h"
 #include "commands/repair/running_relay.h"
-#include "outrider/model/remedy.h"
 #include "outrider/relay/recovery_rule.h"
 #include "pipeline/pipeline.h"
 
@@ -24,28 +24,27 @@ namespace outrider {
 namespace {
 
 constexpr char kRepairName[] = "outrider_repair";
-constexpr char kOnlyWaitingRows[] =
-    "No damage is known, but only a relay that has caught up can tell whether the slot has the "
-    "waiting rows.\nTo find out, and to send those that it lacks, run the command again with "
-    "--apply.";
 /// A relay that has just ended, or that its supervisor restarts in vain, holds the slot briefly.
 constexpr std::chrono::seconds kFreeSlotPatience{10};
 constexpr std::chrono::milliseconds kFreeSlotInterval{200};
 
 class PipelineRepair {
  public:
-  PipelineRepair(PipelineConfig config, const RepairFlags& flags, std::string socket,
-                 verify::Activity& activity, Log& log)
+  PipelineRepair(PipelineConfig config, const RepairFlags& flags, const AdvisedCommands& advice,
+                 std::string socket, verify::Activity& activity, Log& log)
       : config_(std::move(config)),
         flags_(flags),
+        advice_(advice),
         timeout_(flags.timeout_seconds),
         activity_(activity),
         log_(log),
-        running_(std::move(socket), config_, activity, timeout_) {}
+        running_(std::move(socket), config_, advice, activity, timeout_) {}
 
   Result<ExitCode> run() {
     fmt::print("pipeline {}, slot \"{}\"\n", config_.name, config_.source.slot);
     OUTRIDER_TRY(session_, open_dsn(config_.source.dsn, {.application_name = kRepairName}));
+    OUTRIDER_TRY(await_repair_lock(*session_, config_.source.slot, flags_.apply, activity_,
+                                   kFreeSlotPatience));
     OUTRIDER_TRY(const bool is_held, await_holder());
     return is_held ? with_running_relay() : with_own_relay();
   }
@@ -85,10 +84,11 @@ class PipelineRepair {
     if (missing.empty() && state.has_receipts) {
       OUTRIDER_TRY(missing, count_unsent_rows(*session_, damage_));
     }
+    OUTRIDER_TRY(history_, find_history(*session_, damage_, state.gaps));
     const RepairPlan plan = plan_of("", state.gaps, missing);
     print_repair_plan(config_, plan);
     if (!flags_.apply) return end_of_plan(plan);
-    OUTRIDER_TRY(const GapFiller::Outcome outcome, fill_gaps(running_));
+    OUTRIDER_TRY(const GapFiller::Outcome outcome, gap_filler().run(running_));
     return conclude(outcome);
   }
 
@@ -96,9 +96,10 @@ class PipelineRepair {
     OUTRIDER_TRY(const Trouble foreign, examine_server());
     if (foreign) {
       print_repair_line("found", foreign->message);
-      return print_decision("Is this the right server? To do: " + foreign->hint);
+      return print_decision("Is this the right server? " + foreign->hint);
     }
-    if (const char* const decision = decision_on_whole_table()) return print_decision(decision);
+    if (const std::string decision = decision_on_whole_table(); !decision.empty())
+      return print_decision(decision);
     if (!damage_.has_begun && damage_.slot_loss.empty()) {
       fmt::print(
           "\nThere is nothing to repair: no checkpoint or receipt tells of this pipeline.\n");
@@ -106,33 +107,100 @@ class PipelineRepair {
     }
     OUTRIDER_TRY(const UnsentRows unsent, count_unsent_rows(*session_, damage_));
     OUTRIDER_TRY(departures_, find_departures(*session_, damage_));
+    OUTRIDER_TRY(history_, find_history(*session_, damage_, damage_.contents.gaps));
+    const bool would_repeat = can_recover() && !unsent.empty() && recovery_would_repeat();
+    if (would_repeat && allows_repeats()) config_.delivery.guarantee = Delivery::at_least_once;
     RepairPlan plan = plan_of(damage_.slot_loss, damage_.contents.gaps, unsent);
-    const bool must_choose = plan.keeps_order && !unsent.empty() && recovery_would_repeat();
-    if (must_choose && allows_repeats()) config_.delivery.guarantee = Delivery::at_least_once;
-    plan.keeps_order &= !must_choose || allows_repeats();
+    plan.order = order_after_loss(would_repeat);
     print_repair_plan(config_, plan);
-    if (must_choose && flags_.allow.empty()) {
-      return print_decision(
-          "The last events in Kafka have no receipt, so order and exactly once conflict.\n"
-          "To keep the order and repeat those events, run: outrider repair --apply --allow "
-          "repeats\n"
-          "To repeat none and send the missed rows late, run: outrider repair --apply --allow "
-          "late");
+    if (would_repeat && flags_.allow.empty()) {
+      return ask_order_or_repeats(
+          "The last events in Kafka have no receipt, so order and exactly once conflict.");
     }
-    return flags_.apply ? apply_unless_paused() : end_of_plan(plan);
+    if (!damage_.slot_loss.empty() && unsent.contains(damage_.unsortable_table) &&
+        flags_.allow != "late") {
+      return ask_for_key();
+    }
+    const bool has_suspects =
+        plan.order == RepairPlan::Order::recovery && plan.may_be_changed && !unsent.empty();
+    if (has_suspects && !asks_kafka() && !allows_repeats()) {
+      return ask_order_or_repeats(
+          fmt::format("Nothing tells whether {} were delivered before a change.", plan.unsent));
+    }
+    if (!flags_.apply) return end_of_plan(plan);
+    return apply_unless_paused(plan.order, has_suspects);
+  }
+
+  /// Whether the relay's recovery can send the rows of a lost slot, if no sent row was changed.
+  bool can_recover() const {
+    return !damage_.slot_loss.empty() && damage_.doubt.empty() &&
+           damage_.unsortable_table.empty() && config_.outbox.messages.prefixes.empty();
+  }
+
+  RepairPlan::Order order_after_loss(bool would_repeat) const {
+    using Order = RepairPlan::Order;
+    if (damage_.slot_loss.empty()) return Order::late;
+    const bool is_declined =
+        flags_.allow == "late" && (would_repeat || !departures_.objection.empty());
+    if (can_recover() && !is_declined) return Order::recovery;
+    // New receipts could displace the evidence of deleted rows before a gap records it. A gap of
+    // logical messages stays open without that evidence.
+    const bool keeps_evidence =
+        departures_.clause().empty() || !config_.outbox.messages.prefixes.empty();
+    const bool can_select =
+        asks_kafka() || (damage_.doubt.empty() ? trusts_receipts()
+                                               : damage_.contents.delivered_until != WallTime());
+    return keeps_evidence && can_select && damage_.doubtful_tables.empty() ? Order::ahead
+                                                                           : Order::late;
+  }
+
+  /// The question comes before anything streams, which would end the choice.
+  ExitCode ask_order_or_repeats(const std::string& why) const {
+    return print_decision(fmt::format(
+        "{}\nNothing was sent. To keep the order at the risk of those repeats, run: {}\n"
+        "To repeat nothing, although missed rows may then come late, run: {}",
+        why, apply_command("repeats", flags_.resume), apply_command("late", flags_.resume)));
+  }
+
+  ExitCode ask_for_key() const {
+    const Error& fault = *damage_.key_fault;
+    return print_decision(fmt::format(
+        "{}, so its rows cannot be sent. They are safe.\nTo send them in order, {}, and run: {}\n"
+        "To let newer events go first, run: {}",
+        fault.message, fault.hint, apply_command(flags_.allow, flags_.resume),
+        apply_command("late", flags_.resume)));
+  }
+
+  std::string apply_command(const std::string& allow, bool resumes) const {
+    AdvisedCommands::Words words = {"--apply"};
+    if (!allow.empty()) words.insert(words.end(), {"--allow", allow});
+    if (resumes) words.emplace_back("--resume");
+    return advice_.repair(words);
   }
 
   /// `outrider resume` needs a running relay, which a lost slot rules out.
-  Result<ExitCode> apply_unless_paused() {
+  Result<ExitCode> apply_unless_paused(RepairPlan::Order order, bool has_suspects) {
     OUTRIDER_TRY(const auto is_paused, has_kept_pause(*session_, config_.source.slot));
-    if (!is_paused.value_or(false)) return apply_with_own_relay();
-    if (!flags_.resume) {
+    if (is_paused.value_or(false) && !flags_.resume) {
       return print_decision(
           "The pipeline is paused for all relays, so nothing was changed.\n"
-          "To end the pause and send the rows, run the command again with --resume.");
+          "To end the pause and send the rows, run: " +
+          apply_command(flags_.allow, true));
     }
-    OUTRIDER_TRY(end_kept_pause(*session_, config_.source.slot));
-    return apply_with_own_relay();
+    GapFiller filler = gap_filler();
+    if (has_suspects && asks_kafka()) {
+      OUTRIDER_TRY(const std::string doubt, filler.clear_for_recovery());
+      if (!doubt.empty()) return ask_order_or_repeats(doubt);
+    }
+    if (is_paused.value_or(false)) OUTRIDER_TRY(end_kept_pause(*session_, config_.source.slot));
+    if (order == RepairPlan::Order::ahead) {
+      OUTRIDER_TRY(const std::string before_slot,
+                   read_before_slot_sql(*session_, config_.source.slot));
+      OUTRIDER_TRY(filler.send_ahead(before_slot));
+    }
+    OwnRelay own(config_, damage_, activity_, log_, timeout_);
+    if (order == RepairPlan::Order::recovery) own.vouch_for(departures_.changed);
+    return apply_with(own, filler);
   }
 
   /// Reads the damage. Returns why the checkpoint or the receipts are not of this server.
@@ -145,38 +213,53 @@ class PipelineRepair {
     std::optional<StoredPosition> stored;
     if (config_.delivery.witness) {
       OUTRIDER_TRY(const auto place, checkpoint_place_of(config_));
-      OUTRIDER_TRY(stored, place->read(here));
+      OUTRIDER_TRY(stored, await_checkpoint(*place, here, timeout_));
     }
     OUTRIDER_TRY(damage_, examine_damage(*session_, config_, stored));
     if (damage_.slot_name_is_taken) {
       return Trouble(transient(
           fmt::format("slot \"{}\" does not belong to this database", config_.source.slot),
-          "correct source.dsn. If it is right, another reader has taken the name of the lost "
-          "slot: move that reader to another slot, and run this command again"));
+          "If not, correct source.dsn. If it is, another reader has taken the name of the lost "
+          "slot: move that reader to another slot, and run this command again."));
     }
     if (stored) {
       const Lsn wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
       const Result<> same = judge_server(here, wal_end, *stored, config_.sink());
-      if (!same) return Trouble(same.error());
+      if (!same && same.error().code == "OLD_TIMELINE") {
+        return Trouble(transient(same.error().message, "To do: " + same.error().hint));
+      }
+      if (!same) return Trouble(transient(same.error().message, adoption_advice()));
     }
     if (!damage_.is_other_server) return Trouble();
-    return Trouble(transient("the receipts were written on another server", kAdoptAdvice));
+    return Trouble(transient("the receipts were written on another server", adoption_advice()));
   }
 
-  /// Null unless the slot is lost, and nothing bounds the rows that it has missed.
-  const char* decision_on_whole_table() const {
+  std::string adoption_advice() const {
+    return "If not, correct source.dsn. If two servers in use have a slot of this name, give this "
+           "pipeline a source.name.\nIf this server replaces the former one, and is no clone, "
+           "run: " +
+           advice_.on_pipeline({"adopt", "--apply"});
+  }
+
+  /// Empty unless the slot is lost, and nothing bounds the rows that it has missed.
+  std::string decision_on_whole_table() const {
     const bool is_lost = !damage_.slot_loss.empty();
     if (!config_.delivery.witness && (is_lost || !damage_.has_slot)) {
-      return "With delivery.witness: false, nothing tells what a lost slot has missed.\nDrop the "
-             "slot if it is invalidated, run \"outrider init --apply\", start the relay, and "
-             "choose "
-             "the rows with: outrider republish --since TIME";
+      return fmt::format(
+          "With delivery.witness: false, nothing tells what a lost slot has missed.\n"
+          "Drop the slot if it is invalidated, and run as an administrator: {}\n"
+          "Then start the relay. To send every row, or with --since TIME only the newer ones, "
+          "run: {}",
+          advice_.on_pipeline({"init", "--apply"}),
+          advice_.to_relay({"republish", "--where", "true"}));
     }
-    if (!is_lost || !damage_.contents.owes_snapshot()) return nullptr;
+    if (!is_lost || !damage_.contents.owes_snapshot()) return {};
     return "The slot was lost during its snapshot. To publish the whole table again, start once "
-           "with: outrider run --set delivery.on_slot_lost=recreate";
+           "with: " +
+           advice_.run_with("delivery.on_slot_lost=recreate");
   }
 
+  bool asks_kafka() const { return capabilities_of(config_.sink()).verifiable; }
   bool allows_repeats() const { return flags_.allow == "repeats"; }
   bool is_exactly_once() const { return config_.delivery.guarantee == Delivery::exactly_once; }
   bool trusts_receipts() const {
@@ -197,24 +280,32 @@ class PipelineRepair {
             .gaps = gaps,
             .unsent = unsent.empty() ? "" : unsent_rows_words(unsent),
             .doubt = damage_.doubt,
-            .keeps_order = !slot_loss.empty() && damage_.doubt.empty() &&
-                           departures_.objection.empty() &&
-                           config_.outbox.messages.prefixes.empty(),
-            .may_repeat = trusts_receipts(),
+            .trusts_receipts = trusts_receipts(),
+            .allows_repeats = allows_repeats(),
+            .may_be_changed = !departures_.objection.empty(),
+            .old_rows = history_.unsent_rows,
             .departure = departures_.clause()};
   }
 
-  static ExitCode end_of_plan(const RepairPlan& plan) {
-    if (!plan.has_damage()) {
-      fmt::print("\n{}\n", plan.unsent.empty() ? "There is nothing to repair." : kOnlyWaitingRows);
+  ExitCode end_of_plan(const RepairPlan& plan) const {
+    const std::string apply = apply_command(flags_.allow, flags_.resume);
+    if (plan.has_damage()) {
+      fmt::print("\nNothing was changed. To do this, run it again with --apply: {}\n", apply);
+      return kExitIncomplete;
+    }
+    if (plan.unsent.empty()) {
+      fmt::print("\nThere is nothing to repair.\n");
       return kExitOk;
     }
-    fmt::print("\nNothing was changed. To do this, run the command again with --apply.\n");
-    return kExitIncomplete;
+    fmt::print(
+        "\nNo damage is known, but only a relay that has caught up can tell whether the slot has "
+        "the waiting rows.\nTo find out, and to send those that it lacks, run it again with "
+        "--apply: {}\n",
+        apply);
+    return kExitOk;
   }
 
-  Result<ExitCode> apply_with_own_relay() {
-    OwnRelay own(config_, damage_, activity_, log_, timeout_);
+  Result<ExitCode> apply_with(OwnRelay& own, GapFiller& filler) {
     const auto work = [&]() -> Result<GapFiller::Outcome> {
       activity_.begin("running a relay until it has caught up");
       OUTRIDER_TRY(own.catch_up());
@@ -224,11 +315,11 @@ class PipelineRepair {
       }
       if (const std::uint64_t letters = own.dead_letters(); letters > 0) {
         print_repair_line("set aside",
-                          fmt::format("{} row(s) became dead letters instead; see \"outrider "
-                                      "dead-letters list\" beside the relay",
-                                      letters));
+                          fmt::format("{} row(s) became dead letters instead", letters));
+        fmt::print("To see them, run beside the running relay: {}\n",
+                   advice_.to_relay({"dead-letters", "list"}));
       }
-      return fill_gaps(own);
+      return filler.run(own);
     };
     const Result<GapFiller::Outcome> outcome = work();
     activity_.begin("stopping that relay once its events in flight are acknowledged");
@@ -245,20 +336,24 @@ class PipelineRepair {
     return conclude(*outcome);
   }
 
-  Result<GapFiller::Outcome> fill_gaps(SlotHolder& holder) {
-    return GapFiller(config_, trusts_receipts(), departures_, holder, activity_, log_, timeout_)
-        .run();
+  GapFiller gap_filler() {
+    return {config_,
+            {damage_, departures_, history_, advice_, trusts_receipts(), allows_repeats()},
+            activity_,
+            log_,
+            timeout_};
   }
 
   ExitCode conclude(const GapFiller::Outcome& outcome) {
     activity_.clear_progress();
-    if (!outcome.gaps.empty()) return print_gap_decision(outcome.gaps, outcome.withheld);
+    if (!outcome.gaps.empty()) return print_gap_decision(outcome.gaps, outcome.withheld, advice_);
     fmt::print("\nNothing is left to repair.\n");
     return kExitOk;
   }
 
   PipelineConfig config_;
   const RepairFlags& flags_;
+  const AdvisedCommands& advice_;
   const std::chrono::seconds timeout_;
   verify::Activity& activity_;
   Log& log_;
@@ -266,11 +361,13 @@ class PipelineRepair {
   std::unique_ptr<SqlSession> session_;
   Damage damage_;
   Departures departures_;
+  History history_;
 };
 
 }  // namespace
 
-Result<ExitCode> repair_command(const LoadRequest& request, const RepairFlags& flags) {
+Result<ExitCode> repair_command(const LoadRequest& request, GivenFlags given,
+                                const RepairFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
   OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
   if (polls(*pipeline)) {
@@ -283,7 +380,9 @@ Result<ExitCode> repair_command(const LoadRequest& request, const RepairFlags& f
   Log log(LogConfig{LogLevel::error, loaded.config.log.format});
   verify::Activity activity(*loop, pipeline->name, false);
   const std::string socket = control_socket_path(request, control).value_or("");
-  return PipelineRepair(*pipeline, flags, socket, activity, log).run();
+  given.socket = flags.socket;
+  const AdvisedCommands advice(std::move(given), loaded.config, *pipeline);
+  return PipelineRepair(*pipeline, flags, advice, socket, activity, log).run();
 }
 
 }  // namespace outrider

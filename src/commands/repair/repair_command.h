@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 
+#include "commands/advised_commands.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/config/load.h"
 
@@ -22,6 +23,7 @@ struct RepairFlags {
   bool resume = false;
 };
 
-Result<ExitCode> repair_command(const LoadRequest& request, const RepairFlags& flags);
+Result<ExitCode> repair_command(const LoadRequest& request, GivenFlags given,
+                                const RepairFlags& flags);
 
 }  // namespace outrider

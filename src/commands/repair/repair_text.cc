@@ -18,9 +18,30 @@ void print_gap_lines(const char* label, const std::vector<Gap>& gaps) {
   }
 }
 
-std::string planned_repeats(const RepairPlan& plan, bool goes_by_time) {
-  if (goes_by_time) return "every delivered row that is sent by its time, at each --apply";
-  if (!plan.may_repeat || plan.unsent.empty()) return "none";
+const char* planned_order(RepairPlan::Order order) {
+  switch (order) {
+    case RepairPlan::Order::recovery:
+      return "in order and ahead of newer events; backdated rows come late";
+    case RepairPlan::Order::ahead:
+      return "in order and ahead of newer events; rows from about the time of the new slot may "
+             "come late";
+    case RepairPlan::Order::late:
+      break;
+  }
+  return "late, after newer events of their keys";
+}
+
+const char* planned_check(const RepairPlan& plan, bool asks_kafka) {
+  if (asks_kafka) return "Kafka is asked first";
+  return plan.allows_repeats ? "they are sent all the same" : "only --allow repeats sends them";
+}
+
+std::string planned_repeats(const RepairPlan& plan, bool asks_kafka) {
+  if (!plan.doubt.empty() && !asks_kafka) {
+    return "every delivered row that is sent by its time, at each --apply";
+  }
+  if (!plan.trusts_receipts || plan.unsent.empty()) return "none";
+  if (plan.allows_repeats) return "any of the rows without a receipt, as you allow";
   return "only rows whose receipt was lost, as in the last second before a crash or failover";
 }
 
@@ -41,13 +62,17 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
   if (!plan.departure.empty()) print_repair_line("found", plan.departure);
   print_gap_lines("found", plan.gaps);
   const bool asks_kafka = capabilities_of(config.sink()).verifiable;
-  if (!plan.unsent.empty() && !plan.may_repeat && !plan.keeps_order && !asks_kafka) {
-    print_repair_line("withheld", plan.unsent +
-                                      " without a receipt, which may be sent rows that were "
-                                      "changed; --allow repeats sends them");
-  } else if (!plan.unsent.empty() || plan.doubt.empty()) {
+  if (!plan.unsent.empty() || plan.doubt.empty()) {
     print_repair_line("to send",
                       (plan.unsent.empty() ? "no row" : plan.unsent) + " without a receipt");
+  }
+  if (plan.may_be_changed && !plan.unsent.empty()) {
+    print_repair_line("but", fmt::format("some may be delivered rows that were changed; {}",
+                                         planned_check(plan, asks_kafka)));
+  } else if (plan.old_rows > 0) {
+    print_repair_line("but", fmt::format("{} of them are much older than the gap, and may have "
+                                         "been delivered; {}",
+                                         plan.old_rows, planned_check(plan, asks_kafka)));
   }
   const std::string by_other_means =
       asks_kafka ? "the gap's rows that Kafka lacks"
@@ -57,10 +82,8 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
   } else if (std::ranges::count(plan.gaps, Gap::Kind::possible, &Gap::kind) > 0) {
     print_repair_line("to send", "if the receipts began after the gap did, " + by_other_means);
   }
-  print_repair_line("order", plan.keeps_order
-                                 ? "in order and ahead of newer events; backdated rows come late"
-                                 : "late, after newer events of their keys");
-  print_repair_line("repeats", planned_repeats(plan, !plan.doubt.empty() && !asks_kafka));
+  print_repair_line("order", planned_order(plan.order));
+  print_repair_line("repeats", planned_repeats(plan, asks_kafka));
   print_repair_line("beyond it", config.outbox.messages.prefixes.empty()
                                      ? "any rows of the gap that have left the outbox"
                                      : "the gap's logical messages, and rows that were deleted");
@@ -71,17 +94,17 @@ ExitCode print_decision(const std::string& text) {
   return kExitDecision;
 }
 
-ExitCode print_gap_decision(const std::vector<Gap>& gaps, const std::string& withheld) {
+ExitCode print_gap_decision(const std::vector<Gap>& gaps, const std::vector<std::string>& withheld,
+                            const AdvisedCommands& advice) {
   print_gap_lines("still open", gaps);
-  const std::string accept = "outrider gaps accept " + join(gaps, " ", [](const Gap& gap) {
-                               return fmt::format("--number {}", gap.number);
-                             });
+  AdvisedCommands::Words accept = {"gaps", "accept"};
+  for (const Gap& gap : gaps) accept.insert(accept.end(), {"--number", std::to_string(gap.number)});
   const char* const all_sent =
       "The rows that could be found are delivered, but nothing proves that they were all.\nIf rows "
       "were deleted, moved away or backdated, have the application write those events again.";
   return print_decision(
       fmt::format("{}\nTo give up what is still missing, run beside the running relay: {}",
-                  withheld.empty() ? all_sent : withheld, accept));
+                  withheld.empty() ? all_sent : join(withheld, "\n"), advice.to_relay(accept)));
 }
 
 }  // namespace outrider

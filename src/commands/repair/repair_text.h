@@ -3,9 +3,11 @@
 // Writes to standard output. Blocks.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
+#include "commands/advised_commands.h"
 #include "commands/repair/damage.h"
 #include "outrider/base/exit_code.h"
 
@@ -16,9 +18,17 @@ struct RepairPlan {
   std::vector<Gap> gaps;
   std::string unsent;  ///< The rows without a receipt, in words; empty if there are none.
   std::string doubt;   ///< Why receipts do not tell all unsent rows; or empty.
-  bool keeps_order = false;
-  bool may_repeat = false;  ///< A row is sent again if only its receipt was lost.
-  std::string departure;    ///< What has left the tables, as a clause; or empty.
+  enum class Order : std::uint8_t {
+    recovery,  ///< The relay's recovery sends the rows, and knows exactly which the slot has.
+    ahead,     ///< They are sent before the slot is read, as far as it cannot have them.
+    late,
+  };
+  Order order = Order::late;
+  bool trusts_receipts = false;  ///< A recent row is sent again if only its receipt was lost.
+  bool allows_repeats = false;
+  bool may_be_changed = false;  ///< Any row without a receipt may be a sent one that was updated.
+  std::int64_t old_rows = 0;    ///< Those of the rows without a receipt that may be history.
+  std::string departure;        ///< What has left the tables, as a clause; or empty.
 
   bool has_damage() const { return !slot_loss.empty() || !gaps.empty(); }
 };
@@ -29,6 +39,7 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan);
 /// Both return kExitDecision.
 ExitCode print_decision(const std::string& text);
 /// `withheld`: as in GapFiller::Outcome.
-ExitCode print_gap_decision(const std::vector<Gap>& gaps, const std::string& withheld);
+ExitCode print_gap_decision(const std::vector<Gap>& gaps, const std::vector<std::string>& withheld,
+                            const AdvisedCommands& advice);
 
 }  // namespace outrider

@@ -19,6 +19,7 @@ Gap gap_from_status(const JsonDom& json, WallTime now) {
           .table = json["table"].text(),
           .from = parse_time(json["from"].text(), now).value_or(WallTime()),
           .until = parse_time(json["until"].text(), now).value_or(now),
+          .found_at = parse_time(json["found_at"].text(), now).value_or(now),
           .rows = parse_number(json["rows"].text()).value_or(0),
           .cause = json["cause"].text(),
           .rows_may_be_gone = json["rows_may_be_gone"].is_true(),
@@ -82,8 +83,9 @@ Result<> RunningRelay::restart() {
 Result<SlotHolder::State> RunningRelay::await_stream() {
   OUTRIDER_TRY(const Presence presence, await_presence());
   if (presence != Presence::streaming) {
-    return fail(ErrorKind::fatal, "the relay has stopped during the repair",
-                "run the command again; \"outrider status\" tells why it stopped");
+    return fail(
+        ErrorKind::fatal, "the relay has stopped during the repair",
+        "run the command again; to see why it stopped, run: " + advice_.to_relay({"status"}));
   }
   State state{
       status_["receipts"].is_true(), pipeline_.delivery.on_missed_rows == OnMissedRows::send, {}};
@@ -93,9 +95,11 @@ Result<SlotHolder::State> RunningRelay::await_stream() {
   return state;
 }
 
-Result<RepublishProgress> RunningRelay::republish_missing(bool only_counts) {
+Result<RepublishProgress> RunningRelay::republish_missing(const MissingRows& rows) {
   ControlArguments arguments = {{"pipeline", {pipeline_.name}}, {"missing", {"true"}}};
-  if (only_counts) arguments["dry_run"] = {"true"};
+  if (rows.only_counts) arguments["dry_run"] = {"true"};
+  if (!rows.table.empty()) arguments["table"] = {rows.table};
+  if (!rows.where.empty()) arguments["where"] = {rows.where};
   // The wait for the answer is outside the loop, which would keep Ctrl-C to itself.
   unblock_signals();
   RepublishTimeout limit(activity_.now().mono, timeout_);

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "commands/advised_commands.h"
 #include "commands/repair/slot_holder.h"
 #include "outrider/base/json.h"
 
@@ -14,9 +15,13 @@ namespace outrider {
 class RunningRelay final : public SlotHolder {
  public:
   /// `socket` is empty if the configuration leads to none.
-  RunningRelay(std::string socket, const PipelineConfig& pipeline, verify::Activity& activity,
-               std::chrono::seconds timeout)
-      : socket_(std::move(socket)), pipeline_(pipeline), activity_(activity), timeout_(timeout) {}
+  RunningRelay(std::string socket, const PipelineConfig& pipeline, const AdvisedCommands& advice,
+               verify::Activity& activity, std::chrono::seconds timeout)
+      : socket_(std::move(socket)),
+        pipeline_(pipeline),
+        advice_(advice),
+        activity_(activity),
+        timeout_(timeout) {}
 
   enum class Presence : std::uint8_t { absent, failed, streaming };
   /// Waits while the relay connects or recovers, since it may mend the slot by itself.
@@ -25,13 +30,14 @@ class RunningRelay final : public SlotHolder {
   Result<> restart();
 
   Result<State> await_stream() override;
-  Result<RepublishProgress> republish_missing(bool only_counts) override;
+  Result<RepublishProgress> republish_missing(const MissingRows& rows) override;
 
  private:
   Result<> read_status();
 
   const std::string socket_;
   const PipelineConfig& pipeline_;
+  const AdvisedCommands& advice_;
   verify::Activity& activity_;
   const std::chrono::seconds timeout_;
   JsonDom status_;  ///< Of the pipeline; null if no relay runs it.

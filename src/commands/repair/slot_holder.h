@@ -28,8 +28,14 @@ class SlotHolder {
   };
   /// Waits until the relay streams, and is in no recovery.
   virtual Result<State> await_stream() = 0;
+
+  struct MissingRows {
+    bool only_counts = false;
+    std::string table = {};  ///< Empty: all.
+    std::string where = {};
+  };
   /// `republish --missing`, which audits every table first.
-  virtual Result<RepublishProgress> republish_missing(bool only_counts) = 0;
+  virtual Result<RepublishProgress> republish_missing(const MissingRows& rows) = 0;
 };
 
 /// Fails once a republish has waited for `timeout`, on some trouble or for acknowledgements.

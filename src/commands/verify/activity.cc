@@ -16,9 +16,10 @@ Activity::Activity(EventLoop& loop, std::string pipeline, bool quiet)
     : loop_(loop), pipeline_(std::move(pipeline)), quiet_(quiet), printed_at_(now().mono) {}
 
 void Activity::begin(std::string step, std::uint64_t total) {
-  step_ = std::move(step);
   total_ = total;
   done_ = 0;
+  if (holds_step_) return;
+  step_ = std::move(step);
   print(step_, true);
 }
 

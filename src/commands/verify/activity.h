@@ -24,6 +24,8 @@ class Activity {
 
   /// Starts showing the progress of a new step with `total` items; pass 0 if that is unknown.
   void begin(std::string step, std::uint64_t total = 0);
+  /// While on, later steps count as parts of the present one, and keep its name.
+  void hold_step(bool on) { holds_step_ = on; }
   /// Adds `items` to the current step's progress. It is cheap enough to call for every item.
   Result<> advance(std::uint64_t items = 1);
   /// Blocks until a watched file descriptor is ready or `deadline` passes, but at most 100 ms.
@@ -49,6 +51,7 @@ class Activity {
   const std::string pipeline_;
   const bool quiet_;
   std::string step_;
+  bool holds_step_ = false;
   std::uint64_t total_ = 0;
   std::uint64_t done_ = 0;
   std::uint64_t calls_ = 0;

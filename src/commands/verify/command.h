@@ -4,18 +4,12 @@
 // unless asked to republish. Blocks, prints its report and returns the exit code.
 #pragma once
 
-#include "commands/verify/activity.h"
 #include "commands/verify/options.h"
 #include "outrider/base/exit_code.h"
 #include "outrider/config/load.h"
-#include "outrider/observe/log.h"
 
 namespace outrider::verify {
 
 int run_verify(const LoadRequest& request, Options options);
-
-/// Verifies one pipeline for another command, which has completed the options.
-Result<ExitCode> verify_one(const PipelineConfig& config, const Options& options,
-                            Activity& activity, Log& log);
 
 }  // namespace outrider::verify

@@ -39,7 +39,7 @@ Mismatch::Kind difference(const Fingerprint& a, const Fingerprint& b) {
 /// by content hash, so equal rows and records are adjacent.
 class Comparison::IdGroup {
  public:
-  explicit IdGroup(Comparison& owner) : owner_(owner) {}
+  IdGroup(Comparison& owner, const FoundVisitor& found) : owner_(owner), found_(found) {}
 
   Result<> take(Unpacker entry) {
     const auto print = entry.value<Fingerprint>();
@@ -89,7 +89,7 @@ class Comparison::IdGroup {
       const std::uint32_t order = matched_.facts.write_order;
       owner_.first_delivered_ = std::min(order, owner_.first_delivered_.value_or(order));
       ++owner_.delivered_;
-      return {};
+      return found_ ? found_(matched_) : Result<>();
     }
     Row row;
     unpack_row(entry, row);
@@ -126,6 +126,7 @@ class Comparison::IdGroup {
   }
 
   Comparison& owner_;
+  const FoundVisitor& found_;
   Records current_;
   std::vector<Records> strays_;
   std::vector<std::pair<Fingerprint, Row>> unmatched_;
@@ -159,8 +160,8 @@ Result<> Comparison::add_mismatch(const Row& row, const Mismatch& mismatch) {
   return rest_.add(pack_row(packer_, row).value(mismatch).bytes());
 }
 
-Result<> Comparison::join_records() {
-  IdGroup group(*this);
+Result<> Comparison::join_records(const FoundVisitor& found) {
+  IdGroup group(*this, found);
   const auto take = [&](std::string_view entry) -> Result<> {
     OUTRIDER_TRY(group.take(Unpacker(entry)));
     return progress_(1);
@@ -169,8 +170,8 @@ Result<> Comparison::join_records() {
   return group.close();
 }
 
-Result<> Comparison::finish(const Visitor& visit) {
-  OUTRIDER_TRY(join_records());
+Result<> Comparison::finish(const Visitor& visit, const FoundVisitor& found) {
+  OUTRIDER_TRY(join_records(found));
   Row row;
   // The number of dead letters for the current table and event id not yet matched to a row.
   std::uint64_t letters = 0;

@@ -21,6 +21,7 @@ namespace outrider::verify {
 class Comparison {
  public:
   using Visitor = std::function<Result<>(const Row&, const Mismatch&, bool dead_lettered)>;
+  using FoundVisitor = std::function<Result<>(const Row&)>;
   /// A progress callback that receives the number of rows and records compared since its last call,
   /// out of size(). An error aborts the comparison.
   using Progress = std::function<Result<>(std::uint64_t)>;
@@ -38,8 +39,8 @@ class Comparison {
   Result<> add_dead_letter(std::uint32_t table, std::string_view event_id);
 
   /// Calls `visit` for each row whose record is absent, different or duplicated, in order of table
-  /// and event id.
-  Result<> finish(const Visitor& visit);
+  /// and event id. Before that it calls `found`, unless that is empty, for each row with a record.
+  Result<> finish(const Visitor& visit, const FoundVisitor& found = {});
 
   std::uint64_t size() const { return events_.size(); }
   std::uint64_t spilled_bytes() const { return events_.spilled_bytes() + rest_.spilled_bytes(); }
@@ -52,7 +53,7 @@ class Comparison {
   class IdGroup;
 
   Result<> add_mismatch(const Row& row, const Mismatch& mismatch);
-  Result<> join_records();
+  Result<> join_records(const FoundVisitor& found);
 
   const Progress progress_;
   Fingerprinter fingerprinter_;

@@ -27,6 +27,8 @@ struct Options {
   std::optional<std::vector<std::string>> event_ids;
   std::string event_key;
   Scope scope;  ///< For `outrider repair`: read only these rows, unless it is empty.
+  /// Likewise: judge the rows as if the relay had passed them all.
+  bool ignores_slot = false;
   std::string spill_directory;
   /// How long to wait for the relay to catch up, and for open Kafka transactions to end.
   std::int64_t wait_seconds = 30;

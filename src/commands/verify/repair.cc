@@ -41,10 +41,6 @@ Result<> Repair::consider(const Row& row, Verdict verdict, bool may_compact) {
 
 Result<> Repair::run(const std::vector<PagedTable>& tables, std::size_t listed) {
   if (counts_.selected == 0) return {};
-  std::fputs(
-      "outrider: warning: republishing breaks key order: these events arrive after newer events "
-      "of the same key\n",
-      stderr);
   activity_.begin("republishing", counts_.selected);
   std::uint32_t table = 0;
   std::vector<std::string> keys;

@@ -38,6 +38,7 @@ class TableCensus {
   std::optional<VerifiedPoint> next_point(const std::string& activity, bool is_clean) const;
   /// The stream has to pass this position before the next point holds.
   Lsn fence() const { return fence_; }
+  bool has_marker() const { return has_marker_; }
   bool is_new_table() const { return point_.is_new; }
 
  private:

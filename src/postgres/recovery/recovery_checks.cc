@@ -56,6 +56,13 @@ void RecoveryChecks::object(std::string objection) {
   runner_.close();
 }
 
+void RecoveryChecks::vouch_for(const std::map<std::string, std::string>& doubts) {
+  for (const auto& [table, doubt] : doubts) {
+    vouched_.insert(table);
+    doubts_[table] = "the slot was lost or moved, and " + doubt;
+  }
+}
+
 Result<> RecoveryChecks::drive(Now now) {
   if (!is_done()) OUTRIDER_TRY(runner_.drive(now));
   if (is_done()) runner_.close();
@@ -134,7 +141,9 @@ void RecoveryChecks::take_writers(const QueryResult& rows, Now now) {
 void RecoveryChecks::take_census(const QueryResult& rows, Now /*now*/) {
   TableCensus& census = censuses_[checked_];
   census.take(rows);
-  objection_ = census.objection();
+  if (!vouched_.contains(tables_[checked_].outbox) || !census.has_marker()) {
+    objection_ = census.objection();
+  }
   if (const std::string doubt = census.doubt(); !doubt.empty()) {
     doubts_[tables_[checked_].outbox] = "the slot was lost or moved, and " + doubt;
   }

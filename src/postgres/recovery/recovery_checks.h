@@ -36,6 +36,8 @@ class RecoveryChecks {
   void close() { runner_.close(); }
   /// Ends the checks with this objection.
   void object(std::string objection);
+  /// Rows that have left these tables then raise the given doubt, and no objection.
+  void vouch_for(const std::map<std::string, std::string>& doubts);
   bool is_for_late_rows() const { return !late_.empty(); }
 
   /// The snapshot may be taken, and floor_of() is valid.
@@ -71,6 +73,7 @@ class RecoveryChecks {
   MonoTime due_{};
   std::map<std::string, Second> floors_;
   std::map<std::string, std::string> doubts_;
+  std::set<std::string> vouched_;
   std::optional<std::set<std::string>> awaited_;
   MonoTime awaited_since_{};
   Trouble wait_;

@@ -66,6 +66,7 @@ class RecoveryRun {
   Lsn until() const { return until_; }
   const RecoveryProgress& progress() const { return progress_; }
   const RecoveryChecks& checks() const { return checks_; }
+  RecoveryChecks& checks() { return checks_; }
   const TableRows& rows() const { return rows_; }
   RowReader& reader() { return rows_.reader(); }
 

@@ -91,6 +91,7 @@ void RecoverySource::begin(RecoveryProgress progress, Trouble loss) {
   run_ = std::make_unique<RecoveryRun>(
       RecoveryRun::Parts{loop_, config_, dsn_, note_, wal_, receipts_}, std::move(progress),
       loss_ ? LateRows::Tables() : late_rows_.due());
+  if (loss_) run_->checks().vouch_for(vouched_);
   note_({loss_ ? LogLevel::warn : LogLevel::info,
          "a recovery begins: rows without a receipt are sent from the table",
          {{"cause", loss_ ? "the slot was lost or moved" : "the slot has passed such rows"}}});

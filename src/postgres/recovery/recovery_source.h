@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -107,6 +108,10 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   /// Closes the connections of a recovery, which the next tenure resumes.
   void drop_run();
 
+  /// `repair` has made sure that no row of these tables is a changed one that was sent. A recovery
+  /// of a gap then sends their rows, and opens a possible gap with the given clause.
+  void vouch_for(std::map<std::string, std::string> doubts) { vouched_ = std::move(doubts); }
+
   LateRows& late_rows() { return late_rows_; }
   RecoveryStatus status() const;
   /// Where the stream went on after the last recovery of this tenure; its rows lie below.
@@ -142,6 +147,7 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
 
   LateRows late_rows_;
   std::unique_ptr<Inquiry> inquiry_;  ///< Of the forecast, while the source asks for a slot.
+  std::map<std::string, std::string> vouched_;
   std::unique_ptr<RecoveryRun> run_;
   Trouble loss_;                      ///< Of the run.
   bool has_reported_doubts_ = false;  ///< Likewise.

@@ -11,6 +11,7 @@ import yaml
 
 from support.cleanup import temporary_directory, wait_until
 from support.clients.consumer import Consumer
+from support.rigs.advice import as_printed
 from support.rigs.recovering import drop_sql
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_POISON, binary, environment
 
@@ -111,9 +112,10 @@ def test_the_advice_for_a_lost_slot_takes_no_second_snapshot(
     assert relay.start(wait_ready=False).wait(90) == EXIT_FATAL
     assert "outrider repair --apply" in relay.log_text() and "=recreate" not in relay.log_text()
     file = ("--debezium", relay.config_path, *brokers)
-    told = outrider("repair", "--apply", *file, code=None)
+    plan = outrider("repair", *file, "--table", "public.outbox", code=None)
+    told = as_printed(plan, "repair --apply", code=3)
     relay.start(timeout_s=90)
-    outrider(*re.search(r"outrider (gaps accept .*)", told)[1].split(), *file)
+    as_printed(told, "gaps accept")
     outrider("repair", *file)
     postgres.psql(INSERT.replace("e1", "last"), database)
     assert [dict(each.headers)["id"] for each in read(4)] == [

@@ -1,21 +1,19 @@
 """`outrider repair` sends what a pipeline has missed, or names the operator's one decision."""
 
-import contextlib
-import re
 import subprocess
 
 import pytest
 
 from support.cleanup import wait_until
+from support.rigs.advice import as_printed
 from support.rigs.failovers import refused_start
 from support.rigs.field_faults import EXACTLY_ONCE
 from support.rigs.neighbours import outrider
 from support.rigs.receipts import ACCEPTING, PLAIN, missing_rows, payloads, rows_sql, status_of
-from support.rigs.recovering import PATIENCE_S, Bank, EveryRequest, advance_sql, drop_sql
+from support.rigs.recovering import PATIENCE_S, advance_sql, drop_sql
 from support.rigs.relay import EXIT_FATAL, binary, environment
-from support.rigs.sending import REPORTING, receipts_held
+from support.rigs.sending import REPORTING, receipts_held, webhook_bank
 from support.servers import successors
-from support.servers.webhook_receiver import WebhookReceiver
 
 NEEDS_APPLY, DECISION = 2, 3
 OLD = "now() - interval '1 day'"
@@ -27,7 +25,7 @@ def repair(r, *flags, code=0):
 
 
 def give_up_as_told(r, told):
-    outrider(*re.search(r"outrider (gaps accept .*)", told)[1].split(), "-c", r.relay.config_path)
+    as_printed(told, "gaps accept")
     r.wait_no_gap()
 
 
@@ -125,10 +123,9 @@ def test_rows_that_a_schema_change_has_hidden_from_a_stopped_relay_are_sent(send
 
 
 @pytest.mark.parametrize(
-    ("allowed", "code", "repeated"),
-    [("late", DECISION, []), pytest.param("repeats", 0, ["unreceipted"], marks=full)],
+    ("allowed", "repeated"), [("late", []), pytest.param("repeats", ["unreceipted"], marks=full)]
 )
-def test_exactly_once_repeats_nothing_unasked(sending, allowed, code, repeated):
+def test_exactly_once_repeats_nothing_unasked(sending, allowed, repeated):
     r = sending(EXACTLY_ONCE)
     with receipts_held(r):
         r.write("unreceipted")
@@ -136,9 +133,9 @@ def test_exactly_once_repeats_nothing_unasked(sending, allowed, code, repeated):
         r.kill()
     r.drop_slot()
     r.write("missed")
-    assert f"--allow {allowed}" in repair(r, "--apply", code=DECISION)
+    told = repair(r, "--apply", code=DECISION)
     assert r.slot_state() is None
-    repair(r, "--apply", "--allow", allowed, code=code)
+    as_printed(told, f"--allow {allowed}")
     assert r.start().read_all() == ["before", "unreceipted", *repeated, "missed"]
 
 
@@ -172,10 +169,9 @@ def test_another_server_is_not_adopted(sending):
     r = sending(REPORTING).lose()
     with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
         r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
-        assert "outrider adopt" in repair(r, "--apply", code=DECISION)
+        told = repair(r, "--apply", code=DECISION)
         assert (new.slot(r.slot), r.read()) == (None, ["before"])
-        outrider("adopt", "--apply", "-c", r.relay.config_path)
-        repair(r, "--apply")
+        as_printed(as_printed(told, "adopt --apply"), "repair --apply")
         assert r.read() == ["before", "missed"]
 
 
@@ -184,16 +180,6 @@ def test_a_relay_that_no_socket_leads_to_is_left_alone(sending, tmp_path):
     r = sending()
     repair(r, "--apply", "--socket", tmp_path / "none", code=EXIT_FATAL)
     assert r.read_all() == ["before"]
-
-
-@contextlib.contextmanager
-def webhook_bank(server, *overs):
-    address, kept = f"host=127.0.0.1 port={server.port}", {"cleanup": {"retention_ms": 0}}
-    with (
-        WebhookReceiver() as receiver,
-        Bank(address, EveryRequest(receiver), REPORTING, kept, *overs) as bank,
-    ):
-        yield bank
 
 
 @full
@@ -243,22 +229,22 @@ def test_rows_that_left_with_their_storage_are_neither_forgotten_nor_called_repa
 
 
 @pytest.mark.parametrize(
-    "change",
+    ("change", "advice", "code"),
     [
-        "ALTER TABLE outbox ALTER id TYPE text USING replace(id::text, '-', '')",
-        "UPDATE outbox SET id = gen_random_uuid()",
+        ("ALTER TABLE outbox ALTER id TYPE text USING replace(id::text, '-', '')", "verify", 0),
+        ("UPDATE outbox SET id = gen_random_uuid()", "--allow repeats", DECISION),
     ],
     ids=["converted", "updated"],
 )
-def test_sent_rows_with_new_ids_are_not_sent_again_unasked(sending, change):
+def test_sent_rows_with_new_ids_are_not_sent_again_unasked(sending, change, advice, code):
     r = sending().lose()
     r.sql(change)
     refused_start(r.relay)
     repair(r, "--apply", code=DECISION)
+    repair(r, "--apply", "--allow", "late", code=DECISION)
     told = repair(r.start(), "--apply", code=DECISION)
     assert r.read() == ["before"]
-    words = re.search(r"repeats, run: outrider (.*)", told)[1].split()
-    outrider(*words, "-c", r.relay.config_path)
+    as_printed(told, advice, code=code)
     assert r.read() == ["before", "before", "missed"]
 
 

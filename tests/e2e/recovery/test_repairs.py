@@ -139,7 +139,7 @@ def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
         ]
 
 
-def test_adopt_does_not_trust_receipts_that_are_far_behind_the_checkpoint(sending):
+def test_adopt_can_go_by_time_if_the_receipts_are_far_behind_the_checkpoint(sending):
     r = sending()
     r.stop()
     delivered = rows_sql(500, created_at="now() - interval '5 minutes'")
@@ -149,7 +149,6 @@ def test_adopt_does_not_trust_receipts_that_are_far_behind_the_checkpoint(sendin
         new.psql(delivered, r.dbname)
         r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
         adopt = ("adopt", "--apply", "-c", r.relay.config_path)
-        assert "500 delivered rows" in outrider(*adopt, code=78).stderr
         new.psql(rows_sql(1, "missed"), r.dbname)
         outrider(*adopt, "--since", "4m")
         r.start()

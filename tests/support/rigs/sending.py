@@ -6,8 +6,9 @@ from support.cleanup import wait_until
 from support.rigs.failovers import refused_start
 from support.rigs.positions import committed
 from support.rigs.receipts import PLAIN, ReceiptRig
-from support.rigs.recovering import PATIENCE_S, SENDING, drop_sql
+from support.rigs.recovering import PATIENCE_S, SENDING, Bank, EveryRequest, drop_sql
 from support.rigs.rig import merged
+from support.servers.webhook_receiver import WebhookReceiver
 
 REPORTING = {"delivery": {"on_missed_rows": "report"}}
 COMPLETE = "the recovery is complete"
@@ -19,6 +20,17 @@ def receipts_held(r):
     r.sql("ALTER TABLE outrider.receipts ADD CONSTRAINT held CHECK (kind <> 's') NOT VALID")
     yield
     r.sql("ALTER TABLE outrider.receipts DROP CONSTRAINT held")
+
+
+@contextlib.contextmanager
+def webhook_bank(server, *overs):
+    """A bank that only reports missed rows and keeps all rows, with a sink that cannot be read."""
+    address, kept = f"host=127.0.0.1 port={server.port}", {"cleanup": {"retention_ms": 0}}
+    with (
+        WebhookReceiver() as receiver,
+        Bank(address, EveryRequest(receiver), REPORTING, kept, *overs) as bank,
+    ):
+        yield bank
 
 
 class SendingRig(ReceiptRig):

@@ -12,6 +12,9 @@
 
 namespace outrider {
 
+/// The code of a read that has waited in vain for a transaction which hides the checkpoint.
+inline constexpr char kOpenTransactionCode[] = "OPEN_TRANSACTION";
+
 class CheckpointPlace {
  public:
   virtual ~CheckpointPlace() = default;

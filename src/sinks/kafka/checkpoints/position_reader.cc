@@ -157,6 +157,11 @@ PositionReader::Offsets PositionReader::log_offsets() const {
   return log;
 }
 
+bool PositionReader::awaits_transaction() const {
+  return !connection_error_ && log_offsets().to >= end_.value_or(0) &&
+         mode_ == PositionRead::committed && window_size_ == kFirstWindow;
+}
+
 std::string PositionReader::wait_reason() const {
   if (connection_error_) return connection_error_->message;
   const std::int64_t high = log_offsets().to;
@@ -164,7 +169,7 @@ std::string PositionReader::wait_reason() const {
     return "the broker's copy ends at offset " + std::to_string(high) + ", but offset " +
            std::to_string(end_.value_or(0) - 1) + " was acknowledged: it is a stale leader";
   }
-  if (high >= 0 && mode_ == PositionRead::committed && window_size_ == kFirstWindow) {
+  if (awaits_transaction()) {
     return "waiting for the end of an open transaction on it (if it outlasts its timeout, see "
            "kafka-transactions.sh find-hanging)";
   }

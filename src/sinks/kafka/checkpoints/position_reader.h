@@ -50,6 +50,8 @@ class PositionReader {
   bool has_more() const { return more_; }
   /// Whether anything was read since the last call.
   bool take_progress() { return std::exchange(progressed_, false); }
+  /// The broker answers, and only a transaction that has not ended keeps the read from its end.
+  bool awaits_transaction() const;
   /// Why nothing arrives, if nothing does.
   std::string wait_reason() const;
   /// Why the client last failed to connect; it keeps trying.

@@ -135,7 +135,17 @@ class PositionTopicPlace final : public CheckpointPlace {
       if (reader->take_progress()) {
         until = clock.now().mono + kPositionReadTimeout;
       }
-      if (clock.now().mono >= until || loop->take_signals().stop > 0) {
+      const bool is_interrupted = loop->take_signals().stop > 0;
+      if (clock.now().mono >= until && !is_interrupted && reader->awaits_transaction()) {
+        return fail(ErrorKind::transient,
+                    "an open Kafka transaction hides the checkpoint of slot \"" + identity.slot +
+                        "\", as after a relay was killed",
+                    "no event is lost: run the command again when Kafka has aborted it, after "
+                    "delivery.transaction_timeout_ms; if it outlasts that, see "
+                    "kafka-transactions.sh find-hanging",
+                    kOpenTransactionCode);
+      }
+      if (clock.now().mono >= until || is_interrupted) {
         return fail(ErrorKind::transient,
                     "what the relay has noted about slot \"" + identity.slot +
                         "\" could not be read: " + reader->wait_reason(),

@@ -1,0 +1,53 @@
+// AdvisedCommands makes the command lines that one command advises next.
+//
+// Each can be typed as it stands: it names the configuration, the overrides, the pipeline and the
+// socket as the running command got them, by the flags that the advised command has, and is quoted
+// for a shell. A secret that was given with --set is never repeated. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "outrider/config/config.h"
+
+namespace outrider {
+
+/// The flags by which a command was led to its configuration and its relay.
+struct GivenFlags {
+  std::string path;
+  bool is_connector = false;
+  std::string bootstrap_servers;
+  std::vector<std::string> tables;
+  std::vector<std::string> sets;
+  std::string socket = {};
+};
+
+class AdvisedCommands {
+ public:
+  using Words = std::vector<std::string>;
+
+  AdvisedCommands(GivenFlags given, const Config& config, const PipelineConfig& pipeline);
+
+  // `words` are those after "outrider", such as {"gaps", "accept", "--number", "3"}.
+
+  /// For a command that reads the whole configuration, such as `verify`, `adopt` or `init`.
+  std::string on_pipeline(Words words) const;
+  /// For a command that only asks the running relay.
+  std::string to_relay(Words words) const;
+  /// `repair` does both.
+  std::string repair(const Words& flags) const;
+  /// `run` with one option of the pipeline overridden, such as "source.snapshot=never".
+  std::string run_with(const std::string& setting) const;
+
+ private:
+  void add_file(Words& words) const;
+  void add_source(Words& words) const;
+  void add_socket(Words& words) const;
+  void add_pipeline(Words& words) const;
+  std::string line_of(const Words& words) const;
+
+  GivenFlags given_;
+  std::string pipeline_;  ///< Empty if it is the only one.
+};
+
+}  // namespace outrider

@@ -1,0 +1,110 @@
+#include "commands/verify/topic_check.h"
+
+#include <chrono>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "outrider/route/outbox_layout.h"
+#include "sinks/kafka/pipeline_settings.h"
+
+namespace outrider::verify {
+
+TopicCheck::TopicCheck(const PipelineConfig& config, const Options& options, Activity& activity)
+    : config_(config),
+      options_(options),
+      activity_(activity),
+      comparison_(options.spill_directory,
+                  [&activity](std::uint64_t done) { return activity.advance(done); }) {}
+
+// Reads the slot, the dead letters and Kafka in that order, so that a running relay cannot make an
+// event look missing. Events move in the same direction (WAL, perhaps the dead-letter queue, then
+// Kafka), and are durable in the next store before they leave the previous one.
+Result<> TopicCheck::gather() {
+  // Without outbox tables, all events are logical decoding messages, which leave no rows to
+  // compare.
+  if (config_.outbox.tables.empty()) return {};
+  activity_.begin("connecting");
+  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config_));
+  OUTRIDER_TRY(auto kafka, KafkaClient::connect(settings, options_, activity_));
+  std::optional<Database> database(std::in_place, activity_, config_.source, config_.source.dsn,
+                                   "source.dsn");
+  OUTRIDER_TRY(
+      const Coverage coverage,
+      RelayState(config_, options_, scanned_, *database, kafka.get(), activity_).coverage());
+  OUTRIDER_TRY(const KnownRows known, find_known_rows(config_, coverage, *database));
+  kafka.reset();  // Disconnect from Kafka for the table scan, during which the login could expire.
+  // Ignore schema ids if schema_registry.version is "latest", since the version in use when a row
+  // was sent is unknown.
+  const SchemaRegistryConfig& schemas = config_.schema_registry;
+  if (schemas.framing != Framing::none && schemas.version == "latest") {
+    comparison_.ignore_schema_ids();
+  }
+  const RowVisitor add_row = std::bind_front(&Comparison::add_row, &comparison_);
+  OUTRIDER_TRY(scanned_, scan_tables(config_, options_, known, *database, activity_, add_row));
+  OUTRIDER_TRY(kafka, KafkaClient::connect(settings, options_, activity_));
+  RelayState relay(config_, options_, scanned_, *database, kafka.get(), activity_);
+  if (!options_.ignores_slot) {
+    OUTRIDER_TRY(progress_, relay.await_progress());
+  }
+  OUTRIDER_TRY(add_dead_letters(relay));
+  database.reset();
+  const RecordVisitor add = std::bind_front(&Comparison::add_record, &comparison_);
+  OUTRIDER_TRY(topics_, scan_topics(scanned_.topics, options_, *kafka, activity_, add));
+  return {};
+}
+
+Result<> TopicCheck::add_dead_letters(RelayState& relay) {
+  std::map<std::string, std::uint32_t> numbers;
+  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
+    numbers.emplace(quote_table_name(scanned_.tables[i].name), i);
+  }
+  return relay.read_dead_letters([&](const Letter& letter) {
+    const auto table = numbers.find(letter.table);
+    return table == numbers.end() ? Result<>()
+                                  : comparison_.add_dead_letter(table->second, letter.event_id);
+  });
+}
+
+Result<> TopicCheck::finish(const Visitor& visit, const Comparison::FoundVisitor& found) {
+  activity_.begin("comparing", comparison_.size());
+  const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) -> Result<> {
+    OUTRIDER_TRY(const Verdict verdict, verdict_of(row, mismatch, dead_lettered));
+    return visit(row, verdict, mismatch);
+  };
+  return comparison_.finish(take, found);
+}
+
+Result<Verdict> TopicCheck::verdict_of(const Row& row, const Mismatch& mismatch,
+                                       bool dead_lettered) {
+  const auto now = std::chrono::floor<std::chrono::milliseconds>(activity_.now().wall);
+  const Circumstances known{topic_of(row), progress_, dead_lettered, comparison_.first_delivered(),
+                            now.time_since_epoch().count()};
+  const Verdict verdict = judge(row.facts, mismatch.kind, known);
+  // Both compaction and transactions leave offset gaps. Telling them apart takes a second read of
+  // the topics, so do that only once, and only if a row's result depends on it.
+  if ((verdict.reason != Reason::compaction && verdict.reason != Reason::unknown_policy) ||
+      std::exchange(are_transactions_ruled_out_, true)) {
+    return verdict;
+  }
+  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config_));
+  OUTRIDER_TRY(rule_out_transactions(topics_, settings, options_, activity_));
+  activity_.begin("comparing");
+  return judge(row.facts, mismatch.kind, known);
+}
+
+const TopicState* TopicCheck::topic_of(const Row& row) const {
+  return row.facts.topic == kNoTopic ? nullptr : &topics_[row.facts.topic];
+}
+
+bool TopicCheck::precedes_found_rows(const Row& row) const {
+  const std::optional<std::uint32_t> first = comparison_.first_delivered();
+  return !first || row.facts.write_order < *first;
+}
+
+Totals TopicCheck::totals() const {
+  return {
+      scanned_.rows, scanned_.skipped, comparison_.delivered(), comparison_.spilled_bytes(), {}};
+}
+
+}  // namespace outrider::verify
