@@ -290,11 +290,10 @@ TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
   in.more.physical_slots = 2;
   EXPECT_EQ(verdict_of(in, 34), Verdict::not_applicable);
   EXPECT_EQ(verdict_of(in, 36), Verdict::warn);
-  in.standbys = {{"b", {}, in.server.slot}, {"c"}};
+  in.standbys = {{"b", {}, in.server.slot, {SlotTrial::Finding::whole}}, {"c"}};
   EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("on standby \"c\" does not exist"));
   EXPECT_THAT(outcome_of(in, 36).fix.text, HasSubstr("slots.outrider={type: logical"));
   in.standbys[1].slot = in.server.slot;
-  in.standbys[0].trial = {SlotTrial::Finding::whole};
   in.standbys[1].trial.obstacle = "permission denied";
   EXPECT_EQ(verdict_of(in, 36), Verdict::warn);
   EXPECT_THAT(outcome_of(in, 36).found, HasSubstr("cannot tell"));
