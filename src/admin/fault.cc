@@ -99,6 +99,9 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
     // A repair restarts the pipeline of a process that still runs.
     const bool waits = facts.after_stop == FaultFacts::AfterStop::waits;
     fault.remedy = waits ? remedy.text : remedy.text + "; then " + how_to_start(facts);
+    if (error.code == kCommitsSkippedCode) {
+      fault.remedy.insert(0, std::string(kSnapshotAdvice) + "; otherwise ");
+    }
   }
   if (facts.after_stop == FaultFacts::AfterStop::restarts) {
     fault.remedy = "wait for the pipeline to restart by itself, then read the log's warnings";

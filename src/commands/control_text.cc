@@ -332,7 +332,7 @@ int ControlText::result(const JsonDom& tree) {
     return kExitOk;
   }
   if (flags_.command == "status") {
-    std::fputs(status_text(tree, file_flag_).c_str(), stdout);
+    std::fputs(status_text(tree, file_flag_, !flags_.pipeline.empty()).c_str(), stdout);
     return kExitOk;
   }
   if (flags_.command.starts_with("gaps.")) {

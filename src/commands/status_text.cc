@@ -201,11 +201,11 @@ std::vector<JsonDom> by_urgency(const JsonDom& status) {
   return pipelines;
 }
 
-std::string flags_for_remedy(const JsonDom& status, const JsonDom& pipeline,
-                             const std::string& file_flag) {
+std::string flags_for_remedy(const JsonDom& pipeline, const std::string& file_flag,
+                             bool may_be_one_of_several) {
   const bool advises_repair =
       pipeline["fault"]["remedy"].text().find(kRepairAdvice) != std::string::npos;
-  if (!advises_repair || status["pipelines"].elements().size() == 1) return file_flag;
+  if (!advises_repair || !may_be_one_of_several) return file_flag;
   return file_flag + (file_flag.empty() ? "" : " ") + "--pipeline " +
          shell_word(pipeline["name"].text());
 }
@@ -218,12 +218,13 @@ std::string pipeline_message(const JsonDom& pipeline) {
          shown_text(pipeline["reason"].text());
 }
 
-std::string status_text(const JsonDom& status, const std::string& file_flag) {
+std::string status_text(const JsonDom& status, const std::string& file_flag, bool is_filtered) {
+  const bool may_be_several = is_filtered || status["pipelines"].elements().size() > 1;
   std::string out;
   for (const JsonDom& pipeline : by_urgency(status)) {
     out += headline(pipeline);
     if (pipeline["fault"].has("remedy")) {
-      out += status_row("add to commands", flags_for_remedy(status, pipeline, file_flag));
+      out += status_row("add to commands", flags_for_remedy(pipeline, file_flag, may_be_several));
     }
     out += pipeline_rows(pipeline);
   }

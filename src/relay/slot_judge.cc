@@ -239,10 +239,7 @@ Trouble skipped_commits(const SlotIdentity& identity, const StreamStart& start,
       {ErrorKind::fatal,
        "the server skips commits of " + named(identity) +
            ", which was copied to it without its snapshot",
-       "if rows are deleted at once, first see \"Commits that the server skips\" in "
-       "docs/operations/lost-slot.md; otherwise " +
-           remedy,
-       "COMMITS_SKIPPED"},
+       std::string(kSnapshotAdvice) + "; otherwise " + remedy, kCommitsSkippedCode},
       range);
 }
 

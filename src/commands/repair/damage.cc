@@ -191,14 +191,17 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
   damage.doubt = "a standby server has no receipts";
   if (!server.in_recovery) OUTRIDER_TRY(examine_receipts(session, pipeline, system_id, damage));
   std::string loss = slot_loss_of(server.slot, damage);
-  OUTRIDER_TRY(const bool skips, skips_commits(session, server, pipeline.source.slot, checkpoint));
-  if (loss.empty() && skips) loss = "was copied without its snapshot, so the server skips commits";
+  OUTRIDER_TRY(damage.skips_commits,
+               skips_commits(session, server, pipeline.source.slot, checkpoint));
+  if (loss.empty() && damage.skips_commits) {
+    loss = "was copied without its snapshot, so the server skips commits";
+  }
   if (!loss.empty()) damage.slot_loss = fmt::format("slot \"{}\" {}", pipeline.source.slot, loss);
   const Lsn position = damage.receipts_position;
-  damage.receipts_fit_slot = server.slot && !server.slot->is_invalidated() && !skips &&
-                             !damage.is_other_server && !damage.receipts_were_deleted &&
-                             position.is_valid() && server.slot->confirmed_flush_lsn <= position &&
-                             position <= server.slot->server_wal_end;
+  damage.receipts_fit_slot =
+      server.slot && !server.slot->is_invalidated() && !damage.skips_commits &&
+      !damage.is_other_server && !damage.receipts_were_deleted && position.is_valid() &&
+      server.slot->confirmed_flush_lsn <= position && position <= server.slot->server_wal_end;
   return damage;
 }
 

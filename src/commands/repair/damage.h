@@ -29,6 +29,7 @@ struct Damage {
   bool is_other_server = false;
   /// Why the slot lacks rows, as a clause; empty if nothing shows that.
   std::string slot_loss;
+  bool skips_commits = false;  ///< The slot lacks its snapshot, which another server may have.
 
   /// Invalid unless the receipts record all that was sent.
   Lsn receipts_position;

@@ -277,6 +277,7 @@ class PipelineRepair {
   RepairPlan plan_of(const std::string& slot_loss, const std::vector<Gap>& gaps,
                      const UnsentRows& unsent) const {
     return {.slot_loss = slot_loss,
+            .lacks_snapshot = damage_.skips_commits,
             .gaps = gaps,
             .unsent = unsent.empty() ? "" : unsent_rows_words(unsent),
             .doubt = damage_.doubt,

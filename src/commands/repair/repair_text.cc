@@ -8,6 +8,7 @@
 #include "admin/gap_words.h"
 #include "commands/control_text.h"
 #include "outrider/base/text.h"
+#include "outrider/model/remedy.h"
 
 namespace outrider {
 namespace {
@@ -61,6 +62,7 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
   if (!plan.slot_loss.empty()) print_repair_line("found", plan.slot_loss);
   if (!plan.departure.empty()) print_repair_line("found", plan.departure);
   print_gap_lines("found", plan.gaps);
+  if (plan.lacks_snapshot) print_repair_line("first", kSnapshotAdvice);
   const bool asks_kafka = capabilities_of(config.sink()).verifiable;
   if (!plan.unsent.empty() || plan.doubt.empty()) {
     print_repair_line("to send",

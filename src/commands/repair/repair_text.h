@@ -15,6 +15,7 @@ namespace outrider {
 
 struct RepairPlan {
   std::string slot_loss;  ///< Empty if a relay has streamed since.
+  bool lacks_snapshot = false;
   std::vector<Gap> gaps;
   std::string unsent;  ///< The rows without a receipt, in words; empty if there are none.
   std::string doubt;   ///< Why receipts do not tell all unsent rows; or empty.

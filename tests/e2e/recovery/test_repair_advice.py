@@ -159,7 +159,8 @@ def test_the_advice_names_the_pipeline_the_file_and_the_overrides(sending, tmp_p
     r.relay.config["pipelines"] = [other.pipeline, r.pipeline]
     r.relay.write_config()
     r.start()
-    assert "--pipeline shop" in outrider("status", "-c", file, code=None).stdout
+    for only in ((), ("--pipeline", "shop")):
+        assert "--pipeline shop" in outrider("status", "-c", file, *only, code=None).stdout
     assert "too_large" in as_printed(told, "dead-letters list")
     as_printed(told, "gaps accept")
     outrider("repair", *given)
