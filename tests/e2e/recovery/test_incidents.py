@@ -1,13 +1,15 @@
 """Whoever runs the first command that each message names mends an incident with two at most."""
 
 import re
+import shlex
 
 import pytest
 
 from audit.incidents import INCIDENTS, Incident
 from support.rigs.neighbours import outrider
 
-COMMAND = re.compile(r'(?:run \\?"|: )outrider ([\w -]+)')
+# The log quotes a command without the relay's file. A command's own advice is a whole line.
+COMMAND = re.compile(r'run \\?"outrider (?P<quoted>[\w -]+)|: outrider (?P<whole>.+)')
 IN_CI = ("new_server", "connector_with_an_advanced_slot")
 
 
@@ -21,9 +23,12 @@ def test_the_messages_lead_to_the_repair(victim_postgres, victim_kafka, name):
         assert "one that is polled" not in message
         commands = []
         while advised := COMMAND.search(message):
-            commands.append(advised[1])
+            commands.append(advised[0])
             assert len(commands) <= 2, commands
-            done = outrider(*advised[1].split(), *incident.flags, code=None)
+            if advised["whole"]:
+                done = outrider(*shlex.split(advised["whole"]), code=None)
+            else:
+                done = outrider(*advised["quoted"].split(), *incident.flags, code=None)
             print(done.stdout, done.stderr)
             message = done.stdout
             incident.restart()

@@ -24,8 +24,9 @@ THIRD = "6409c65"
 FOURTH = "1cc161b1"
 #: 0.4.0, the first release with receipts.
 FIFTH = "13f0b04d"
+SIXTH = "e99f0e9d"
 #: The benchmark compares with this one.
-LATEST = FIFTH
+LATEST = SIXTH
 #: What each calls itself, oldest first.
 VERSIONS = {
     FIRST: f"0.1.0-{FIRST}",
@@ -33,6 +34,7 @@ VERSIONS = {
     THIRD: f"0.2.0+g{THIRD}",
     FOURTH: f"0.3.0+g{FOURTH}",
     FIFTH: f"0.4.0+g{FIFTH}",
+    SIXTH: f"0.5.0+g{SIXTH}",
 }
 _FOLDER = BUILD / "released"
 _FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
