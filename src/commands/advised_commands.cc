@@ -76,7 +76,7 @@ std::string AdvisedCommands::line_of(const Words& words) const {
     const std::string shown = shown_override(set);
     return shown != set && std::ranges::count(words, shown) > 0;
   };
-  const std::string line = "outrider " + join(words, " ", shell_word);
+  std::string line = "outrider " + join(words, " ", shell_word);
   if (std::ranges::none_of(given_.sets, is_masked)) return line;
   return line + "  # write your secret in place of " + std::string(kMask);
 }
