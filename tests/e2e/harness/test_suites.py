@@ -26,5 +26,6 @@ def test_each_entry_names_a_test():
 
 
 def test_the_commands_select_as_the_comparison_of_test_lists_says():
-    used = re.findall(r'tests/e2e -m "([a-z ]+)"', (CHECKOUT / "dev").read_text())
+    scripts = "".join(path.read_text() for path in CHECKOUT.glob("scripts/dev/*.sh"))
+    used = re.findall(r'tests/e2e -m "([a-z ]+)"', scripts)
     assert set(used) == set(suites.SELECTIONS.values())

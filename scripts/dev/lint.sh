@@ -1,0 +1,33 @@
+# Part of ./dev: `lint` and `format`.
+# shellcheck shell=bash
+
+# lint_program <argument…>: tests/lint, which fetches ruff and mypy into build/lint on first use.
+lint_program() { run env PYTHONPATH=tests "$PYTHON" -m lint "$@"; }
+
+# lint_new [--deep]: a step of a test run. The packages are installed and preset ci is configured.
+lint_new() {
+  say "lint of the new files"
+  step pytest-lint env PYTHONPATH=tests "$PYTHON" -m lint --junit "$RESULTS/pytest-lint.xml" "$@"
+}
+
+# The proofs that only look for the tests and files that they name.
+lint_proofs() { python_tests lint-proofs tests/e2e -m "lint and not full"; }
+
+# lint [--deep] [FILE…]: the files that are new since the first release, or the given ones.
+command_lint() {
+  setup lint
+  configure ci
+  say "lint"
+  lint_program "$@" || FAILED=1
+  [[ $# -gt 0 ]] || lint_proofs
+  [[ $FAILED == 0 ]] || die "lint did not pass; see above"
+  echo "no findings"
+}
+
+# format [--check] [FILE…]: the C++ and Python among the same files.
+command_format() {
+  local mode="write"
+  if [[ ${1:-} == --check ]]; then mode="check"; shift; fi
+  need "formatting" git clang-format python3-venv
+  lint_program --format "$mode" "$@"
+}

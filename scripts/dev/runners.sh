@@ -1,0 +1,43 @@
+# Part of ./dev: how ctest and pytest are run. A failure sets FAILED, and the run goes on.
+# shellcheck shell=bash
+# shellcheck disable=SC2034  # Other parts read FAILED and PRESET.
+
+FAILED=0
+PRESET=${DEV_PRESET:-test}
+# ctest's labels of the programs in CMake's target `suite`.
+readonly SUITE_LABELS='unit|tidy|sim|fault'
+
+# ctest_run <preset> <name> [ctest argument…]: output goes through the terminal as it comes.
+# Seven of the jobs are for the fault tests, which mostly wait.
+ctest_run() {
+  local name=ctest-$1-$2
+  say "ctest, preset $1: $2"
+  step "$name" ctest --test-dir "$(folder_of "$1")" "${@:3}" -j $(($(nproc) + 7)) \
+    --output-on-failure --test-output-size-passed 1000000 --test-output-size-failed 1000000 \
+    --no-tests=error --output-junit "$PWD/$RESULTS/$name.xml" || FAILED=1
+}
+
+# ctest_labels <preset> <label regex>
+ctest_labels() { ctest_run "$1" "${2//|/-}" -L "^($2)\$"; }
+
+# python_tests <name> <pytest argument…>: a run that hangs is ended, its servers with it.
+python_tests() {
+  local name=$1 built
+  built=$PWD/$(folder_of "$PRESET")/src/app/outrider
+  shift
+  say "pytest: $name"
+  step "pytest-$name" env OUTRIDER_BIN="${OUTRIDER_BIN:-$built}" \
+    timeout --kill-after=60 "${TEST_TIMEOUT:-4200}" "$PYTHON" -m pytest \
+    -c tests/pytest.ini --durations=10 --junitxml "$RESULTS/pytest-$name.xml" \
+    -o junit_logging=system-out "$@" || FAILED=1
+}
+
+# Each worker runs servers of its own, and most tests wait more than they compute.
+test_workers() { echo "${TEST_WORKERS:-$(($(nproc) < 4 ? 2 * $(nproc) : 8))}"; }
+
+# tests_then_alone <name> <folder…> -m <marks>: in parallel, and then those marked `alone`.
+tests_then_alone() {
+  local folders=("${@:2:$#-3}") marks=${*: -1}
+  python_tests "$1" -n "$(test_workers)" "${folders[@]}" -m "${marks:+$marks and }not alone"
+  python_tests "$1-alone" "${folders[@]}" -m "${marks:+$marks and }alone"
+}
