@@ -36,7 +36,7 @@ bench_part() {
   run env PYTHONPATH=tests "$PYTHON" -m "bench.$1" "${@:2}"
 }
 
-# bench [quick|full|list|report|docs] [OPTION…], and micro: the hot path's pieces alone.
+# bench [quick|figures|full|list|report|docs] [OPTION…], and micro: the hot path's pieces alone.
 command_bench() {
   if [[ ${1:-} == micro ]]; then
     # shellcheck disable=SC2086

@@ -30,12 +30,12 @@ def _names(text):
 def parser():
     made = argparse.ArgumentParser(prog="./dev bench", description=__doc__.splitlines()[0])
     add = made.add_argument
-    add("what", nargs="?", default="quick", choices=["quick", "full", "list", "report", "docs"],
-        help="quick (default): what must hold, about an hour; full: everything, for hours, and"
-             " goes on where it was ended; list: scenarios and contestants; report: the last quick"
-             " session again; docs: the figures of the README and the manual from it,"
-             " and from as much of a full"
-             " one as there is")
+    add("what", nargs="?", default="quick", choices=[*plans.PROFILES, "list", "report", "docs"],
+        help="quick (default): the runs that enter a limit; figures: also those that only fill the"
+             " manual, about an hour; full: everything, for hours, and goes on where it was ended;"
+             " list: scenarios and contestants; report: the last quick session again; docs: writes"
+             " the README and the manual from the last session of figures, and from as much of a"
+             " full one as there is")
     add("--scenario", type=_names, default=[], metavar="NAME,…")
     add("--contestant", type=_names, default=[], metavar="NAME,…")
     add("--script", action="append", default=[], metavar="PATH",
@@ -45,8 +45,8 @@ def parser():
     add("--rounds", type=int, metavar="N")
     add("--again", action="store_true", help="forget what an ended session has measured")
     add("--anyway", action="store_true", help="write the page though the session is not fit for it")
-    add("--from", dest="source", choices=sorted(plans.PROFILES), default="quick",
-        help="the session that report and docs read")
+    add("--from", dest="source", choices=sorted(plans.PROFILES),
+        help="the session that report (default: quick) and docs (default: figures) read")
     return made
 
 
@@ -99,7 +99,7 @@ def measure(arguments, items, asked, found):
                                "steady load")
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
-    if asked["profile"] == "quick" and not (arguments.scenario or arguments.contestant):
+    if asked["profile"] == "figures" and not (arguments.scenario or arguments.contestant):
         say("on a quiet machine this takes about an hour")
     Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
     return state
@@ -123,6 +123,7 @@ def show(state, scenarios):
 
 def main():
     arguments = parser().parse_args()
+    arguments.source = arguments.source or ("figures" if arguments.what == "docs" else "quick")
     found = contestants.find(arguments.script)
     items, asked = plan(arguments, found)
     scenarios = [item.scenario for item in items]

@@ -158,6 +158,13 @@ PEAK_MB_MAX = {"on loopback": 64, "across a network": 128}
 _SHAPED = re.compile(r"-\d+p-\d+ms")
 
 
+def is_judged(scenario, contestant):
+    """Whether such a run enters a limit. Each of Outrider's does, by its audit and its memory."""
+    return contestant.startswith("outrider") or any(
+        figure and (figure.scenario, figure.contestant) == (scenario, contestant)
+        for goal in GOALS for figure in (goal.above, goal.below))
+
+
 def misses(runs, scenario):
     """Whether paired runs of that scenario miss a limit."""
     return any(isinstance(goal, ByPairs) and goal.above.scenario == scenario

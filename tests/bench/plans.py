@@ -4,7 +4,7 @@ import dataclasses
 
 from bench.application import Application
 from bench.goals import (LOOP, MODES, NO_RELAY, OURS, OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER,
-                         RELEASED, RELEASED_ONCE, RELEASED_POLLER, TUNED)
+                         RELEASED, RELEASED_ONCE, RELEASED_POLLER, TUNED, is_judged)
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDrain, Start
 from bench.shapes import Shape
 from bench.stage import DataSet
@@ -77,8 +77,8 @@ def _on_the_table(rows, seconds):
            (OURS, "outrider-no-receipts"), 3)
 
 
-def quick(rows, seconds):
-    """The lines that must hold, in about an hour on a quiet machine."""
+def figures(rows, seconds):
+    """The manual's figures and the lines that must hold, in about an hour on a quiet machine."""
     backlog, near = DataSet(rows), Shape(2, 144)
     return [
         Item(_sustained(5_000, seconds, near), (*RELAYS, RELEASED)),
@@ -107,6 +107,13 @@ def quick(rows, seconds):
              (OURS, RELEASED)),
         *(Item(*each, open_to_guests=False) for each in _on_the_table(rows, seconds)),
     ]
+
+
+def quick(rows, seconds):
+    """The guard against regressions: those runs of `figures` that can change the verdict."""
+    return [dataclasses.replace(item, contestants=tuple(
+                name for name in item.contestants if is_judged(item.scenario.name, name)))
+            for item in figures(rows, seconds)]
 
 
 def steady_seconds(profile, seconds):
@@ -145,5 +152,5 @@ def full(rows, seconds):
     ]
 
 
-PROFILES = {"quick": quick, "full": full}
-SIZES = {"quick": (400_000, 10), "full": (1_000_000, 10)}
+PROFILES = {"quick": quick, "figures": figures, "full": full}
+SIZES = {"quick": (400_000, 10), "figures": (400_000, 10), "full": (1_000_000, 10)}

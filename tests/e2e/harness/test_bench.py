@@ -117,6 +117,18 @@ def test_the_quick_plan_measures_every_target():
             assert (figure.scenario, figure.contestant) in planned, goal.text
 
 
+def test_the_quick_plan_leaves_out_only_the_runs_that_fill_the_manual():
+    def runs(plan):
+        return {(item.scenario, name, item.rounds) for item in plan(1_000, 1)
+                for name in item.contestants}
+
+    quick, figures = runs(plans.quick), runs(plans.figures)
+    assert quick < figures and plans.SIZES["quick"] == plans.SIZES["figures"]
+    assert {name for _scenario, name, _rounds in figures - quick} == {goals.TUNED, goals.NO_RELAY}
+    assert {scenario.name for scenario, name, _rounds in quick
+            if name == goals.TUNED} == {"bulk", "bulk-events"}
+
+
 def test_what_was_done_is_not_done_again(tmp_path):
     state = State(str(tmp_path / "quick.json"), {"rows": 1})
     state.add(run("a", 1))
@@ -127,9 +139,9 @@ def test_what_was_done_is_not_done_again(tmp_path):
     assert report.failures(again.data) == ["b, single, round 1: it fell over"]
 
 
-def quick_session():
-    """Has one run of everything in the quick plan."""
-    items = plans.quick(1_000, 1)
+def figures_session():
+    """Has one run of everything that is measured for the manual."""
+    items = plans.figures(1_000, 1)
     usual = dict.fromkeys(report.FIGURES.keys() - {"cpu_to_released"}, 12_345)
     runs = [run(name, scenario=item.scenario.name,
                 **({"cpu_to_released": 2} if "paired" in item.scenario.name else usual))
@@ -138,12 +150,12 @@ def quick_session():
 
 
 def test_the_manual_gets_no_limit_and_no_earlier_release():
-    assert not re.search("release|at least|at most", docs.results(*quick_session()))
+    assert not re.search("release|at least|at most", docs.results(*figures_session()))
     assert docs.listed(["0.9 × (of 3) (at least 0.7)"]) == "- 0.9 × (of 3)\n"
 
 
 def test_one_session_fills_each_cell_of_the_readme():
-    runs = quick_session()[0]["runs"]
+    runs = figures_session()[0]["runs"]
     assert docs.lacking(runs) == []
     assert "(12,000 with no relay) | 12,000 | 12,000 | 12,000 |" in headline.section(runs)
     fewer = [one for one in runs if (one["scenario"], one["contestant"]) != ("bulk", goals.TUNED)]
@@ -220,7 +232,7 @@ def test_a_sinks_figures_outlive_a_new_page(tmp_path, monkeypatch):
     others = ("webhook", "nats", "receipts", "recovery")
     for name in others:
         docs.write_section(name, "1.5 × \\1\n")
-    docs.write(*quick_session())
+    docs.write(*figures_session())
     for name in others:
         assert f"<!-- results: {name} -->\n1.5 × \\1\n<!-- end -->" in page.read_text()
     assert "12,345" in page.read_text() and "12,000" in (tmp_path / docs.README).read_text()
