@@ -1,5 +1,6 @@
 """Lint the files that are new since the first release, or the given ones.
 
+clang-tidy is slow, so it reads only what has changed since the commit in tests/lint/passed-at.txt.
 Exit code 0: no findings. 1: findings. 2: the checks could not be carried out.
 """
 
@@ -16,7 +17,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from lint import clang_tidy
+from lint import clang_tidy, selection, units
 from lint.files import LintError, git, language, new_files
 
 #: Older files predate these checks, and are not rewritten for them.
@@ -81,7 +82,11 @@ def plan(options: argparse.Namespace) -> list[tuple[str, Check, list[str]]]:
     def tidy(files: list[str]) -> str:
         # This example is a project of its own, and includes a header that its build generates.
         ours = [path for path in files if not path.startswith("docs/examples/order-service/")]
-        return clang_tidy.check(ours, options.build, options.deep, options.jobs)
+        singles = units.single_units(ours, options.build)
+        if not (options.all or options.deep or options.files):
+            singles, reason = selection.affected(singles)
+            print(f"   clang-tidy reads {len(singles)} of {len(ours)} files: {reason}", flush=True)
+        return clang_tidy.check(singles, ours, options.deep, options.jobs)
 
     chosen = options.files or new_files(options.since)
     if unknown := [path for path in options.files if language(path) is None]:
@@ -125,7 +130,8 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev lint", description=__doc__)
     add = parser.add_argument
     add("files", nargs="*", metavar="FILE", help="check these, whether new or old")
-    add("--deep", action="store_true", help="also run clang's static analyser, which is slow")
+    add("--all", action="store_true", help="have clang-tidy read the unchanged new files too")
+    add("--deep", action="store_true", help="as --all, with clang's static analyser, which is slow")
     add("--format", choices=("check", "write"), help="run the formatters only")
     add("--since", default=BASELINE, metavar="REVISION", help="default: %(default)s")
     add("--build", type=Path, default=Path("build/ci"), help="has compile_commands.json")

@@ -1,4 +1,4 @@
-"""Which files are new, and which language each one is in."""
+"""Which files are new or have changed, and which language each one is in."""
 
 import os
 import re
@@ -37,29 +37,37 @@ def new_files(since: str) -> list[str]:
     except LintError:
         raise LintError(f"this clone lacks commit {since}: run git fetch --unshallow") from None
 
+    overall, uncommitted = _changes_since(since), _changes_since("HEAD")
+    # Commit by commit as well: a file that was moved and then edited may no longer resemble itself.
+    history = git("log", "--reverse", "--topo-order", "--format=", *_RENAMES, f"{since}..HEAD")
+
+    for changes in (history, uncommitted, overall):
+        for status, source, target in _entries(changes):
+            if status.startswith("R") and source in old:
+                old.add(target)
+    return [path for path in _present_files() if path not in old]
+
+
+def changed_files(since: str) -> set[str]:
+    """The files that were added, edited or deleted. One that was only moved is not among them."""
+    return {target for status, _, target in _entries(_changes_since(since)) if status != "R100"}
+
+
+def _changes_since(revision: str) -> str:
     with tempfile.TemporaryDirectory() as folder:
         # An index of our own, so that git also recognises a move that is not staged yet.
         env = {**os.environ, "GIT_INDEX_FILE": f"{folder}/index"}
         shutil.copy2(git("rev-parse", "--git-path", "index").strip(), env["GIT_INDEX_FILE"])
         git("add", "--intent-to-add", ".", env=env)
-        overall = git("diff", *_RENAMES, since, "--", env=env)
-        uncommitted = git("diff", *_RENAMES, "HEAD", "--", env=env)
-    # Commit by commit as well: a file that was moved and then edited may no longer resemble itself.
-    history = git("log", "--reverse", "--topo-order", "--format=", *_RENAMES, f"{since}..HEAD")
-
-    for changes in (history, uncommitted, overall):
-        for source, target in _moves(changes):
-            if source in old:
-                old.add(target)
-    return [path for path in _present_files() if path not in old]
+        return git("diff", *_RENAMES, revision, "--", env=env)
 
 
-def _moves(changes: str) -> Iterator[tuple[str, str]]:
+def _entries(changes: str) -> Iterator[tuple[str, str, str]]:
+    """Each change's status, with the file's path before and after it."""
     fields = iter(changes.split("\0")[:-1])
-    for status in fields:
+    for status in map(str.strip, fields):
         path = next(fields)
-        if status.strip().startswith("R"):
-            yield path, next(fields)
+        yield status, path, next(fields) if status.startswith("R") else path
 
 
 def language(path: str) -> str | None:

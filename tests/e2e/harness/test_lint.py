@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -55,6 +56,16 @@ class Repository:
     def release(self):
         self.commit()
         self.git("update-ref", "refs/tags/release", "HEAD")
+
+    def pass_here(self):
+        """Commits, and names that commit as the one on which the whole lint passed."""
+        self.commit()
+        head = subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=self.folder, text=True)
+        self.write("tests/lint/passed-at.txt", f"# A comment.\n{head}")
+
+    def reported(self, *arguments):
+        """The names of the files in which clang-tidy finds something."""
+        return set(re.findall(r"(\w+\.\w+):\d+:\d+: error", self.lint(*arguments)[1]))
 
     def lint(self, *arguments):
         """(exit code, output)."""
@@ -187,6 +198,58 @@ def test_a_cached_result_ends_with_a_change_of_an_included_header(repository):
     for _cold_then_cached in range(2):
         code, output = repository.lint()
         assert code == 1 and "src/a/user.cc:2:17" in output, output
+
+
+@pytest.fixture
+def passed(repository):
+    """Each source has a finding already in the named commit, which shows whether it is read."""
+    repository.write("src/a/inner.h", "int inner();\n")
+    repository.release()
+    repository.write("src/a/outer.h", '#include "a/inner.h"\n')
+    repository.write("src/a/user.cc", '#include "a/outer.h"\nint _User;\n')
+    repository.write("src/b/other.cc", "int _Other;\n")
+    repository.pass_here()
+    return repository
+
+
+@pytest.mark.parametrize(
+    ("changed", "read"),
+    [
+        ("README.md", set()),
+        ("src/b/other.cc", {"other.cc"}),
+        ("src/a/inner.h", {"user.cc"}),
+        ("src/b/CMakeLists.txt", {"other.cc"}),
+        (".clang-tidy", {"user.cc", "other.cc"}),
+        ("tests/lint/requirements.txt", {"user.cc", "other.cc"}),
+    ],
+)
+def test_clang_tidy_reads_what_a_change_can_affect(passed, changed, read):
+    file = passed.folder / changed
+    comment = "// More.\n" if file.suffix in (".cc", ".h") else "# More.\n"
+    passed.write(changed, (file.read_text() if file.exists() else "") + comment)
+    assert passed.reported() == read
+
+
+def test_a_moved_file_has_not_changed_until_it_is_edited(passed):
+    moved = (passed.folder / "src/b/other.cc").rename(passed.folder / "src/a/moved.cc")
+    assert passed.reported() == set()
+    passed.commit()
+    moved.write_text(moved.read_text() + "int more;\n")
+    assert passed.reported() == {"moved.cc"}
+
+
+def test_clang_tidy_reads_all_on_request_or_without_the_named_commit(passed):
+    assert passed.reported("--all") == passed.reported("--deep") == {"user.cc", "other.cc"}
+    passed.write("tests/lint/passed-at.txt", "0123456789abcdef\n")
+    assert passed.reported() == {"user.cc", "other.cc"}
+
+
+def test_the_quick_tools_read_unchanged_files_too(repository):
+    for tool in ("clang-format", "ruff check", "shellcheck"):
+        repository.write(*PLANTED[tool][:2])
+    repository.pass_here()
+    code, output = repository.lint()
+    assert code == 1 and output.count("FAILED") == 3, output
 
 
 def test_a_reserved_name_is_a_finding(repository):
