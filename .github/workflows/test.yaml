@@ -17,7 +17,7 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     container: debian:bookworm
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - name: Git, so that the version is known
         run: apt-get update -q && apt-get install -q -y --no-install-recommends git ca-certificates

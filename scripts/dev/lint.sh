@@ -4,16 +4,20 @@
 # lint_program <argument…>: tests/lint, which fetches ruff and mypy into build/lint on first use.
 lint_program() { run env PYTHONPATH=tests "$PYTHON" -m lint "$@"; }
 
-# lint_new [--deep]: a step of a test run. The packages are installed and preset ci is configured.
+# lint_new <name> [--deep]: a step of a test run. The packages are installed and preset ci is
+# configured.
 lint_new() {
+  local name=pytest-$1 once=()
+  [[ -z $PART ]] || once=("${REMEMBERED[@]}" once "$PART/$name")
   say "lint of the new files"
-  step pytest-lint env PYTHONPATH=tests "$PYTHON" -m lint --junit "$RESULTS/pytest-lint.xml" "$@"
+  step "$name" "${once[@]}" env PYTHONPATH=tests "$PYTHON" -m lint --junit "$RESULTS/$name.xml" \
+    "${@:2}"
 }
 
 # The proofs that only look for the tests and files that they name.
 lint_proofs() { python_tests lint-proofs tests/e2e -m "lint and not full"; }
 
-# lint [--deep] [FILE…]: the files that are new since the first release, or the given ones.
+# lint [--all|--deep] [FILE…]: the files that are new since the first release, or the given ones.
 command_lint() {
   setup lint
   configure ci

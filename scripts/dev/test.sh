@@ -4,22 +4,32 @@
 # A test that needs a released relay waits for this build of it.
 released_and_lint() {
   released
-  lint_new
+  lint_new lint
 }
 
 # The tests whose time limits hold only while no other test runs.
 test_alone() { python_tests alone tests/e2e -m "alone and not full"; }
 
-# The contributor's suite; tests/support/suites.py selects its end-to-end tests. Downloads run
-# beside the compiler.
+fetch_for_test_and_check() {
+  fetch_brokers
+  fetch_test_tools
+}
+
+# test_suite [--before-check]: the contributor's suite; tests/support/suites.py selects its
+# end-to-end tests. Downloads run beside the compiler. The tests leave half of the processor idle,
+# so with that option the programs of test_the_rest are built meanwhile.
 test_suite() {
+  local before_check=false fetch=fetch_brokers
+  if [[ ${1:-} == --before-check ]]; then before_check=true fetch=fetch_for_test_and_check; fi
   # shellcheck disable=SC2086  # A list of words.
   setup_first test $PACKAGES_BUILD_TESTS python3
-  start fetch fetch_brokers
+  start fetch "$fetch"
   build "$PRESET" suite
   finish fetch || exit 1
+  if $before_check; then start programs when_idle build "$PRESET"; fi
   ctest_run "$PRESET" suite -L "^($SUITE_LABELS)\$"
   python_tests suite -n "$(test_workers)" tests/e2e -m "suite and not full"
+  if $before_check; then finish programs || FAILED=1; fi
 }
 
 # All that test_suite leaves out of CI. The released relay and lint use the processor while tests
@@ -65,13 +75,13 @@ command_test() {
     setup test
     exec env PYTHONPATH=tests "$PYTHON" -m support.whereabouts "$@"
   fi
-  [[ $kind == fuzz ]] || record_results
+  record_results
   if ! uses_apt && [[ $kind =~ ^(all|quick|unit|sim|fault)$ ]]; then
     test_in_conda "$kind"
     exit "$FAILED"
   fi
   case $kind in
-    all) test_suite ;;
+    all) test_suite "$@" ;;
     quick)
       setup test
       build "$PRESET" suite
@@ -87,7 +97,7 @@ command_test() {
       download kafka postgres; browser
       python_tests e2e -m "not full" "${@:-tests/e2e}"
       ;;
-    shipped) fetch_test_tools; build "$PRESET"; test_shipped_librdkafka "not full" ;;
+    shipped) fetch_test_tools; build "$PRESET"; test_shipped_librdkafka ;;
     asan) setup test; build asan; ctest_run asan all ;;
     clang) setup clang; build clang; ctest_run clang all ;;
     fuzz) setup clang; fuzz_all "${1:-60}" ;;

@@ -1,41 +1,65 @@
-# Part of ./dev: the parts of `test full`.
+# Part of ./dev: `test full` and its parts, which remember what has passed.
 # shellcheck shell=bash
 # shellcheck disable=SC2034  # Other parts read FAILED and PRESET.
 
+readonly FULL_PARTS="ci long deep-lint shipped postgres rabbitmq nats simulator asan tsan clang fuzz"
+
 # fuzz_all <seconds>: every target for that long; what is new stays in build/fuzz/corpus.
 fuzz_all() {
-  local seconds=$1 target name passed=0 failed=0
+  local target name
   build fuzz fuzzers
   for target in build/fuzz/tests/fuzz/fuzz_*; do
     [[ -f $target && -x $target ]] || continue
-    name=$(basename "$target")
-    name=${name#fuzz_}
+    name=${target##*/fuzz_}
     mkdir -p "build/fuzz/corpus/$name"
-    say "fuzzing $name for $seconds s"
-    if test_step "fuzz-$name" "$target" -max_total_time="$seconds" -print_final_stats=1 \
-      -verbosity=1 -artifact_prefix="build/fuzz/$name-" "build/fuzz/corpus/$name" \
-      "tests/fuzz/corpus/$name"; then
-      passed=$((passed + 1))
-    else
-      failed=$((failed + 1))
-      FAILED=1
-    fi
+    queue_program "fuzz_$name" "$target" -max_total_time="$1" -print_final_stats=1 -verbosity=1 \
+      -artifact_prefix="build/fuzz/$name-" "build/fuzz/corpus/$name" "tests/fuzz/corpus/$name"
   done
-  [[ $passed != 0 || $failed != 0 ]] || die "no fuzzer was built"
-  say "fuzz targets"
-  echo "$passed passed, $failed failed"
+  say "fuzzing each target for $1 s"
+  run_queued fuzz
 }
 
-# test_shipped_librdkafka <marks>: what talks to Kafka once more, with the librdkafka that the
-# packages carry.
+# The seeds come in shares, so that every core has work and an interruption loses little.
+test_simulators() {
+  local sim=build/ci/tests/sim/sim first=1000000 share=10000 from
+  build ci simulators
+  queue_program outages build/ci/tests/sim/outages/sim_outages
+  for ((from = first; from < first + 50000; from += share)); do
+    queue_program "receipts_from_$from" "$sim" --receipts --from "$from" --seeds "$share"
+  done
+  for ((from = first; from < first + 200000; from += share)); do
+    queue_program "seeds_from_$from" "$sim" --from "$from" --seeds "$share"
+  done
+  say "the simulators, with 250,000 more seeds and every outage"
+  run_queued simulator
+}
+
+# Sets LD_LIBRARY_PATH, which the caller has made local, to the librdkafka that the packages carry.
+load_shipped_librdkafka() {
+  LD_LIBRARY_PATH=$(PYTHONPATH=tests "$PYTHON" -m support.downloads.shipped_librdkafka) ||
+    die "a download failed"
+}
+
+# The long tests run with the shipped librdkafka. Those of packaging choose their own libraries.
+test_long() {
+  python_tests long-packaging -n "$(test_workers)" tests/e2e/packaging -m "full"
+  if has_conda; then
+    local -x LD_LIBRARY_PATH
+    load_shipped_librdkafka
+  else
+    say "without micromamba or conda the long tests take this system's librdkafka"
+  fi
+  tests_then_alone long --ignore=tests/e2e/packaging tests/e2e -m "full"
+}
+
+# The short tests that talk to Kafka once more, with the shipped librdkafka.
 test_shipped_librdkafka() {
   local folders=(checkpoints dead_letters delivery exactly_once operations polling records security
     setup snapshot verify)
   local -x LD_LIBRARY_PATH
-  LD_LIBRARY_PATH=$(PYTHONPATH=tests "$PYTHON" -m support.downloads.shipped_librdkafka) ||
-    die "a download failed"
+  load_shipped_librdkafka
   ctest_labels "$PRESET" 'unit|fault'
-  tests_then_alone shipped-librdkafka "${folders[@]/#/tests/e2e/}" -m "$1"
+  tests_then_alone shipped-librdkafka "${folders[@]/#/tests/e2e/}" -m "not full"
 }
 
 # The tests that use RabbitMQ once more, against version 4 from conda-forge.
@@ -66,11 +90,14 @@ test_threads() {
   build tsan outrider unit_loop fault_kafka
   # Debian's librdkafka starts C11 threads, in which the sanitizer crashes.
   local -x LD_LIBRARY_PATH
-  LD_LIBRARY_PATH=$(PYTHONPATH=tests "$PYTHON" -m support.downloads.shipped_librdkafka) ||
-    die "a download failed"
+  load_shipped_librdkafka
   # The sanitizer cannot see the libraries' atomic reference counts, and would take their calls of
   # free for races. Reports go to files, because many tests kill the relay and see no exit code.
   local -x TSAN_OPTIONS="ignore_interceptors_accesses=1 log_path='$reports/tsan'"
+  # Any test that passed in the last run may have caused one of its reports.
+  if [[ -d $reports ]] && ! no_reports "$reports" >/dev/null; then
+    "${REMEMBERED[@]}" forget tsan
+  fi
   rm -rf "$reports"
   mkdir "$reports"
   ctest_run tsan threads -R '^(unit_loop|fault_kafka_[0-9]+)$'
@@ -78,15 +105,43 @@ test_threads() {
   test_step tsan-reports no_reports "$reports" || FAILED=1
 }
 
-# The end-to-end tests once more, on PostgreSQL 19 with pgoutput.
+# The short end-to-end tests once more, on PostgreSQL 19 with pgoutput.
 test_newest_postgres() {
-  python_tests postgres-19-own tests/e2e/compatibility/test_postgres_19.py
   local -x TEST_POSTGRES=19
   local marks="not lint and not full"
   tests_then_alone postgres-19 tests/e2e -m "$marks"
 }
 
-readonly FULL_PARTS="ci long deep-lint shipped postgres rabbitmq nats simulator asan tsan clang fuzz"
+# The installed versions are an input of every test. A package that came with a later part would
+# void what the earlier ones have remembered, so all come first.
+setup_full() {
+  setup lint
+  setup clang
+  browser
+  [[ $EUID != 0 ]] || need "the test of the image" buildah debootstrap
+}
+
+test_part() {
+  case $PART in
+    long | shipped | rabbitmq | nats) fetch_test_tools; build ci; released --all ;;
+    # No earlier release supports that version of PostgreSQL.
+    postgres) fetch_test_tools; build ci ;;
+  esac
+  case $PART in
+    ci) test_suite --before-check; test_the_rest ;;
+    long) test_long ;;
+    deep-lint) configure ci; lint_new deep-lint --deep || FAILED=1 ;;
+    shipped) test_shipped_librdkafka ;;
+    postgres) test_newest_postgres ;;
+    rabbitmq) test_rabbitmq_4 ;;
+    nats) test_newer_nats ;;
+    simulator) test_simulators ;;
+    asan) build asan; ctest_run asan all ;;
+    tsan) test_threads ;;
+    clang) build clang; ctest_run clang all ;;
+    fuzz) fuzz_all 60 ;;
+  esac
+}
 
 # test_full [PART…]: all parts together take hours, so each can be run alone.
 test_full() {
@@ -95,36 +150,10 @@ test_full() {
     [[ " $FULL_PARTS " == *" $part "* ]] || die "the parts of the full test are: $FULL_PARTS"
   done
   PRESET=ci
-  for part in $parts; do
-    case $part in
-      long | shipped | rabbitmq | nats) fetch_test_tools; build ci; released --all ;;
-      # No earlier release supports that version of PostgreSQL.
-      postgres) fetch_test_tools; build ci ;;
-    esac
-    case $part in
-      ci) test_suite; test_the_rest ;;
-      long)
-        setup clang
-        [[ $EUID != 0 ]] || need "the test of the image" buildah debootstrap
-        tests_then_alone long tests/e2e -m "full"
-        ;;
-      deep-lint) setup lint; configure ci; lint_new --deep || FAILED=1 ;;
-      shipped) test_shipped_librdkafka "" ;;
-      postgres) test_newest_postgres ;;
-      rabbitmq) test_rabbitmq_4 ;;
-      nats) test_newer_nats ;;
-      simulator)
-        setup test; build ci simulators
-        say "the simulator, 200,000 more seeds"
-        test_step simulator build/ci/tests/sim/sim --from 1000000 --seeds 200000 || FAILED=1
-        test_step simulator-receipts build/ci/tests/sim/sim --receipts --from 1000000 \
-          --seeds 50000 || FAILED=1
-        test_step outages build/ci/tests/sim/outages/sim_outages || FAILED=1
-        ;;
-      asan) setup test; build asan; ctest_run asan all ;;
-      tsan) test_threads ;;
-      clang) setup clang; build clang; ctest_run clang all ;;
-      fuzz) setup clang; fuzz_all 60 ;;
-    esac
+  setup_full
+  # shellcheck disable=SC2086  # A list of words.
+  parts=$("${REMEMBERED[@]}" order $parts)
+  for PART in $parts; do
+    test_part
   done
 }

@@ -1,8 +1,9 @@
 """Sum up a test run: summary.py RESULTS [EXIT CODE]. The last line is "N passed, N failed".
 
 RESULTS has ctest's and pytest's JUnit files, and the steps that did not end well (failures.py).
-A file NAME.passed stands for a step that is one test, such as the simulator or a fuzzer.
-A ctest entry that is a GoogleTest program counts by its cases, which are read from its output.
+A file NAME.passed stands for a step that is one test. A ctest entry that is a GoogleTest program
+counts by its cases, which are read from its output. NAME.remembered lists the tests that
+`./dev test full` left out because they had passed; there a program counts as one.
 Exit code 1 when something failed or nothing ran.
 """
 
@@ -59,11 +60,16 @@ def step_times(directory):
     return [*lines, f"   {'all steps, of which some overlap':<48} {cpu_in_all:>6} s of CPU", ""]
 
 
+def remembered_by_step(directory):
+    paths = sorted(Path(directory).glob("*.remembered"))
+    return {path.stem: count for path in paths if (count := len(path.read_text().splitlines()))}
+
+
 def main(directory, exit_code="0"):
     total = [len(list(Path(directory).glob("*.passed"))), 0, 0]
     found, table = [], []
     for path in sorted(Path(directory).glob("*.xml")):
-        name = path.stem
+        name = path.stem.removesuffix(".first")  # The tests that failed last time run apart.
         is_pytest = name.startswith("pytest")
         count = count_pytest if is_pytest else count_ctest
         sums = [0, 0, 0]
@@ -76,6 +82,10 @@ def main(directory, exit_code="0"):
                 found += (failures.of_pytest if is_pytest else failures.of_ctest)(name, case)
         table.append(f"   {name:<40} {sums[0]:>5} passed {sums[1]:>3} failed {sums[2]:>3} skipped")
         total = [left + right for left, right in zip(total, sums)]
+    remembered = remembered_by_step(directory)
+    table += [f"   {name:<40} {count:>5} remembered" for name, count in remembered.items()]
+    earlier = sum(remembered.values())
+    total[0] += earlier
     broken = failures.of_steps(Path(directory), explained={one.suite for one in found})
     if exit_code != "0" and not found + broken:
         broken = [failures.Failure("dev", f"ended with exit code {exit_code}; see above", [])]
@@ -86,6 +96,8 @@ def main(directory, exit_code="0"):
         print("   no test ran")
     if total[2]:
         print(f"   {total[2]} skipped")
+    if earlier:
+        print(f"   {total[0] - earlier} passed now, and {earlier} earlier with the same inputs")
     print(f"{total[0]} passed, {total[1]} failed")
     return 1 if total[1] or not total[0] else 0
 

@@ -35,7 +35,7 @@ TOPICS = {"create": True, "partitions": 2, "replication_factor": 3}
 
 
 def prove(short):
-    libraries = {"system": {}}
+    libraries = {"system": {"LD_LIBRARY_PATH": ""}}
     if conda_installer():
         libraries["shipped"] = {"LD_LIBRARY_PATH": shipped_librdkafka.fetch()}
     else:

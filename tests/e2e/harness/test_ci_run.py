@@ -1,53 +1,17 @@
-"""The end of `.ci/run`'s output names each failure, in a small project with our scripts.
-
-cmake, ctest and pytest are the real ones. Nothing is installed or downloaded.
-"""
+"""The end of `.ci/run`'s output names each failure, in a small project with our scripts."""
 
 import json
 import os
 import re
-import shutil
 import signal
-import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from support.cleanup import wait_until
 from support.janitor import start_time
+from support.small_project import Project, summary_of
 
-ROOT = Path(__file__).resolve().parents[3]
-NOTHING_TO_FETCH = """
-uses_apt() { true; }
-setup() { true; }
-setup_first() { true; }
-fetch_brokers() { true; }
-fetch_test_tools() { true; }
-lint_proofs() { true; }
-test_alone() { true; }
-released() { true; }
-lint_new() { true; }
-"""
-CMAKE = """
-cmake_minimum_required(VERSION 3.25)
-project(small NONE)
-enable_testing()
-add_custom_target(suite ALL sh ${CMAKE_SOURCE_DIR}/compile)
-add_custom_target(simulators)
-add_custom_target(fuzzers)
-foreach(label unit sanitized)
-  add_test(${label}_program sh ${CMAKE_SOURCE_DIR}/${label})
-  set_tests_properties(${label}_program PROPERTIES LABELS ${label})
-endforeach()
-"""
-PRESETS = {
-    "version": 3,
-    "configurePresets": [
-        {"name": name, "generator": "Ninja", "binaryDir": f"build/{name}"}
-        for name in ("ci", "fuzz")
-    ],
-}
 GOOGLE_TEST = """cat <<END
 [==========] Running 3 tests from 1 test suite.
 [ RUN      ] Suite.Holds
@@ -65,14 +29,6 @@ CRASH = """cat <<END
 heap-use-after-free
 END
 exit 134
-"""
-HOLD = """
-import pytest
-@pytest.mark.suite
-def test_holds():
-    assert 1 < 2
-def test_holds_in_the_second_command():
-    assert 1 < 2
 """
 FAILS = """
 def test_fails():
@@ -105,59 +61,6 @@ def test_has_a_server(stuck_teardown):
     made.rename("made")
     threading.Event().wait()
 """
-
-
-class Project:
-    def __init__(self, folder):
-        self.folder = folder
-        for name in ("scripts", ".ci"):
-            shutil.copytree(ROOT / name, folder / name)
-        support = self._support(
-            "summary", "failures", "cleanup", "interrupts", "janitor", "process"
-        )
-        for name in ("dev", "tests/pytest.ini", *support):
-            self.write(name, (ROOT / name).read_text())
-        dev = (ROOT / "dev").read_text()
-        self.write("dev", dev.replace('\nmain "$@"', NOTHING_TO_FETCH + 'main "$@"'))
-        (folder / "dev").chmod(0o755)
-        self.write("CMakeLists.txt", CMAKE)
-        self.write("CMakePresets.json", json.dumps(PRESETS))
-        self.write("tests/conftest.py", "from support.interrupts import pytest_sessionfinish\n")
-        for name in ("compile", "unit", "sanitized"):
-            self.write(name, "true\n")
-        self.python_tests("")
-
-    @staticmethod
-    def _support(*names):
-        return [f"tests/support/{name}.py" for name in names]
-
-    def write(self, name, text):
-        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (self.folder / name).write_text(text)
-
-    def python_tests(self, text):
-        self.write("tests/e2e/test_small.py", HOLD + text)
-
-    def start(self, program=".ci/run", *words, **more):
-        ours = {name: value for name, value in os.environ.items() if "PYTEST" not in name}
-        return subprocess.Popen(
-            [self.folder / program, *words],
-            env={**ours, "TEST_WORKERS": "1", **more},
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
-
-    def run(self, *command, **more):
-        return summary_of(self.start(*command, **more))
-
-
-def summary_of(process):
-    """(exit code, what follows the last heading)."""
-    output = process.communicate(timeout=180)[0]
-    heading, _, rest = output.rpartition("\n== ")[2].partition("\n")
-    assert heading == "summary", output
-    return process.returncode, rest
 
 
 @pytest.fixture
@@ -257,11 +160,13 @@ def test_a_run_that_times_out_is_a_failure(project):
 @pytest.mark.parametrize(
     ("part", "runs"),
     [
-        ("simulator", ["build/ci/tests/sim/sim"] * 2 + ["build/ci/tests/sim/outages/sim_outages"]),
+        ("simulator", ["build/ci/tests/sim/sim"] * 25 + ["build/ci/tests/sim/outages/sim_outages"]),
         ("fuzz", ["build/fuzz/tests/fuzz/fuzz_small"]),
     ],
 )
-def test_a_part_without_a_junit_file_counts_as_its_program_ends(project, part, runs, exit_code):
+def test_each_run_of_a_simulator_or_fuzzer_counts_as_its_program_ends(
+    project, part, runs, exit_code
+):
     for program in runs:
         project.write(program, f"#!/bin/sh\nexit {exit_code}\n")
         (project.folder / program).chmod(0o755)
