@@ -39,14 +39,6 @@ def node_of(name):
     return path + colons + test
 
 
-def collected(nodes):
-    """Ids of the tests that pytest finds under these nodes (file or file::name); runs nothing."""
-    done = subprocess.run(_pytest("--collect-only", "-q", "-q", "-p", "no:warnings", *nodes),
-                          cwd=_TESTS, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 0, f"pytest does not find them all\n{done.stdout}{done.stderr}"
-    return [line for line in done.stdout.splitlines() if "::" in line or ".py:" in line]
-
-
 def run_pytest(nodes, say, tests=_TESTS):
     """Run them with the binary of our own environment; returns a Result each, in their order."""
     with tempfile.TemporaryDirectory(prefix="outrider-tests-") as folder:

@@ -90,19 +90,6 @@ FEATURES = {
     "teardown": ("test_teardown.py",),
 }
 
-#: Proofs whose short form runs no relay: it only finds the tests, files or patches that they name.
-LINT = (
-    "*/prove_debezium_files.py",
-    "*/prove_debezium_live.py",
-    "*/prove_field_faults.py",
-    "*/prove_fuzz.py",
-    "*/prove_refused_rows.py",
-    "*/prove_scrambled_wording.py",
-    "*/prove_slot_truth.py",
-    "*/prove_take_over.py",
-    "*/prove_wrong_builds.py",
-)
-
 #: Proofs that repeat, under load or with more rounds, what the tests beside them show in CI. They
 #: get the mark `full`.
 REPETITIONS = {
@@ -147,9 +134,8 @@ REPETITIONS = {
 #: The expression for pytest's -m of each command. Together they select each test once.
 SELECTIONS = {
     "./dev test": "suite and not full",
-    "./dev check": "not suite and not lint and not full and not alone",
+    "./dev check": "not suite and not full and not alone",
     "./dev check, alone": "alone and not full",
-    "./dev lint": "lint and not full",
     "./dev test full": "full",
 }
 
@@ -173,8 +159,6 @@ def needs_release(item):
 
 def mark_of(item):
     """The mark that pytest's item gets from these tables, or None."""
-    if any(fnmatch(str(item.path), pattern) for pattern in LINT):
-        return "lint"
     if item.path.name in REPETITIONS:
         return "full"
     if needs_release(item) or "browser" in item.fixturenames:

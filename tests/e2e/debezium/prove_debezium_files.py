@@ -21,6 +21,8 @@ from support.proofs import say
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 
+__test__ = False  # pytest has no files to give it, so only ./dev prove runs it.
+
 CONFIGURATION = 78
 NOT_RUN, WRONG = "not run by Debezium", "WRONG"
 

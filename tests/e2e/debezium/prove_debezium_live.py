@@ -13,6 +13,8 @@ import re
 import signal
 import subprocess
 
+import pytest
+
 from support import cleanup
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
@@ -109,11 +111,8 @@ EXPANDED = Case(
 CASES = (PLAIN, TYPED, EXPANDED)
 
 
+@pytest.mark.full
 def prove(short):
-    if short:
-        say("needs the real Debezium, 41 MB of jars: only in the long form (the recorded cases "
-            "are compared in every run of the tests)")
-        return
     rows = sum(len(case.rows) for case in CASES)
     assert rows == 50, rows
     differences = []

@@ -12,6 +12,8 @@ import re
 import signal
 import subprocess
 
+import pytest
+
 from support import cleanup
 from support.cleanup import wait_until
 from support.debezium.debezium_connect import DebeziumConnect, connector
@@ -28,10 +30,8 @@ TOPICS = [f"outbox.event.{event}" for event in ("OrderPlaced", "OrderPaid", "Ord
 ROUTER = {"table.field.event.key": "aggregate_id", "route.by.field": "event_type"}
 
 
+@pytest.mark.full
 def prove(short):
-    if short:
-        say("needs the real Debezium, 41 MB of jars: only in the long form")
-        return
     _under_load()
     _idle()
 

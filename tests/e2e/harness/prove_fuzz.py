@@ -1,8 +1,7 @@
 """Ten million executions of each fuzzer, with ASan and UBSan, without a finding.
 
-Each starts from a copy of the committed corpus; the long ones run in shares, one on each core. The
-short form checks that no corpus is empty; the corpora themselves are replayed by ctest (label fuzz)
-each time.
+Each starts from a copy of the committed corpus; the long ones run in shares, one on each core. There
+is no short form: ctest replays the corpora each time, and fails on an empty one.
 """
 
 import collections
@@ -16,6 +15,8 @@ import time
 from support import cleanup
 from support.proofs import Progress, say
 from support.rigs.relay import ROOT
+
+__test__ = False  # It takes hours, so only ./dev prove runs it.
 
 EXECUTIONS = 10_000_000
 _TESTS = os.path.join(ROOT, "tests", "fuzz")
@@ -32,13 +33,10 @@ _SHARES = {name: len(lengths) for name, lengths in _LENGTHS.items()}
 
 
 def prove(short):
-    targets = _targets()
-    for name in targets:
-        count = len(os.listdir(_corpus(name)))
-        assert count > 0, f"the corpus of {name} is empty"
-        say(f"{name}: {count} committed inputs, replayed as test fuzz_{name}")
     if short:
+        say("has only a long form")
         return
+    targets = _targets()
     folder = os.environ.get("OUTRIDER_FUZZERS") or _build()
     jobs = [(name, share) for name in targets for share in range(_SHARES.get(name, 1))]
     jobs.sort(key=lambda job: -_SHARES.get(job[0], 1))

@@ -3,7 +3,7 @@
 The long form builds such a relay from the last commit, and runs that commit's tests against it.
 They read its output with the words put back, so a test that fails here and nowhere else has found
 code that decides by our own wording. TEST_SEED chooses other letters. The short form only checks
-that the scrambler still fits the sources, and that the tests exist.
+that the scrambler still fits the sources.
 """
 
 import json
@@ -13,6 +13,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 from unittest import mock
+
+import pytest
 
 from support import named_tests, scrambler, unscrambling
 from support.downloads import released
@@ -84,10 +86,10 @@ _FETCHED = """aws debezium deploy-tools elasticmq kafka patroni postgres promtoo
     rabbitmq-4 released shipped-librdkafka nats nginx standardwebhooks""".split()
 
 
+@pytest.mark.full
 def prove(short):
     if short:
         _scrambled_sources(CHECKOUT)
-        say(f"{len(named_tests.collected(_nodes()))} cases")
         return
     head = ["git", "-C", CHECKOUT, "rev-parse", "--short", "HEAD"]
     commit = subprocess.check_output(head, text=True).strip()

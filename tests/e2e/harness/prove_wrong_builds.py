@@ -13,6 +13,8 @@ import subprocess
 import sys
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
@@ -27,6 +29,7 @@ _FOREIGN_MB = 4
 _CATCH_S = 180
 
 
+@pytest.mark.full
 def prove(short):
     applied = _run(["cmake", "-P", _CHANGES], cwd=ROOT)
     assert applied.returncode == 0, f"a change no longer applies\n{applied.stdout}"

@@ -1,15 +1,11 @@
-"""The tables that divide the tests between ./dev test, ./dev check and ./dev lint."""
+"""The tables that divide the tests between ./dev test, ./dev check and ./dev test full."""
 
 import re
-from fnmatch import fnmatch
-
-import pytest
 
 from support import suites
 from support.paths import CHECKOUT
 
 FILES = list(CHECKOUT.glob("tests/e2e/*/*.py"))
-pytestmark = pytest.mark.lint
 
 
 def test_each_entry_names_a_test():
@@ -22,7 +18,6 @@ def test_each_entry_names_a_test():
     assert suites.REPETITIONS.keys().isdisjoint(repeated)
     named = [*suites.entries(), *suites.REPETITIONS, *repeated]
     assert [e for e in named if not any(suites.covers(e, *one) for one in tests)] == []
-    assert [one for one in suites.LINT if not any(fnmatch(str(path), one) for path in FILES)] == []
 
 
 def test_the_commands_select_as_the_comparison_of_test_lists_says():
