@@ -14,16 +14,12 @@ lint_new() {
     "${@:2}"
 }
 
-# The proofs that only look for the tests and files that they name.
-lint_proofs() { python_tests lint-proofs tests/e2e -m "lint and not full"; }
-
 # lint [--all|--deep] [FILE…]: the files that are new since the first release, or the given ones.
 command_lint() {
   setup lint
   configure ci
   say "lint"
   lint_program "$@" || FAILED=1
-  [[ $# -gt 0 ]] || lint_proofs
   [[ $FAILED == 0 ]] || die "lint did not pass; see above"
   echo "no findings"
 }

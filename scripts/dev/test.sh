@@ -42,9 +42,8 @@ test_the_rest() {
   finish fetch || exit 1
   start lint when_idle released_and_lint
   ctest_run "$PRESET" rest -LE "^($SUITE_LABELS)\$"
-  lint_proofs
   python_tests rest -n "$(test_workers)" \
-    tests/e2e -m "not suite and not lint and not full and not alone"
+    tests/e2e -m "not suite and not full and not alone"
   finish lint || FAILED=1
   test_alone
 }

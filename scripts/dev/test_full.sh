@@ -108,7 +108,7 @@ test_threads() {
 # The short end-to-end tests once more, on PostgreSQL 19 with pgoutput.
 test_newest_postgres() {
   local -x TEST_POSTGRES=19
-  local marks="not lint and not full"
+  local marks="not full"
   tests_then_alone postgres-19 tests/e2e -m "$marks"
 }
 

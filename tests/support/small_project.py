@@ -17,7 +17,6 @@ setup_first() { true; }
 setup_full() { true; }
 fetch_brokers() { true; }
 fetch_test_tools() { true; }
-lint_proofs() { true; }
 test_alone() { true; }
 released() { true; }
 lint_new() { true; }
