@@ -3,8 +3,10 @@
 Servers that a test may stop or kill are in e2e/conftest.py.
 """
 
+import collections
 import gc
 import itertools
+import math
 import os
 import shutil
 import sys
@@ -24,14 +26,8 @@ from support.servers.postgres_cluster import PostgresCluster  # noqa: E402
 from support.rigs.relay import Relay  # noqa: E402
 
 _numbers = itertools.count(1)
-# Each takes a minute or more. Those that mostly wait stand between those that mostly compute.
-_LONGEST = """test_cluster_audit test_security test_schema_changes test_faults_kafka
-    prove_audit_exactly_once prove_cleanup test_cleanup test_faults_postgres test_demo prove_audit
-    test_snapshot test_field_faults_delivery test_field_faults test_catalogue test_audit
-    test_verify prove_patroni prove_ordinary_operations test_fault_messages test_matrix
-    test_tenant_rows test_catalog_watch test_packaging test_known_published test_gaps
-    test_restored_copy test_polling_tenants test_polling test_upgrade test_resumed_snapshot
-    """.split()
+# A file that needs a release counts as so short, which lets it wait until that is built.
+_LATE = 4
 
 
 def _keep_away_from_aws():
@@ -61,10 +57,6 @@ def pytest_ignore_collect(collection_path, config):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Long files first, or one of them would leave the other workers idle at the end.
-
-    Files that need a release come last, since it is built meanwhile.
-    """
     for item in items:
         if item.path.name.startswith("prove_"):
             item.add_marker("proof")
@@ -72,10 +64,24 @@ def pytest_collection_modifyitems(items):
             item.add_marker(mark)
         if any(module in item.name for module in newest_postgres.LACKING):
             item.add_marker(pytest.mark.skip("this PostgreSQL lacks a module that the test needs"))
+    _put_long_files_first(items)
+
+
+def _put_long_files_first(items):
+    """A long file at the end would leave the other workers idle.
+
+    Proofs are long, and the number of tests tells of the other files. That order ends within a few
+    percent of the one by measured times, and needs no list.
+    """
+    counts = collections.Counter(item.path for item in items)
     late = {item.path for item in items if suites.needs_release(item)}
-    rank = {name: number for number, name in enumerate(_LONGEST)}
-    items.sort(key=lambda item: (item.path in late, rank.get(item.path.stem, len(rank)),
-                                 item.get_closest_marker("proof") is None))
+
+    def length(item):
+        if item.path in late:
+            return min(counts[item.path], _LATE)
+        return math.inf if item.get_closest_marker("proof") else counts[item.path]
+
+    items.sort(key=length, reverse=True)
 
 
 def pytest_collection_finish():
