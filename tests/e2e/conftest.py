@@ -14,6 +14,7 @@ from support.servers.rabbitmq import RabbitNode
 from support.rigs.published import InitRig
 from support.rigs.rig import Rig
 from support.rigs.sink_rig import SinkRig
+from support.upgrades import releases_since
 
 
 @pytest.fixture(scope="session")
@@ -83,17 +84,13 @@ def init_rig(victim_postgres, victim_kafka):
         yield make
 
 
-def _releases(*others):
-    return [released.FOURTH, *(pytest.param(one, marks=pytest.mark.full) for one in others)]
-
-
-@pytest.fixture(params=_releases(released.FIFTH, released.THIRD, released.SECOND, released.FIRST))
+@pytest.fixture(params=releases_since(released.FIRST))
 def release(request):
-    """The binary of each release; all but one are for ./dev test full."""
+    """The binary of each release; all but the latest are for ./dev test full."""
     return released.binary(request.param)
 
 
-@pytest.fixture(params=_releases(released.FIFTH, released.THIRD, released.SECOND))
+@pytest.fixture(params=releases_since(released.SECOND))
 def later_release(request):
     """As release, without the first, which had no checkpoint table or event trigger."""
     return released.binary(request.param)

@@ -12,6 +12,7 @@ import yaml
 
 from support import released_values
 from support.cleanup import wait_until
+from support.downloads.released import revision_of
 from support.rigs.relay import ROOT, binary, check_config, environment
 from support.rigs.sending import SendingRig
 from support.rigs.shipped_sql import run_file
@@ -93,7 +94,7 @@ def test_a_withdrawn_value_is_refused_and_named_in_the_upgrade_steps():
 
 
 def test_the_release_takes_the_values_that_are_recorded_for_it(release):
-    (revision,) = [one for one in released_values.REVISIONS if one in Path(release).name]
+    revision = revision_of(release)
     assert released_values.refused(release, released_values.recorded(revision)) == {}
 
 

@@ -22,6 +22,8 @@ from support.rigs.published import plain
 from support.rigs.relay import EXIT_OK, binary, environment
 from support.rigs.rig import first_appearances, merged
 
+pytestmark = pytest.mark.full
+
 PATIENCE_S = 90
 #: Longer than a relay's turn, so that each finds rows which the one before it has sent.
 RETENTION = {"cleanup": {"retention_ms": 8_000}}
@@ -33,7 +35,7 @@ class Fleet:
     def __init__(self, rig):
         self.rig = rig
         self.written = 0
-        self._program = released.binary()
+        self._program = self.release = released.binary(released.LAST_WITHOUT_RECEIPTS)
 
     def begin_with_the_release(self):
         r = self.rig
@@ -91,17 +93,16 @@ class Fleet:
         )
 
 
-def case(steps, plugin="pgoutput", delivery=None, full=True):
+def case(steps, plugin="pgoutput", delivery=None):
     name = "-".join([*steps.split(), plugin, *(["exactly_once"] if delivery else [])])
-    marks = pytest.mark.full if full else ()
-    return pytest.param(steps.split(), plugin, delivery or {}, id=name, marks=marks)
+    return pytest.param(steps.split(), plugin, delivery or {}, id=name)
 
 
 @pytest.mark.parametrize(
     ("steps", "plugin", "delivery"),
     [
-        case("new old new", full=False),
-        case("init new old new", full=False),
+        case("new old new"),
+        case("init new old new"),
         case("new init new"),
         case("init new old"),
         case("new init new old new", "wal2json"),
@@ -119,7 +120,7 @@ def test_nothing_is_lost_reported_or_kept(init_rig, steps, plugin, delivery):
                 r.init()
                 fleet.work()
             else:
-                fleet.roll_to(binary() if step == "new" else released.binary())
+                fleet.roll_to(binary() if step == "new" else fleet.release)
         assert fleet.has_receipts() == ("init" in steps)
         if "init" in steps:
             told = outrider("verify", "--receipts", "-c", r.relay.config_path, code=None)

@@ -30,7 +30,7 @@ from support.servers.elasticmq import SqsDestination
 
 @pytest.fixture
 def rig(rig):
-    """These releases prepared no receipts. test_rolling_upgrade.py adds them on the way."""
+    """Only a release's own `init` prepares receipts here, since the early ones knew none."""
     return functools.partial(rig, setup=NO_RECEIPTS)
 
 
@@ -252,7 +252,7 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     r.sql(undo)
     r.write("after")
     check = trigger_check(r)
-    if released.SECOND in later_release or check["verdict"] != "pass":
+    if released.revision_of(later_release) == released.SECOND or check["verdict"] != "pass":
         assert check["verdict"] == "warn" and "init --apply" in json.dumps(check)
     if init_again:
         init(r, binary(), role=r.slot)
@@ -268,6 +268,6 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     assert [gap.covers(row) for row in (before, hidden, last)] == [False, True, False], gap
     usual = {json.loads(line)["message"] for line in of_the_release}
     alarms = [line for line in r.complaints() if json.loads(line)["message"] not in usual]
-    if released.FIFTH in later_release:  # Its receipts may have found the hidden row already.
+    if released.has_receipts(later_release):  # They may have shown it the hidden row already.
         alarms = [line for line in alarms if json.loads(line).get("rows") != "1"]
     assert len(alarms) == 1 and GAP_POSSIBLE in alarms[0], alarms

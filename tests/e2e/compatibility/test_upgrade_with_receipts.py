@@ -1,4 +1,4 @@
-"""Relays of 0.4.0 and of this release take turns on the same receipts, gaps and verified points."""
+"""Relays of a release and of this build take turns on receipts, gaps and verified points."""
 
 import contextlib
 import subprocess
@@ -12,6 +12,7 @@ from support.rigs.receipts import active_of
 from support.rigs.recovering import PATIENCE_S
 from support.rigs.relay import EXIT_OK, environment
 from support.rigs.sending import SendingRig
+from support.upgrades import releases_since
 
 
 def roll_to(r, program):
@@ -24,21 +25,20 @@ def roll_to(r, program):
     active_of(r.relay)
 
 
-@pytest.mark.full
+@pytest.mark.parametrize("release", releases_since(released.FIRST_WITH_RECEIPTS), indirect=True)
 @pytest.mark.parametrize("runs_init", [False, True])
 def test_a_rolling_upgrade_and_its_rollback_keep_gaps_and_recover(
-    victim_postgres, victim_kafka, runs_init
+    victim_postgres, victim_kafka, release, runs_init
 ):
-    old = released.binary(released.FIFTH)
     with contextlib.closing(SendingRig(victim_postgres, victim_kafka)) as r:
         admin = ["--role", r.slot, "--dsn", r.cluster.dsn(r.dbname)]
-        init = [old, "init", "--apply", "-c", r.relay.config_path, *admin]
+        init = [release, "init", "--apply", "-c", r.relay.config_path, *admin]
         subprocess.run(init, check=True, env=environment())
-        r.start(program=old).write("before")
+        r.start(program=release).write("before")
         r.lose("INSERT INTO outbox (payload, created_at) VALUES ('undated', NULL)")
-        r.start(program=old).wait_missing(1)
+        r.start(program=release).wait_missing(1)
         expected = ["before"]
-        for turn, program in enumerate([None, old, None]):
+        for turn, program in enumerate([None, release, None]):
             gaps = [gap["number"] for gap in r.gaps()]
             roll_to(r, program)
             if runs_init and program is None:

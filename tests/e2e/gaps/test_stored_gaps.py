@@ -15,6 +15,7 @@ from support.rigs.positions import doctor_checks, run_command, stored_position, 
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.rigs.status_page import click, enter
 from support.servers.elasticmq import SqsDestination
+from support.upgrades import releases_since
 
 GAPS_CHECK = 110
 
@@ -149,7 +150,8 @@ def test_an_admin_accepts_a_gap_on_the_page(watched, browser):
     wait_until(lambda: not open_gaps(r.relay), 30, "the gap to end")
 
 
-def test_the_latest_release_reads_a_checkpoint_with_a_gap(watched):
+@pytest.mark.parametrize("release", releases_since(released.LAST_WITHOUT_RECEIPTS), indirect=True)
+def test_a_release_reads_a_checkpoint_with_a_gap(watched, release):
     r = watched().begin()
     r.hide()
     wait_gaps(r.relay)
@@ -157,7 +159,7 @@ def test_the_latest_release_reads_a_checkpoint_with_a_gap(watched):
     complaints = r.complaints()
     stored = stored_position(r)["catalog"]
     assert "possible" in stored
-    r.start(program=released.binary()).insert("last")
+    r.start(program=release).insert("last")
     r.expect(["first", "last"])
     assert r.relay.stop() == EXIT_OK and r.complaints() == complaints
     assert stored_position(r)["catalog"].split("@")[1] == stored.split("@")[1], "the coverage"

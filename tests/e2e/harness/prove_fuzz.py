@@ -1,7 +1,7 @@
 """Ten million executions of each fuzzer, with ASan and UBSan, without a finding.
 
-Each starts from a copy of the committed corpus; the long ones run in shares, one on each core. There
-is no short form: ctest replays the corpora each time, and fails on an empty one.
+Each starts from a copy of the committed corpus; the long ones run in shares, one on each core.
+There is no short form: ctest replays the corpora each time, and fails on an empty one.
 """
 
 import collections

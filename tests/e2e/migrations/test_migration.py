@@ -12,6 +12,7 @@ from support.rigs.neighbours import outrider
 from support.rigs.polled_by_init import NUMBERED, UUID_EVENT
 from support.rigs.recovering import SENDING
 from support.servers import postgres_majors
+from support.upgrades import releases_since
 
 ODD_TABLE = {"outbox": {"tables": ['"Sa les"."it\'s :a $sql$ 5%"']}}
 BY_DAY = {"cleanup": {"method": "drop_partitions", "retention_ms": 86_400_000}}
@@ -23,7 +24,9 @@ SETUPS = {
     "pattern": ({"outbox": {"tables": ["tenant_*.outbox", "sales.outbox"]}}, "relays"),
     "fixed layout": ({}, "outbox_table_debezium,emit"),
 }
-RELEASES = [released.FOURTH, pytest.param(released.FIFTH, marks=pytest.mark.full)]
+RELEASES = pytest.mark.parametrize(
+    "release", releases_since(released.LAST_WITHOUT_RECEIPTS), indirect=True
+)
 
 
 def test_an_owners_migration_and_the_second_step_deliver_and_recover(team):
@@ -125,17 +128,18 @@ def test_a_migration_indexes_a_teams_table_only_while_it_is_empty(team):
 
 
 @pytest.mark.parametrize("by_superuser", [True, False])
-@pytest.mark.parametrize("revision", RELEASES)
-def test_a_migration_upgrades_a_release(team, revision, by_superuser):
+@RELEASES
+def test_a_migration_upgrades_a_release(team, release, by_superuser):
     t = team()
-    program = released.binary(revision)
     if not by_superuser:
         helpers = "outbox_table,dead_letters,publication,emit"
-        t.tool(program, "init", "--apply", "--dsn", t.dsn(OWNER), "--role", "", "--only", helpers)
-    t.complete("--with", "emit", "--app-role", OWNER, program=program)
+        t.tool(release, "init", "--apply", "--dsn", t.dsn(OWNER), "--role", "", "--only", helpers)
+    t.complete("--with", "emit", "--app-role", OWNER, program=release)
+    lacks_emit_bytes = "SELECT to_regproc('outrider.emit_bytes') IS NULL"
+    ((lacked_it,),) = t.sql(lacks_emit_bytes)
     t.migrate(t.migration("--with", "emit"))
     assert ("left for outrider init --apply" in t.notices) == by_superuser
-    assert t.sql("SELECT to_regproc('outrider.emit_bytes') IS NULL") == [(by_superuser,)]
+    assert t.sql(lacks_emit_bytes) == [(by_superuser and lacked_it,)]
     t.complete("--with", "emit")
     t.assert_delivers_with_receipts()
 
@@ -148,11 +152,15 @@ def test_a_migration_fails_if_it_may_not_publish_its_table(team):
         t.migrate(t.migration("--table", "second"))
 
 
-@pytest.mark.parametrize("revision", RELEASES)
-def test_the_view_of_a_release_stays_until_it_is_dropped(team, revision):
+@pytest.mark.full
+@pytest.mark.parametrize(
+    "release", [released.LAST_WITHOUT_RECEIPTS, released.FIRST_WITH_RECEIPTS], indirect=True
+)
+def test_the_view_of_a_release_stays_until_it_is_dropped(team, release):
+    """Later releases make today's view."""
     t = team(POLLING)
     t.migrate(NUMBERED + "; ALTER TABLE outbox ALTER event_type TYPE varchar(50)")
-    t.complete(program=released.binary(revision))
+    t.complete(program=release)
     t.migrate("INSERT INTO outbox (attempts, retry_after) VALUES (1, 'infinity')")
     assert t.complete() == []
     assert t.sql("UPDATE outbox_dead_letters SET payload = '7' RETURNING payload") == [("7",)]
@@ -162,12 +170,12 @@ def test_the_view_of_a_release_stays_until_it_is_dropped(team, revision):
     assert t.migrate("TABLE outbox_dead_letters") == t.migrate("TABLE outbox")
 
 
-@pytest.mark.parametrize("revision", RELEASES)
-def test_the_owner_can_replace_emit_after_an_administrator_has_upgraded_it(team, revision):
+@RELEASES
+def test_the_owner_can_replace_emit_after_an_administrator_has_upgraded_it(team, release):
     t = team()
     t.migrate(NUMBERED)
     as_owner = ("init", "--only", "emit", "--apply", "--dsn", t.dsn(OWNER))
-    t.tool(released.binary(revision), *as_owner)
+    t.tool(release, *as_owner)
     t.complete("--with", "emit")
     t.run(*as_owner)
     owners = "SELECT DISTINCT proowner::regrole::text FROM pg_proc WHERE proname ~ '^emit'"

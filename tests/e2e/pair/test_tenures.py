@@ -16,6 +16,7 @@ from support.rigs.pair import PARKING, PATIENCE_S
 from support.rigs.positions import save_slot, store_position, stored_position
 from support.rigs.relay import EXIT_OK
 from support.rigs.rig import first_appearances
+from support.upgrades import releases_since
 
 
 @contextlib.contextmanager
@@ -120,9 +121,10 @@ def test_the_last_checkpoint_of_a_deposed_relay_stops_nobody(pair):
 
 
 @GUARANTEES
-def test_the_release_and_this_build_hand_over_in_both_directions(pair, delivery):
+@pytest.mark.parametrize("release", releases_since(released.LAST_WITHOUT_RECEIPTS), indirect=True)
+def test_the_release_and_this_build_hand_over_in_both_directions(pair, delivery, release):
     r = pair(delivery)
-    programs = {r.first: None, r.second: released.binary()}
+    programs = {r.first: None, r.second: release}
     for relay, program in programs.items():
         relay.start(program=program)
     (active, standby), written = r.relays, 0

@@ -1,4 +1,4 @@
-"""Three pollers share a backlog under kills: directly, behind PgBouncer, and beside release 0.3.0.
+"""Three pollers share a backlog under kills: directly, behind PgBouncer, and beside the release.
 
 Batches have their default size, so they grow. Nothing is lost, each key keeps its order, and a kill
 repeats at most one batch.
@@ -29,7 +29,7 @@ def prove(short):
         ways = {
             "directly": (False, binary()),
             "behind PgBouncer": (True, binary()),
-            "beside 0.3.0": (False, released.binary()),
+            "beside the latest release": (False, released.binary()),
         }
     with PostgresCluster() as cluster, shared_broker() as kafka:
         for title, (pooled, third) in ways.items():

@@ -10,6 +10,7 @@ from support.cleanup import wait_until
 from support.downloads import released
 from support.rigs.polled_by_init import BOOKKEEPING, EVENT, NUMBERED, PATIENCE_S, UUID_EVENT
 from support.rigs.relay import Relay
+from support.upgrades import releases_since
 
 SERIAL = f"CREATE TABLE outbox (id bigserial PRIMARY KEY, {EVENT}, {BOOKKEEPING})"
 IN_BLOCKS = f"{SERIAL}; ALTER SEQUENCE outbox_id_seq INCREMENT BY 50"
@@ -181,10 +182,11 @@ def test_a_row_that_is_updated_between_its_choice_and_its_lock_is_sent_once(by_i
 
 
 @pytest.mark.full
-def test_a_poller_of_the_last_release_shares_the_table(by_init):
+@pytest.mark.parametrize("release", releases_since(released.FIRST_WITH_RECEIPTS), indirect=True)
+def test_a_poller_of_the_last_release_shares_the_table(by_init, release):
     r = by_init(NUMBERED).start()
     with contextlib.closing(Relay(r.pipeline)) as old:
-        old.start(program=released.binary(released.FIFTH))
+        old.start(program=release)
         # The faster poller may take a whole backlog, so the load lasts until both have a share.
         rows = 0
         while not all(each.metric("outbox_events_published_total") for each in (old, r.relay)):

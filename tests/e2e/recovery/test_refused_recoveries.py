@@ -105,7 +105,7 @@ def test_rows_that_waited_in_the_slot_when_the_receipts_began_keep_a_gap_loud(se
 
 
 def test_a_gap_after_a_run_of_the_last_release_stays_loud(sending, release):
-    without_receipts = {"delivery": {"receipts": "off"}} if released.FIFTH in release else {}
+    without_receipts = {"delivery": {"receipts": "off"}} if released.has_receipts(release) else {}
     r = sending()
     r.stop()
     own = r.pipeline.pop("delivery")

@@ -15,7 +15,7 @@ ONE_BIT = cases.Case("one_bit", ["'k', '{}', B'1'"], more=("a varbit(1)",))
 
 def test_events_flow_after_an_upgrade_under_backward_compatibility():
     wanted = [*cases.EVOLVED, ONE_BIT]
-    earlier = released.binary(released.FIFTH)
+    earlier = released.binary(released.FIRST_WITH_RECEIPTS)
     with (
         RealRegistry() as registry,
         KafkaBroker() as kafka,

@@ -1,4 +1,4 @@
-# Injected into that release's own build (released.py): all modules share one precompiled header.
+# Injected into a release's own build (released.py): all modules share one precompiled header.
 function(outrider_compile_quickly)
   include(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/../../../cmake/common_headers.cmake)
   file(CONFIGURE OUTPUT prelude.cc CONTENT "")
@@ -6,7 +6,7 @@ function(outrider_compile_quickly)
   target_link_libraries(prelude PRIVATE tl::expected fmt::fmt)
   target_precompile_headers(prelude PRIVATE ${OUTRIDER_COMMON_HEADERS} <tl/expected.hpp>)
   get_property(modules GLOBAL PROPERTY OUTRIDER_MODULES)
-  list(TRANSFORM modules REPLACE "^sinks/" "")
+  list(TRANSFORM modules REPLACE "^.*/" "")
   foreach(module ${modules})
     target_link_libraries(outrider_${module} PRIVATE fmt::fmt)
     target_precompile_headers(outrider_${module} REUSE_FROM prelude)
