@@ -5,7 +5,7 @@ import os
 
 from audit import docs, report, setup_option
 from audit.sinks import plan, tables
-from support.downloads.nats_tools import GENERATIONS
+from support.downloads.nats_tools import CLUSTER_GENERATIONS
 from support.rigs.installation import INIT
 from support.rigs.relay import binary
 
@@ -30,7 +30,7 @@ def parse(words):
     add("--plugin", choices=[*plan.MODES, "all"], default="all")
     setup_option.add_to(parser)
     add("--only", default="", metavar="KIND,…", help="only these kinds of fault")
-    add("--nats", choices=GENERATIONS, default="2.9", help="the server of --sink nats")
+    add("--nats", choices=CLUSTER_GENERATIONS, default="2.10", help="the server of --sink nats")
     add("--binary", metavar="PATH", help="the outrider binary (default: OUTRIDER_BIN or the build)")
     add("--write-docs", action="store_true", help="write docs/evidence/audit.md")
     asked = parser.parse_args(words)

@@ -118,10 +118,6 @@ class Broker:
         # With limits, a refusal enters the replicas' log. A 2.10 node that is killed after one
         # stores messages of that log twice, whatever the publisher does.
         retention = "workqueue" if self._cluster.version.startswith("2.10.") else "limits"
-        # The replicas of 2.9 can drift apart if the leader changes after a refusal (nats-server
-        # pull requests 4365 and 4777), so there the stream fills up last.
-        if self._cluster.version.startswith("2.9."):
-            episode.plan.steps.sort(key=lambda step: step.kind == "stream_full")
         settings = {"duplicate_window": window, "max_msgs": self._limit, "retention": retention}
         self._cluster.declare(self._name, subjects=[_SUBJECTS], **settings)
         servers = ",".join(f"127.0.0.1:{tap.port}" for tap in self._taps)

@@ -2,11 +2,19 @@
 
 import pytest
 
+from support.downloads.nats_tools import CLUSTER_GENERATIONS
 from support.rigs.nats_rig import assert_each_once_in_order, outrider, start, until, wait_status
 from support.servers.nats import NatsCluster, Streams
 
 # Any fault that is taken for a missing stream then loses its place.
 TO_LETTERS = {"dead_letters": {"on_topic_error": "dead_letter"}}
+SUPPORTED = [pytest.param(name, marks=pytest.mark.full) for name in CLUSTER_GENERATIONS]
+
+
+@pytest.fixture(params=[CLUSTER_GENERATIONS[0], *SUPPORTED[1:]])
+def generation(request):
+    """Never the installed server, which may be 2.9."""
+    return request.param
 
 
 @pytest.mark.parametrize("end", [pytest.param("kill", marks=pytest.mark.full), "lame_duck"])
@@ -58,6 +66,7 @@ def test_a_duplicate_with_sequence_0_is_stored_in_the_end(sink_rig):
         assert_each_once_in_order(r, 5, 1)
 
 
+@pytest.mark.parametrize("generation", ["2.9", *SUPPORTED])
 def test_doctor_warns_of_a_cluster_that_is_known_to_lose_events(sink_rig, generation):
     with NatsCluster(generation) as cluster:
         r = sink_rig(cluster)

@@ -1,6 +1,6 @@
 """nats-py, the independent reader, and the generations of nats-server from Debian's suites.
 
-Tests use the installed server, unless they ask for a generation or TEST_NATS names one.
+A single server is the installed one, unless a test asks for a generation or TEST_NATS names one.
 """
 
 import importlib
@@ -12,6 +12,8 @@ from support.downloads.fetch import fetched, python_with, run
 
 _CLIENT = "nats-py==2.16.0\nnkeys==0.2.1\n"
 GENERATIONS = {"2.9": "bookworm", "2.10": "trixie", "newest": "testing"}
+#: A cluster of 2.9 loses acknowledged events, so 2.9 is supported only as a single server.
+CLUSTER_GENERATIONS = ("2.10", "newest")
 _KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
 
@@ -30,6 +32,11 @@ def library(module="nats"):
 def asked_for():
     """The generation that this run of the tests is for, or None."""
     return os.environ.get("TEST_NATS")
+
+
+def for_clusters():
+    """The generation that this run of the tests takes for clusters."""
+    return asked_for() if asked_for() in CLUSTER_GENERATIONS else CLUSTER_GENERATIONS[0]
 
 
 def server(generation=None):

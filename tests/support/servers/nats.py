@@ -251,6 +251,7 @@ class NatsCluster(Streams):
     replicas = 3
 
     def __init__(self, generation=None, advertise=True, divisible=False):
+        generation = generation or nats_tools.for_clusters()
         self._route_ports = [cleanup.free_port() for _ in range(self.replicas)]
         self._closed_port = cleanup.free_port()
         pairs = itertools.permutations(range(self.replicas), 2) if divisible else ()
