@@ -57,6 +57,13 @@ def victim_kafka(_victim_kafka):
             _victim_kafka.delete_all_topics(keep=["outrider.positions"])
 
 
+def _close_all(rigs):
+    """In this order, and also those behind one whose last check fails."""
+    with contextlib.ExitStack() as stack:
+        for one in reversed(rigs):
+            stack.callback(one.close)
+
+
 @pytest.fixture
 def rig(victim_postgres, victim_kafka):
     """Make rigs that are closed with the test: rig(plugin=…, over={…})."""
@@ -69,8 +76,7 @@ def rig(victim_postgres, victim_kafka):
         return made[-1]
 
     yield make
-    for one in made:
-        one.close()
+    _close_all(made)
 
 
 @pytest.fixture
@@ -122,8 +128,7 @@ def sink_rig(victim_postgres):
         return made[-1]
 
     yield make
-    for one in made:
-        one.close()
+    _close_all(made)
 
 
 @pytest.fixture(scope="module")

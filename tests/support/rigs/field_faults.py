@@ -1,6 +1,8 @@
 """What the tests of the field faults share: two guarantees, and reading as a careful consumer does.
 """
 
+import functools
+
 import pytest
 
 from support.cleanup import wait_until
@@ -16,24 +18,25 @@ LETTERS = ("SELECT reason, code, message, event_id, attempts FROM outrider.outbo
 
 
 def arrive(r, values, timeout_s=30):
-    """Exactly these payloads, in this order, for one who reads what is committed; then no more."""
+    """As Rig.expect, for one who reads what is committed."""
     reader = Consumer(r.kafka.bootstrap_servers, read_committed=True)
     values = [str(value) for value in values]
-
-    def seen():
-        return [record.value.split(b" ")[0].decode() for record in reader.read(r.topic)]
+    read = functools.partial(reader.read, r.topic)
+    found = []
 
     def enough():
         # Offsets are cheap to ask for, and there are never fewer of them than records.
-        return admin.count(r.topic) >= len(values) and len(seen()) >= len(values)
+        if admin.count(r.topic) >= len(values):
+            found[:] = [record.value.split(b" ")[0].decode() for record in read()]
+        return len(found) >= len(values)
 
     try:
         with KafkaAdmin(r.kafka.bootstrap_servers) as admin:
             wait_until(enough, timeout_s, f"{len(values)} records")
     except TimeoutError as error:
-        raise TimeoutError(f"{error}, not {len(seen())}\n{r.relay.log_text()[-3000:]}") from None
-    found = seen()
+        raise TimeoutError(f"{error}, not {len(read())}\n{r.relay.log_text()[-3000:]}") from None
     assert found == values, f"{len(found)} of {len(values)}: {difference(found, values)}"
+    r.expect_no_repeat(len(values), read)
 
 
 def relayed(r):

@@ -132,6 +132,11 @@ class Relay(OwnedProcess):
     def pid(self):
         return self._process.pid
 
+    @property
+    def process(self):
+        """The Popen of the last start, or None."""
+        return self._process
+
     def exit_code(self):
         """Exit code of the last process, or None while it runs; negative after a signal."""
         return None if self._process is None else self._process.poll()

@@ -5,6 +5,7 @@ back, look at the slot. Each rig has a database, a slot and a topic of its own; 
 relay and drops slot and database (which are slow to remove once they are cold).
 """
 
+import collections
 import contextlib
 import itertools
 import os
@@ -16,11 +17,14 @@ from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.clients.sql_rows import rows_of
 from support.rigs.installation import INIT, NO_RECEIPTS, create_outbox, prepare_receipts
-from support.rigs.relay import Relay, pipeline
+from support.rigs.relay import EXIT_OK, Relay, pipeline
 from support.servers import newest_postgres
 
 # A test that runs alone gets names as long as in a whole run, and so the same allocations.
 _numbers = itertools.count(101)
+
+# The first `count` records of read(), which a test has seen while the relay was that process.
+_Expected = collections.namedtuple("_Expected", "count read process")
 
 # A test names only the columns that it is about, and may give them any value.
 _LENIENT = """
@@ -56,6 +60,7 @@ class Rig:
     """
 
     runs_init = False  # A subclass that runs `init` leaves the receipts to it.
+    _expected = None
 
     def __init__(self, cluster, kafka, *, plugin="pgoutput", payload="text", partitions=1,
                  table="public.outbox", port=None, create_topic=True, over=None, tell=False,
@@ -104,6 +109,12 @@ class Rig:
         return self
 
     def close(self):
+        try:
+            self._check_for_late_repeats()
+        finally:
+            self._clear_away()
+
+    def _clear_away(self):
         if self._tell and os.path.exists(self.relay.log_path):
             print("\n".join(line for line in self.relay.log_text().splitlines()
                             if re.search(r" (warn|error) ", line)))
@@ -212,10 +223,34 @@ class Rig:
                 for record in self.records(count, timeout_s)]
 
     def expect(self, values, timeout_s=30):
-        """Exactly these payloads in this order, and nothing after them."""
+        """Exactly these payloads in this order. close() checks that none of them came again."""
         values = [str(value) for value in values]
         seen = self.values(len(values), timeout_s)
         assert seen == values, f"{len(seen)} records, {len(values)} expected: {difference(seen, values)}"
+        self.expect_no_repeat(len(values), self.records)
+
+    def expect_no_repeat(self, count, read):
+        """At close(), no record of read() may repeat one of its first `count`."""
+        if count:
+            self._expected = _Expected(count, read, self.relay.process)
+
+    def _sink_runs(self):
+        return self.kafka.running()
+
+    def _check_for_late_repeats(self):
+        expected, self._expected = self._expected, None
+        if expected is None or not self._sink_runs():
+            return
+        # The contract allows repeats after a crash or a forced stop.
+        if expected.process is not None and expected.process.poll() not in (None, EXIT_OK):
+            return
+        if self.relay.running() and self.relay.ready():
+            with contextlib.suppress(TimeoutError):
+                self.relay.stop(timeout_s=5)  # What it has in flight arrives first.
+        events = [(record.value, repr(record.headers)) for record in expected.read()]
+        first = set(events[:expected.count])
+        repeats = [event for event in events[expected.count:] if event in first]
+        assert not repeats, f"{len(repeats)} expected records came again: {repeats[0]!r:.300}"
 
 
 def difference(seen, wanted):

@@ -25,9 +25,12 @@ class SinkRig(Rig):
             self.destination.declare(self.topic)
         return {"bootstrap_servers": None, "sink": self.destination.section(self.topic)}
 
+    def _sink_runs(self):
+        return getattr(self.destination, "running", lambda: True)()
+
     def close(self):
         super().close()
-        if getattr(self.destination, "running", lambda: True)():
+        if self._sink_runs():
             self.destination.delete(self.topic)
 
     def wait_confirmed(self, timeout_s=90):

@@ -44,6 +44,10 @@ class Message(collections.namedtuple("Message", "body attributes group deduplica
     """A String attribute is str, a Binary one bytes. A standard queue gives None for the ids."""
 
     @property
+    def headers(self):
+        return self.attributes
+
+    @property
     def value(self):
         """The record's value, decoded as docs/sinks/sqs.md says."""
         encoding = self.attributes.get("outrider.body")
