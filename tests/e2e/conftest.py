@@ -12,8 +12,9 @@ from support.clients.open_transactions import abort_open_transactions
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.rabbitmq import RabbitNode
 from support.rigs.published import InitRig
-from support.rigs.rig import Rig
+from support.rigs.rig import Rig, merged
 from support.rigs.sink_rig import SinkRig
+from support.rigs.timers import SHORT_TIMERS
 from support.upgrades import releases_since
 
 
@@ -57,6 +58,11 @@ def victim_kafka(_victim_kafka):
             _victim_kafka.delete_all_topics(keep=["outrider.positions"])
 
 
+@pytest.fixture
+def _timers(request):
+    return {} if request.node.get_closest_marker("default_timers") else SHORT_TIMERS
+
+
 def _close_all(rigs):
     """In this order, and also those behind one whose last check fails."""
     with contextlib.ExitStack() as stack:
@@ -65,14 +71,14 @@ def _close_all(rigs):
 
 
 @pytest.fixture
-def rig(victim_postgres, victim_kafka):
+def rig(victim_postgres, victim_kafka, _timers):
     """Make rigs that are closed with the test: rig(plugin=…, over={…})."""
     made = []
 
-    def make(**options):
+    def make(over=None, **options):
         cluster = options.pop("cluster", victim_postgres)
         kafka = options.pop("kafka", victim_kafka)
-        made.append(Rig(cluster, kafka, tell=True, **options))
+        made.append(Rig(cluster, kafka, over=merged(_timers, over or {}), tell=True, **options))
         return made[-1]
 
     yield make
@@ -118,13 +124,14 @@ def rabbit(_rabbit):
 
 
 @pytest.fixture
-def sink_rig(victim_postgres):
+def sink_rig(victim_postgres, _timers):
     """As rig, without Kafka: sink_rig(rabbit, plugin=…, over={…})."""
     made = []
 
-    def make(destination, **options):
+    def make(destination, over=None, **options):
         cluster = options.pop("cluster", victim_postgres)
-        made.append(SinkRig(cluster, destination, tell=True, **options))
+        over = merged(_timers, over or {})
+        made.append(SinkRig(cluster, destination, over=over, tell=True, **options))
         return made[-1]
 
     yield make

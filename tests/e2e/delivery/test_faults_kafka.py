@@ -32,6 +32,7 @@ def passes(seconds):
 
 
 @pytest.mark.slow
+@pytest.mark.default_timers
 def test_walsender_is_not_killed_while_kafka_takes_nothing(rig, victim_kafka):
     """The broker frozen for 20 s with wal_sender_timeout=5s and 100,000 rows
     waiting: reading pauses, the server is answered, processor, memory and log stay small, then
@@ -80,6 +81,7 @@ def test_brokers_down_is_neither_a_log_flood_nor_an_end(rig, victim_kafka):
     assert len(r.relay.log_text().splitlines()) - lines < 20
 
 
+@pytest.mark.default_timers
 def test_an_outage_costs_no_processor_time(rig, victim_kafka):
     """Nobody at the brokers' port, and rows wait for a known topic, for one never looked up,
     for a transaction, for a relay that has never seen Kafka: none of them asks without a pause."""
@@ -141,6 +143,7 @@ def test_order_within_one_transaction_survives_a_broker_restart(rig, victim_kafk
     r.expect(range(5001))
 
 
+@pytest.mark.default_timers
 def test_small_local_queue_means_waiting_not_dropping(rig):
     """queue.buffering.max.messages=100 and 20,000 rows."""
     r = rig(over={"kafka": {"properties": {"queue.buffering.max.messages": "100"}}}).start()

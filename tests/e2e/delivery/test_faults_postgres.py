@@ -91,6 +91,7 @@ def test_short_sender_timeout_does_not_drop_the_stream(rig):
 
 @PLUGINS
 @pytest.mark.parametrize("count", [50_000, pytest.param(200_000, marks=pytest.mark.full)])
+@pytest.mark.default_timers
 def test_foreign_transactions_do_not_flood_log_or_processor(rig, plugin, count):
     """Many tiny transactions elsewhere: no line each, little CPU, the position follows."""
     r = rig(plugin=plugin, log_level="debug").start()

@@ -60,6 +60,7 @@ def test_a_stop_does_not_wait_for_a_database_that_knows_of_every_event(rig, setu
     assert r.relay.stop(timeout_s=10) == EXIT_DUPLICATES_POSSIBLE
 
 
+@pytest.mark.default_timers
 def test_a_stop_waits_for_the_database_to_confirm_a_delivered_event(rig):
     r = rig().start()
     r.wait_confirmed()

@@ -10,6 +10,8 @@ from support.cleanup import wait_until
 from support.rigs import control
 from support.rigs.relay import binary, environment
 
+pytestmark = pytest.mark.default_timers
+
 SECRET = "what-the-application-sent"
 
 

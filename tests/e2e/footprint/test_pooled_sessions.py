@@ -16,6 +16,8 @@ from support.rigs.relay import EXIT_FATAL, binary, environment
 from support.servers.elasticmq import SqsDestination
 from support.servers.pgbouncer import POOL_SIZE, PgBouncer
 
+pytestmark = pytest.mark.default_timers
+
 # Older PgBouncers refuse the replication connection that check 14 opens.
 APPLY = ("--apply", "--ignore-check", "14")
 SESSION_STATE = """

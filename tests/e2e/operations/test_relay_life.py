@@ -340,6 +340,7 @@ def test_stop_with_the_broker_gone_ends_within_its_limit(rig, victim_kafka):
 
 
 @pytest.mark.alone
+@pytest.mark.default_timers
 def test_single_row_then_idle_is_confirmed_and_memory_stays_flat(rig):
     """Acks are polled while idle, statistics do not pile up, the distance goes to 0."""
     r = rig(over={"kafka": {"properties": {"statistics.interval.ms": "10"}}}).start()

@@ -429,6 +429,7 @@ def test_republish_does_not_count_for_long(rig):
         "matched": None, "dry_run": True}
 
 
+@pytest.mark.default_timers
 def test_a_relay_that_nobody_asks_anything_makes_its_slot(rig, kafka):
     """Probes and the client's statistics wake the loop, and hide a turn that was not asked for."""
     # The rigs' usual broker closes idle connections, which wakes it too.

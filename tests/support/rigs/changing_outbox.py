@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from support.cleanup import wait_until
 from support.rigs.rig import Rig, merged
 from support.rigs.shipped_sql import run_file
+from support.rigs.timers import SHORT_TIMERS
 
 # Rows are older than the retention from the start, so only being unpublished protects them.
 COLUMNS = """(id uuid NOT NULL DEFAULT gen_random_uuid(), aggregate_type text DEFAULT 'order',
@@ -21,7 +22,7 @@ CREATE_PUBLICATION = (
     "CREATE PUBLICATION {slot} FOR {members}"
     " WITH (publish = 'insert', publish_via_partition_root = true)"
 )
-_CLEANING = {"cleanup": {"retention_ms": 1_000}, "source": {"watch_interval_ms": 100}}
+_CLEANING = {"cleanup": {"retention_ms": 1_000}, **SHORT_TIMERS}
 
 
 def lsn_number(text: str) -> int:

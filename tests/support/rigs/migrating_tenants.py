@@ -11,6 +11,7 @@ from support.rigs.footprint import COLUMNS
 from support.rigs.positions import stored_position
 from support.rigs.rig import merged
 from support.rigs.tenants import Tenants
+from support.rigs.timers import SHORT_TIMERS
 
 _CREATE = "CREATE SCHEMA {schema}; CREATE TABLE {table} {columns}"
 _ASIDE = "CREATE SCHEMA aside; CREATE TABLE aside.outbox {columns}"
@@ -76,7 +77,7 @@ class MigratingTenants(Tenants):
     """The clean-up is on. `written` has the tenant of each event, by its payload."""
 
     def __init__(self, cluster, kafka, *, over=None, **options):
-        cleaning = {"cleanup": {"retention_ms": 1_000}, "source": {"watch_interval_ms": 100}}
+        cleaning = {"cleanup": {"retention_ms": 1_000}, **SHORT_TIMERS}
         super().__init__(cluster, kafka, over=merged(cleaning, over or {}), **options)
         self.names = []
         self.written = {}

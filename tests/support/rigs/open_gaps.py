@@ -7,6 +7,7 @@ from support.rigs.control import socket_in
 from support.rigs.footprint import COLUMNS, Installed
 from support.rigs.positions import stored_position
 from support.rigs.rig import merged
+from support.rigs.timers import SHORT_TIMERS
 
 CLEANING = {"cleanup": {"retention_ms": 1_000}}
 
@@ -36,7 +37,7 @@ class WatchedOutbox(Installed):
         over=None,
         **options,
     ):
-        over = merged({"source": {"watch_interval_ms": 100}}, over or {})
+        over = merged(SHORT_TIMERS, over or {})
         super().__init__(cluster, kafka, layout, tables, over=over, **options)
         for table in ("receipts", "receipt_tables", "receipt_pipelines"):
             self.sql(f"DROP TABLE IF EXISTS outrider.{table} CASCADE")

@@ -9,6 +9,7 @@ from support.rigs.control import obeyed, socket_in
 from support.rigs.neighbours import outrider
 from support.rigs.relay import EXIT_OK
 from support.rigs.rig import Rig, merged
+from support.rigs.timers import SHORT_TIMERS
 
 #: The table can be polled too.
 COLUMNS = """(
@@ -36,8 +37,8 @@ class InitRig(Rig):
     runs_init = True
 
     def __init__(self, cluster, kafka, sql, *, over=None, trigger=True, receipts=True, **options):
-        own = {"watch_interval_ms": 100, "create_slot": False, "create_publication": False}
-        over = merged({"source": own}, over or {})
+        own = {"create_slot": False, "create_publication": False}
+        over = merged(merged(SHORT_TIMERS, {"source": own}), over or {})
         super().__init__(cluster, kafka, table=None, over=over, tell=True, **options)
         self._trigger = trigger
         self._receipts = receipts
