@@ -25,7 +25,7 @@ def _victim_postgres():
 
 
 @pytest.fixture(scope="session")
-def _victim_kafka():
+def _idle_closing_kafka():
     with KafkaBroker(settings={**BACK_SOON, "connections.max.idle.ms": "2000"}) as broker:
         yield broker
 
@@ -46,16 +46,23 @@ def victim_postgres(_victim_postgres):
 
 
 @pytest.fixture
-def victim_kafka(_victim_kafka):
-    """A running broker that the test may stop, kill and freeze."""
-    _victim_kafka.start()
-    yield _victim_kafka
-    _victim_kafka.thaw() if _victim_kafka.running() else _victim_kafka.start()
-    abort_open_transactions(_victim_kafka)  # The next tests share the position topic.
+def victim_kafka(request):
+    """A running broker that the test may stop, kill and freeze.
+
+    It is the broker of the fixture `kafka`, since a second one costs each worker a JVM. Tests that
+    have the mark `idle_closing` or `full` get one that closes connections after two idle seconds.
+    """
+    is_own = any(map(request.node.get_closest_marker, ("idle_closing", "full")))
+    broker = request.getfixturevalue("_idle_closing_kafka" if is_own else "kafka").start()
+    # Tests share the position topic, also those that kill a relay without this fixture.
+    abort_open_transactions(broker)
+    yield broker
+    broker.thaw() if broker.running() else broker.start()
+    abort_open_transactions(broker)
     # Each topic makes every metadata request dearer, and the recovery after a kill.
     with contextlib.suppress(KafkaError):
-        if len(_victim_kafka.topics()) > 20:
-            _victim_kafka.delete_all_topics(keep=["outrider.positions"])
+        if len(broker.topics()) > 20:
+            broker.delete_all_topics(keep=["outrider.positions"])
 
 
 @pytest.fixture

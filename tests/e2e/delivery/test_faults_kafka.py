@@ -8,6 +8,8 @@ from support.cleanup import wait_until
 from support.plugins import wal2json_in_full
 from support.rigs.rig import first_appearances
 
+pytestmark = pytest.mark.idle_closing
+
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 RANDOM_TEXT = "(SELECT string_agg(md5(random()::text), '') FROM generate_series(1, {}))"
 

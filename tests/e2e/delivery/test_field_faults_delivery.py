@@ -4,8 +4,6 @@ docs/internals/failure-modes.md has the whole list.
 """
 
 import os
-import re
-import subprocess
 import time
 
 import pytest
@@ -15,7 +13,7 @@ from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.plugins import wal2json_in_full
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters, relayed
-from support.servers.kafka_broker import KafkaBroker
+from support.servers.guarded_kafka import TRANSACTIONAL_ID, GuardedKafka
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_DUPLICATES_POSSIBLE, EXIT_FATAL, EXIT_OK
 from support.rigs.rig import first_appearances
 
@@ -348,38 +346,8 @@ def test_poison_does_not_abort_its_transaction_each_time(rig, victim_kafka, plac
 
 @pytest.fixture(scope="module")
 def guarded_kafka():
-    """A broker with a second port for user "relay", who may do what no ACL takes from him."""
-    broker = KafkaBroker(start=False)
-    port = cleanup.free_port()
-    guarded = f"SASL_PLAINTEXT://127.0.0.1:{port}"
-    path = os.path.join(broker.directory, "server.properties")
-    with open(path, encoding="utf-8") as file:
-        lines = [re.sub(r"^((?:advertised\.)?listeners=.*)$", rf"\1,{guarded}", line.rstrip("\n"))
-                 for line in file]
-    lines += [
-        "listener.security.protocol.map="
-        "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
-        "sasl.enabled.mechanisms=PLAIN",
-        "listener.name.sasl_plaintext.plain.sasl.jaas.config="
-        "org.apache.kafka.common.security.plain.PlainLoginModule required user_relay=\"right\";",
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "super.users=User:ANONYMOUS", "allow.everyone.if.no.acl.found=true"]
-    with open(path, "w", encoding="utf-8") as file:
-        file.write("\n".join(lines) + "\n")
-    broker.start()
-    broker.guarded = f"127.0.0.1:{port}"
-    yield broker
-    broker.close()
-
-
-def acl(broker, action, *resource, operation="Write"):
-    """Take an operation away from the relay, or give it back."""
-    done = subprocess.run(
-        broker._java("org.apache.kafka.tools.AclCommand", "--bootstrap-server",
-                     broker.bootstrap_servers, action, "--deny-principal", "User:relay",
-                     "--operation", operation, "--force", *resource),
-        capture_output=True, text=True, timeout=60 * cleanup.TIME_SCALE, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
+    with GuardedKafka() as broker:
+        yield broker
 
 
 def guarded_rig(rig, broker, password="right", **over):
@@ -410,13 +378,13 @@ def test_missing_right_on_a_topic_is_visible_and_burns_no_row(rig, guarded_kafka
     r = guarded_rig(rig, guarded_kafka).start()
     r.insert("1")
     arrive(r, [1])
-    acl(guarded_kafka, "--add", "--topic", r.topic)
+    guarded_kafka.forbid(r.topic)
     r.numbers(500, start=2)
     wait_until(lambda: r.relay.get("/readyz")[0] == 503, 20, "not ready")
     wait_until(lambda: r.topic in r.relay.get("/readyz")[1], 20, "the topic's name")
     assert r.topic in r.relay.log_text() and "uthori" in r.relay.log_text()
     assert r.relay.get("/livez")[0] == 200
-    acl(guarded_kafka, "--remove", "--topic", r.topic)
+    guarded_kafka.allow(r.topic)
     arrive(r, range(1, 502), timeout_s=60)
     assert r.sql(LETTERS) == []
     wait_until(r.relay.ready, 20, "ready")
@@ -433,11 +401,11 @@ def test_right_on_the_relays_own_topic_that_is_revoked_for_a_while(rig, guarded_
     r.insert("1")
     arrive(r, [1])
     r.wait_confirmed()
-    acl(guarded_kafka, "--add", "--topic", names[topic])
+    guarded_kafka.forbid(names[topic])
     poison(r)
     r.insert("3")
     wait_until(lambda: "uthori" in r.relay.get("/readyz")[1], 20, "the cause")
-    acl(guarded_kafka, "--remove", "--topic", names[topic])
+    guarded_kafka.allow(names[topic])
     arrive(r, [1, 3], timeout_s=60)
     assert len(Consumer(guarded_kafka.bootstrap_servers, read_committed=True)
                .read_until(names["dead"], 1, 30)) == 1
@@ -446,11 +414,11 @@ def test_right_on_the_relays_own_topic_that_is_revoked_for_a_while(rig, guarded_
 
 def test_missing_right_of_a_transactional_id_is_named(rig, guarded_kafka):
     """The like of it for exactly once: a bounded start that says which right is missing."""
-    acl(guarded_kafka, "--add", "--transactional-id", "*")
+    guarded_kafka.forbid("*", TRANSACTIONAL_ID)
     try:
         r = guarded_rig(rig, guarded_kafka, **EXACTLY_ONCE)
         r.relay.start(wait_ready=False)
         assert r.relay.wait(40) == EXIT_CONFIGURATION, r.relay.log_text()[-3000:]
         assert "ransactional" in r.relay.log_text()
     finally:
-        acl(guarded_kafka, "--remove", "--transactional-id", "*")
+        guarded_kafka.allow("*", TRANSACTIONAL_ID)

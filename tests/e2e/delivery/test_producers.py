@@ -13,6 +13,8 @@ from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.field_faults import letters
 from support.rigs.rig import merged
 
+pytestmark = pytest.mark.idle_closing
+
 PARTITIONS = 32
 KEYS = 200
 SLOW = Action(delay=0.004)

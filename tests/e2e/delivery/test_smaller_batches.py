@@ -28,7 +28,7 @@ def link(victim_kafka):
 
 @pytest.fixture
 def patient_link():
-    """The usual broker would close its idle connection while the link carries a long request."""
+    """This broker leaves an idle connection open while the link carries a long request."""
     with shared_broker() as kafka, SlowLink(kafka) as made:
         yield kafka, made
 

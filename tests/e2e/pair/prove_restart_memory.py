@@ -5,7 +5,7 @@ import contextlib
 from support.proofs import by_form, megabytes, say
 from support.rigs.control import obeyed
 from support.rigs.published import CLEANING, InitRig, plain
-from support.servers.kafka_broker import KafkaBroker
+from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
 
 
@@ -13,7 +13,7 @@ def prove(short):
     restarts = by_form(short, 80, 80, 500)
     with (
         PostgresCluster(settings={"max_slot_wal_keep_size": "10GB"}) as cluster,
-        KafkaBroker() as kafka,
+        shared_broker() as kafka,
         contextlib.closing(InitRig(cluster, kafka, plain(), over=CLEANING)) as r,
     ):
         r.init().start()

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from audit.histories import History
 from support.proofs import say
-from support.servers.kafka_broker import KafkaBroker
+from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
 
 HISTORIES = 112
@@ -36,7 +36,7 @@ def prove(short):
     chosen = [int(seed) for seed in os.environ.get("PROCEDURE_SEEDS", "").split()]
     seeds = chosen or (SHORT if short else range(HISTORIES))
     servers = 1 if seeds is SHORT else SERVERS
-    with KafkaBroker() as kafka, ThreadPoolExecutor(servers) as pool:
+    with shared_broker() as kafka, ThreadPoolExecutor(servers) as pool:
         runs = [pool.submit(run_in_turn, seeds[first::servers], kafka) for first in range(servers)]
     total = sum((run.result() for run in runs), collections.Counter())
     say(", ".join(f"{what}: {count}" for what, count in sorted(total.items())))

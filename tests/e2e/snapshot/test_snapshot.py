@@ -432,7 +432,7 @@ def test_republish_does_not_count_for_long(rig):
 @pytest.mark.default_timers
 def test_a_relay_that_nobody_asks_anything_makes_its_slot(rig, kafka):
     """Probes and the client's statistics wake the loop, and hide a turn that was not asked for."""
-    # The rigs' usual broker closes idle connections, which wakes it too.
+    # A broker that closed idle connections would wake it too.
     r = rig(kafka=kafka,
             over={**ONLY, "kafka": {"properties": {"statistics.interval.ms": "0"}}})
     r.insert("1")

@@ -10,8 +10,15 @@ from support.servers.kafka_broker import KafkaBroker
 USER = "relay"
 PASSWORD = "right"
 
-_TOPIC, _LITERAL, _WRITE, _DENY = 2, 3, 4, 2
+TOPIC, TRANSACTIONAL_ID = 2, 5
+_LITERAL, _WRITE, _DENY = 3, 4, 2
 _READ, _ALLOW = 3, 3
+
+
+def _acl_filter(kind, name, operation, permission):
+    return {"ResourceTypeFilter": kind, "ResourceNameFilter": name, "PatternTypeFilter": _LITERAL,
+            "PrincipalFilter": f"User:{USER}", "HostFilter": "*", "Operation": operation,
+            "PermissionType": permission}
 
 
 class GuardedKafka(KafkaBroker):
@@ -22,20 +29,18 @@ class GuardedKafka(KafkaBroker):
             "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
             "sasl.username": USER, "sasl.password": PASSWORD}}
 
-    def forbid(self, topic):
-        """Take the right to write to the topic away."""
-        self._create_acl(topic, _WRITE, _DENY)
+    def forbid(self, name, kind=TOPIC):
+        """Take the right to write to the topic, or with the transactional id, away."""
+        self._create_acl(kind, name, _WRITE, _DENY)
 
-    def allow(self, topic):
+    def allow(self, name, kind=TOPIC):
         """Give it back."""
-        self._change_acls("DeleteAcls", "FilterResults", Filters=[{
-            "ResourceTypeFilter": _TOPIC, "ResourceNameFilter": topic,
-            "PatternTypeFilter": _LITERAL, "PrincipalFilter": f"User:{USER}", "HostFilter": "*",
-            "Operation": _WRITE, "PermissionType": _DENY}])
+        self._change_acls("DeleteAcls", "FilterResults",
+                          Filters=[_acl_filter(kind, name, _WRITE, _DENY)])
 
     def grant_read(self, topic):
         """On a topic without other ACLs this leaves the user READ and DESCRIBE only."""
-        self._create_acl(topic, _READ, _ALLOW)
+        self._create_acl(TOPIC, topic, _READ, _ALLOW)
 
     def _write_files(self, auto_create, log_append_time, message_max_bytes, extra):
         self.guarded = f"{self.host}:{cleanup.free_port()}"
@@ -53,11 +58,16 @@ class GuardedKafka(KafkaBroker):
             "super.users": "User:ANONYMOUS", "allow.everyone.if.no.acl.found": "true",
             **extra})
 
-    def _create_acl(self, topic, operation, permission):
+    def _create_acl(self, kind, name, operation, permission):
         self._change_acls("CreateAcls", "Results", Creations=[{
-            "ResourceType": _TOPIC, "ResourceName": topic, "ResourcePatternType": _LITERAL,
+            "ResourceType": kind, "ResourceName": name, "ResourcePatternType": _LITERAL,
             "Principal": f"User:{USER}", "Host": "*", "Operation": operation,
             "PermissionType": permission}])
+        # The controller answers before the broker knows.
+        wanted = _acl_filter(kind, name, operation, permission)
+        cleanup.wait_until(
+            lambda: kafka_wire.call(self.port, "DescribeAcls", 2, **wanted)["Resources"],
+            30, "the broker to apply the ACL", 0.01)
 
     def _change_acls(self, api, results, **request):
         """Debian 12's confluent-kafka has no calls for ACLs, and Kafka's own tool starts a JVM."""

@@ -314,8 +314,8 @@ def warm_start():
 
 @functools.cache
 def process_broker():
-    """A broker with the default settings that lives as long as this process."""
-    return KafkaBroker()
+    """The broker that lives as long as this process, and that tests share."""
+    return KafkaBroker(settings=BACK_SOON)
 
 
 @contextlib.contextmanager
