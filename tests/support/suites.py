@@ -95,20 +95,24 @@ FEATURES = {
 REPETITIONS = {
     "prove_change_over.py": ("test_change_over.py", "test_change_over_marks.py"),
     "prove_clean_root.py": ("test_demo.py::test_shows_the_main_job_and_leaves_nothing_behind",),
+    "prove_deleted_rows.py": ("test_wal_only.py", "test_gaps.py", "prove_failover_slots.py"),
     "prove_failed_savepoints.py": ("test_failed_savepoints.py", "prove_streaming.py"),
     "prove_failovers.py": ("test_gaps.py", "prove_failover_slots.py"),
     "prove_fast_shutdown.py": ("test_faults_postgres.py::test_shutting_down_primary_is_not_*",),
+    "prove_hidden_rows.py": ("test_reconciliation.py",),
     "prove_huge_transaction.py": ("test_faults_postgres.py::test_short_sender_timeout_does_*",),
     "prove_idle_slot.py": ("test_faults_postgres.py::test_wal_is_not_kept_by_an_idle_outbox_*",),
     "prove_inbox.py": ("test_inbox.py",),
     "prove_isolation.py": ("test_isolation.py",),
     "prove_lost_slots.py": ("test_lost_slot.py", "test_operations.py"),
     "prove_messages.py": ("test_messages.py",),
+    "prove_migration_churn.py": ("test_doubted_tables.py",),
     "prove_nats_audit.py": ("test_nats.py", "test_nats_cluster.py"),
     "prove_order_service.py": ("test_inbox_handlers.py", "test_client_package.py"),
     "prove_page_load.py": ("test_incident.py", "test_http_rights.py"),
     "prove_pair_audit.py": ("test_tenures.py", "test_final_discards.py", "test_one_service.py"),
     "prove_partitions.py": ("test_schema_changes.py", "prove_ddl_sequences.py"),
+    "prove_patroni_copies.py": ("test_skipped_commits.py", "prove_patroni.py"),
     "prove_poison.py": ("test_refused_rows.py",),
     "prove_polling.py": ("test_polling.py",),
     "prove_position_tail.py": ("test_position_reads.py::test_a_recent_checkpoint_in_a_long_*",),
@@ -128,7 +132,64 @@ REPETITIONS = {
         "test_forbidden_topic.py",
     ),
     "prove_verify.py": ("test_verify.py",),
+    "prove_webhook_audit.py": ("test_webhook.py", "test_setups.py::test_the_audit_holds"),
     "prove_write_outages.py": ("test_stalls.py",),
+}
+
+#: Cases of a test that repeat a mechanism which its other cases show in CI: {test: patterns of the
+#: cases' ids}. They get the mark `full`.
+FURTHER_CASES = {
+    # The guarantee plays no part in the fault, and CI runs the other one.
+    "test_empty_broker_list.py::test_rows_arrive_after_the_cluster_has_*": ("at_least_once",),
+    "test_field_faults.py::test_promoted_server_that_has_the_slot_*": ("at_least_once",),
+    "test_field_faults.py::test_promoted_server_with_a_slot_made_at_now_*": ("exactly_once",),
+    "test_field_faults.py::test_slot_made_anew_behind_our_back_is_a_gap": ("exactly_once",),
+    "test_field_faults_delivery.py::test_missing_dead_letter_topic_halts_*": ("at_least_once",),
+    "test_forget_position.py::test_an_advanced_slot_is_adopted_*": ("exactly_once",),
+    "test_late_records.py::test_a_backlog_is_delivered_when_the_limit_*": ("exactly_once",),
+    "test_lost_slot.py::test_no_slot_is_made_while_kafka_is_down_or_after_teardown": ("exactly",),
+    "test_lost_slot.py::test_recovered_rows_pass_the_filter_and_follow_a_parked_key": ("exactly",),
+    "test_provider_rules.py::test_a_start_outlasts_throttling": ("at_least_once",),
+    "test_source_name.py::test_a_collision_is_named_and_a_name_ends_it": ("*-exactly_once",),
+    "test_source_name.py::test_a_move_needs_no_force_where_*": ("at_least_once",),
+    "test_source_name.py::test_a_planned_move_needs_no_force": ("exactly_once",),
+    "test_stored_gaps.py::test_a_possible_loss_reaches_the_monitoring_*": ("exactly_once",),
+    "test_tenures.py::test_a_key_that_the_other_has_parked_stays_parked": ("at_least_once",),
+    # The plugin plays no part, and CI runs the other one.
+    "test_event_source.py::test_headers_tell_equal_ids_apart_on_every_path": ("wal2json",),
+    "test_faults_postgres.py::test_confirmed_position_does_not_jump_*": ("wal2json",),
+    "test_health.py::test_status_agrees_with_what_was_done_and_with_the_server": ("wal2json",),
+    "test_restored_copy.py::test_a_stored_position_skips_no_row_of_a_restored_copy": ("wal2json",),
+    "test_skipped_commits.py::test_the_servers_language_does_not_matter": ("wal2json-ru_RU",),
+    # CI runs each value of each parameter, in other combinations.
+    "test_interrupted_recoveries.py::test_every_row_arrives_in_order": (
+        "walsender-at_least_once",
+        "client backend-exactly_once",
+    ),
+    "test_messages.py::test_a_message_and_the_row_behind_it_*": (
+        "pgoutput-at_least_once",
+        "wal2json-exactly_once",
+    ),
+    "test_release.py::test_a_release_ends_while_events_*": (
+        "2500-by_command-at_least_once",
+        "2500-by_itself-exactly_once",
+    ),
+    "test_release.py::test_a_release_stops_at_a_letter_*": (
+        "by_the_relay-exactly_once",
+        "by_the_broker-at_least_once",
+    ),
+    "test_snapshot.py::test_rows_that_went_with_their_table_*": ("TRUNCATE*-True", "ALTER*-False"),
+    # The sink plays no part. CI runs them with Kafka, and the dump with a webhook too.
+    "test_operations.py::test_a_blue_green_switch": ("webhook",),
+    "test_operations.py::test_a_failover_to_a_standby_that_lags": ("webhook",),
+    "test_operations.py::test_a_point_in_time_recovery": ("webhook",),
+    "test_operations.py::test_an_outage_past_max_slot_wal_keep_size": ("webhook",),
+    # CI runs the same mechanism with other values.
+    "test_busy_key.py::test_a_release_ends_while_events_*": ("1500-1-0",),
+    "test_cluster_audit.py::test_the_short_form_holds": ("pgoutput-at_least_once-*",),
+    "test_demo.py::test_a_signal_at_any_moment_*": ("2. Transactions*", "5. Kafka down-*"),
+    "test_security.py::test_kafka_lets_the_relay_in": ("TLS", "SCRAM-SHA-256"),
+    "test_snapshot.py::test_a_table_may_be_altered_within_its_snapshot": ("* ADD note text",),
 }
 
 #: The expression for pytest's -m of each command. Together they select each test once.
@@ -157,9 +218,19 @@ def needs_release(item):
     return bool({"release", "later_release"} & set(item.fixturenames))
 
 
+def _is_further_case(item):
+    case = item.name.partition("[")[2].removesuffix("]")
+    return bool(case) and any(
+        fnmatch(case, pattern)
+        for entry, patterns in FURTHER_CASES.items()
+        if covers(entry, item.path.name, item.originalname)
+        for pattern in patterns
+    )
+
+
 def mark_of(item):
     """The mark that pytest's item gets from these tables, or None."""
-    if item.path.name in REPETITIONS:
+    if item.path.name in REPETITIONS or _is_further_case(item):
         return "full"
     if needs_release(item) or "browser" in item.fixturenames:
         return None

@@ -16,7 +16,7 @@ def test_each_entry_names_a_test():
     ]
     repeated = [entry for entries in suites.REPETITIONS.values() for entry in entries]
     assert suites.REPETITIONS.keys().isdisjoint(repeated)
-    named = [*suites.entries(), *suites.REPETITIONS, *repeated]
+    named = [*suites.entries(), *suites.REPETITIONS, *repeated, *suites.FURTHER_CASES]
     assert [e for e in named if not any(suites.covers(e, *one) for one in tests)] == []
 
 
