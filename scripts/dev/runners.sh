@@ -61,8 +61,13 @@ python_tests() {
     -o junit_logging=system-out "$@" || FAILED=1
 }
 
-# Each worker runs servers of its own, and most tests wait more than they compute.
-test_workers() { echo "${TEST_WORKERS:-$(($(nproc) < 4 ? 2 * $(nproc) : 8))}"; }
+# test_workers [PER_CORE]: each worker runs servers of its own, and most tests wait more than they
+# compute. The long ones compute more, and have two workers a core.
+test_workers() {
+  local per_core=${1:-2} cores
+  cores=$(nproc)
+  echo "${TEST_WORKERS:-$((per_core * (cores < 4 ? cores : 4)))}"
+}
 
 # tests_then_alone <name> <folder…> -m <marks>: in parallel, and then those marked `alone`.
 tests_then_alone() {

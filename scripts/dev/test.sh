@@ -1,6 +1,9 @@
 # Part of ./dev: `test` and `check`, which together are what CI runs.
 # shellcheck shell=bash
 
+# A worker with the tests of CI and its servers keeps a good quarter of a core busy.
+readonly CI_WORKERS_PER_CORE=4
+
 # A test that needs a released relay waits for this build of it.
 released_and_lint() {
   released
@@ -28,7 +31,7 @@ test_suite() {
   finish fetch || exit 1
   if $before_check; then start programs when_idle build "$PRESET"; fi
   ctest_run "$PRESET" suite -L "^($SUITE_LABELS)\$"
-  python_tests suite -n "$(test_workers)" tests/e2e -m "suite and not full"
+  python_tests suite -n "$(test_workers $CI_WORKERS_PER_CORE)" tests/e2e -m "suite and not full"
   if $before_check; then finish programs || FAILED=1; fi
 }
 
@@ -42,7 +45,7 @@ test_the_rest() {
   finish fetch || exit 1
   start lint when_idle released_and_lint
   ctest_run "$PRESET" rest -LE "^($SUITE_LABELS)\$"
-  python_tests rest -n "$(test_workers)" \
+  python_tests rest -n "$(test_workers $CI_WORKERS_PER_CORE)" \
     tests/e2e -m "not suite and not full and not alone"
   finish lint || FAILED=1
   test_alone
