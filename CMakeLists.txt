@@ -68,9 +68,15 @@ file(GLOB sinks CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/src src/sinks/*
 list(TRANSFORM sinks REPLACE "/CMakeLists.txt$" "")
 
 include(cmake/modules.cmake)
-foreach(folder base decode route debezium relay loop net aws registry config control observe
-               checkpoint postgres ${sinks} pipeline metrics admin daemon commands cli demo crash
-               app)
+foreach(folder base base/loop base/net base/aws base/crash
+               config
+               core/decode core/route core/checkpoint core/relay
+               formats/debezium formats/registry
+               postgres
+               ${sinks}
+               service/observe service/control service/pipeline service/metrics service/admin
+               service/daemon
+               commands)
   add_subdirectory(src/${folder})
 endforeach()
 

@@ -41,7 +41,7 @@ function(outrider_prelude name)
   target_compile_options(${name} PRIVATE ${ARGN} -pthread)
   target_link_libraries(${name} PRIVATE tl::expected fmt::fmt)
   target_precompile_headers(${name} PRIVATE ${OUTRIDER_COMMON_HEADERS}
-                                            ${PROJECT_SOURCE_DIR}/include/outrider/base/result.h)
+                                            ${PROJECT_SOURCE_DIR}/src/base/result.h)
 endfunction()
 
 # The upgrade tests include this file in the first release's build, which has no target for fmt.
@@ -103,10 +103,26 @@ function(outrider_file_local target)
                                              UNITY_BUILD_CODE_BEFORE_INCLUDE "${code}")
 endfunction()
 
+# outrider_without_inner_modules(<variable> <folder of src>): removes from a list of files, in src
+# or in tests/unit, those that belong to a module below the folder.
+function(outrider_without_inner_modules variable folder)
+  set(source ${PROJECT_SOURCE_DIR}/src)
+  file(GLOB inner RELATIVE ${source} ${source}/${folder}/*/CMakeLists.txt)
+  foreach(list ${inner})
+    get_filename_component(module ${list} DIRECTORY)
+    list(FILTER ${variable} EXCLUDE REGEX "/(src|unit)/${module}/")
+  endforeach()
+  set(${variable} ${${variable}} PARENT_SCOPE)
+endfunction()
+
 # outrider_module(<name> <dependency>...): every .cc below this folder, as outrider_<name>, in
-# the hot unit `main`. A sink's config/ folder is part of the config module instead.
+# the hot unit `main`. A sink's config/ folder is part of the config module instead, and main.cc is
+# part of no module, since the tests have their own.
 function(outrider_module name)
+  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/src ${CMAKE_CURRENT_SOURCE_DIR})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
+  outrider_without_inner_modules(sources ${folder})
+  list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.cc)
   file(GLOB sink_options CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/sinks/*/config/*.cc)
   if(name STREQUAL "config")
     list(APPEND sources ${sink_options})
@@ -114,8 +130,7 @@ function(outrider_module name)
     list(REMOVE_ITEM sources ${sink_options})
   endif()
   add_library(outrider_${name} STATIC ${sources})
-  target_include_directories(outrider_${name} PUBLIC ${PROJECT_SOURCE_DIR}/include
-                                                     ${PROJECT_SOURCE_DIR}/src)
+  target_include_directories(outrider_${name} PUBLIC ${PROJECT_SOURCE_DIR}/src)
   target_link_libraries(outrider_${name} PUBLIC ${ARGN})
   outrider_unity(outrider_${name})
   outrider_compile_unit(outrider_${name} main ${OUTRIDER_HOT})
@@ -124,7 +139,6 @@ function(outrider_module name)
     target_compile_options(outrider_${name} PRIVATE -pthread)
     target_link_libraries(outrider_${name} PRIVATE fmt::fmt)
   endif()
-  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/src ${CMAKE_CURRENT_SOURCE_DIR})
   set_property(GLOBAL APPEND PROPERTY OUTRIDER_MODULES ${folder})
 endfunction()
 

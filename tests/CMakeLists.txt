@@ -11,6 +11,9 @@ add_dependencies(suite outrider)
 function(outrider_unit_tests name)
   list(TRANSFORM ARGN REPLACE ".+" "unit/\\0/*_test.cc" OUTPUT_VARIABLE patterns)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
+  foreach(folder ${ARGN})
+    outrider_without_inner_modules(sources ${folder})
+  endforeach()
   if(NOT sources)
     return()
   endif()
@@ -28,7 +31,7 @@ endfunction()
 
 # tests/unit mirrors src, and every module's tests are built (no dead tests). The modules that
 # compose the product share most of their headers, and so a program.
-set(composing pipeline metrics admin daemon commands cli demo)
+set(composing service/pipeline service/metrics service/admin service/daemon commands)
 outrider_unit_tests(app ${composing})
 get_property(folders GLOBAL PROPERTY OUTRIDER_MODULES)
 list(REMOVE_ITEM folders ${composing})

@@ -1,4 +1,4 @@
-#include "outrider/base/backoff.h"
+#include "base/backoff.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "outrider/base/base64.h"
+#include "base/base64.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -1,4 +1,4 @@
-#include "outrider/base/ca_certificates.h"
+#include "base/ca_certificates.h"
 
 #include <cstdlib>
 #include <initializer_list>

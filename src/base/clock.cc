@@ -1,4 +1,4 @@
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 
 namespace outrider {
 

@@ -1,4 +1,4 @@
-#include "outrider/base/delivery_counts.h"
+#include "base/delivery_counts.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "outrider/base/hex.h"
+#include "base/hex.h"
 
 #include <cstddef>
 #include <random>

@@ -1,10 +1,10 @@
-#include "outrider/base/java_properties.h"
+#include "base/java_properties.h"
 
 #include <cstddef>
 #include <cstdint>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/utf8.h"
+#include "base/parse_number.h"
+#include "base/utf8.h"
 
 namespace outrider {
 namespace {

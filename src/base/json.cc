@@ -1,8 +1,8 @@
-#include "outrider/base/json.h"
+#include "base/json.h"
 
-#include "outrider/base/check.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/utf8.h"
+#include "base/check.h"
+#include "base/parse_number.h"
+#include "base/utf8.h"
 
 // RAPIDJSON_SSE2 stays off: in 1.1.0 it accepts the raw bytes 0x1A to 0x1F in strings.
 #define RAPIDJSON_ASSERT(x) \

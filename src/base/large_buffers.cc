@@ -1,4 +1,4 @@
-#include "outrider/base/large_buffers.h"
+#include "base/large_buffers.h"
 
 #include <sys/mman.h>
 #include <unistd.h>

@@ -1,8 +1,8 @@
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 
 #include <cstdio>
 
-#include "outrider/base/parse_number.h"
+#include "base/parse_number.h"
 
 namespace outrider {
 

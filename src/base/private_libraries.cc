@@ -1,4 +1,4 @@
-#include "outrider/base/private_libraries.h"
+#include "base/private_libraries.h"
 
 #include <string_view>
 

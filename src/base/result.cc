@@ -1,4 +1,4 @@
-#include "outrider/base/result.h"
+#include "base/result.h"
 
 namespace outrider {
 

@@ -1,13 +1,13 @@
-#include "outrider/base/timestamp_text.h"
+#include "base/timestamp_text.h"
 
 #include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <string>
 
-#include "outrider/base/calendar.h"
-#include "outrider/base/text.h"
-#include "outrider/base/text_scanner.h"
+#include "base/calendar.h"
+#include "base/text.h"
+#include "base/text_scanner.h"
 
 namespace outrider {
 namespace {

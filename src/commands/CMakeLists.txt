@@ -1,6 +1,6 @@
-outrider_module(commands outrider_daemon)
+outrider_module(commands outrider_daemon outrider_postgres PkgConfig::rdkafka)
 outrider_compile_unit(outrider_commands main ${OUTRIDER_COLD})
-target_link_libraries(outrider_commands PRIVATE CLI11::CLI11 fmt::fmt)
+target_link_libraries(outrider_commands PRIVATE CLI11::CLI11 fmt::fmt ${CMAKE_DL_LIBS})
 outrider_unit(outrider_commands doctor
               "/((doctor|take_over)/[a-z_]+|teardown_command|change_over)\\.cc$"
               ${OUTRIDER_COLD})
@@ -8,7 +8,39 @@ outrider_unit(outrider_commands text "/(control|reload|status)_text\\.cc$" ${OUT
 outrider_unit(outrider_commands adopt "/commands/(adopt|repair)/" ${OUTRIDER_COLD})
 # These read whole tables and topics.
 outrider_unit(outrider_commands verify "/commands/(verify|trace)/" -O1)
-outrider_unit(outrider_commands flags "/command_flags\\.cc$" ${OUTRIDER_CLI11})
+outrider_unit(outrider_commands demo "/commands/demo/" ${OUTRIDER_COLD})
+outrider_unit(outrider_commands flags "/commands/cli/|/command_flags\\.cc$" ${OUTRIDER_CLI11})
 outrider_embed(outrider_commands kLookalikesSql outbox_lookalikes.sql.in)
 outrider_embed(outrider_commands kOlderRowsSql outbox_older_rows.sql.in)
 outrider_file_local(outrider_commands kName reachable)
+
+add_library(outrider_app STATIC main.cc)
+target_link_libraries(outrider_app PUBLIC outrider_commands outrider_crash outrider_version
+                                   PRIVATE CLI11::CLI11)
+outrider_optimise(outrider_app ${OUTRIDER_CLI11})
+
+# Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
+add_executable(outrider)
+# Users' scripts and images take the program from this folder.
+set_target_properties(outrider PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/src/app)
+foreach(module decode relay route postgres kafka keyed debezium base loop stdout rabbitmq sqs
+               webhook nats net registry checkpoint pipeline observe)
+  if(TARGET outrider_${module})
+    target_sources(outrider PRIVATE
+                   $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)
+  endif()
+endforeach()
+target_link_libraries(outrider PRIVATE outrider_app)
+# malloc for the whole process, the libraries included (docs/adr/0028). Sanitizers bring their own.
+if(NOT OUTRIDER_SANITIZE)
+  find_library(OUTRIDER_MIMALLOC mimalloc REQUIRED)
+  target_link_libraries(outrider PRIVATE ${OUTRIDER_MIMALLOC})
+  execute_process(COMMAND ${CMAKE_NM} --dynamic --defined-only ${OUTRIDER_MIMALLOC}
+                  OUTPUT_VARIABLE symbols ERROR_QUIET)
+  if(symbols MATCHES " mi_malloc\n" AND NOT symbols MATCHES " malloc\n")
+    add_library(outrider_allocator OBJECT allocator.cc)
+    target_compile_definitions(outrider_allocator PRIVATE OUTRIDER_FORWARD_MALLOC)
+    target_compile_options(outrider_allocator PRIVATE -fno-plt)
+    target_link_libraries(outrider PRIVATE outrider_allocator)
+  endif()
+endif()

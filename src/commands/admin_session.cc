@@ -13,9 +13,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/unique_fd.h"
 #include "commands/init_targets.h"
-#include "outrider/base/unique_fd.h"
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 #include "postgres/client/sqlstate.h"
 
 namespace outrider {

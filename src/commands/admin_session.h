@@ -9,7 +9,7 @@
 #include <memory>
 #include <string>
 
-#include "outrider/config/secret_text.h"
+#include "config/secret_text.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/preflight/server_facts.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "config/layers.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 
 namespace outrider {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "admin/gap_words.h"
+#include "base/text.h"
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
@@ -16,18 +16,18 @@
 #include "commands/repair/damage.h"
 #include "commands/rows_to_mark.h"
 #include "commands/sharing/pipeline_traces.h"
-#include "daemon/application.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "outrider/route/table_rule.h"
-#include "pipeline/pipeline.h"
+#include "config/secrets.h"
+#include "core/route/outbox_layout.h"
+#include "core/route/table_rule.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/preflight/preflight.h"
+#include "service/admin/gap_words.h"
+#include "service/daemon/application.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

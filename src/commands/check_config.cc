@@ -5,12 +5,12 @@
 #include <string>
 #include <utility>
 
-#include "admin/http_routes.h"
+#include "base/exit_code.h"
 #include "commands/start_check.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/config/secrets.h"
-#include "pipeline/pipeline_check.h"
-#include "pipeline/polled_overlap.h"
+#include "config/secrets.h"
+#include "service/admin/http_routes.h"
+#include "service/pipeline/pipeline_check.h"
+#include "service/pipeline/polled_overlap.h"
 
 namespace outrider {
 namespace {

@@ -5,9 +5,9 @@
 // checks go on with a stand-in for it. Secrets are never shown.
 #pragma once
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/config/load.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "config/load.h"
 
 namespace outrider {
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "commands/admin_session.h"
-#include "pipeline/pipeline_sink.h"
 #include "postgres/checkpoints/checkpoint_commands.h"
 #include "postgres/receipts/lost_slot.h"
+#include "service/pipeline/pipeline_sink.h"
 
 namespace outrider {
 namespace {

@@ -9,9 +9,9 @@
 #include <memory>
 #include <optional>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/sinks/driver/checkpoint_place.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "sinks/driver/checkpoint_place.h"
 
 namespace outrider {
 

@@ -14,9 +14,8 @@
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/forget_command.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
@@ -24,6 +23,7 @@
 #include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/table_parts.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

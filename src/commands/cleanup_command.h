@@ -7,8 +7,8 @@
 
 #include <string>
 
-#include "outrider/base/result.h"
-#include "outrider/config/load.h"
+#include "base/result.h"
+#include "config/load.h"
 
 namespace outrider {
 

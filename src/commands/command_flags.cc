@@ -6,8 +6,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "base/text.h"
 #include "config/time_argument.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 

@@ -9,7 +9,7 @@
 
 #include "commands/advised_commands.h"
 #include "commands/connector_source.h"
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 namespace CLI {
 class App;

@@ -8,17 +8,17 @@
 #include <cstdio>
 #include <map>
 
+#include "base/exit_code.h"
+#include "base/json.h"
+#include "base/text.h"
 #include "commands/admin_session.h"
 #include "commands/check_config.h"
 #include "commands/start_check.h"
 #include "config/options.h"
+#include "config/secrets.h"
 #include "config/yaml_json.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
-#include "outrider/debezium/column_values.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/column_values.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/publish_matches.h"
 

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/load.h"
-#include "outrider/debezium/connector_import.h"
-#include "outrider/observe/log.h"
+#include "config/load.h"
+#include "formats/debezium/connector_import.h"
+#include "service/observe/log.h"
 
 namespace outrider {
 

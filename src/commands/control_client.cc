@@ -14,22 +14,22 @@
 #include <cstring>
 #include <utility>
 
-#include "admin/control_commands.h"
-#include "admin/gap_commands.h"
-#include "admin/republish_job.h"
+#include "base/exit_code.h"
+#include "base/text.h"
+#include "base/unique_fd.h"
 #include "commands/admin_session.h"
 #include "commands/check_config.h"
 #include "commands/control_text.h"
 #include "commands/status_text.h"
 #include "config/time_argument.h"
-#include "daemon/exit_note.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/base/text.h"
-#include "outrider/base/unique_fd.h"
-#include "outrider/control/automatic_socket.h"
-#include "outrider/control/control_server.h"
-#include "outrider/debezium/connector_import.h"
-#include "outrider/model/dead_letter.h"
+#include "core/model/dead_letter.h"
+#include "formats/debezium/connector_import.h"
+#include "service/admin/control_commands.h"
+#include "service/admin/gap_commands.h"
+#include "service/admin/republish_job.h"
+#include "service/control/automatic_socket.h"
+#include "service/control/control_server.h"
+#include "service/daemon/exit_note.h"
 
 namespace outrider {
 namespace {

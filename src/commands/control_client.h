@@ -14,11 +14,11 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/json.h"
-#include "outrider/base/result.h"
-#include "outrider/config/load.h"
-#include "outrider/control/control_request.h"
+#include "base/clock.h"
+#include "base/json.h"
+#include "base/result.h"
+#include "config/load.h"
+#include "service/control/control_request.h"
 
 namespace outrider {
 

@@ -8,12 +8,12 @@
 #include <set>
 #include <utility>
 
+#include "base/exit_code.h"
+#include "base/parse_number.h"
+#include "base/utf8.h"
 #include "commands/gaps_text.h"
 #include "commands/reload_text.h"
 #include "commands/status_text.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {

@@ -9,10 +9,10 @@
 #include <optional>
 #include <string>
 
+#include "base/json.h"
+#include "base/result.h"
 #include "commands/control_client.h"
 #include "commands/progress_line.h"
-#include "outrider/base/json.h"
-#include "outrider/base/result.h"
 
 namespace outrider {
 

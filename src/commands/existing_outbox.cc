@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/receipts/receipt_registry.h"

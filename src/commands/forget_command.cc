@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/text.h"
 #include "commands/admin_session.h"
 #include "commands/adopt/stranded_letters.h"
 #include "commands/checkpoint_place.h"
@@ -10,9 +11,8 @@
 #include "commands/receipt_changes.h"
 #include "commands/repair/loss_check.h"
 #include "commands/sharing/pipeline_traces.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
-#include "outrider/model/remedy.h"
+#include "config/secrets.h"
+#include "core/model/remedy.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/receipt_registry.h"

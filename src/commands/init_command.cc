@@ -19,9 +19,8 @@
 #include "commands/init_targets.h"
 #include "commands/start_check.h"
 #include "commands/starter_config.h"
-#include "outrider/config/secrets.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/polled_overlap.h"
+#include "config/secrets.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
@@ -41,6 +40,7 @@
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/receipt_state.h"
 #include "postgres/schema/schema_upgrade.h"
+#include "service/pipeline/polled_overlap.h"
 
 namespace outrider {
 namespace {

@@ -5,8 +5,8 @@
 
 #include <string>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/preflight/server_facts.h"
 #include "postgres/schema/init_sql.h"

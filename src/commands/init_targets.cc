@@ -7,12 +7,12 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "commands/forget_command.h"
 #include "config/references.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
+#include "config/secrets.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "commands/repair/damage.h"
-#include "outrider/sinks/driver/checkpoint_place.h"
+#include "sinks/driver/checkpoint_place.h"
 
 namespace outrider {
 

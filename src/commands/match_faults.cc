@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/debezium/debezium_mapper.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/debezium_mapper.h"
 
 namespace outrider {
 namespace {

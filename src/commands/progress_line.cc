@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "outrider/base/utf8.h"
+#include "base/utf8.h"
 
 namespace outrider {
 

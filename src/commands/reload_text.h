@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "outrider/base/json.h"
+#include "base/json.h"
 
 namespace outrider {
 

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "commands/admin_session.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/receipt_state.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

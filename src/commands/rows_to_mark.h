@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "postgres/cleanup/published_rows.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/polling/bookkeeping.h"

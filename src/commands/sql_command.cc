@@ -2,7 +2,7 @@
 
 #include <cstdio>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/embedded_sql.h"
 
 namespace outrider {

@@ -7,12 +7,12 @@
 #include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/match_faults.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "pipeline/pipeline.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/snapshot/table_pages.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 #include "postgres/client/sql_session.h"
 
 namespace outrider {

@@ -11,15 +11,15 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
+#include "base/unique_fd.h"
+#include "base/utf8.h"
 #include "commands/init_targets.h"
 #include "config/layers.h"
+#include "config/secrets.h"
 #include "config/values.h"
-#include "outrider/base/text.h"
-#include "outrider/base/unique_fd.h"
-#include "outrider/base/utf8.h"
-#include "outrider/config/secrets.h"
-#include "outrider/control/control_server.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
+#include "service/control/control_server.h"
 
 namespace outrider {
 namespace {

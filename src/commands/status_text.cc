@@ -6,11 +6,11 @@
 #include <string_view>
 #include <vector>
 
-#include "admin/health_words.h"
+#include "base/text.h"
 #include "commands/control_text.h"
 #include "commands/reload_text.h"
-#include "outrider/base/text.h"
-#include "outrider/model/remedy.h"
+#include "core/model/remedy.h"
+#include "service/admin/health_words.h"
 
 namespace outrider {
 namespace {

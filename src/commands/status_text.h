@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "outrider/base/json.h"
+#include "base/json.h"
 
 namespace outrider {
 

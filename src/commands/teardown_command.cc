@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "commands/admin_session.h"
 #include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_input.h"
@@ -17,9 +18,8 @@
 #include "commands/repair/loss_check.h"
 #include "commands/sharing/other_users.h"
 #include "commands/sharing/pipeline_traces.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
-#include "outrider/route/outbox_layout.h"
+#include "config/secrets.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/message_schema.h"

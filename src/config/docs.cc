@@ -1,11 +1,11 @@
-#include "outrider/config/docs.h"
+#include "config/docs.h"
 
 #include <string_view>
 
+#include "base/markdown.h"
+#include "base/text.h"
 #include "config/options.h"
 #include "config/values.h"
-#include "outrider/base/markdown.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
+#include "base/text.h"
+#include "config/secrets.h"
 
 namespace outrider {
 namespace {

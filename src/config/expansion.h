@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/result.h"
 #include "config/options.h"
-#include "outrider/base/result.h"
 
 namespace outrider {
 

@@ -5,11 +5,11 @@
 #include <string_view>
 #include <vector>
 
+#include "base/text.h"
 #include "config/layers.h"
 #include "config/suggest.h"
 #include "config/values.h"
 #include "config/written_form.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {

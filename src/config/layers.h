@@ -8,10 +8,10 @@
 #include <string>
 #include <string_view>
 
+#include "config/load.h"
 #include "config/node.h"
 #include "config/options.h"
 #include "config/problems.h"
-#include "outrider/config/load.h"
 
 namespace outrider {
 

@@ -1,4 +1,4 @@
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 #include <sys/stat.h>
 
@@ -10,9 +10,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "config/layers.h"
 #include "config/yaml.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {

@@ -16,7 +16,7 @@
 #include <variant>
 #include <vector>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 
 namespace outrider {
 

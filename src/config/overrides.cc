@@ -5,13 +5,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "config/layers.h"
+#include "config/secrets.h"
 #include "config/suggest.h"
 #include "config/values.h"
 #include "config/yaml.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {

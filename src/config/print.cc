@@ -4,12 +4,12 @@
 #include <variant>
 #include <vector>
 
+#include "base/text.h"
 #include "config/expansion.h"
+#include "config/load.h"
 #include "config/options.h"
+#include "config/secrets.h"
 #include "config/values.h"
-#include "outrider/base/text.h"
-#include "outrider/config/load.h"
-#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 namespace outrider {
 

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 
 namespace outrider {
 

@@ -4,8 +4,8 @@
 #include <span>
 #include <string>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/check.h"
 #include "config/options.h"
-#include "outrider/base/check.h"
 
 namespace outrider {
 namespace {

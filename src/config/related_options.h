@@ -8,8 +8,8 @@
 #include <cstddef>
 #include <vector>
 
+#include "config/load.h"
 #include "config/options.h"
-#include "outrider/config/load.h"
 
 namespace outrider {
 

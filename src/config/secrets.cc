@@ -1,4 +1,4 @@
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 
 #include <fmt/core.h>
 
@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/java_properties.h"
+#include "base/text.h"
+#include "base/utf8.h"
 #include "config/conninfo_target.h"
 #include "config/references.h"
-#include "outrider/base/java_properties.h"
-#include "outrider/base/text.h"
-#include "outrider/base/utf8.h"
 
 namespace outrider {
 namespace {

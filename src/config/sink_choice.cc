@@ -3,8 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "config/options.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {

@@ -7,9 +7,9 @@
 #include <cstddef>
 #include <vector>
 
+#include "config/load.h"
 #include "config/options.h"
 #include "config/problems.h"
-#include "outrider/config/load.h"
 
 namespace outrider {
 

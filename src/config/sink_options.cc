@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -1,4 +1,4 @@
-#include "outrider/config/sink_section.h"
+#include "config/sink_section.h"
 
 #include "config/sink_options.h"
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <ctime>
 
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "base/timestamp_text.h"
 #include "config/quantities.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/base/timestamp_text.h"
 
 namespace outrider {
 namespace {

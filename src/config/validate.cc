@@ -5,13 +5,13 @@
 #include <string_view>
 #include <variant>
 
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "config/layers.h"
 #include "config/related_options.h"
+#include "config/secrets.h"
 #include "config/sink_choice.h"
 #include "config/sink_options.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {

@@ -7,13 +7,13 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/text.h"
 #include "config/expansion.h"
 #include "config/quantities.h"
 #include "config/references.h"
+#include "config/secrets.h"
 #include "config/suggest.h"
 #include "config/written_form.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {

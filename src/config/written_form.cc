@@ -4,10 +4,10 @@
 #include <utility>
 #include <variant>
 
+#include "base/text.h"
 #include "config/expansion.h"
+#include "config/secrets.h"
 #include "config/yaml.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <string>
 
+#include "base/result.h"
 #include "config/node.h"
-#include "outrider/base/result.h"
 
 namespace outrider {
 

@@ -2,9 +2,9 @@
 
 #include <cstddef>
 
+#include "base/json.h"
+#include "base/text.h"
 #include "config/yaml.h"
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {

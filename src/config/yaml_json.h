@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 
 namespace outrider {
 

@@ -4,8 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/murmur2.h"
 #include "fault/sink_driver.h"
-#include "outrider/base/murmur2.h"
 #include "sinks/kafka/client/client_conf.h"
 
 namespace outrider {

@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/checkpoint/position_record.h"
 #include "fault/sink_driver.h"
-#include "outrider/checkpoint/position_record.h"
 
 namespace outrider {
 namespace {

@@ -8,10 +8,10 @@
 #include <random>
 #include <sstream>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/json.h"
-#include "outrider/config/secrets.h"
-#include "outrider/loop/event_loop.h"
+#include "base/base64.h"
+#include "base/json.h"
+#include "base/loop/event_loop.h"
+#include "config/secrets.h"
 #include "postgres/checkpoints/checkpoint_table.h"
 #include "sim/sim_world.h"
 #include "sinks/kafka/producer.h"

@@ -13,8 +13,8 @@
 #include <thread>
 #include <vector>
 
-#include "outrider/checkpoint/position_record.h"
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
+#include "core/checkpoint/position_record.h"
 #include "sinks/kafka/producer.h"
 #include "support/cpp/mock_broker.h"
 

@@ -5,7 +5,7 @@
 #include <set>
 #include <string_view>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 #include "sinks/rabbitmq/confirm_channel.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

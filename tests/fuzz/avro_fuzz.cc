@@ -4,13 +4,13 @@
 #include <string>
 #include <string_view>
 
-#include "debezium/connect/avro_schema.h"
-#include "debezium/connect/avro_value.h"
-#include "debezium/connect/json_expansion.h"
-#include "outrider/base/check.h"
-#include "outrider/base/json.h"
-#include "registry/registry_protocol.h"
-#include "registry/row_template.h"
+#include "base/check.h"
+#include "base/json.h"
+#include "formats/debezium/connect/avro_schema.h"
+#include "formats/debezium/connect/avro_value.h"
+#include "formats/debezium/connect/json_expansion.h"
+#include "formats/registry/registry_protocol.h"
+#include "formats/registry/row_template.h"
 
 using namespace outrider;
 

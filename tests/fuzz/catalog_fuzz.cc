@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/catalog/noted_time.h"

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
+#include "base/check.h"
 #include "config/layers.h"
-#include "outrider/base/check.h"
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   std::string text(reinterpret_cast<const char*>(data), size);

@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <string>
 
+#include "base/check.h"
 #include "config/yaml.h"
 #include "config/yaml_json.h"
-#include "outrider/base/check.h"
-#include "outrider/debezium/connector_import.h"
+#include "formats/debezium/connector_import.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   outrider::ImportRequest request;

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/config/config.h"
-#include "outrider/config/secrets.h"
+#include "base/check.h"
+#include "config/config.h"
+#include "config/secrets.h"
 #include "postgres/client/aws_iam.h"
 #include "postgres/client/conninfo.h"
 

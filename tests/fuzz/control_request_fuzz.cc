@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/base/utf8.h"
-#include "outrider/control/control_request.h"
+#include "base/check.h"
+#include "base/utf8.h"
+#include "service/control/control_request.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace outrider;

@@ -9,9 +9,9 @@
 #include <memory>
 #include <string_view>
 
-#include "outrider/base/byte_reader.h"
-#include "outrider/base/check.h"
-#include "outrider/decode/decoder.h"
+#include "base/byte_reader.h"
+#include "base/check.h"
+#include "core/decode/decoder.h"
 
 namespace outrider {
 

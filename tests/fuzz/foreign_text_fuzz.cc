@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "postgres/client/sqlstate.h"
 #include "sinks/kafka/client/errors.h"
 

@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <string>
 
-#include "debezium/import/import_login.h"
-#include "debezium/import/syntax/jaas_line.h"
-#include "outrider/base/check.h"
-#include "outrider/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
+#include "formats/debezium/import/import_login.h"
+#include "formats/debezium/import/syntax/jaas_line.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string text(reinterpret_cast<const char*>(data), size);

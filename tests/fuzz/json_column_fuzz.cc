@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/check.h"
-#include "outrider/route/record_mapper.h"
+#include "base/check.h"
+#include "core/route/record_mapper.h"
 
 using namespace outrider;
 

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/check.h"
-#include "outrider/route/raw_row.h"
-#include "outrider/route/record_mapper.h"
+#include "base/check.h"
+#include "core/route/raw_row.h"
+#include "core/route/record_mapper.h"
 
 using namespace outrider;
 

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 #include "sinks/nats/nats_message.h"
 #include "sinks/nats/stream_whereabouts.h"
 

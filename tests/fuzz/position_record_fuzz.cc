@@ -3,9 +3,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "outrider/base/check.h"
-#include "outrider/checkpoint/position_record.h"
-#include "outrider/checkpoint/recovery_progress.h"
+#include "base/check.h"
+#include "core/checkpoint/position_record.h"
+#include "core/checkpoint/recovery_progress.h"
 #include "sinks/kafka/checkpoints/position_search.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

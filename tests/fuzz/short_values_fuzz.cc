@@ -3,10 +3,10 @@
 #include <cstdint>
 #include <string>
 
+#include "base/check.h"
 #include "config/time_argument.h"
-#include "debezium/connect/header_literal.h"
-#include "debezium/import/syntax/snapshot_override.h"
-#include "outrider/base/check.h"
+#include "formats/debezium/connect/header_literal.h"
+#include "formats/debezium/import/syntax/snapshot_override.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace outrider;

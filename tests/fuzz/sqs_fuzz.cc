@@ -4,11 +4,11 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/check.h"
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/base/utf8.h"
+#include "base/base64.h"
+#include "base/check.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "base/utf8.h"
 #include "sinks/sqs/sqs_answer.h"
 #include "sinks/sqs/sqs_entry.h"
 

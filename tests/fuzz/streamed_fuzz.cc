@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/decode/streamed_transactions.h"
+#include "base/check.h"
+#include "core/decode/streamed_transactions.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using Outcome = outrider::StreamedTransactions::Outcome;

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/route/table_rule.h"
+#include "base/check.h"
+#include "core/route/table_rule.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   outrider::OutboxConfig outbox;

@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/route/topic_pattern.h"
-#include "outrider/route/topic_name.h"
-#include "route/topic_router.h"
+#include "core/route/topic_name.h"
+#include "core/route/topic_pattern.h"
+#include "core/route/topic_router.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 

@@ -8,11 +8,11 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/base/utf8.h"
-#include "outrider/net/http_url.h"
+#include "base/check.h"
+#include "base/json.h"
+#include "base/net/http_url.h"
+#include "base/text.h"
+#include "base/utf8.h"
 #include "sinks/webhook/webhook_answer.h"
 #include "sinks/webhook/webhook_request.h"
 

@@ -49,7 +49,7 @@ include(${CMAKE_SOURCE_DIR}/tests/support/cpp/mutant.cmake)
 
 # A mutant's file is linked ahead of this core, and the linker keeps the first definition of each
 # function. That replaces every call only because nothing here is inlined.
-outrider_precompile(relay_headers <outrider/relay/relay.h> <algorithm>)
+outrider_precompile(relay_headers <core/relay/relay.h> <algorithm>)
 target_link_libraries(relay_headers PRIVATE outrider_relay)
 add_library(unoptimised_relay STATIC)
 outrider_recompile(unoptimised_relay relay)
@@ -70,7 +70,7 @@ function(outrider_mutant name file from to)
     math(EXPR at "${at} + 2")
   endwhile()
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
-  string(REGEX REPLACE "^(include|src)/" "${dir}/" changed ${file})
+  string(REGEX REPLACE "^src/" "${dir}/" changed ${file})
   outrider_write(${changed} "${text}")
 
   add_library(mutant_${name} OBJECT)
@@ -101,55 +101,55 @@ endfunction()
 
 # An abort counts as a catch, so a broken link would pass every mutant. This control, which is built
 # in the same way and changes nothing, must survive.
-outrider_mutant(unchanged_relay src/relay/relay.cc "window_.fit(path);" "window_.fit(path);")
+outrider_mutant(unchanged_relay src/core/relay/relay.cc "window_.fit(path);" "window_.fit(path);")
 
-outrider_mutant(store_that_writes_before_the_slot_is_judged src/checkpoint/witness.cc
+outrider_mutant(store_that_writes_before_the_slot_is_judged src/core/checkpoint/witness.cc
   "  wanted_ = Lsn{};\n" "")
-outrider_mutant(relay_that_does_not_record_a_gap src/relay/gap_recorder.cc
+outrider_mutant(relay_that_does_not_record_a_gap src/core/relay/gap_recorder.cc
   "store_.save(gap_begins_, SaveMode::exact, now);\n  return Step::writing;" "return Step::done;")
 
-outrider_mutant(relay_that_gives_a_message_the_next_position src/relay/transaction_handler.cc
+outrider_mutant(relay_that_gives_a_message_the_next_position src/core/relay/transaction_handler.cc
   "message.lsn.to_wire() - 1" "message.lsn.to_wire()")
-outrider_mutant(tracker_that_confirms_early src/relay/ack_tracker.cc
+outrider_mutant(tracker_that_confirms_early src/core/relay/ack_tracker.cc
   "ring_.front().open_records != 0 ||" "")
-outrider_mutant(tracker_that_confirms_a_keepalive_in_flight src/relay/ack_tracker.cc
+outrider_mutant(tracker_that_confirms_a_keepalive_in_flight src/core/relay/ack_tracker.cc
   "if (!ring_.empty()) {\n    ring_.back().commit_end_lsn = std::max(ring_.back().commit_end_lsn, wal_end)"
   "if (false) {\n    ring_.back().commit_end_lsn = std::max(ring_.back().commit_end_lsn, wal_end)")
-outrider_mutant(tracker_that_takes_a_position_for_a_commit src/relay/ack_tracker.cc
+outrider_mutant(tracker_that_takes_a_position_for_a_commit src/core/relay/ack_tracker.cc
   "open_is_empty_ = commit_lsn < std::max(" "open_is_empty_ = commit_lsn <= std::max(")
-outrider_mutant(tracker_that_forgets_what_is_in_the_ring src/relay/ack_tracker.cc
+outrider_mutant(tracker_that_forgets_what_is_in_the_ring src/core/relay/ack_tracker.cc
   "open_entry_ = open_is_settled_ ? kNone : find(commit_lsn)" "open_entry_ = kNone")
-outrider_mutant(tracker_that_never_sends_lost_rows_again src/relay/ack_tracker.cc
+outrider_mutant(tracker_that_never_sends_lost_rows_again src/core/relay/ack_tracker.cc
   "rows_[next.sequence - first_sequence_].state == State::lost"
   "rows_[next.sequence - first_sequence_].state == State::settled")
-outrider_mutant(tracker_that_moves_while_rows_are_lost src/relay/ack_tracker.cc
+outrider_mutant(tracker_that_moves_while_rows_are_lost src/core/relay/ack_tracker.cc
   "    if (row.state == State::at_sink) {\n      leave(row);\n      row.state = State::lost;"
   "    if (row.state == State::at_sink) {\n      leave(row);\n      row.state = State::settled;")
-outrider_mutant(tracker_that_replays_into_one_transaction src/relay/ack_tracker.cc
+outrider_mutant(tracker_that_replays_into_one_transaction src/core/relay/ack_tracker.cc
   "last_taken_ = 0" "")
-outrider_mutant(gate_that_never_resumes include/outrider/relay/flow_gate.h
+outrider_mutant(gate_that_never_resumes src/core/relay/flow_gate.h
   "open_ = true;\n    }" "open_ = false;\n    }")
-outrider_mutant(gate_that_never_closes include/outrider/relay/flow_gate.h
+outrider_mutant(gate_that_never_closes src/core/relay/flow_gate.h
   "open_ = false" "open_ = true")
-outrider_mutant(window_that_stays_after_a_timeout src/relay/relay.cc "window_.fit(path);" "")
-outrider_mutant(relay_that_drops_a_held_row src/relay/relay.cc
+outrider_mutant(window_that_stays_after_a_timeout src/core/relay/relay.cc "window_.fit(path);" "")
+outrider_mutant(relay_that_drops_a_held_row src/core/relay/relay.cc
   "publisher.held_until()) {\n    handle_pending(now);"
   "publisher.held_until()) {\n    pending_.held = false;")
-outrider_mutant(relay_that_never_answers src/relay/relay.cc
+outrider_mutant(relay_that_never_answers src/core/relay/relay.cc
   "tenure_->confirmer.due(confirmable(), now.mono)"
   "(tenure_->confirmer.due(confirmable(), MonoTime{}) ||
     (confirmable() > tenure_->confirmer.confirmed() && tenure_->confirmer.due(confirmable(), now.mono)))")
-outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/relay/publisher.cc
+outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/core/relay/publisher.cc
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
-outrider_mutant(relay_that_confirms_past_the_witness src/relay/recovery.cc
+outrider_mutant(relay_that_confirms_past_the_witness src/core/relay/recovery.cc
   "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
-outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/relay/publisher.cc
+outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/core/relay/publisher.cc
   "return letter.content ==" "return !letter.mapped && letter.content ==")
 
 # A core that forgets the order within a transaction: a row the sink cannot take now is set aside
 # and sent after the others, at the commit.
-outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/publisher.cc
+outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/core/relay/publisher.cc
   "  if (*produced == ProduceStatus::busy) {\n    return false;\n  }\n  const std::uint32_t size = in_flight_size(record);"
   "  static std::string aside[4];
   const std::uint32_t size = in_flight_size(record);
@@ -174,12 +174,12 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/relay/publ
     producer_.isolator.sent(row.sequence - 1, Sent::in_batch);
     aside[0].clear();
   }")
-outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/relay/relay.cc
+outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/core/relay/relay.cc
   "pending_.held = false;\n  source_.finish();" "source_.finish();")
 
 # "A dead letter is in flight" ends with an answer only, not with its producer. A counter that the
 # simulator leaves alone holds the number of letters at the last answer.
-outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/publisher.cc
+outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/core/relay/publisher.cc
   "  if (how == Sent::as_dead_letter) {"
   "  if (!letter_topic_.empty() && counters_.dead_letters > counters_.truncates) {"
   "  if (!is_retry(sequence) &&"
@@ -187,37 +187,38 @@ outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/relay/
   "  producer_ = PerProducer{}"
   "  if (producer_.isolator.isolating()) counters_.truncates = counters_.dead_letters;
   producer_ = PerProducer{}")
-outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/relay/publisher.cc
+outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/core/relay/publisher.cc
   "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
-outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/relay/publisher.cc
+outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/core/relay/publisher.cc
   "answers_->take_followers(sequence)" "{}")
-outrider_mutant(retry_that_removes_letters_that_are_not_delivered src/relay/dead_letter_retry.cc
+outrider_mutant(retry_that_removes_letters_that_are_not_delivered
+  src/core/relay/dead_letter_retry.cc
   "!batch_.is_delivered(index)" "!batch_.is_delivered(0)")
-outrider_mutant(relay_without_a_breaker src/relay/publisher.cc "policy_.dead_lettered();" "")
-outrider_mutant(relay_that_confirms_an_unchecked_position src/relay/recovery.cc
+outrider_mutant(relay_without_a_breaker src/core/relay/publisher.cc "policy_.dead_lettered();" "")
+outrider_mutant(relay_that_confirms_an_unchecked_position src/core/relay/recovery.cc
   "{durable, history_.verified(), " "{durable, ")
-outrider_mutant(relay_that_reconnects_behind_its_last_commit src/relay/recovery.cc
+outrider_mutant(relay_that_reconnects_behind_its_last_commit src/core/relay/recovery.cc
   "slot_->replay_from(receipts_.in_use() ? Lsn() : history_.replay_from());" "")
-outrider_mutant(history_that_knows_a_commit_by_its_position_alone src/relay/wal_history.cc
+outrider_mutant(history_that_knows_a_commit_by_its_position_alone src/core/relay/wal_history.cc
   "!matches(marks_[expected_], open_)" "false")
-outrider_mutant(history_that_skips_by_an_idle_position src/relay/wal_history.cc
+outrider_mutant(history_that_skips_by_an_idle_position src/core/relay/wal_history.cc
   "point.lsn = std::min(point.lsn, end_of(mark));" "")
 
 outrider_mutant(receipts_that_the_clean_up_ignores src/postgres/cleanup/removal_rule.cc
   "return sql_and(none_owes, " "return sql_and(\"true\", ")
-outrider_mutant(receipts_for_an_unverified_replay src/relay/receipt_ledger.cc
+outrider_mutant(receipts_for_an_unverified_replay src/core/relay/receipt_ledger.cc
   "history_.has_verified(entry.commit_lsn)" "true")
-outrider_mutant(receipts_that_the_slot_overtakes src/relay/recovery.cc
+outrider_mutant(receipts_that_the_slot_overtakes src/core/relay/recovery.cc
   ", receipts_.durable()})" "})")
-outrider_mutant(receipts_that_leave_the_margin src/relay/slot_judge.cc
+outrider_mutant(receipts_that_leave_the_margin src/core/relay/slot_judge.cc
   "if (stored && exact)" "if (false)")
 
-outrider_mutant(pair_that_infers_a_hand_over_from_the_slot src/relay/recovery.cc
+outrider_mutant(pair_that_infers_a_hand_over_from_the_slot src/core/relay/recovery.cc
   "tenure_ > 0 && checkpoints.superseded_tenure() >= tenure_"
   "!joined_ && start_.slot_confirmed_lsn > position()")
 outrider_mutant(pair_that_believes_a_late_checkpoint src/sinks/kafka/checkpoints/tenure_search.cc
   "other.tenure > latest.tenure" "false")
-outrider_mutant(pair_that_streams_before_it_has_read_the_pause src/relay/recovery.cc
+outrider_mutant(pair_that_streams_before_it_has_read_the_pause src/core/relay/recovery.cc
   "return ports_.peers->hold_is_checked();" "return true;")
-outrider_mutant(pair_that_forgets_a_discard src/relay/known_letters.cc
+outrider_mutant(pair_that_forgets_a_discard src/core/relay/known_letters.cc
   "ahead.with_discarded = true;" "")

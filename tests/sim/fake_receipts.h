@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/ports/receipt_store.h"
+#include "core/ports/receipt_store.h"
 #include "sim/invariants.h"
 
 namespace outrider::sim {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/check.h"
-#include "outrider/decode/streamed_transactions.h"
+#include "base/check.h"
+#include "core/decode/streamed_transactions.h"
 #include "support/cpp/stream_messages.h"
 
 namespace outrider::sim {

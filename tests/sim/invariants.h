@@ -16,8 +16,8 @@
 #include <string>
 #include <unordered_map>
 
-#include "outrider/base/clock.h"
-#include "outrider/relay/relay.h"
+#include "base/clock.h"
+#include "core/relay/relay.h"
 
 namespace outrider::sim {
 

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/ports/sink.h"
+#include "core/ports/sink.h"
 #include "sinks/kafka/batches/batch_pace.h"
 
 namespace outrider::sim {

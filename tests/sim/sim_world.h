@@ -23,9 +23,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/checkpoint/witness.h"
-#include "outrider/decode/decoder.h"
-#include "outrider/relay/relay.h"
+#include "core/checkpoint/witness.h"
+#include "core/decode/decoder.h"
+#include "core/relay/relay.h"
 #include "postgres/snapshot/snapshot_source.h"
 #include "sim/fake_receipts.h"
 #include "sim/fake_streaming.h"

@@ -13,10 +13,10 @@ namespace {
 using Words = std::set<std::string, std::less<>>;
 
 struct Room {
-  Words rooms;    ///< Modules whose public headers may be included.
+  Words rooms;    ///< Modules whose headers may be included.
   Words headers;  ///< Single headers of other modules.
-  /// Composes the product: may also include the headers in src of the modules it names, any header
-  /// of a module that does not compose, and any library in a .cc.
+  /// Composes the product: may also include any header of a module that does not compose, and any
+  /// library in a .cc.
   bool composes = false;
 };
 
@@ -25,65 +25,68 @@ struct Room {
 const std::map<std::string, Room, std::less<>>& room_table() {
   static const std::map<std::string, Room, std::less<>> table = {
       {"base", {}},
-      {"model", {}},
-      {"ports", {{"model"}, {}}},
-      {"decode", {{"model"}, {}}},
-      {"route", {{"model"}, {}}},
-      {"debezium", {{"model", "route"}, {}}},
-      {"relay",
-       {{"model", "ports", "route"}, {"decode/decoder.h", "checkpoint/recovery_progress.h"}}},
-      {"checkpoint", {{"model", "ports"}, {}}},
+      {"base/loop", {}},
+      {"base/net", {{"base/loop"}, {}}},
+      {"base/aws", {{"base/loop"}, {}}},
+      {"base/crash", {}},
+      {"config", {}},
+      {"core/model", {}},
+      {"core/ports", {{"core/model"}, {}}},
+      {"core/decode", {{"core/model"}, {}}},
+      {"core/route", {{"core/model"}, {}}},
+      {"core/checkpoint", {{"core/model", "core/ports"}, {}}},
+      {"core/relay",
+       {{"core/model", "core/ports", "core/route"},
+        {"core/decode/decoder.h", "core/checkpoint/recovery_progress.h"}}},
+      {"formats/debezium", {{"core/model", "core/route"}, {}}},
+      {"formats/registry", {{"core/model", "core/route", "base/loop", "base/net"}, {}}},
       {"postgres",
-       {{"model", "ports", "checkpoint", "loop", "aws"},
-        {"decode/decoder.h", "decode/streamed_transactions.h", "route/outbox_layout.h",
-         "route/table_rule.h", "route/event_filter.h"}}},
-      {"sinks/driver", {{"ports", "loop", "config"}, {}}},
+       {{"core/model", "core/ports", "core/checkpoint", "base/loop", "base/aws"},
+        {"core/decode/decoder.h", "core/decode/streamed_transactions.h",
+         "core/route/outbox_layout.h", "core/route/table_rule.h", "core/route/event_filter.h"}}},
+      {"sinks/driver", {{"core/ports", "base/loop", "config"}, {}}},
       {"sinks/kafka",
-       {{"model", "ports", "checkpoint", "loop", "aws", "config", "sinks/driver"}, {}}},
-      {"sinks/keyed", {{"model", "ports", "config", "sinks/driver"}, {"route/topic_name.h"}}},
+       {{"core/model", "core/ports", "core/checkpoint", "base/loop", "base/aws", "config",
+         "sinks/driver"},
+        {}}},
+      {"sinks/keyed",
+       {{"core/model", "core/ports", "config", "sinks/driver"}, {"core/route/topic_name.h"}}},
       {"sinks/rabbitmq",
-       {{"model", "ports", "loop", "net", "config", "sinks/driver"},
-        {"route/template_parts.h", "sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
+       {{"core/model", "core/ports", "base/loop", "base/net", "config", "sinks/driver"},
+        {"core/route/template_parts.h", "sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
       {"sinks/sqs",
-       {{"model", "ports", "loop", "aws", "net", "sinks/driver"},
+       {{"core/model", "core/ports", "base/loop", "base/aws", "base/net", "sinks/driver"},
         {"sinks/keyed/transport.h", "sinks/keyed/paced_transport.h",
          "sinks/keyed/keyed_driver.h"}}},
       {"sinks/webhook",
-       {{"model", "ports", "loop", "net", "config", "sinks/driver"},
+       {{"core/model", "core/ports", "base/loop", "base/net", "config", "sinks/driver"},
         {"sinks/keyed/transport.h", "sinks/keyed/paced_transport.h", "sinks/keyed/request_pace.h",
          "sinks/keyed/keyed_driver.h"}}},
       {"sinks/nats",
-       {{"model", "ports", "loop", "config", "sinks/driver"},
+       {{"core/model", "core/ports", "base/loop", "config", "sinks/driver"},
         {"sinks/keyed/transport.h", "sinks/keyed/paced_transport.h",
          "sinks/keyed/keyed_driver.h"}}},
-      {"sinks/stdout", {{"model", "ports", "loop"}, {}}},
-      {"loop", {}},
-      {"net", {{"loop"}, {}}},
-      {"aws", {{"loop"}, {}}},
-      {"registry", {{"model", "route", "loop", "net"}, {}}},
-      {"observe", {{"loop"}, {}}},
-      {"control", {{"model", "ports", "loop"}, {}}},
-      {"config", {}},
+      {"sinks/stdout", {{"core/model", "core/ports", "base/loop"}, {}}},
+      {"service/observe", {{"base/loop"}, {}}},
+      {"service/control", {{"core/model", "core/ports", "base/loop"}, {}}},
       {"client", {}},
-      {"pipeline", {{}, {}, true}},
-      {"metrics", {{"pipeline"}, {}, true}},
-      {"admin", {{"pipeline"}, {}, true}},
-      {"daemon", {{"pipeline", "metrics", "admin"}, {}, true}},
-      {"commands", {{"pipeline", "metrics", "admin", "daemon"}, {}, true}},
-      {"cli", {{}, {}, true}},
-      {"demo", {{}, {}, true}},
-      {"crash", {{}, {}, true}},
-      {"app", {{"pipeline", "metrics", "daemon", "commands", "cli", "demo", "crash"}, {}, true}},
+      {"service/pipeline", {{}, {}, true}},
+      {"service/metrics", {{"service/pipeline"}, {}, true}},
+      {"service/admin", {{"service/pipeline"}, {}, true}},
+      {"service/daemon", {{"service/pipeline", "service/metrics", "service/admin"}, {}, true}},
+      {"commands",
+       {{"service/pipeline", "service/metrics", "service/admin", "service/daemon"}, {}, true}},
   };
   return table;
 }
 
-/// The module of a path below src or include/outrider; each sink is a module, except for its
-/// config folder.
+/// The module of a path below src or include/outrider: its first two folders or its first one. A
+/// sink's config folder is part of config.
 std::string module_at(std::string_view path) {
-  constexpr std::string_view kSinks = "sinks/";
-  if (path.starts_with(kSinks) && path.find("/config/") != path.npos) return "config";
-  return std::string(path.substr(0, path.find('/', path.starts_with(kSinks) ? kSinks.size() : 0)));
+  if (path.starts_with("sinks/") && path.find("/config/") != path.npos) return "config";
+  const std::string first(path.substr(0, path.find('/')));
+  const std::string both(path.substr(0, path.find('/', first.size() + 1)));
+  return room_table().count(both) == 0 && room_table().count(first) != 0 ? first : both;
 }
 
 struct Library {
@@ -102,21 +105,22 @@ const std::vector<Library>& libraries() {
       {"libpq/", {"postgres"}, true},
       {"mimalloc.h", {"postgres"}, true},
       {"librdkafka/", {"sinks/kafka", "client"}, false},
-      {"aws/", {"aws"}, false},
-      {"curl/", {"net", "registry", "sinks/rabbitmq", "sinks/sqs"}, true},
+      {"aws/", {"base/aws"}, false},
+      {"curl/", {"base/net", "formats/registry", "sinks/rabbitmq", "sinks/sqs"}, true},
       {"openssl/", {"sinks/keyed", "sinks/sqs", "sinks/webhook"}, true},
       {"amqp", {"sinks/rabbitmq"}, false},
       {"rabbitmq-c/", {"sinks/rabbitmq"}, false},
       {"nats/", {"sinks/nats"}, false},
-      {"spdlog/", {"observe"}, true},
-      {"prometheus/", {"observe"}, true},
-      {"microhttpd.h", {"observe"}, true},
+      {"spdlog/", {"service/observe"}, true},
+      {"prometheus/", {"service/observe"}, true},
+      {"microhttpd.h", {"service/observe"}, true},
       {"yaml-cpp/", {"config"}, true},
       {"CLI/", {}, true},
-      {"pcre2.h", {"route"}, true},
+      {"pcre2.h", {"core/route"}, true},
       {"fmt/",
-       {"base", "decode", "route", "debezium", "relay", "postgres", "sinks/kafka", "sinks/stdout",
-        "sinks/keyed", "sinks/rabbitmq", "loop", "observe", "config", "control"},
+       {"base", "core/decode", "core/route", "formats/debezium", "core/relay", "postgres",
+        "sinks/kafka", "sinks/stdout", "sinks/keyed", "sinks/rabbitmq", "base/loop",
+        "service/observe", "config", "service/control"},
        true},
   };
   return table;
@@ -185,8 +189,7 @@ std::vector<Include> includes_of(const SourceFile& file) {
 
 std::optional<std::string> project_include_fault(const std::string& room, std::string name) {
   constexpr std::string_view kPublic = "outrider/";
-  const bool is_public = name.starts_with(kPublic);
-  if (is_public) name.erase(0, kPublic.size());
+  if (name.starts_with(kPublic)) name.erase(0, kPublic.size());
   const std::string target = module_at(name);
   const Room& own = room_table().at(room);
   if (room_table().count(target) == 0) return "\"" + name + "\" is in no room";
@@ -195,9 +198,8 @@ std::optional<std::string> project_include_fault(const std::string& room, std::s
     if (!room_table().at(target).composes || own.rooms.count(target) != 0) return std::nullopt;
     return "room " + room + " may not include \"" + name + "\"";
   }
-  if (is_public && name == "config/config.h") return std::nullopt;
+  if (name == "config/config.h") return std::nullopt;
   if (own.headers.count(name) != 0) return std::nullopt;
-  if (!is_public) return "\"" + name + "\" is private to room " + target;
   if (own.rooms.count(target) != 0) return std::nullopt;
   return "room " + room + " may not include \"" + name + "\"";
 }
@@ -357,9 +359,9 @@ Findings check_threads(const SourceFile& file) {
                                "future", "latch", "barrier",      "semaphore", "stop_token"};
   Findings findings;
   const std::string room = room_of(file.path);
-  if (room.empty() || room == "loop" || !file.is_cpp()) return findings;
+  if (room.empty() || room == "base/loop" || !file.is_cpp()) return findings;
   for (const Include& include : includes_of(file)) {
-    if (room == "crash" && include.name == "atomic") continue;  // Any thread may crash.
+    if (room == "base/crash" && include.name == "atomic") continue;  // Any thread may crash.
     // The inbox is no part of the relay, and needs a thread to limit the time of its close().
     if (room == "client" && (include.name == "thread" || include.name == "future")) continue;
     if (include.angle && banned.count(include.name) != 0) {

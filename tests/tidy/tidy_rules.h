@@ -28,7 +28,7 @@ inline constexpr std::size_t kFunctionLinesMax = 70;
 /// Text with comments, string and character literals blanked out, same lines and columns.
 std::string without_comments_and_literals(std::string_view text);
 
-/// Name of the room a file belongs to ("relay" for src/relay/… and include/outrider/relay/…).
+/// Name of the room a file belongs to ("core/relay" for src/core/relay/…).
 std::string room_of(std::string_view path);
 
 /// Includes against the room table, for project headers and for third-party ones.

@@ -85,18 +85,21 @@ TEST(Tidy, EveryTestIsBuilt) { EXPECT_THAT(check_dead_tests(tree()), testing::Is
 // Each rule sees what it is for ----------------------------------------------------------------
 
 TEST(TidyRules, RefuseAHeaderOfAForeignRoom) {
-  EXPECT_EQ(check_includes({"src/route/router.cc", "#include \"outrider/relay/relay.h\"\n"}).size(),
-            1U);
-  EXPECT_EQ(check_includes({"src/relay/relay.cc", "#include \"route/topic.h\"\n"}).size(), 1U);
   EXPECT_EQ(
-      check_includes({"src/sinks/kafka/a.cc", "#include \"outrider/relay/relay.h\"\n"}).size(), 1U);
+      check_includes({"src/core/route/router.cc", "#include \"core/relay/relay.h\"\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/core/relay/relay.cc", "#include \"core/decode/a.h\"\n"}).size(),
+            1U);
+  EXPECT_EQ(
+      check_includes({"src/sinks/kafka/a.cc", "#include \"core/relay/relay.h\"\n"}).size(), 1U);
   EXPECT_EQ(check_includes({"src/sinks/stdout/a.cc", "#include \"sinks/kafka/a.h\"\n"}).size(), 1U);
 }
 
 TEST(TidyRules, RefuseAHeaderOfAHigherLayer) {
-  EXPECT_EQ(check_includes({"src/pipeline/a.cc", "#include \"admin/a.h\"\n"}).size(), 1U);
-  EXPECT_EQ(check_includes({"src/daemon/a.cc", "#include \"commands/a.h\"\n"}).size(), 1U);
-  EXPECT_EQ(check_includes({"src/daemon/a.cc", "#include \"admin/a.h\"\n"}).size(), 0U);
+  EXPECT_EQ(
+      check_includes({"src/service/pipeline/a.cc", "#include \"service/admin/a.h\"\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/service/daemon/a.cc", "#include \"commands/a.h\"\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/service/daemon/a.cc", "#include \"service/admin/a.h\"\n"}).size(),
+            0U);
 }
 
 TEST(TidyRules, RefuseACycleAmongTheFoldersOfPostgres) {
@@ -111,22 +114,22 @@ TEST(TidyRules, AllowWhatTheTableAllows) {
                               "#include \"sinks/kafka/producer.h\"\n"
                               "#include <librdkafka/rdkafka.h>\n"
                               "#include <vector>\n#include <sys/eventfd.h>\n"
-                              "#include \"outrider/ports/sink.h\"\n"
-                              "#include \"outrider/config/config.h\"\n"}),
+                              "#include \"core/ports/sink.h\"\n"
+                              "#include \"config/config.h\"\n"}),
               testing::IsEmpty());
 }
 
 TEST(TidyRules, RefuseALibraryInTheWrongRoomOrInAHeader) {
-  EXPECT_EQ(check_includes({"src/relay/relay.cc", "#include <libpq-fe.h>\n"}).size(), 1U);
-  EXPECT_EQ(check_includes({"src/route/pattern.h", "#include <pcre2.h>\n"}).size(), 1U);
-  EXPECT_EQ(check_includes({"src/decode/a.cc", "#include <rapidjson/reader.h>\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/core/relay/relay.cc", "#include <libpq-fe.h>\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/core/route/pattern.h", "#include <pcre2.h>\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/core/decode/a.cc", "#include <rapidjson/reader.h>\n"}).size(), 1U);
   EXPECT_EQ(check_includes({"src/base/a.h", "#include <rapidjson/reader.h>\n"}).size(), 1U);
-  EXPECT_EQ(check_includes({"src/route/a.cc", "#include <boost/any.hpp>\n"}).size(), 1U);
+  EXPECT_EQ(check_includes({"src/core/route/a.cc", "#include <boost/any.hpp>\n"}).size(), 1U);
 }
 
 TEST(TidyRules, RefuseThreadsOutsideTheLoop) {
   EXPECT_EQ(check_threads({"src/sinks/kafka/producer.cc", "#include <mutex>\n"}).size(), 1U);
-  EXPECT_EQ(check_threads({"src/loop/event_loop.cc", "#include <atomic>\n"}).size(), 0U);
+  EXPECT_EQ(check_threads({"src/base/loop/event_loop.cc", "#include <atomic>\n"}).size(), 0U);
 }
 
 TEST(TidyRules, CountTheLinesOfAFunction) {

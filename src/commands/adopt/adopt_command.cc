@@ -9,7 +9,6 @@
 #include <optional>
 #include <vector>
 
-#include "admin/gap_words.h"
 #include "commands/admin_session.h"
 #include "commands/adopt/adopted_receipts.h"
 #include "commands/adopt/own_sequences.h"
@@ -18,13 +17,14 @@
 #include "commands/forget_command.h"
 #include "commands/init_targets.h"
 #include "commands/repair/kafka_inquiry.h"
+#include "config/secrets.h"
 #include "config/time_argument.h"
-#include "outrider/config/secrets.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/relay/recovery_rule.h"
-#include "pipeline/pipeline.h"
+#include "core/relay/recovery_rule.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/recovery/recovery_sql.h"
+#include "service/admin/gap_words.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -7,9 +7,9 @@
 
 #include <string>
 
+#include "base/result.h"
 #include "commands/advised_commands.h"
-#include "outrider/base/result.h"
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 namespace outrider {
 

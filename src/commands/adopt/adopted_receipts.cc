@@ -8,14 +8,14 @@
 
 #include "commands/admin_session.h"
 #include "commands/repair/row_selection.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"
 #include "postgres/recovery/recovery_sql.h"
 #include "postgres/schema/receipt_state.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/ports/position.h"
+#include "core/ports/position.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/receipts/receipt_registry.h"
 

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "commands/admin_session.h"
-#include "pipeline/pipeline.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 

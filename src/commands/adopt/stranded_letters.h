@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
-#include "outrider/config/config.h"
-#include "outrider/ports/position.h"
+#include "config/config.h"
+#include "core/ports/position.h"
 #include "postgres/client/sql_session.h"
 
 namespace outrider {

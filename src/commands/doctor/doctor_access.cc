@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider {
 namespace {

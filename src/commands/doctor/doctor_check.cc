@@ -7,11 +7,11 @@
 #include <initializer_list>
 #include <iterator>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/match_faults.h"
-#include "outrider/base/text.h"
-#include "pipeline/pipeline_sink.h"
 #include "postgres/client/advice.h"
+#include "service/pipeline/pipeline_sink.h"
 
 namespace outrider {
 namespace {

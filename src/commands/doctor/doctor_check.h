@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/sinks/driver/doctor_outcome.h"
+#include "sinks/driver/doctor_outcome.h"
 
 namespace outrider {
 

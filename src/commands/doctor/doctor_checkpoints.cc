@@ -5,12 +5,12 @@
 
 #include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/model/remedy.h"
-#include "outrider/ports/table_recovery.h"
-#include "outrider/relay/recovery_rule.h"
-#include "outrider/relay/slot_judge.h"
-#include "pipeline/pipeline.h"
+#include "core/model/remedy.h"
+#include "core/ports/table_recovery.h"
+#include "core/relay/recovery_rule.h"
+#include "core/relay/slot_judge.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

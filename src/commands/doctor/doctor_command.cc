@@ -3,13 +3,13 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/exit_code.h"
 #include "commands/check_config.h"
 #include "commands/doctor/doctor_report.h"
 #include "commands/forget_command.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "pipeline/pipeline_check.h"
-#include "pipeline/polled_overlap.h"
+#include "formats/debezium/outbox_columns.h"
+#include "service/pipeline/pipeline_check.h"
+#include "service/pipeline/polled_overlap.h"
 
 namespace outrider {
 namespace {

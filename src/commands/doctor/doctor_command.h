@@ -6,7 +6,7 @@
 #pragma once
 
 #include "commands/doctor/doctor_reader.h"
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 namespace outrider {
 

@@ -5,9 +5,9 @@
 // configuration. SQL cannot read that configuration, so the checks look for the copies themselves.
 #include <algorithm>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/base/text.h"
 #include "postgres/preflight/platform.h"
 
 namespace outrider {

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "admin/gap_words.h"
 #include "commands/control_text.h"
 #include "commands/doctor/doctor_input.h"
 #include "postgres/checkpoints/checkpoint_contents.h"
+#include "service/admin/gap_words.h"
 
 namespace outrider {
 namespace {

@@ -6,12 +6,12 @@
 #include <map>
 #include <utility>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline_sink.h"
-#include "route/column_plan.h"
-#include "route/topic_router.h"
+#include "core/route/column_plan.h"
+#include "core/route/outbox_layout.h"
+#include "core/route/topic_router.h"
+#include "service/pipeline/pipeline_sink.h"
 
 namespace outrider {
 namespace {

@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "base/json.h"
+#include "base/result.h"
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_ids.h"
-#include "outrider/base/json.h"
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/ports/position.h"
+#include "config/config.h"
+#include "core/ports/position.h"
 #include "postgres/client/query_result.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"

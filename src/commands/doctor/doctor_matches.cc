@@ -3,9 +3,9 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/match_faults.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {

@@ -5,8 +5,8 @@
 #include <array>
 #include <functional>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/base/text.h"
 
 namespace outrider {
 namespace {

@@ -2,18 +2,18 @@
 #include <array>
 #include <utility>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
 #include "config/suggest.h"
-#include "outrider/base/text.h"
-#include "outrider/model/remedy.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "core/model/remedy.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/event_warnings.h"
 #include "postgres/replication/hung_sender.h"
 #include "postgres/schema/dead_letter_schema.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

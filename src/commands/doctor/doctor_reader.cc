@@ -5,18 +5,17 @@
 #include <memory>
 #include <utility>
 
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "commands/admin_session.h"
 #include "commands/existing_outbox.h"
 #include "commands/forget_command.h"
 #include "commands/init_targets.h"
 #include "commands/match_faults.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
-#include "outrider/control/automatic_socket.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "config/secrets.h"
+#include "core/route/outbox_layout.h"
+#include "core/route/topic_router.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/catalog/near_matches.h"
 #include "postgres/cleanup/other_slots.h"
@@ -29,7 +28,8 @@
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/schema/emit_settings.h"
 #include "postgres/snapshot/table_pages.h"
-#include "route/topic_router.h"
+#include "service/control/automatic_socket.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -4,9 +4,9 @@
 #include <array>
 #include <functional>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/receipts/table_directory.h"
 #include "postgres/schema/init_receipts.h"

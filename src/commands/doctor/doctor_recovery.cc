@@ -9,9 +9,9 @@
 #include "commands/adopt/stranded_letters.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/forget_command.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "pipeline/pipeline.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/snapshot/row_order.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -8,8 +8,8 @@
 #include "commands/control_client.h"
 #include "commands/doctor/doctor_input.h"
 #include "commands/status_text.h"
-#include "daemon/exit_note.h"
-#include "outrider/control/automatic_socket.h"
+#include "service/control/automatic_socket.h"
+#include "service/daemon/exit_note.h"
 
 namespace outrider {
 namespace {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/config/docs.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "config/docs.h"
 
 namespace outrider {
 namespace {

@@ -6,10 +6,10 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/replication/hung_sender.h"

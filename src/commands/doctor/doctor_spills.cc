@@ -4,8 +4,8 @@
 
 #include <string>
 
+#include "base/text.h"
 #include "commands/doctor/doctor_input.h"
-#include "outrider/base/text.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

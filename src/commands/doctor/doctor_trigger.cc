@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "commands/doctor/doctor_input.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider {
 namespace {

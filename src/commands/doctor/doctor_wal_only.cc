@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "commands/doctor/doctor_input.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/replication/wal_only_watch.h"
 

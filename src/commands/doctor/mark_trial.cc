@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/base/json.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/json.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

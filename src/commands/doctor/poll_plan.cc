@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/table/usable_index.h"

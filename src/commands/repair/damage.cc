@@ -8,8 +8,8 @@
 
 #include "commands/admin_session.h"
 #include "commands/forget_command.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/gaps/stored_gaps.h"
 #include "postgres/preflight/slot_trial.h"
 #include "postgres/receipts/lost_slot.h"

@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/timestamp_text.h"
 #include "commands/admin_session.h"
 #include "commands/repair/repair_text.h"
 #include "commands/verify/receipt_check.h"
-#include "outrider/base/timestamp_text.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/outbox_columns.h"
 
 namespace outrider {
 namespace {

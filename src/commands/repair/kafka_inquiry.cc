@@ -5,12 +5,12 @@
 #include <functional>
 #include <utility>
 
+#include "base/spill_directory.h"
+#include "base/text.h"
 #include "commands/admin_session.h"
 #include "commands/verify/packing.h"
 #include "commands/verify/receipt_check.h"
-#include "outrider/base/spill_directory.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/snapshot/row_identity.h"
 
 namespace outrider {

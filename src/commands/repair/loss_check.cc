@@ -4,10 +4,10 @@
 
 #include <cstdio>
 
-#include "admin/gap_words.h"
+#include "base/text.h"
 #include "commands/control_text.h"
-#include "outrider/base/text.h"
-#include "outrider/model/remedy.h"
+#include "core/model/remedy.h"
+#include "service/admin/gap_words.h"
 
 namespace outrider {
 

@@ -3,8 +3,8 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/exit_code.h"
-#include "pipeline/pipeline.h"
+#include "base/exit_code.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -17,8 +17,8 @@
 #include "commands/repair/repair_lock.h"
 #include "commands/repair/repair_text.h"
 #include "commands/repair/running_relay.h"
-#include "outrider/relay/recovery_rule.h"
-#include "pipeline/pipeline.h"
+#include "core/relay/recovery_rule.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <string>
 
+#include "base/exit_code.h"
 #include "commands/advised_commands.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 namespace outrider {
 

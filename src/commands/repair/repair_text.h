@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "base/exit_code.h"
 #include "commands/advised_commands.h"
 #include "commands/repair/damage.h"
-#include "outrider/base/exit_code.h"
 
 namespace outrider {
 

@@ -2,11 +2,11 @@
 
 #include <optional>
 
+#include "base/parse_number.h"
 #include "commands/admin_session.h"
 #include "commands/control_client.h"
 #include "commands/control_text.h"
 #include "config/time_argument.h"
-#include "outrider/base/parse_number.h"
 
 namespace outrider {
 namespace {

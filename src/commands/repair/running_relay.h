@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
+#include "base/json.h"
 #include "commands/advised_commands.h"
 #include "commands/repair/slot_holder.h"
-#include "outrider/base/json.h"
 
 namespace outrider {
 

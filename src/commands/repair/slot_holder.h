@@ -13,7 +13,7 @@
 
 #include "commands/repair/damage.h"
 #include "commands/verify/activity.h"
-#include "pipeline/republish.h"
+#include "service/pipeline/republish.h"
 
 namespace outrider {
 

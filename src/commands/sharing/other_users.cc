@@ -5,15 +5,15 @@
 #include <algorithm>
 #include <optional>
 
+#include "base/text.h"
 #include "commands/sharing/pipeline_traces.h"
 #include "commands/sharing/table_pollers.h"
-#include "outrider/base/text.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "outrider/route/table_rule.h"
-#include "pipeline/pipeline.h"
+#include "core/route/outbox_layout.h"
+#include "core/route/table_rule.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "commands/init_targets.h"
-#include "outrider/route/table_rule.h"
+#include "core/route/table_rule.h"
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_slot.h"

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/model/change.h"
 #include "postgres/client/sql_session.h"
 
 namespace outrider {

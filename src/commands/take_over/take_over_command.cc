@@ -11,12 +11,12 @@
 #include "commands/receipt_changes.h"
 #include "commands/repair/loss_check.h"
 #include "commands/take_over/take_over_steps.h"
-#include "debezium/import/import_transforms.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline_check.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/import/import_transforms.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
+#include "service/pipeline/pipeline_check.h"
 
 namespace outrider {
 namespace {

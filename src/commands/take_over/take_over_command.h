@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/load.h"
+#include "base/result.h"
+#include "config/load.h"
 
 namespace outrider {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/text.h"
 #include "commands/match_faults.h"
-#include "outrider/base/text.h"
 #include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {

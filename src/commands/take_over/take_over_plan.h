@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/preflight/server_facts.h"
 

@@ -9,8 +9,8 @@
 
 #include <string>
 
+#include "base/lsn.h"
 #include "commands/take_over/take_over_session.h"
-#include "outrider/base/lsn.h"
 
 namespace outrider {
 

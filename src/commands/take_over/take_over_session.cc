@@ -8,7 +8,7 @@
 #include "commands/admin_session.h"
 #include "commands/doctor/doctor_reader.h"
 #include "commands/forget_command.h"
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
 

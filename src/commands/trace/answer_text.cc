@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "commands/control_text.h"
-#include "outrider/base/text.h"
 
 namespace outrider::trace {
 namespace {

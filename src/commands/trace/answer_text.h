@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "admin/event_answer.h"
+#include "service/admin/event_answer.h"
 
 namespace outrider::trace {
 

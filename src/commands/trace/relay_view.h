@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "admin/event_answer.h"
-#include "outrider/control/control_request.h"
+#include "service/admin/event_answer.h"
+#include "service/control/control_request.h"
 
 namespace outrider::trace {
 

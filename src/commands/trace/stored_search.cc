@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
+#include "base/timestamp_text.h"
 #include "commands/verify/receipt_check.h"
 #include "commands/verify/relay_state.h"
 #include "commands/verify/verdict.h"
-#include "outrider/base/text.h"
-#include "outrider/base/timestamp_text.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "core/route/outbox_layout.h"
+#include "service/pipeline/pipeline.h"
 #include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider::trace {

@@ -11,7 +11,7 @@
 #include "commands/trace/relay_view.h"
 #include "commands/trace/trace_command.h"
 #include "commands/verify/activity.h"
-#include "outrider/config/config.h"
+#include "config/config.h"
 
 namespace outrider::trace {
 

@@ -7,10 +7,10 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/exit_code.h"
 #include "commands/check_config.h"
 #include "commands/trace/answer_text.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider::trace {
 namespace {

@@ -8,14 +8,14 @@
 #include <map>
 #include <utility>
 
-#include "admin/key_rows.h"
+#include "base/exit_code.h"
+#include "base/text.h"
 #include "commands/check_config.h"
 #include "commands/control_text.h"
 #include "commands/forget_command.h"
 #include "commands/trace/answer_text.h"
 #include "commands/trace/stored_search.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/base/text.h"
+#include "service/admin/key_rows.h"
 
 namespace outrider::trace {
 namespace {

@@ -9,10 +9,10 @@
 #include <optional>
 #include <string>
 
+#include "base/clock.h"
+#include "base/loop/event_loop.h"
+#include "base/result.h"
 #include "commands/progress_line.h"
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/loop/event_loop.h"
 
 namespace outrider::verify {
 

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/spill_directory.h"
 #include "commands/check_config.h"
 #include "commands/forget_command.h"
 #include "commands/verify/receipt_check.h"
@@ -12,8 +13,7 @@
 #include "commands/verify/report.h"
 #include "commands/verify/topic_check.h"
 #include "config/time_argument.h"
-#include "outrider/base/spill_directory.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider::verify {
 namespace {

@@ -4,9 +4,9 @@
 // unless asked to republish. Blocks, prints its report and returns the exit code.
 #pragma once
 
+#include "base/exit_code.h"
 #include "commands/verify/options.h"
-#include "outrider/base/exit_code.h"
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 namespace outrider::verify {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 #include "postgres/client/lock_watch.h"
 #include "postgres/client/side_connection.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "commands/verify/activity.h"
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "postgres/client/sql_session.h"
 
 namespace outrider::verify {

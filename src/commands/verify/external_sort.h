@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/base/unique_fd.h"
+#include "base/result.h"
+#include "base/unique_fd.h"
 
 namespace outrider::verify {
 

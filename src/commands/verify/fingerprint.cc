@@ -4,8 +4,8 @@
 #include <optional>
 #include <string_view>
 
-#include "outrider/model/record_headers.h"
-#include "outrider/route/schema_ids.h"
+#include "core/model/record_headers.h"
+#include "core/route/schema_ids.h"
 
 namespace outrider::verify {
 namespace {

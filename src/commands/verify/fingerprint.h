@@ -12,7 +12,7 @@
 #include <set>
 #include <string>
 
-#include "outrider/model/kafka_record.h"
+#include "core/model/kafka_record.h"
 
 namespace outrider::verify {
 

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "commands/verify/database.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
+#include "config/config.h"
+#include "core/model/change.h"
 #include "postgres/catalog/coverage.h"
 
 namespace outrider::verify {

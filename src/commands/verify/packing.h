@@ -12,7 +12,7 @@
 #include <string_view>
 #include <type_traits>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 
 namespace outrider::verify {
 

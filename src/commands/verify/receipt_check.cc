@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/parse_number.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/row_identity.h"
 

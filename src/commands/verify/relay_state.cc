@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <limits>
 
-#include "outrider/base/hex.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "base/hex.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
+#include "service/pipeline/pipeline.h"
 #include "sinks/kafka/checkpoints/position_search.h"
 
 namespace outrider::verify {

@@ -11,7 +11,7 @@
 
 #include "commands/verify/table_scan.h"
 #include "commands/verify/topic_scan.h"
-#include "outrider/ports/position.h"
+#include "core/ports/position.h"
 
 namespace outrider::verify {
 

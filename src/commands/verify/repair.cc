@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "commands/verify/packing.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/republish.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/row_identity.h"
+#include "service/pipeline/republish.h"
 
 namespace outrider::verify {
 

@@ -14,9 +14,9 @@
 #include "commands/verify/external_sort.h"
 #include "commands/verify/options.h"
 #include "commands/verify/verdict.h"
-#include "outrider/config/config.h"
-#include "outrider/observe/log.h"
+#include "config/config.h"
 #include "postgres/snapshot/table_pages.h"
+#include "service/observe/log.h"
 
 namespace outrider::verify {
 

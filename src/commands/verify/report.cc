@@ -6,8 +6,8 @@
 #include <array>
 #include <cstdio>
 
+#include "base/json.h"
 #include "commands/check_config.h"
-#include "outrider/base/json.h"
 
 namespace outrider::verify {
 namespace {

@@ -9,9 +9,9 @@
 #include <string>
 #include <string_view>
 
+#include "base/exit_code.h"
 #include "commands/verify/repair.h"
 #include "commands/verify/verdict.h"
-#include "outrider/base/exit_code.h"
 
 namespace outrider::verify {
 

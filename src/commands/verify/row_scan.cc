@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/parse_number.h"
 #include "commands/verify/external_sort.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/row_identity.h"
 #include "postgres/snapshot/table_parts.h"

@@ -7,19 +7,19 @@
 #include <memory>
 #include <utility>
 
+#include "base/murmur2.h"
+#include "base/parse_number.h"
+#include "base/timestamp_text.h"
 #include "commands/verify/row_scan.h"
-#include "outrider/base/murmur2.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/timestamp_text.h"
-#include "outrider/debezium/outbox_columns.h"
-#include "outrider/route/outbox_layout.h"
-#include "pipeline/pipeline.h"
+#include "core/route/outbox_layout.h"
+#include "formats/debezium/outbox_columns.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/table_facts_query.h"
 #include "postgres/snapshot/row_identity.h"
 #include "postgres/snapshot/row_order.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider::verify {
 namespace {

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "sinks/kafka/pipeline_settings.h"
 
 namespace outrider::verify {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "commands/verify/kafka_client.h"
-#include "outrider/model/kafka_record.h"
+#include "core/model/kafka_record.h"
 
 namespace outrider::verify {
 

@@ -5,9 +5,9 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/base/murmur2.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/murmur2.h"
+#include "base/parse_number.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/preflight/preflight.h"
 

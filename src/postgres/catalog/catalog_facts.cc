@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <string_view>
 
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
+#include "base/json.h"
+#include "base/parse_number.h"
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/catalog/suspect_facts.h"
 #include "postgres/client/sql_text.h"

@@ -13,10 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/lsn.h"
-#include "outrider/base/xid.h"
-#include "outrider/model/change.h"
-#include "outrider/route/table_rule.h"
+#include "base/lsn.h"
+#include "base/xid.h"
+#include "core/model/change.h"
+#include "core/route/table_rule.h"
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/client/query_result.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
+#include "base/parse_number.h"
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/client/sql_text.h"
 

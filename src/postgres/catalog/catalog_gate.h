@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 
 namespace outrider {
 

@@ -6,9 +6,9 @@
 #include <set>
 #include <vector>
 
-#include "outrider/base/text.h"
-#include "outrider/model/remedy.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/model/remedy.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider {
 namespace {

@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "postgres/catalog/table_doubt.h"
 #include "postgres/client/notes.h"
 

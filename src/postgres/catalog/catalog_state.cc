@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

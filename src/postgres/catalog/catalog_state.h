@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 #include "postgres/catalog/coverage.h"
 
 namespace outrider {

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/murmur2.h"
-#include "outrider/base/text.h"
-#include "outrider/route/event_filter.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/murmur2.h"
+#include "base/text.h"
+#include "core/route/event_filter.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/catalog_matches.h"
 #include "postgres/catalog/coverage_update.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 
 namespace outrider {
 

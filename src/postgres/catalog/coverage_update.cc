@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "outrider/base/murmur2.h"
+#include "base/murmur2.h"
 
 namespace outrider {
 namespace {

@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "outrider/config/config.h"
-#include "outrider/route/table_rule.h"
+#include "config/config.h"
+#include "core/route/table_rule.h"
 
 namespace outrider {
 

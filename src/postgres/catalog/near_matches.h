@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/route/table_rule.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
 

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <tuple>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/parse_number.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {

@@ -18,9 +18,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/lsn.h"
-#include "outrider/base/result.h"
-#include "outrider/model/change.h"
+#include "base/lsn.h"
+#include "base/result.h"
+#include "core/model/change.h"
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/preflight/preflight.h"
 

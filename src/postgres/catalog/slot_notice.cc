@@ -5,10 +5,10 @@
 #include <array>
 #include <vector>
 
-#include "outrider/base/murmur2.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/route/event_filter.h"
+#include "base/murmur2.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "core/route/event_filter.h"
 
 namespace outrider {
 namespace {

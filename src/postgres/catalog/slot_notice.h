@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/lsn.h"
-#include "outrider/config/config.h"
+#include "base/lsn.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -4,7 +4,7 @@
 #include <iterator>
 #include <numeric>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "outrider/checkpoint/position_record.h"
+#include "core/checkpoint/position_record.h"
 
 namespace outrider {
 namespace {

@@ -8,8 +8,8 @@
 #include <optional>
 #include <vector>
 
-#include "outrider/checkpoint/recovery_progress.h"
-#include "outrider/ports/position.h"
+#include "core/checkpoint/recovery_progress.h"
+#include "core/ports/position.h"
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/gaps/gap_book.h"
 

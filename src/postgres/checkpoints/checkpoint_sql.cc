@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "outrider/checkpoint/position_record.h"
-#include "outrider/route/outbox_layout.h"
+#include "core/checkpoint/position_record.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"

@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/config/config.h"
-#include "outrider/ports/position.h"
+#include "config/config.h"
+#include "core/ports/position.h"
 #include "postgres/client/query_result.h"
 #include "postgres/client/sqlstate.h"
 

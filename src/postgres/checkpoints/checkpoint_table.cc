@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/hex.h"
-#include "outrider/checkpoint/position_record.h"
-#include "outrider/checkpoint/tenure_numbers.h"
-#include "outrider/checkpoint/witness.h"
+#include "base/hex.h"
+#include "core/checkpoint/position_record.h"
+#include "core/checkpoint/tenure_numbers.h"
+#include "core/checkpoint/witness.h"
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/client/side_connection.h"
 

@@ -10,9 +10,9 @@
 
 #include <memory>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/checkpoint_store.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
+#include "core/ports/checkpoint_store.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/model/change.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/result.h"
+#include "core/model/change.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/cleanup/polled_marks.h"
 #include "postgres/cleanup/removal_rule.h"
 #include "postgres/receipts/receipt_definition.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 #include "postgres/cleanup/published_rows.h"
 
 namespace outrider {

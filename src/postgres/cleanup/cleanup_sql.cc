@@ -6,9 +6,9 @@
 #include <map>
 #include <utility>
 
-#include "outrider/base/check.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/check.h"
+#include "base/parse_number.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/cleanup/receipted_rows.h"

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
-#include "outrider/route/table_rule.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/model/change.h"
+#include "core/route/table_rule.h"
 #include "postgres/cleanup/due_map.h"
 #include "postgres/cleanup/published_rows.h"
 #include "postgres/client/query_result.h"

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/route/table_rule.h"
+#include "base/parse_number.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/client/query_result.h"

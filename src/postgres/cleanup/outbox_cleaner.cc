@@ -7,10 +7,10 @@
 #include <set>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/base/timestamp_text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "base/timestamp_text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/receipt_table.h"

@@ -18,9 +18,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
+#include "base/clock.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"

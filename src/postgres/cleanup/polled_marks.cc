@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/table/column_traits.h"
 

@@ -8,8 +8,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

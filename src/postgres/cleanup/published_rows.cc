@@ -6,8 +6,8 @@
 #include <optional>
 #include <vector>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "postgres/cleanup/cleanup_facts.h"
 #include "postgres/receipts/receipt_registry.h"
 #include "postgres/receipts/table_patterns.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 
 namespace outrider {
 

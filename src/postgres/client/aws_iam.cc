@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/aws/tokens.h"
+#include "base/aws/tokens.h"
 
 namespace outrider {
 

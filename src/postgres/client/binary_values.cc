@@ -4,8 +4,8 @@
 #include <chrono>
 #include <cstddef>
 
-#include "outrider/base/byte_reader.h"
-#include "outrider/model/change.h"
+#include "base/byte_reader.h"
+#include "core/model/change.h"
 
 namespace outrider {
 namespace {

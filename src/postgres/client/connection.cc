@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/check.h"
-#include "outrider/base/large_buffers.h"
-#include "outrider/base/text.h"
+#include "base/check.h"
+#include "base/large_buffers.h"
+#include "base/text.h"
 #include "postgres/client/concurrent_ddl.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/lock_watch.h"

@@ -23,9 +23,9 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/loop/event_loop.h"
+#include "base/clock.h"
+#include "base/loop/event_loop.h"
+#include "base/result.h"
 #include "postgres/client/aws_iam.h"
 #include "postgres/client/libpq_heap.h"
 #include "postgres/client/notes.h"

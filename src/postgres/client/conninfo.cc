@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/private_libraries.h"
-#include "outrider/base/text.h"
+#include "base/private_libraries.h"
+#include "base/text.h"
 #include "postgres/client/aws_iam.h"
 #include "postgres/client/conninfo_mistakes.h"
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {

@@ -1,7 +1,7 @@
 #include "postgres/client/embedded_sql.h"
 
-#include "outrider/base/check.h"
-#include "outrider/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 
 namespace outrider {
 

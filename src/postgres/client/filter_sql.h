@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/route/event_filter.h"
+#include "core/route/event_filter.h"
 
 namespace outrider {
 

@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-#include "outrider/base/large_buffers.h"
+#include "base/large_buffers.h"
 
 // These symbols are null in programs that are not linked with mimalloc.
 #pragma weak mi_collect

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

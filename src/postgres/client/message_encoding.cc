@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "outrider/base/utf8.h"
+#include "base/utf8.h"
 
 // The C library's iconv is declared by hand. Where GNU libiconv is installed, as under conda-forge,
 // <iconv.h> would select libiconv, which lacks some of the encodings below.

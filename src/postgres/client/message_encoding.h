@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/large_buffers.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
+#include "base/large_buffers.h"
+#include "config/config.h"
+#include "core/model/change.h"
 
 namespace outrider {
 

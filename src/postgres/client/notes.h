@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "outrider/base/check.h"
-#include "outrider/base/parse_number.h"
+#include "base/check.h"
+#include "base/parse_number.h"
 
 namespace outrider {
 

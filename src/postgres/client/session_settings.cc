@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {

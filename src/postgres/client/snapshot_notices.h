@@ -8,7 +8,7 @@
 
 #include <string_view>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 
 namespace outrider {
 

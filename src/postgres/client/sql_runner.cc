@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 
 namespace outrider {
 

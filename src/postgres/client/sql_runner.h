@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/backoff.h"
+#include "base/backoff.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {

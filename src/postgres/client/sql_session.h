@@ -12,9 +12,9 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/loop/event_loop.h"
+#include "base/clock.h"
+#include "base/loop/event_loop.h"
+#include "base/result.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {

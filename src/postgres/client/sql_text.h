@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 

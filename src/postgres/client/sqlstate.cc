@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 
 namespace outrider {
 

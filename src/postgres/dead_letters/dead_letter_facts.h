@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

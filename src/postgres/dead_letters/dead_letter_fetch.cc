@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 #include "postgres/client/binary_values.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
 

@@ -7,9 +7,9 @@
 #include <limits>
 #include <utility>
 
-#include "outrider/base/large_buffers.h"
-#include "outrider/base/text.h"
-#include "outrider/model/change.h"
+#include "base/large_buffers.h"
+#include "base/text.h"
+#include "core/model/change.h"
 #include "postgres/client/binary_values.h"
 
 namespace outrider {

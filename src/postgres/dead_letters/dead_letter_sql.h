@@ -15,11 +15,11 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/model/dead_letter.h"
-#include "outrider/ports/dead_letter_store.h"
-#include "outrider/ports/position.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "core/model/dead_letter.h"
+#include "core/ports/dead_letter_store.h"
+#include "core/ports/position.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/query_result.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 
 namespace outrider {

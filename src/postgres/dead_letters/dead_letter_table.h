@@ -21,9 +21,9 @@
 #include <variant>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/dead_letter_store.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
+#include "core/ports/dead_letter_store.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/dead_letters/dead_letter_sql.h"

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/gaps/stored_gaps.h"
 
 namespace outrider {

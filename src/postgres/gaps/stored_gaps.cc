@@ -4,10 +4,10 @@
 #include <chrono>
 #include <optional>
 
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/base/utf8.h"
+#include "base/json.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "base/utf8.h"
 
 namespace outrider {
 namespace {

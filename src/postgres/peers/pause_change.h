@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "postgres/client/side_connection.h"
 
 namespace outrider {

@@ -10,8 +10,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/lsn.h"
-#include "outrider/ports/peers.h"
+#include "base/lsn.h"
+#include "core/ports/peers.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <string>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/usual_names.h"

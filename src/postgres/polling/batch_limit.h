@@ -9,7 +9,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 
 namespace outrider {
 

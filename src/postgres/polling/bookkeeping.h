@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
+#include "config/config.h"
+#include "core/model/change.h"
 #include "postgres/table/column_traits.h"
 
 namespace outrider {

@@ -2,7 +2,7 @@
 
 #include <fmt/core.h>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider {
 

@@ -6,8 +6,8 @@
 #include <set>
 #include <string_view>
 
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/usual_names.h"

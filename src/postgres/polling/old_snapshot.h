@@ -11,7 +11,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 #include "postgres/client/connection.h"
 #include "postgres/polling/polled_table.h"
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/backoff.h"
+#include "base/backoff.h"
 #include "postgres/polling/polling_sql.h"
 
 namespace outrider {

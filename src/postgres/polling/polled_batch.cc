@@ -3,7 +3,7 @@
 #include <iterator>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
+#include "base/parse_number.h"
 
 namespace outrider {
 

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 #include "postgres/polling/polling_sql.h"
 
 namespace outrider {

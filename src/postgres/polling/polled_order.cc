@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 
 namespace outrider {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/message_schema.h"

@@ -13,9 +13,9 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/route/event_filter.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/route/event_filter.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
 #include "postgres/polling/bookkeeping.h"

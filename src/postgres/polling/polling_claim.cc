@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/conninfo.h"
 
 namespace outrider {

@@ -10,8 +10,8 @@
 
 #include <string>
 
-#include "outrider/base/result.h"
-#include "outrider/route/table_rule.h"
+#include "base/result.h"
+#include "core/route/table_rule.h"
 #include "postgres/polling/polled_table.h"
 
 namespace outrider {

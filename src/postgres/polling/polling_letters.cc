@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/dead_letter_store.h"
+#include "base/loop/event_loop.h"
+#include "core/ports/dead_letter_store.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
 #include "postgres/polling/polling_source.h"

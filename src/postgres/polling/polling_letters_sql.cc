@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
 

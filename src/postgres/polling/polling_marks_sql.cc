@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "outrider/base/utf8.h"
+#include "base/utf8.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
 

@@ -10,9 +10,9 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/route/table_rule.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

@@ -6,7 +6,7 @@
 #include <initializer_list>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/preflight/event_warnings.h"

@@ -26,9 +26,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/source.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
+#include "core/ports/source.h"
 #include "postgres/catalog/near_matches.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/shutdown_watch.h"

@@ -13,9 +13,9 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/config/config.h"
-#include "outrider/ports/dead_letter_store.h"
+#include "base/clock.h"
+#include "config/config.h"
+#include "core/ports/dead_letter_store.h"
 #include "postgres/client/query_result.h"
 #include "postgres/polling/batch_limit.h"
 #include "postgres/polling/polled_table.h"

@@ -5,8 +5,8 @@
 #include <map>
 #include <utility>
 
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"

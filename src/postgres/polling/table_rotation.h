@@ -16,7 +16,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 #include "postgres/client/notes.h"
 #include "postgres/polling/poll_schedule.h"
 #include "postgres/polling/polling_sql.h"

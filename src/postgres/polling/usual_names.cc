@@ -6,8 +6,8 @@
 #include <cctype>
 #include <initializer_list>
 
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

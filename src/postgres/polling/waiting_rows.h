@@ -11,7 +11,7 @@
 #include <optional>
 #include <vector>
 
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/polling/polling_source.h"
 

@@ -1,8 +1,8 @@
 // Server-wide rules: version, settings, role, slot, capacity.
 #include <algorithm>
 
-#include "outrider/base/text.h"
-#include "outrider/model/remedy.h"
+#include "base/text.h"
+#include "core/model/remedy.h"
 #include "postgres/client/message_encoding.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/table/table_description.h"

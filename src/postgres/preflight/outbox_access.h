@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/route/table_rule.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/query_result.h"
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/model/change.h"
-#include "outrider/route/table_rule.h"
+#include "core/model/change.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"

@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/lsn.h"
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
+#include "base/lsn.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/model/change.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

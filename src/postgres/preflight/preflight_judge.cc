@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/event_warnings.h"

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/preflight/server_facts.h"
 

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "outrider/route/table_rule.h"
+#include "core/route/table_rule.h"
 
 namespace outrider {
 

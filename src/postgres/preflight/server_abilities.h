@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "postgres/preflight/server_facts.h"
 
 namespace outrider {

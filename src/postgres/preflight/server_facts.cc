@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <string_view>
 
-#include "outrider/base/murmur2.h"
-#include "outrider/base/parse_number.h"
+#include "base/murmur2.h"
+#include "base/parse_number.h"
 #include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/lsn.h"
-#include "outrider/model/change.h"
-#include "outrider/route/table_rule.h"
+#include "base/lsn.h"
+#include "core/model/change.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/preflight/preflight.h"
 
 namespace outrider {

@@ -7,8 +7,8 @@
 
 #include <string>
 
-#include "outrider/model/change.h"
-#include "outrider/model/table_facts.h"
+#include "core/model/change.h"
+#include "core/model/table_facts.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

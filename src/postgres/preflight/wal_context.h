@@ -6,8 +6,8 @@
 #include <map>
 #include <optional>
 
-#include "outrider/config/config.h"
-#include "outrider/ports/position.h"
+#include "config/config.h"
+#include "core/ports/position.h"
 #include "postgres/client/notes.h"
 #include "postgres/preflight/preflight.h"
 

@@ -6,9 +6,9 @@
 #include <chrono>
 #include <vector>
 
-#include "outrider/base/text.h"
-#include "outrider/base/timestamp_text.h"
-#include "outrider/model/remedy.h"
+#include "base/text.h"
+#include "base/timestamp_text.h"
+#include "core/model/remedy.h"
 
 namespace outrider {
 namespace {

@@ -8,8 +8,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/config/config.h"
-#include "outrider/ports/position.h"
+#include "config/config.h"
+#include "core/ports/position.h"
 #include "postgres/catalog/catalog_state.h"
 #include "postgres/client/query_result.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/verified_point.h"
 

@@ -8,7 +8,7 @@
 #include <map>
 #include <string>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 
 namespace outrider {
 

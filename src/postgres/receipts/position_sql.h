@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/ports/receipt_store.h"
+#include "core/ports/receipt_store.h"
 #include "postgres/client/query_result.h"
 #include "postgres/preflight/wal_context.h"
 

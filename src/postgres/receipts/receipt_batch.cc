@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/base/timestamp_text.h"
+#include "base/timestamp_text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/receipt_definition.h"
 

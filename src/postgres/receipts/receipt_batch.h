@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 #include "postgres/client/binary_values.h"
 #include "postgres/client/connection.h"
 

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
+#include "base/json.h"
+#include "base/text.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 

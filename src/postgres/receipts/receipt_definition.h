@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/route/event_filter.h"
+#include "config/config.h"
+#include "core/route/event_filter.h"
 
 namespace outrider {
 

@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/base/clock.h"
-#include "outrider/config/config.h"
+#include "base/clock.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -6,9 +6,9 @@
 #include <chrono>
 #include <map>
 
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"

@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
-#include "outrider/route/table_rule.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/model/change.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/query_result.h"
 #include "postgres/receipts/receipt_definition.h"
 

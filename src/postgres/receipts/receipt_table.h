@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/ports/receipt_store.h"
+#include "core/ports/receipt_store.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/preflight/wal_context.h"
 #include "postgres/receipts/receipt_batch.h"

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 #include "postgres/client/query_result.h"
 #include "postgres/receipts/verified_point.h"
 

@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/receipts/receipt_expiry.h"
 
 namespace outrider {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/base/json.h"
+#include "base/json.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/verified_point.h"

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/route/table_rule.h"
+#include "config/config.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

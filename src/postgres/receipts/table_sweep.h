@@ -11,7 +11,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 #include "postgres/client/query_result.h"
 #include "postgres/receipts/receipt_definition.h"
 

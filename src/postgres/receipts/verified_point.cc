@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
+#include "base/json.h"
+#include "base/parse_number.h"
 
 namespace outrider {
 namespace {

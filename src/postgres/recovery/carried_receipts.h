@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/checkpoint/recovery_progress.h"
+#include "core/checkpoint/recovery_progress.h"
 
 namespace outrider {
 

@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 #include "postgres/receipts/receipt_definition.h"
 
 namespace outrider {

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/recovery/recovery_sql.h"

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/checkpoint/recovery_progress.h"
+#include "core/checkpoint/recovery_progress.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/receipts/table_census.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_directory.h"

@@ -5,8 +5,8 @@
 #include <variant>
 #include <vector>
 
-#include "outrider/base/spill_directory.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/spill_directory.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/recovery/recovery_sql.h"
 #include "postgres/snapshot/snapshot_reader.h"

@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/checkpoint/recovery_progress.h"
-#include "outrider/config/config.h"
+#include "config/config.h"
+#include "core/checkpoint/recovery_progress.h"
 #include "postgres/receipts/receipt_table.h"
 #include "postgres/recovery/carried_receipts.h"
 #include "postgres/recovery/recovery_checks.h"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "outrider/base/timestamp_text.h"
+#include "base/timestamp_text.h"
 #include "postgres/recovery/recovery_forecast.h"
 #include "postgres/recovery/recovery_run.h"
 #include "postgres/recovery/recovery_sql.h"

@@ -13,10 +13,10 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/source.h"
-#include "outrider/ports/table_recovery.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
+#include "core/ports/source.h"
+#include "core/ports/table_recovery.h"
 #include "postgres/client/notes.h"
 #include "postgres/recovery/late_rows.h"
 

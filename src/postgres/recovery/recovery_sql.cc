@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/checkpoint/recovery_progress.h"
+#include "core/checkpoint/recovery_progress.h"
 #include "postgres/receipts/receipt_definition.h"
 #include "postgres/receipts/receipt_registry.h"
 

@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/config/config.h"
-#include "outrider/ports/slot_replacement.h"
+#include "config/config.h"
+#include "core/ports/slot_replacement.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/preflight/preflight.h"

@@ -11,8 +11,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/stream_rate.h"
+#include "base/clock.h"
+#include "base/stream_rate.h"
 
 namespace outrider {
 

@@ -11,7 +11,7 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/decode/streamed_transactions.h"
+#include "core/decode/streamed_transactions.h"
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/replication/rollback_check.h"
 #include "postgres/replication/stream_watch.h"

@@ -10,8 +10,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/clock.h"
-#include "outrider/config/config.h"
+#include "base/clock.h"
+#include "config/config.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
 

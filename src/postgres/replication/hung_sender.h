@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
+#include "base/clock.h"
+#include "base/result.h"
 
 namespace outrider {
 

@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/lsn.h"
+#include "base/clock.h"
+#include "base/lsn.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/slot_claim.h"
 

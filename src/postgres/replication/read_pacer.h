@@ -13,8 +13,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/stream_rate.h"
+#include "base/clock.h"
+#include "base/stream_rate.h"
 
 namespace outrider {
 

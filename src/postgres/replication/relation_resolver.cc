@@ -4,7 +4,7 @@
 #include <chrono>
 #include <memory>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/suspect_facts.h"
 #include "postgres/preflight/table_facts_query.h"
 

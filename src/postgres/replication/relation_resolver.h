@@ -12,10 +12,10 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "core/model/change.h"
 #include "postgres/catalog/partition_map.h"
 #include "postgres/client/notes.h"
 #include "postgres/replication/stream_watch.h"

@@ -5,8 +5,8 @@
 // rest), so the message is looked at too, by words that survive translation where there are any.
 #include <string_view>
 
-#include "outrider/base/text.h"
-#include "outrider/model/remedy.h"
+#include "base/text.h"
+#include "core/model/remedy.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/preflight/preflight.h"

@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/byte_reader.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/byte_reader.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "postgres/client/binary_values.h"
 
 namespace outrider {

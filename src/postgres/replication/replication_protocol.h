@@ -11,9 +11,9 @@
 #include <string>
 #include <variant>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/lsn.h"
-#include "outrider/base/result.h"
+#include "base/clock.h"
+#include "base/lsn.h"
+#include "base/result.h"
 
 namespace outrider {
 

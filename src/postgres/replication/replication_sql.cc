@@ -1,6 +1,6 @@
 // Commands of the replication connection, what is asked about it, and the name our walsender
 // carries.
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight.h"
 

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/check.h"
-#include "outrider/base/large_buffers.h"
+#include "base/check.h"
+#include "base/large_buffers.h"
 #include "postgres/replication/replication_protocol.h"
 
 namespace outrider {

@@ -14,9 +14,9 @@
 #include <span>
 #include <string>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/ports/source.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "core/ports/source.h"
 #include "postgres/client/connection.h"
 #include "postgres/replication/backlog_rest.h"
 #include "postgres/replication/read_pacer.h"

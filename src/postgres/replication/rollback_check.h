@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/lsn.h"
-#include "outrider/config/config.h"
-#include "outrider/decode/streamed_transactions.h"
-#include "outrider/route/table_rule.h"
+#include "base/lsn.h"
+#include "config/config.h"
+#include "core/decode/streamed_transactions.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

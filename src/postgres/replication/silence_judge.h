@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 #include "postgres/replication/stream_watch.h"
 
 namespace outrider {

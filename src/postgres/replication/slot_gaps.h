@@ -8,8 +8,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/result.h"
-#include "outrider/ports/position.h"
+#include "base/result.h"
+#include "core/ports/position.h"
 #include "postgres/gaps/gap_book.h"
 
 namespace outrider {

@@ -7,9 +7,9 @@
 #include <functional>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/model/remedy.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "core/model/remedy.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/ports/source.h"
+#include "core/ports/source.h"
 
 namespace outrider {
 

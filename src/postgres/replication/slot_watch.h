@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/clock.h"
-#include "outrider/model/slot_health.h"
+#include "base/clock.h"
+#include "core/model/slot_health.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/shutdown_watch.h"

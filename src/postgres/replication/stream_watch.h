@@ -15,9 +15,9 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "config/config.h"
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/catalog/near_matches.h"

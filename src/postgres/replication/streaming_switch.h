@@ -11,8 +11,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/lsn.h"
+#include "base/clock.h"
+#include "base/lsn.h"
 
 namespace outrider {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 
 namespace outrider {
 

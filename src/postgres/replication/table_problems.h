@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/preflight/wal_context.h"
 

@@ -11,7 +11,7 @@
 #include <deque>
 #include <optional>
 
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 
 namespace outrider {
 

@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/catalog_watch.h"
 
 namespace outrider {

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/check.h"
-#include "outrider/checkpoint/recovery_progress.h"
+#include "base/check.h"
+#include "core/checkpoint/recovery_progress.h"
 #include "postgres/client/side_connection.h"
 
 namespace outrider {

@@ -13,10 +13,10 @@
 #include <optional>
 #include <string>
 
-#include "outrider/config/config.h"
-#include "outrider/decode/decoder.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/source.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
+#include "core/decode/decoder.h"
+#include "core/ports/source.h"
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/catalog/partition_map.h"
 #include "postgres/checkpoints/checkpoint_contents.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 
 namespace outrider {
 namespace {

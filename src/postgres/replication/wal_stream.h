@@ -11,8 +11,8 @@
 #include <span>
 #include <string_view>
 
-#include "outrider/base/stage_timer.h"
-#include "outrider/decode/decoder.h"
+#include "base/stage_timer.h"
+#include "core/decode/decoder.h"
 #include "postgres/client/message_encoding.h"
 #include "postgres/preflight/wal_context.h"
 #include "postgres/replication/commit_gate.h"

@@ -6,7 +6,7 @@
 #include <array>
 #include <string_view>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {

@@ -1,6 +1,6 @@
 #include "postgres/schema/dead_letter_schema.h"
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
 

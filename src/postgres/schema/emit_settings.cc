@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 

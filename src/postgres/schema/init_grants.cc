@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"

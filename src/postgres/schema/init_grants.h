@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/route/table_rule.h"
+#include "config/config.h"
+#include "core/route/table_rule.h"
 #include "postgres/schema/init_sql.h"
 
 namespace outrider {

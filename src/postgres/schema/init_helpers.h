@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/route/table_rule.h"
+#include "core/route/table_rule.h"
 #include "postgres/schema/init_sql.h"
 
 namespace outrider {

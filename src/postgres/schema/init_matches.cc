@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_polling.h"

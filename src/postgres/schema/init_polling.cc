@@ -8,7 +8,7 @@
 #include <set>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/backlog_notice.h"
 #include "postgres/polling/mark_proposal.h"

@@ -7,7 +7,7 @@
 #include <set>
 #include <string_view>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/embedded_sql.h"

@@ -15,8 +15,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/schema/new_tables.h"

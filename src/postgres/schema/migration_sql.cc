@@ -4,7 +4,7 @@
 
 #include <set>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/plpgsql_writer.h"
 

@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 
 namespace outrider {
 

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/plpgsql_writer.h"
 

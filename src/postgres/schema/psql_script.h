@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

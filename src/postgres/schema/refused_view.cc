@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
 

@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "outrider/base/parse_number.h"
+#include "base/parse_number.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/schema/dead_letter_schema.h"
 

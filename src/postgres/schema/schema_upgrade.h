@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 
 namespace outrider {
 

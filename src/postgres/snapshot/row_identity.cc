@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

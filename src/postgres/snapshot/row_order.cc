@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "outrider/base/hex.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/base/timestamp_text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/hex.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "base/timestamp_text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/model/change.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "core/model/change.h"
 #include "postgres/snapshot/snapshot_progress.h"
 #include "postgres/snapshot/table_pages.h"
 

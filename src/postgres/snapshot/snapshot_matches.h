@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/route/table_rule.h"
+#include "core/route/table_rule.h"
 #include "postgres/client/query_result.h"
 #include "postgres/snapshot/snapshot_progress.h"
 

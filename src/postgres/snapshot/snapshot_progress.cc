@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/hex.h"
-#include "outrider/base/json.h"
-#include "outrider/base/utf8.h"
+#include "base/hex.h"
+#include "base/json.h"
+#include "base/utf8.h"
 
 namespace outrider {
 namespace {

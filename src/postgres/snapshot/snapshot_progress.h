@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/lsn.h"
-#include "outrider/base/result.h"
+#include "base/lsn.h"
+#include "base/result.h"
 #include "postgres/snapshot/table_marks.h"
 
 namespace outrider {

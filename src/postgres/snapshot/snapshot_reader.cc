@@ -6,8 +6,8 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/check.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/check.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/table_facts_query.h"

@@ -16,8 +16,8 @@
 #include <set>
 #include <utility>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/snapshot/idle_snapshot.h"
 #include "postgres/snapshot/row_order.h"

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <chrono>
 
-#include "outrider/base/spill_directory.h"
-#include "outrider/base/text.h"
-#include "outrider/checkpoint/recovery_progress.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/spill_directory.h"
+#include "base/text.h"
+#include "core/checkpoint/recovery_progress.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/snapshot/snapshot_reader.h"
 
 namespace outrider {

@@ -17,9 +17,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/source.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
+#include "core/ports/source.h"
 #include "postgres/client/notes.h"
 #include "postgres/replication/slot_source.h"
 #include "postgres/snapshot/look_ahead.h"

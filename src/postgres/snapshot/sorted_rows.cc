@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/check.h"
-#include "outrider/base/text.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/check.h"
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/row_identity.h"
 

@@ -7,8 +7,8 @@
 #include <numeric>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/route/outbox_layout.h"
+#include "base/parse_number.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/snapshot/row_identity.h"
 
 namespace outrider {

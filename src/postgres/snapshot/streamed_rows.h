@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "postgres/snapshot/digest_set.h"
 #include "postgres/snapshot/table_pages.h"
 

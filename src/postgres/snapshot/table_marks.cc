@@ -1,6 +1,6 @@
 #include "postgres/snapshot/table_marks.h"
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 

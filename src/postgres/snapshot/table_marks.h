@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"

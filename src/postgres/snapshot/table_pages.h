@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/model/change.h"
+#include "base/result.h"
+#include "core/model/change.h"
 #include "postgres/client/query_result.h"
 #include "postgres/snapshot/snapshot_progress.h"
 #include "postgres/table/table_description.h"

@@ -4,8 +4,8 @@
 #include <span>
 #include <utility>
 
-#include "outrider/base/check.h"
-#include "outrider/base/text.h"
+#include "base/check.h"
+#include "base/text.h"
 #include "postgres/snapshot/row_identity.h"
 #include "postgres/snapshot/snapshot_matches.h"
 

@@ -16,9 +16,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/model/change.h"
-#include "outrider/ports/position.h"
+#include "config/config.h"
+#include "core/model/change.h"
+#include "core/ports/position.h"
 #include "postgres/client/notes.h"
 #include "postgres/snapshot/row_reader.h"
 #include "postgres/snapshot/streamed_rows.h"

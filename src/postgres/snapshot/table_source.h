@@ -14,8 +14,8 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/hex.h"
-#include "outrider/ports/source.h"
+#include "base/hex.h"
+#include "core/ports/source.h"
 #include "postgres/snapshot/table_rows.h"
 
 namespace outrider {

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "postgres/table/column_traits.h"
 
 namespace outrider {

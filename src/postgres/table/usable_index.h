@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/model/change.h"
+#include "core/model/change.h"
 
 namespace outrider {
 

@@ -1,4 +1,4 @@
-#include "outrider/sinks/driver/doctor_outcome.h"
+#include "sinks/driver/doctor_outcome.h"
 
 namespace outrider {
 

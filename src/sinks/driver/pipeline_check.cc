@@ -1,8 +1,8 @@
-#include "outrider/sinks/driver/pipeline_check.h"
+#include "sinks/driver/pipeline_check.h"
 
 #include <utility>
 
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 
 namespace outrider {
 

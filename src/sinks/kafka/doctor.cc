@@ -4,8 +4,8 @@
 #include <array>
 #include <utility>
 
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
+#include "base/text.h"
+#include "config/secrets.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/pipeline_settings.h"

@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include "outrider/sinks/driver/sink_doctor.h"
+#include "sinks/driver/sink_doctor.h"
 #include "sinks/kafka/doctor_probe.h"
 
 namespace outrider {

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/ports/position.h"
+#include "base/result.h"
+#include "core/ports/position.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

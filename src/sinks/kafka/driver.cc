@@ -1,7 +1,7 @@
 // The Kafka sink's driver, which validates its settings, opens the sink and runs its doctor checks.
 #include <utility>
 
-#include "outrider/sinks/driver/sink_driver.h"
+#include "sinks/driver/sink_driver.h"
 #include "sinks/kafka/checkpoints/position_topic_place.h"
 #include "sinks/kafka/doctor.h"
 #include "sinks/kafka/pipeline_settings.h"

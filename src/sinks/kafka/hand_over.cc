@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-#include "outrider/base/large_buffers.h"
+#include "base/large_buffers.h"
 
 namespace outrider {
 namespace {

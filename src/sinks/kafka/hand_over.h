@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "outrider/model/kafka_record.h"
+#include "core/model/kafka_record.h"
 #include "sinks/kafka/client/handles.h"
 
 namespace outrider {

@@ -10,8 +10,8 @@
 #include <random>
 #include <string_view>
 
-#include "outrider/base/clock.h"
-#include "outrider/model/kafka_record.h"
+#include "base/clock.h"
+#include "core/model/kafka_record.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/producer.h"
 

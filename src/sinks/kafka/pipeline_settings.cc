@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 #include "sinks/kafka/client/kafka_login.h"
 
 namespace outrider {

@@ -3,8 +3,8 @@
 // Secrets are read on every call, and nothing connects. Errors are `configuration`.
 #pragma once
 
-#include "outrider/config/config.h"
-#include "outrider/sinks/driver/pipeline_check.h"
+#include "config/config.h"
+#include "sinks/driver/pipeline_check.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

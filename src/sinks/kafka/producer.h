@@ -15,10 +15,10 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/sinks/driver/pipeline_sink.h"
+#include "base/loop/event_loop.h"
+#include "base/result.h"
+#include "config/config.h"
+#include "sinks/driver/pipeline_sink.h"
 #include "sinks/kafka/client/producer_config.h"
 #include "sinks/kafka/sink_stats.h"
 

@@ -3,9 +3,9 @@
 #include <chrono>
 #include <utility>
 
-#include "outrider/base/check.h"
-#include "outrider/base/murmur2.h"
-#include "outrider/model/record_headers.h"
+#include "base/check.h"
+#include "base/murmur2.h"
+#include "core/model/record_headers.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/record_size.h"

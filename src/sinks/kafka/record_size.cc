@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "outrider/base/result.h"
-#include "outrider/model/kafka_record.h"
+#include "base/result.h"
+#include "core/model/kafka_record.h"
 
 namespace outrider {
 

@@ -6,9 +6,9 @@
 
 #include <cstdint>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
-#include "outrider/model/kafka_record.h"
+#include "base/clock.h"
+#include "base/result.h"
+#include "core/model/kafka_record.h"
 #include "sinks/kafka/producer.h"
 
 namespace outrider {

@@ -6,8 +6,8 @@
 
 #include <optional>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/delivery_counts.h"
+#include "base/clock.h"
+#include "base/delivery_counts.h"
 #include "sinks/kafka/client/client_statistics.h"
 
 namespace outrider {

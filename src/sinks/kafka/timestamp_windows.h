@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/model/kafka_record.h"
+#include "core/model/kafka_record.h"
 #include "sinks/kafka/producer.h"
 
 namespace outrider {

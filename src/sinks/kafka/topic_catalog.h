@@ -24,8 +24,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/config/config.h"
+#include "base/clock.h"
+#include "config/config.h"
 #include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/metadata_request.h"

@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/ports/checkpoint_store.h"
+#include "core/ports/checkpoint_store.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {

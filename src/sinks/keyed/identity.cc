@@ -6,8 +6,8 @@
 #include <array>
 #include <cstdint>
 
-#include "outrider/base/check.h"
-#include "outrider/base/hex.h"
+#include "base/check.h"
+#include "base/hex.h"
 
 namespace outrider {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/ports/sink.h"
+#include "core/ports/sink.h"
 
 namespace outrider {
 

@@ -3,9 +3,9 @@
 #include <chrono>
 #include <utility>
 
-#include "outrider/config/secrets.h"
-#include "outrider/config/sink_section.h"
-#include "outrider/route/topic_name.h"
+#include "config/secrets.h"
+#include "config/sink_section.h"
+#include "core/route/topic_name.h"
 #include "sinks/keyed/keyed_sink.h"
 
 namespace outrider {

@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include "outrider/sinks/driver/sink_driver.h"
+#include "sinks/driver/sink_driver.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {

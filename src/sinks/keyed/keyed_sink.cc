@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/ports/dead_letter_store.h"
+#include "core/ports/dead_letter_store.h"
 
 namespace outrider {
 namespace {

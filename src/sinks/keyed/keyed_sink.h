@@ -19,10 +19,10 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/delivery_counts.h"
-#include "outrider/config/config.h"
-#include "outrider/ports/checkpoint_store.h"
-#include "outrider/ports/sink.h"
+#include "base/delivery_counts.h"
+#include "config/config.h"
+#include "core/ports/checkpoint_store.h"
+#include "core/ports/sink.h"
 #include "sinks/keyed/failure_judge.h"
 #include "sinks/keyed/first_start.h"
 #include "sinks/keyed/identity.h"

@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 
 namespace outrider {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "outrider/model/record_headers.h"
+#include "core/model/record_headers.h"
 
 namespace outrider {
 namespace {

@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/base/backoff.h"
-#include "outrider/base/clock.h"
+#include "base/backoff.h"
+#include "base/clock.h"
 
 namespace outrider {
 

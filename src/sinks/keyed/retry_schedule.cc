@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/ports/sink.h"
+#include "core/ports/sink.h"
 
 namespace outrider {
 

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <map>
 
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
+#include "base/json.h"
+#include "base/text.h"
 #include "sinks/nats/nats_link.h"
 #include "sinks/nats/nats_message.h"
 

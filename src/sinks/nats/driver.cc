@@ -1,7 +1,7 @@
 // The NATS driver validates settings, creates the transport and runs doctor's checks. It is the
 // only file of this sink that is compiled in a build without nats.c.
-#include "outrider/config/secrets.h"
-#include "outrider/config/sink_section.h"
+#include "config/secrets.h"
+#include "config/sink_section.h"
 #include "sinks/keyed/keyed_driver.h"
 #include "sinks/nats/doctor.h"
 #include "sinks/nats/nats_access.h"

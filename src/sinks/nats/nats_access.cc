@@ -1,7 +1,7 @@
 #include "sinks/nats/nats_access.h"
 
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
+#include "base/text.h"
+#include "config/secrets.h"
 #include "sinks/nats/nats_message.h"
 
 namespace outrider {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -7,13 +7,13 @@
 #include <cstring>
 #include <utility>
 
-#include "outrider/base/ca_certificates.h"
-#include "outrider/base/hex.h"
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/loop/detached.h"
-#include "outrider/loop/mailbox.h"
-#include "outrider/model/record_headers.h"
+#include "base/ca_certificates.h"
+#include "base/hex.h"
+#include "base/json.h"
+#include "base/loop/detached.h"
+#include "base/loop/mailbox.h"
+#include "base/parse_number.h"
+#include "core/model/record_headers.h"
 #include "sinks/nats/nats_message.h"
 
 namespace outrider {

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/hex.h"
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/base/utf8.h"
+#include "base/base64.h"
+#include "base/hex.h"
+#include "base/json.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "base/utf8.h"
 
 namespace outrider {
 namespace {

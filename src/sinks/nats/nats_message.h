@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {

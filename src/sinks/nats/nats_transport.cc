@@ -2,8 +2,8 @@
 
 #include <map>
 
-#include "outrider/base/growing_timeout.h"
-#include "outrider/base/text.h"
+#include "base/growing_timeout.h"
+#include "base/text.h"
 #include "sinks/keyed/paced_transport.h"
 #include "sinks/nats/nats_link.h"
 #include "sinks/nats/nats_message.h"

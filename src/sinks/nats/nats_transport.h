@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/json.h"
+#include "base/json.h"
 #include "sinks/nats/nats_message.h"
 
 namespace outrider {

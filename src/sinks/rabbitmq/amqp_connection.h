@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 #include "sinks/rabbitmq/amqp_frames.h"
 #include "sinks/rabbitmq/rabbit_access.h"
 

@@ -2,8 +2,8 @@
 
 #include <span>
 
-#include "outrider/base/byte_reader.h"
-#include "outrider/base/check.h"
+#include "base/byte_reader.h"
+#include "base/check.h"
 
 namespace outrider {
 namespace {

@@ -19,7 +19,7 @@
 #include <amqp_framing.h>
 #endif
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 
 namespace outrider {
 

@@ -8,8 +8,8 @@
 #include <memory>
 #include <utility>
 
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
+#include "base/text.h"
+#include "config/secrets.h"
 #include "sinks/rabbitmq/exchange_catalog.h"
 #include "sinks/rabbitmq/message_form.h"
 #include "sinks/rabbitmq/rabbit_socket.h"

@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "outrider/sinks/driver/sink_doctor.h"
+#include "sinks/driver/sink_doctor.h"
 
 namespace outrider {
 

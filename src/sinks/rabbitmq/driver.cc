@@ -1,6 +1,6 @@
 // The RabbitMQ driver validates settings, creates the transport and runs doctor's checks. It is the
 // only file of this sink that is compiled in a build without rabbitmq-c.
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 #include "sinks/keyed/keyed_driver.h"
 
 #ifdef OUTRIDER_RABBITMQ_VERSION

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <cstddef>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -13,7 +13,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "outrider/ports/sink.h"
+#include "core/ports/sink.h"
 #include "sinks/rabbitmq/amqp_connection.h"
 
 namespace outrider {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/base/utf8.h"
+#include "base/utf8.h"
 
 namespace outrider {
 namespace {

@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/config/config.h"
-#include "outrider/ports/sink.h"
-#include "outrider/route/template_parts.h"
+#include "config/config.h"
+#include "core/ports/sink.h"
+#include "core/route/template_parts.h"
 #include "sinks/rabbitmq/amqp_frames.h"
 
 namespace outrider {

@@ -3,7 +3,7 @@
 #include <functional>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
+#include "base/parse_number.h"
 #include "sinks/rabbitmq/amqp_frames.h"
 
 namespace outrider {

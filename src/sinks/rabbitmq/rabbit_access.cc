@@ -7,8 +7,8 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -7,7 +7,7 @@
 
 #include <curl/curl.h>
 
-#include "outrider/net/curl_setup.h"
+#include "base/net/curl_setup.h"
 
 namespace outrider {
 namespace {

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "sinks/rabbitmq/rabbit_access.h"
 
 namespace outrider {

@@ -10,9 +10,9 @@
 #include <string>
 #include <utility>
 
-#include "outrider/base/backoff.h"
-#include "outrider/base/growing_timeout.h"
-#include "outrider/loop/polled_call.h"
+#include "base/backoff.h"
+#include "base/growing_timeout.h"
+#include "base/loop/polled_call.h"
 #include "sinks/rabbitmq/confirm_channel.h"
 #include "sinks/rabbitmq/rabbit_socket.h"
 

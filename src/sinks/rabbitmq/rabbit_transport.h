@@ -10,8 +10,8 @@
 #include <memory>
 #include <string_view>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
 #include "sinks/keyed/transport.h"
 #include "sinks/rabbitmq/rabbit_access.h"
 

@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/json.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "sinks/sqs/sqs_call.h"
 
 namespace outrider {

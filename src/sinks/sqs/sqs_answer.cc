@@ -4,9 +4,9 @@
 #include <array>
 #include <utility>
 
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/json.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

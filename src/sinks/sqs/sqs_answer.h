@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/net/http_call.h"
-#include "outrider/ports/sink.h"
+#include "base/net/http_call.h"
+#include "core/ports/sink.h"
 #include "sinks/sqs/sqs_target.h"
 
 namespace outrider {

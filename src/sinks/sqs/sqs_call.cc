@@ -6,8 +6,8 @@
 #include <cstdlib>
 #include <utility>
 
-#include "outrider/base/json.h"
-#include "outrider/net/curl_setup.h"
+#include "base/json.h"
+#include "base/net/curl_setup.h"
 
 namespace outrider {
 

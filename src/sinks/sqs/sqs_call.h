@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/aws/credentials.h"
-#include "outrider/base/ca_certificates.h"
-#include "outrider/base/result.h"
+#include "base/aws/credentials.h"
+#include "base/ca_certificates.h"
+#include "base/result.h"
 #include "sinks/sqs/sqs_answer.h"
 #include "sinks/sqs/sqs_target.h"
 

@@ -7,12 +7,12 @@
 #include <optional>
 #include <vector>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/hex.h"
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/base/utf8.h"
-#include "outrider/model/record_headers.h"
+#include "base/base64.h"
+#include "base/hex.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "core/model/record_headers.h"
 
 namespace outrider {
 namespace {

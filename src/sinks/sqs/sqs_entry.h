@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/model/kafka_record.h"
+#include "core/model/kafka_record.h"
 #include "sinks/sqs/sqs_target.h"
 
 namespace outrider {

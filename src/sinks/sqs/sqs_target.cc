@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "outrider/aws/tokens.h"
-#include "outrider/base/text.h"
-#include "outrider/net/http_url.h"
+#include "base/aws/tokens.h"
+#include "base/net/http_url.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/growing_timeout.h"
-#include "outrider/net/http_client.h"
+#include "base/growing_timeout.h"
+#include "base/net/http_client.h"
 #include "sinks/keyed/paced_transport.h"
 #include "sinks/sqs/sqs_answer.h"
 #include "sinks/sqs/sqs_call.h"

@@ -9,8 +9,8 @@
 #include <cstddef>
 #include <memory>
 
-#include "outrider/config/config.h"
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
+#include "config/config.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {

@@ -2,9 +2,9 @@
 
 #include <string_view>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/json.h"
-#include "outrider/base/utf8.h"
+#include "base/base64.h"
+#include "base/json.h"
+#include "base/utf8.h"
 
 namespace outrider {
 namespace {

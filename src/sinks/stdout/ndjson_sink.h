@@ -10,7 +10,7 @@
 #include <deque>
 #include <string>
 
-#include "outrider/ports/sink.h"
+#include "core/ports/sink.h"
 
 namespace outrider {
 

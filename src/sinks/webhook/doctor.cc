@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <array>
 
-#include "outrider/base/hex.h"
-#include "outrider/config/secrets.h"
-#include "outrider/net/curl_setup.h"
-#include "outrider/net/http_url.h"
+#include "base/hex.h"
+#include "base/net/curl_setup.h"
+#include "base/net/http_url.h"
+#include "config/secrets.h"
 #include "sinks/webhook/webhook_answer.h"
 #include "sinks/webhook/webhook_request.h"
 

@@ -1,7 +1,7 @@
 // The webhook driver, which validates settings, creates the transport and runs doctor's checks.
 #include <algorithm>
 
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 #include "sinks/keyed/keyed_driver.h"
 #include "sinks/webhook/doctor.h"
 #include "sinks/webhook/webhook_transport.h"

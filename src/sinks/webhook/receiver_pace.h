@@ -11,8 +11,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/config/config.h"
-#include "outrider/net/http_call.h"
+#include "base/net/http_call.h"
+#include "config/config.h"
 #include "sinks/keyed/request_pace.h"
 #include "sinks/keyed/transport.h"
 

@@ -4,10 +4,10 @@
 #include <optional>
 #include <utility>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/text.h"
-#include "outrider/net/curl_setup.h"
-#include "outrider/net/http_url.h"
+#include "base/base64.h"
+#include "base/net/curl_setup.h"
+#include "base/net/http_url.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

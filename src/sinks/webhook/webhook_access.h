@@ -12,9 +12,9 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
-#include "outrider/net/http_call.h"
+#include "base/net/http_call.h"
+#include "base/result.h"
+#include "config/config.h"
 
 namespace outrider {
 

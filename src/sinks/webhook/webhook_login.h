@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-#include "outrider/base/backoff.h"
+#include "base/backoff.h"
 #include "sinks/webhook/webhook_answer.h"
 
 namespace outrider {

@@ -6,13 +6,13 @@
 #include <array>
 #include <optional>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/check.h"
-#include "outrider/base/hex.h"
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/base/utf8.h"
-#include "outrider/net/http_url.h"
+#include "base/base64.h"
+#include "base/check.h"
+#include "base/hex.h"
+#include "base/json.h"
+#include "base/net/http_url.h"
+#include "base/text.h"
+#include "base/utf8.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/ports/sink.h"
+#include "core/ports/sink.h"
 #include "sinks/webhook/webhook_access.h"
 
 namespace outrider {

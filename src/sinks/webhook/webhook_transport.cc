@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/growing_timeout.h"
-#include "outrider/net/curl_setup.h"
-#include "outrider/net/http_client.h"
+#include "base/growing_timeout.h"
+#include "base/net/curl_setup.h"
+#include "base/net/http_client.h"
 #include "sinks/keyed/paced_transport.h"
 #include "sinks/webhook/receiver_pace.h"
 #include "sinks/webhook/webhook_answer.h"

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <deque>
 
+#include "core/relay/ack_tracker.h"
 #include "micro/rows.h"
-#include "outrider/relay/ack_tracker.h"
 
 namespace outrider::bench {
 namespace {

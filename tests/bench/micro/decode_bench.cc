@@ -3,9 +3,9 @@
 #include <span>
 #include <string>
 
+#include "core/decode/decoder.h"
 #include "micro/rows.h"
 #include "micro/stream_bytes.h"
-#include "outrider/decode/decoder.h"
 
 namespace outrider::bench {
 namespace {

@@ -3,9 +3,9 @@
 #include <string>
 #include <vector>
 
+#include "core/route/record_mapper.h"
 #include "micro/rows.h"
 #include "micro/stream_bytes.h"
-#include "outrider/route/record_mapper.h"
 
 namespace outrider::bench {
 namespace {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/loop/event_loop.h"
+#include "base/clock.h"
+#include "base/loop/event_loop.h"
 #include "postgres/dead_letters/dead_letter_table.h"
 
 namespace outrider {

@@ -189,7 +189,7 @@ def test_commands_and_flags_exist(page):
 
 
 def exit_codes():
-    header = read("include/outrider/base/exit_code.h")
+    header = read("src/base/exit_code.h")
     named = dict(re.findall(r"(kExit\w+) = (\d+)", header))
     table = header.partition("kExitCodes")[2]
     rows = re.findall(r"\{(kExit\w+|\d+),\s*\"", table)

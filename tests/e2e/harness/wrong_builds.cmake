@@ -30,7 +30,7 @@ function(outrider_wrong_build name file)
   outrider_write(${changed} "${text}")
   # The module is compiled again with the changed file, so the linker takes nothing of its
   # library.
-  string(REGEX REPLACE "^src/(sinks/)?([a-z]+)/.*" "\\2" module ${file})
+  string(REGEX REPLACE "^src/(core/|sinks/)?([a-z]+)/.*" "\\2" module ${file})
   add_executable(outrider_${name} EXCLUDE_FROM_ALL)
   outrider_recompile(outrider_${name} ${module})
   get_target_property(sources outrider_${name} SOURCES)
@@ -77,7 +77,7 @@ outrider_wrong_build(position_outside_the_transaction src/sinks/kafka/transactio
   "  if (phase_ == Phase::idle) return !reserve_due(now);")
 
 # The server is told what is flushed, whether that is written down in Kafka or not.
-outrider_wrong_build(slot_past_the_position src/relay/recovery.cc
+outrider_wrong_build(slot_past_the_position src/core/relay/recovery.cc
   "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
 # Several requests are under way, and one that fails does not stop those behind it.

@@ -10,7 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "crash/crash_report.h"
+#include "base/crash/crash_report.h"
 
 namespace {
 

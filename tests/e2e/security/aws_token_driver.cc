@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/aws/tokens.h"
-#include "outrider/base/text.h"
+#include "base/aws/tokens.h"
+#include "base/text.h"
 
 namespace outrider {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/ports/dead_letter_store.h"
+#include "core/ports/dead_letter_store.h"
 
 namespace outrider::sim {
 

@@ -5,8 +5,8 @@
 #include <memory>
 #include <vector>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/relay/relay.h"
+#include "base/parse_number.h"
+#include "core/relay/relay.h"
 #include "sim/outages/memory_letters.h"
 #include "sim/outages/simulated_webhook.h"
 #include "sinks/keyed/keyed_sink.h"

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/net/http_call.h"
+#include "base/net/http_call.h"
 
 namespace outrider::sim {
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/parse_number.h"
+#include "base/parse_number.h"
 #include "sim/outages/outage_cell.h"
 
 namespace outrider::sim {

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/ports/dead_letter_store.h"
+#include "core/ports/dead_letter_store.h"
 #include "sim/pair/pair_source.h"
 #include "support/cpp/delivered_letters.h"
 

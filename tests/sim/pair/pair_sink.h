@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/parse_number.h"
-#include "outrider/checkpoint/position_record.h"
-#include "outrider/checkpoint/tenure_numbers.h"
-#include "outrider/checkpoint/witness.h"
-#include "outrider/ports/checkpoint_store.h"
-#include "outrider/ports/sink.h"
+#include "base/parse_number.h"
+#include "core/checkpoint/position_record.h"
+#include "core/checkpoint/tenure_numbers.h"
+#include "core/checkpoint/witness.h"
+#include "core/ports/checkpoint_store.h"
+#include "core/ports/sink.h"
 #include "sim/pair/pair_source.h"
 #include "sinks/kafka/checkpoints/position_search.h"
 

@@ -6,8 +6,8 @@
 #include <deque>
 #include <optional>
 
-#include "outrider/ports/peers.h"
-#include "outrider/ports/source.h"
+#include "core/ports/peers.h"
+#include "core/ports/source.h"
 #include "sim/pair/shared_servers.h"
 
 namespace outrider::sim::pair {

@@ -5,7 +5,7 @@
 #include <array>
 #include <memory>
 
-#include "outrider/relay/relay.h"
+#include "core/relay/relay.h"
 #include "sim/pair/pair_letters.h"
 #include "sim/pair/pair_sink.h"
 #include "support/cpp/scripted_ports.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/ports/position.h"
+#include "core/ports/position.h"
 #include "sim/chance.h"
 
 namespace outrider::sim::pair {

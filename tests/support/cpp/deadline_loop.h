@@ -11,7 +11,7 @@
 #include <memory>
 #include <optional>
 
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
 
 namespace outrider {
 

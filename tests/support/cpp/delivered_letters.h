@@ -5,7 +5,7 @@
 #include <map>
 #include <vector>
 
-#include "outrider/ports/dead_letter_store.h"
+#include "core/ports/dead_letter_store.h"
 
 namespace outrider::testing {
 

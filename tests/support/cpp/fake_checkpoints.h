@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/checkpoint/position_record.h"
+#include "core/checkpoint/position_record.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "support/cpp/fake_postgres.h"
 

@@ -10,11 +10,11 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/unique_fd.h"
-#include "outrider/loop/event_loop.h"
-#include "outrider/ports/pollable.h"
+#include "base/check.h"
+#include "base/loop/event_loop.h"
+#include "base/parse_number.h"
+#include "base/unique_fd.h"
+#include "core/ports/pollable.h"
 
 namespace outrider::test {
 

@@ -10,10 +10,10 @@
 #include <list>
 #include <string>
 
-#include "outrider/base/check.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
-#include "outrider/base/unique_fd.h"
+#include "base/check.h"
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "base/unique_fd.h"
 
 namespace outrider::test {
 

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/check.h"
+#include "base/check.h"
 #include "postgres/client/sql_runner.h"
 
 namespace outrider {

@@ -18,8 +18,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/check.h"
-#include "outrider/base/unique_fd.h"
+#include "base/check.h"
+#include "base/unique_fd.h"
 #include "sinks/rabbitmq/amqp_frames.h"
 #include "sinks/rabbitmq/message_form.h"
 

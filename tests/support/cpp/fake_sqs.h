@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/json.h"
-#include "outrider/base/text.h"
-#include "outrider/config/config.h"
+#include "base/json.h"
+#include "base/text.h"
+#include "config/config.h"
 #include "support/cpp/fake_http.h"
 
 namespace outrider::test {

@@ -10,7 +10,7 @@
 
 #include <gtest/gtest.h>
 
-#include "outrider/relay/relay.h"
+#include "core/relay/relay.h"
 #include "support/cpp/scripted_place.h"
 #include "support/cpp/scripted_ports.h"
 

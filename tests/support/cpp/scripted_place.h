@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/ports/dead_letter_store.h"
+#include "core/ports/dead_letter_store.h"
 #include "support/cpp/delivered_letters.h"
 #include "support/cpp/scripted_ports.h"
 

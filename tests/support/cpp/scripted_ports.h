@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/ports/checkpoint_store.h"
-#include "outrider/ports/observer.h"
-#include "outrider/ports/sink.h"
-#include "outrider/ports/source.h"
-#include "outrider/route/record_mapper.h"
+#include "core/ports/checkpoint_store.h"
+#include "core/ports/observer.h"
+#include "core/ports/sink.h"
+#include "core/ports/source.h"
+#include "core/route/record_mapper.h"
 
 namespace outrider::testing {
 

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/ports/checkpoint_store.h"
-#include "outrider/ports/sink.h"
+#include "core/ports/checkpoint_store.h"
+#include "core/ports/sink.h"
 
 namespace outrider::test {
 

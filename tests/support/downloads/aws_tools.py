@@ -13,8 +13,8 @@ from support.downloads.fetch import conda_installer, fetched, from_conda, python
 from support.paths import CHECKOUT, SUPPORT
 
 _DRIVER_SOURCES = (
-    "src/aws/*.cc",
-    "src/loop/detached.cc",
+    "src/base/aws/*.cc",
+    "src/base/loop/detached.cc",
     "src/base/base64.cc",
     "src/base/clock.cc",
     "src/base/result.cc",
@@ -46,7 +46,7 @@ def _library():
 def build_driver():
     """The aws module with its library as a program, whatever the relay was built with."""
     sources = [path for pattern in _DRIVER_SOURCES for path in sorted(CHECKOUT.glob(pattern))]
-    headers = [*CHECKOUT.glob("src/aws/*.h"), *CHECKOUT.glob("include/outrider/*/*.h")]
+    headers = CHECKOUT.glob("src/base/**/*.h")
     digest = hashlib.sha256(_library_version().encode())
     for path in sources + sorted(headers):
         digest.update(path.read_bytes())
@@ -57,7 +57,7 @@ def build_driver():
         run(
             os.environ.get("CXX", "c++"),
             *("-std=c++20", "-pthread", '-DOUTRIDER_AWS_VERSION="test"', unit, "-o", program),
-            *(f"-I{CHECKOUT}/include", f"-I{CHECKOUT}/src", "-isystem", library / "include"),
+            *(f"-I{CHECKOUT}/src", "-isystem", library / "include"),
             *(f"-L{library}/lib", f"-Wl,-rpath,{library}/lib"),
             *(f"-laws-c-{part}" for part in ("auth", "http", "io", "sdkutils", "common")),
             "-lfmt",

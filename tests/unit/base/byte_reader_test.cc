@@ -1,4 +1,4 @@
-#include "outrider/base/byte_reader.h"
+#include "base/byte_reader.h"
 
 #include <string>
 

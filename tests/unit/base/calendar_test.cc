@@ -1,4 +1,4 @@
-#include "outrider/base/calendar.h"
+#include "base/calendar.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "outrider/base/growing_timeout.h"
+#include "base/growing_timeout.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "outrider/base/java_properties.h"
+#include "base/java_properties.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
-#include "outrider/base/latency_counts.h"
+#include "base/latency_counts.h"
 
 #include <gtest/gtest.h>
 
 #include <chrono>
 
-#include "outrider/base/stage_timer.h"
+#include "base/stage_timer.h"
 
 namespace outrider {
 namespace {

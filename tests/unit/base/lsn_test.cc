@@ -1,4 +1,4 @@
-#include "outrider/base/lsn.h"
+#include "base/lsn.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "outrider/base/murmur2.h"
+#include "base/murmur2.h"
 
 #include <gtest/gtest.h>
 

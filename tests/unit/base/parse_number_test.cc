@@ -1,4 +1,4 @@
-#include "outrider/base/parse_number.h"
+#include "base/parse_number.h"
 
 #include <gtest/gtest.h>
 

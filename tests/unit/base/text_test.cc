@@ -1,4 +1,4 @@
-#include "outrider/base/text.h"
+#include "base/text.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "outrider/base/timestamp_text.h"
+#include "base/timestamp_text.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "outrider/base/unique_fd.h"
+#include "base/unique_fd.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

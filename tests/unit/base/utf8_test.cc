@@ -1,4 +1,4 @@
-#include "outrider/base/utf8.h"
+#include "base/utf8.h"
 
 #include <gtest/gtest.h>
 

@@ -5,9 +5,9 @@
 
 #include <string>
 
+#include "base/json.h"
 #include "commands/control_text.h"
-#include "outrider/base/json.h"
-#include "outrider/model/dead_letter.h"
+#include "core/model/dead_letter.h"
 
 namespace outrider {
 namespace {

@@ -1,4 +1,4 @@
-#include "outrider/config/changes.h"
+#include "config/changes.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

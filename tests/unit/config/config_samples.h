@@ -4,7 +4,7 @@
 #include <string>
 
 #include "config/layers.h"
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 namespace outrider {
 

@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
+#include "base/text.h"
+#include "config/secrets.h"
 
 namespace outrider {
 namespace {

@@ -1,4 +1,4 @@
-#include "outrider/config/load.h"
+#include "config/load.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -9,11 +9,11 @@
 #include <sstream>
 #include <string>
 
+#include "base/text.h"
+#include "config/docs.h"
 #include "config/sink_options.h"
 #include "config/values.h"
 #include "config_samples.h"
-#include "outrider/base/text.h"
-#include "outrider/config/docs.h"
 
 namespace outrider {
 namespace {

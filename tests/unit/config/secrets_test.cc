@@ -1,4 +1,4 @@
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,8 +5,8 @@
 
 #include <string>
 
+#include "config/changes.h"
 #include "config_samples.h"
-#include "outrider/config/changes.h"
 
 namespace outrider {
 namespace {

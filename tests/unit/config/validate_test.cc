@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "config/secrets.h"
 #include "config_samples.h"
-#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {

@@ -16,8 +16,8 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/stream_rate.h"
+#include "base/clock.h"
+#include "base/stream_rate.h"
 
 namespace outrider {
 

@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/base/large_buffers.h"
+#include "base/large_buffers.h"
 #include "sinks/kafka/batches/paused_partitions.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/record_size.h"

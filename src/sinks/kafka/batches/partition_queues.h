@@ -16,9 +16,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/model/kafka_record.h"
-#include "outrider/ports/sink.h"
+#include "base/clock.h"
+#include "core/model/kafka_record.h"
+#include "core/ports/sink.h"
 #include "sinks/kafka/batches/batch_pace.h"
 #include "sinks/kafka/batches/producer_pool.h"
 #include "sinks/kafka/batches/request_meter.h"

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <utility>
 
-#include "outrider/loop/detached.h"
-#include "outrider/loop/polled_call.h"
+#include "base/loop/detached.h"
+#include "base/loop/polled_call.h"
 #include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/client/topic_listing.h"
 

@@ -15,8 +15,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
+#include "base/clock.h"
+#include "base/result.h"
 #include "sinks/kafka/client/client_statistics.h"
 #include "sinks/kafka/client/instance.h"
 

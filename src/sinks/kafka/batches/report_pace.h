@@ -8,7 +8,7 @@
 #include <chrono>
 #include <optional>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 
 namespace outrider {
 

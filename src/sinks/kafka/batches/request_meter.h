@@ -12,7 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 
 namespace outrider {
 

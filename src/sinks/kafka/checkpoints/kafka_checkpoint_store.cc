@@ -3,9 +3,9 @@
 #include <chrono>
 #include <utility>
 
-#include "outrider/base/hex.h"
-#include "outrider/checkpoint/position_record.h"
-#include "outrider/ports/close_timeout.h"
+#include "base/hex.h"
+#include "core/checkpoint/position_record.h"
+#include "core/ports/close_timeout.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/hand_over.h"
 #include "sinks/kafka/record_time.h"

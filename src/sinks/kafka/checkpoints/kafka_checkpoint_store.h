@@ -11,8 +11,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/checkpoint/witness.h"
-#include "outrider/ports/checkpoint_store.h"
+#include "core/checkpoint/witness.h"
+#include "core/ports/checkpoint_store.h"
 #include "sinks/kafka/checkpoints/session.h"
 #include "sinks/kafka/kafka_client.h"
 

@@ -16,8 +16,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/result.h"
-#include "outrider/ports/position.h"
+#include "base/result.h"
+#include "core/ports/position.h"
 #include "sinks/kafka/checkpoints/tenure_search.h"
 
 namespace outrider {

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "outrider/config/config.h"
+#include "config/config.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "outrider/checkpoint/position_record.h"
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
+#include "core/checkpoint/position_record.h"
 #include "sinks/kafka/checkpoints/position_reader.h"
 #include "sinks/kafka/checkpoints/position_writer.h"
 

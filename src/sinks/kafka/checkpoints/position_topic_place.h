@@ -1,11 +1,11 @@
 // Lets CLI commands read and delete the checkpoints in Kafka's position topic.
 //
-// Each call connects and blocks. Errors are described in outrider/sinks/driver/checkpoint_place.h.
+// Each call connects and blocks. Errors are described in sinks/driver/checkpoint_place.h.
 #pragma once
 
 #include <memory>
 
-#include "outrider/sinks/driver/checkpoint_place.h"
+#include "sinks/driver/checkpoint_place.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

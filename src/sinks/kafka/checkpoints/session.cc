@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/checkpoint/position_record.h"
+#include "core/checkpoint/position_record.h"
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/transactions/transaction_step.h"

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/checkpoint/tenure_numbers.h"
-#include "outrider/ports/position.h"
+#include "core/checkpoint/tenure_numbers.h"
+#include "core/ports/position.h"
 #include "sinks/kafka/checkpoints/position_reader.h"
 #include "sinks/kafka/checkpoints/position_writer.h"
 #include "sinks/kafka/producer.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "outrider/checkpoint/position_record.h"
+#include "core/checkpoint/position_record.h"
 
 namespace outrider {
 

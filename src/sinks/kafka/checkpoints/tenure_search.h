@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "outrider/ports/position.h"
+#include "core/ports/position.h"
 
 namespace outrider {
 

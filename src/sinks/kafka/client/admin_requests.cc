@@ -3,8 +3,8 @@
 #include <array>
 #include <string_view>
 
-#include "outrider/base/check.h"
-#include "outrider/base/parse_number.h"
+#include "base/check.h"
+#include "base/parse_number.h"
 
 namespace outrider {
 namespace {

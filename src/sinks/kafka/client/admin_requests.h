@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/producer.h"
 

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "outrider/base/json.h"
+#include "base/json.h"
 
 namespace outrider {
 namespace {

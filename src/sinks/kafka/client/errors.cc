@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "sinks/kafka/client/token_failure.h"
 
 namespace outrider {

@@ -11,8 +11,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/result.h"
-#include "outrider/ports/sink.h"
+#include "base/result.h"
+#include "core/ports/sink.h"
 
 namespace outrider {
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "outrider/loop/detached.h"
+#include "base/loop/detached.h"
 #include "sinks/kafka/client/client_conf.h"
 
 namespace outrider {

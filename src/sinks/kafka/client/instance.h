@@ -12,8 +12,8 @@
 #include <memory>
 #include <optional>
 
-#include "outrider/base/result.h"
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
+#include "base/result.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/oauth_token.h"
 #include "sinks/kafka/client/rebootstrap.h"

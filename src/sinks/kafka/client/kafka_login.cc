@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/aws/tokens.h"
-#include "outrider/base/text.h"
-#include "outrider/config/secrets.h"
+#include "base/aws/tokens.h"
+#include "base/text.h"
+#include "config/secrets.h"
 
 namespace outrider {
 namespace {

@@ -3,7 +3,7 @@
 // Nothing is read or fetched here; a client does that when it needs a token. Thread: any.
 #pragma once
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/clock.h"
+#include "base/clock.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/log_limiter.h"
 #include "sinks/kafka/producer.h"

@@ -9,7 +9,7 @@
 #include <chrono>
 #include <optional>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "sinks/kafka/batches/partition_queues.h"
 #include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/topic_catalog.h"

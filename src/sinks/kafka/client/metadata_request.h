@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/loop/polled_call.h"
+#include "base/loop/polled_call.h"
 #include "sinks/kafka/client/handles.h"
 
 namespace outrider {

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/json.h"
-#include "outrider/base/parse_number.h"
+#include "base/base64.h"
+#include "base/json.h"
+#include "base/parse_number.h"
 #include "sinks/kafka/client/token_failure.h"
 #include "sinks/kafka/record_time.h"
 

@@ -12,9 +12,9 @@
 #include <initializer_list>
 #include <string_view>
 
-#include "outrider/base/ca_certificates.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/ca_certificates.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/record_size.h"

@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/result.h"
-#include "outrider/config/config.h"
+#include "base/result.h"
+#include "config/config.h"
 #include "sinks/kafka/client/oauth_token.h"
 
 namespace outrider {

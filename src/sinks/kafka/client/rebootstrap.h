@@ -6,7 +6,7 @@
 
 #include <chrono>
 
-#include "outrider/loop/event_loop.h"
+#include "base/loop/event_loop.h"
 #include "sinks/kafka/client/handles.h"
 
 namespace outrider {

@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/result.h"
+#include "base/clock.h"
+#include "base/result.h"
 #include "sinks/kafka/client/client_statistics.h"
 #include "sinks/kafka/client/handles.h"
 

@@ -4,9 +4,9 @@
 #include <chrono>
 #include <utility>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/parse_number.h"
-#include "outrider/base/text.h"
+#include "base/base64.h"
+#include "base/parse_number.h"
+#include "base/text.h"
 #include "sinks/kafka/client/client_conf.h"
 
 namespace outrider {

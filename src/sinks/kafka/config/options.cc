@@ -2,8 +2,8 @@
 #include <algorithm>
 
 #include "config/references.h"
+#include "config/secrets.h"
 #include "config/sink_options.h"
-#include "outrider/config/secrets.h"
 
 namespace outrider {
 namespace {

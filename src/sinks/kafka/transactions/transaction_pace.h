@@ -10,9 +10,9 @@
 #include <chrono>
 #include <utility>
 
-#include "outrider/base/clock.h"
-#include "outrider/base/stream_rate.h"
-#include "outrider/config/config.h"
+#include "base/clock.h"
+#include "base/stream_rate.h"
+#include "config/config.h"
 
 namespace outrider {
 

@@ -9,9 +9,9 @@
 #include <cstdint>
 #include <optional>
 
-#include "outrider/base/clock.h"
-#include "outrider/config/config.h"
-#include "outrider/ports/position.h"
+#include "base/clock.h"
+#include "config/config.h"
+#include "core/ports/position.h"
 #include "sinks/kafka/transactions/transaction_pace.h"
 
 namespace outrider {

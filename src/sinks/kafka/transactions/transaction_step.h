@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "sinks/kafka/client/handles.h"
 
 namespace outrider {

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "outrider/base/result.h"
+#include "base/result.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/transactions/transaction_plan.h"
 

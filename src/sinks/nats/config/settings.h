@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/config/secret_text.h"
-#include "outrider/config/sink_info.h"
+#include "config/secret_text.h"
+#include "config/sink_info.h"
 
 namespace outrider {
 

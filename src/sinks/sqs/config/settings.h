@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "outrider/config/sink_info.h"
+#include "config/sink_info.h"
 
 namespace outrider {
 

@@ -1,8 +1,8 @@
 // The options of the section `webhook`, in the order of the documentation.
 #include <algorithm>
 
+#include "base/parse_number.h"
 #include "config/sink_options.h"
-#include "outrider/base/parse_number.h"
 
 namespace outrider {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "outrider/config/secret_text.h"
-#include "outrider/config/sink_info.h"
+#include "config/secret_text.h"
+#include "config/sink_info.h"
 
 namespace outrider {
 

@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-#include "outrider/route/outbox_layout.h"
+#include "core/route/outbox_layout.h"
 #include "support/cpp/deadline_loop.h"
 #include "support/cpp/fake_postgres.h"
 

@@ -8,7 +8,7 @@
 #include <functional>
 #include <map>
 
-#include "outrider/base/text.h"
+#include "base/text.h"
 #include "postgres/polling/polling_letters.h"
 #include "postgres/polling/polling_source.h"
 #include "support/cpp/deadline_loop.h"

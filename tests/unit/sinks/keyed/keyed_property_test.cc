@@ -4,7 +4,7 @@
 #include <map>
 #include <set>
 
-#include "outrider/relay/relay.h"
+#include "core/relay/relay.h"
 #include "sinks/keyed/keyed_sink.h"
 #include "support/cpp/fake_transport.h"
 #include "support/cpp/scripted_ports.h"

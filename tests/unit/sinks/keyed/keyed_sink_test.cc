@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "outrider/base/utf8.h"
+#include "base/utf8.h"
 #include "support/cpp/fake_transport.h"
 
 namespace outrider {

@@ -4,8 +4,8 @@
 
 #include <map>
 
-#include "outrider/base/base64.h"
-#include "outrider/base/json.h"
+#include "base/base64.h"
+#include "base/json.h"
 
 namespace outrider {
 namespace {

@@ -1,7 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "outrider/config/secrets.h"
+#include "config/secrets.h"
 #include "sinks/webhook/webhook_answer.h"
 #include "sinks/webhook/webhook_login.h"
 #include "sinks/webhook/webhook_request.h"

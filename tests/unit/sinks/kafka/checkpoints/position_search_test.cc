@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "outrider/checkpoint/position_record.h"
+#include "core/checkpoint/position_record.h"
 #include "sinks/kafka/transactions/transaction_step.h"
 
 namespace outrider {

@@ -1,0 +1,90 @@
+// Positions outside PostgreSQL: what the relay writes down in Kafka about its slot, and what is
+// judged from it.
+//
+// At least once: a *witness*, the highest position that may have been confirmed, durable before the
+// slot is confirmed past it. Exactly once: the *stored position*, written in the same Kafka
+// transaction as the records before it, which is the witness as well. Plain data.
+// Rules: docs/adr/0013-witness-and-stored-position.md.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/lsn.h"
+#include "core/model/dead_letter.h"
+
+namespace outrider {
+
+/// Names the slot whose positions are meant; positions of different identities do not compare.
+struct SlotIdentity {
+  std::string system_id;
+  std::string database;
+  std::string slot;
+  std::uint32_t timeline = 0;  ///< Of the server now; a promotion raises it.
+
+  bool operator==(const SlotIdentity&) const = default;
+};
+
+/// Ties a position to one history of the WAL: a restored copy or a clone has the same system
+/// identifier and timeline, and other transactions at the same positions. No event was published
+/// between the mark and the position that carries it.
+struct HistoryMark {
+  enum class Kind : std::uint8_t {
+    none,          ///< The writer stored no mark.
+    start,         ///< The relay began at `lsn`, before `time`, and has published nothing since.
+    commit,        ///< The last transaction with events: its commit record, xid and commit time.
+    before,        ///< Events before `lsn` are published; all were committed before `time`.
+    split_before,  ///< The same, and a partly published transaction commits at `lsn`.
+  };
+  Kind kind = Kind::none;
+  Lsn lsn;
+  std::uint32_t xid = 0;  ///< 0: unknown. Of a non-transactional message: a hash of its content.
+  WallTime time{};        ///< By the server's clock.
+
+  bool operator==(const HistoryMark&) const = default;
+};
+
+/// From where a stream goes on: everything committed before `lsn` is in, and the first
+/// `partial_rows` outbox rows of the transaction whose commit record starts at `partial_commit_lsn`
+/// (at or after `lsn`; only when a transaction had to be split).
+struct ResumePoint {
+  Lsn lsn;
+  Lsn partial_commit_lsn;
+  std::uint64_t partial_rows = 0;
+  /// The first dead letter that was sent again in the same Kafka transaction; 0: none.
+  std::int64_t retried_letter = 0;
+  /// How far a snapshot has come that is published before the stream, in the source's own words;
+  /// empty: none is under way (docs/adr/0022).
+  std::string snapshot = {};
+  /// The row of the last such letter (see RetryOutcome): numbers begin anew in another table.
+  RowPlace retried_row = {};
+  /// Of the tables and ids of those `partial_rows`: under other settings the same count names other
+  /// rows. 0: not known.
+  std::uint64_t partial_digest = 0;
+  HistoryMark history = {};
+
+  bool operator==(const ResumePoint&) const = default;
+};
+
+/// In ResumePoint::snapshot: the slot it belongs to is about to be made, nothing is published yet.
+inline constexpr char kSnapshotPending[] = "pending";
+
+struct StoredPosition {
+  SlotIdentity identity;
+  ResumePoint point;  ///< Of a witness: `lsn` is the reserved one, which may be ahead of the WAL.
+  Lsn flushed;        ///< What the relay had flushed when it wrote this: surely in Kafka.
+  bool exactly_once = false;  ///< Written with the records; else a witness.
+  std::string writer;         ///< The process that wrote it, by a random name.
+  /// What the source last knew about its catalogue, in its own words; empty: nothing.
+  std::string catalog = {};
+  /// By the writer's clock, cut to whole seconds; only of a record that was read.
+  std::optional<WallTime> written_at = {};
+  /// The number under which its writer held the slot; 0 if a release up to 0.3.0 wrote it.
+  std::uint64_t tenure = 0;
+  /// Only relays that keep receipts have confirmed the slot beyond this position. Lsn::max() if the
+  /// writer keeps none.
+  Lsn receipts_from = Lsn::max();
+};
+
+}  // namespace outrider

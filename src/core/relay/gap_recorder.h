@@ -1,0 +1,45 @@
+// GapRecorder makes a gap in the slot visible to every later start and standby.
+//
+// An at-least-once checkpoint runs ahead of the slot, and a slot that was replaced within that
+// margin looks sound to the next process. So the relay that sees the gap first rewrites the
+// checkpoint without the margin. That is an ordinary checkpoint, which every release reads and
+// which an operator overrides in the usual ways. Thread: loop. Pure. Rules: docs/adr/0013.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "core/ports/checkpoint_store.h"
+
+namespace outrider {
+
+class GapRecorder {
+ public:
+  explicit GapRecorder(CheckpointStore& store) : store_(store) {}
+
+  /// The store must be open, or opening, for `identity`. `delivered` is this process's position in
+  /// that timeline, or invalid if it has never streamed.
+  void begin(const SlotIdentity& identity, Lsn delivered, Now now);
+  /// Writes the checkpoint once more, with this catalog text. Requires done() and an open store.
+  void store_catalog(std::string catalog, Now now);
+  void drive(Now now);
+  /// Loads the checkpoint again, after a sink restart has closed the store.
+  void reload(Now now);
+  void cancel() { step_ = Step::idle; }
+
+  bool pending() const { return step_ == Step::loading || step_ == Step::writing; }
+  bool done() const { return step_ == Step::done; }
+
+ private:
+  enum class Step : std::uint8_t { idle, loading, writing, done };
+
+  Step rewrite(const StoredPosition& stored, Now now);
+
+  CheckpointStore& store_;
+  Step step_ = Step::idle;
+  SlotIdentity identity_;
+  Lsn gap_begins_;
+  std::string catalog_;  ///< Empty: the checkpoint keeps its own.
+};
+
+}  // namespace outrider

@@ -1,0 +1,75 @@
+// The judge of the slot: does what the server says about it agree with its checkpoint?
+//
+// Pure functions over plain facts. Every disagreement is a distinct fatal error with the bounds of
+// what may be missing and what to do; nothing here moves a position.
+// Rules: docs/adr/0013-witness-and-stored-position.md, docs/concepts/delivery.md.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "config/config.h"
+#include "core/model/change.h"
+#include "core/ports/position.h"
+
+namespace outrider {
+
+struct SlotPolicy {
+  bool witness = true;  ///< Checkpoints are kept at all.
+  OnSlotLost on_slot_lost = OnSlotLost::stop;
+  bool create = true;  ///< A slot that never was may be made (source.create_slot).
+  SinkKind sink = kDefaultSink;  ///< Only for the words of a message.
+  /// The checkpoints are in the source's own cluster, so a failover may lose the newest ones.
+  bool checkpoints_fail_over = false;
+  bool recovers = false;  ///< delivery.on_missed_rows is `send`.
+  /// The relay that last held the slot has reconnected within this time, if it still runs.
+  std::chrono::milliseconds reconnect_time{4'000};
+  bool takes_snapshot = false;  ///< A slot that the relay makes gets one (source.snapshot).
+};
+
+/// What to tell people about a slot that may be used.
+struct SlotVerdict {
+  bool adopted = false;  ///< Nothing was stored: this is the first time.
+  std::vector<Error> warnings;
+
+  bool has_gap() const { return std::ranges::any_of(warnings, &Error::events_may_be_missing); }
+};
+
+inline Error gap_warning(std::string message) { return with_gap(transient(std::move(message))); }
+
+/// A time for `republish --since` that covers the rows committed after `delivered_until`; empty if
+/// that is the epoch. A row has the time at which its transaction began, so it is ten minutes less.
+std::string safe_since(WallTime delivered_until);
+/// Follows that time in a message, since `republish` reads a column without a zone as UTC.
+inline constexpr char kLocalTimeAdvice[] = " (12 hours earlier if the column holds local time)";
+
+/// What delivery.on_slot_lost makes of this error: a stop, or a warning.
+Result<Error> tolerate_loss(const Error& loss, OnSlotLost policy);
+
+/// The checkpoint is of this server, or of one that it replicates.
+Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,
+                            SinkKind sink);
+
+/// Fails for a position of another server, or of a history that this server does not have.
+Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
+                      SinkKind sink);
+
+/// The slot is missing; may a new one be made? `wal_end`: the server's.
+Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end,
+                                       const std::optional<StoredPosition>& stored,
+                                       const SlotPolicy& policy);
+
+/// The checkpoint as the judge should see it when the receipts hold the `exact` position beyond
+/// which no relay has confirmed the slot.
+std::optional<StoredPosition> without_margin(std::optional<StoredPosition> stored,
+                                             std::optional<Lsn> exact);
+
+/// The stream runs from this slot; may rows be relayed? `fork`: where the stored timeline ended.
+Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
+                               const std::optional<StoredPosition>& stored,
+                               const SlotPolicy& policy, Lsn fork = {});
+
+}  // namespace outrider

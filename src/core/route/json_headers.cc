@@ -1,0 +1,33 @@
+#include "core/route/json_headers.h"
+
+namespace outrider {
+
+Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers) {
+  members_.clear();
+  OUTRIDER_TRY(scratch_.read(field, *this));
+  const RecordHeader id = headers.front();
+  for (const RecordHeader& member : members_) {
+    // Reject a header name with a zero byte, at which C clients would truncate it.
+    if (member.name.find('\0') != std::string_view::npos) {
+      return refuse_field(field, "has a key with a zero byte in its name",
+                          "give the header another name");
+    }
+    if (member.name != id.name) {
+      headers.push_back(member);
+    } else if (member.value != id.value) {
+      // Reject a second, different `id` header. Consumers read the last header with a given name,
+      // so they would deduplicate by the wrong id.
+      return refuse_field(field, "has a member \"id\" that is not the event's id",
+                          "give it another name, or list the wanted members in outbox.headers");
+    }
+  }
+  return {};
+}
+
+bool JsonHeaders::value(std::string_view key, const JsonValue& value) {
+  members_.push_back(
+      {key, value.kind == JsonKind::null ? std::nullopt : std::optional(value.text)});
+  return true;
+}
+
+}  // namespace outrider

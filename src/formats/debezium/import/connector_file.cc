@@ -1,0 +1,180 @@
+#include "formats/debezium/import/connector_file.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "base/java_properties.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "formats/debezium/import/connect_settings.h"
+#include "formats/debezium/import/connector_document.h"
+#include "formats/debezium/import/server_settings.h"
+#include "formats/debezium/property_word.h"
+
+namespace outrider {
+namespace {
+
+/// What `>` writes in Windows PowerShell. `text` begins with the byte order mark.
+std::string from_utf16(std::string_view text) {
+  const std::size_t high = text.front() == '\xFE' ? 0 : 1;
+  const auto unit = [text, high](std::size_t at) {
+    return static_cast<std::uint32_t>(static_cast<unsigned char>(text[at + high])) << 8U |
+           static_cast<unsigned char>(text[at + 1 - high]);
+  };
+  std::string out;
+  for (std::size_t at = 2; at + 1 < text.size(); at += 2) {
+    std::uint32_t code = unit(at);
+    if (code >> 10U == 0x36 && at + 3 < text.size() && unit(at + 2) >> 10U == 0x37) {
+      at += 2;
+      code = 0x10000 + ((code & 0x3FFU) << 10U) + (unit(at) & 0x3FFU);
+    }
+    append_utf8(code >> 11U == 0x1B ? 0xFFFD : code, out);
+  }
+  return out;
+}
+
+/// Line by line, so that one old comment does not spoil the values.
+std::string to_utf8(std::string_view file, std::vector<std::string>& notices) {
+  if (file.starts_with("\xFF\xFE") || file.starts_with("\xFE\xFF")) return from_utf16(file);
+  const char line_end = file.find('\n') == std::string_view::npos ? '\r' : '\n';
+  std::string out;
+  std::size_t number = 0;
+  bool is_told = false;
+  for (const std::string_view line : split_at(without_byte_order_mark(file), line_end)) {
+    if (++number > 1) out += '\n';
+    if (is_utf8(line)) {
+      out += line;
+      continue;
+    }
+    for (const char byte : line) append_utf8(static_cast<unsigned char>(byte), out);
+    if (!trimmed(line).starts_with('#') && !std::exchange(is_told, true)) {
+      notices.push_back("line " + std::to_string(number) +
+                        " is not UTF-8: such lines are read as ISO-8859-1, like Java's properties");
+    }
+  }
+  return out;
+}
+
+bool is_json_text(std::string_view text) {
+  text = trimmed(text);
+  return (text.starts_with('[') ? trimmed(text.substr(1)) : text).starts_with('{');
+}
+
+/// Flat lines of "key: value" are properties too; nesting and quotes are YAML only.
+bool is_yaml_text(std::string_view text) {
+  const std::vector<std::string_view> lines = split_at(text, '\n');
+  const bool assigns_class = std::ranges::any_of(lines, [](std::string_view line) {
+    const std::string key = to_lower(trimmed(line.substr(0, line.find('='))));
+    return !line.starts_with(' ') && is_alnum_or(key, "._%") && key.ends_with("class");
+  });
+  return !assigns_class && std::ranges::any_of(lines, [](std::string_view whole) {
+    const std::string_view line = trimmed(whole);
+    const std::size_t colon = line.find(':');
+    if (colon == std::string_view::npos || !is_alnum_or(line.substr(0, colon), "._-\"'")) {
+      return false;
+    }
+    const std::string_view value = trimmed(line.substr(colon + 1));
+    return value.empty() ? line.find('.') == std::string_view::npos
+                         : std::string_view("\"'{#").find(value.front()) != std::string_view::npos;
+  });
+}
+
+std::string_view without_export(std::string_view line) {
+  constexpr std::string_view kExport = "export ";
+  line = trimmed(line);
+  return line.starts_with(kExport) ? trimmed(line.substr(kExport.size())) : line;
+}
+
+/// As a shell and Compose read an env file: no escapes outside double quotes.
+std::string variable_value(std::string_view text) {
+  text = trimmed(text);
+  const bool is_quoted = text.starts_with('"') || text.starts_with('\'');
+  if (!is_quoted) return std::string(trimmed(text.substr(0, text.find(" #"))));
+  std::string value;
+  for (std::size_t i = 1; i < text.size() && text[i] != text.front(); ++i) {
+    const bool escapes = text.front() == '"' && text[i] == '\\' && i + 1 < text.size() &&
+                         std::string_view("\"\\$").find(text[i + 1]) != std::string_view::npos;
+    value += text[escapes ? ++i : i];
+  }
+  return value;
+}
+
+Result<ConnectorSettings> read_variable_lines(const std::vector<std::string_view>& lines) {
+  ConnectorSettings settings;
+  for (const std::string_view whole : lines) {
+    const std::string_view line = without_export(whole);
+    const std::size_t equals = line.find('=');
+    if (line.starts_with('#') || equals == std::string_view::npos) continue;
+    const std::string name(trimmed(line.substr(0, equals)));
+    OUTRIDER_TRY(add_setting(settings, {name, variable_value(line.substr(equals + 1)), name}));
+  }
+  return settings;
+}
+
+/// As in a script that registers the connector, or in a snippet of Markdown.
+bool has_json_within(std::string_view text) {
+  const std::size_t key = text.find("\"connector.class\"");
+  return key != std::string_view::npos && text.rfind('{', key) != std::string_view::npos;
+}
+
+Error no_connector_in(std::string_view text, const std::string& why) {
+  return not_a_connector(has_json_within(text) ? "there is a comment or a command before its JSON"
+                                               : why);
+}
+
+Result<ConnectorFile> read_any_form(const std::string& text, const ImportRequest& request) {
+  if (is_json_text(text)) return read_connector_document(text);
+  if (request.yaml_as_json && is_yaml_text(text)) {
+    const Result<std::string> json = request.yaml_as_json(text);
+    return json ? read_connector_document(*json)
+                : fail(no_connector_in(text, json.error().message));
+  }
+  OUTRIDER_TRY(ConnectorSettings settings, read_setting_lines(text));
+  if (!names_connector_class(settings)) {
+    return fail(no_connector_in(text, "it has no \"connector.class\""));
+  }
+  for (const ConnectorSetting& setting : settings) {
+    if (setting.key.ends_with("connector.class") && setting.value.starts_with('"')) {
+      return fail(ErrorKind::configuration, "\"" + setting.key + "\" is in quotes",
+                  "remove the quotes round the values: in properties they are part of the value");
+    }
+  }
+  return ConnectorFile{std::move(settings)};
+}
+
+}  // namespace
+
+Result<ConnectorSettings> read_setting_lines(const std::string& text) {
+  const std::vector<std::string_view> lines = split_at(text, '\n');
+  if (std::ranges::any_of(lines, [](std::string_view line) {
+        return without_export(line).starts_with("DEBEZIUM_SOURCE_CONNECTOR_CLASS");
+      })) {
+    return read_variable_lines(lines);
+  }
+  auto entries = parse_java_properties(text);
+  if (!entries) return fail(not_a_connector("a \\u in it has no four digits"));
+  ConnectorSettings settings;
+  for (auto& [key, value] : *entries) {
+    OUTRIDER_TRY(add_setting(settings, {key, std::move(value), key}));
+  }
+  return settings;
+}
+
+Result<ConnectorFile> read_connector_file(const std::string& file, const ImportRequest& request) {
+  std::vector<std::string> notices;
+  OUTRIDER_TRY(ConnectorFile read, read_any_form(to_utf8(file, notices), request));
+  read.notices.insert(read.notices.end(), notices.begin(), notices.end());
+  read.is_of_server = is_of_debezium_server(read.settings);
+  if (read.is_of_server) {
+    read.settings = from_debezium_server(std::move(read.settings), request.environment);
+  } else {
+    apply_worker_rules(read);
+  }
+  use_current_names(read);
+  return read;
+}
+
+}  // namespace outrider

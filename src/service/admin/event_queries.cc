@@ -1,0 +1,258 @@
+#include "service/admin/event_queries.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <random>
+#include <span>
+#include <utility>
+
+#include "base/parse_number.h"
+#include "core/relay/recent_events.h"
+#include "service/admin/empty_arguments.h"
+#include "service/admin/letter_jobs.h"
+#include "service/admin/status_fault.h"
+#include "service/pipeline/supervised_pipeline.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::uint64_t kTailEventsDefault = 10;
+/// Bounds the work for a busy key, and leaves room for several attempts at each event shown.
+constexpr std::size_t kKeyAttemptsMax = 4 * FoundEvents::kShownMax;
+
+const char* state_of(const RecentEvent& event) {
+  switch (event.stage) {
+    case EventStage::delivered:
+      return event_state::kDelivered;
+    case EventStage::dead_letter:
+      return event.reason == DeadLetterReason::key_parked ? event_state::kWaiting
+                                                          : event_state::kDeadLetter;
+    case EventStage::filtered:
+      return event_state::kFiltered;
+    case EventStage::sent:
+    case EventStage::uncommitted:
+      return event_state::kInFlight;
+    default:
+      return event_state::kWaiting;
+  }
+}
+
+EventAnswer answer_of(const RecentEvent& event) {
+  EventAnswer answer;
+  answer.id = event.id;
+  answer.state = state_of(event);
+  answer.pipeline = event.pipeline;
+  answer.table = event.table;
+  answer.type = event.type;
+  answer.topic = event.topic;
+  answer.time = time_text(event.at);
+  if (event.stage == EventStage::dead_letter) answer.reason = to_string(event.reason);
+  if (event.retried) answer.reason = "retried";
+  if (event.stage == EventStage::delivered && event.place.offset >= 0) {
+    answer.partition = event.place.partition;
+    answer.offset = event.place.offset;
+  }
+  return answer;
+}
+
+void explain_stage(const RecentEvent& event, const std::string& broker, EventAnswer& answer) {
+  switch (event.stage) {
+    case EventStage::none:
+    case EventStage::held:
+      return answer.set(answer.state, "held", "The relay has read it and cannot send it yet.");
+    case EventStage::sent:
+      return answer.set(answer.state, "unacknowledged",
+                        "The relay is sending it, and " + broker + " has not acknowledged it yet.");
+    case EventStage::uncommitted:
+      return answer.set(answer.state, "uncommitted",
+                        "Kafka has it in a transaction that is not yet known to be committed.");
+    case EventStage::lost:
+      return answer.set(answer.state, "interrupted",
+                        "An attempt to send it was not acknowledged. The relay will try again.");
+    case EventStage::refused:
+      return answer.set(answer.state, "refused",
+                        "It cannot be sent, and is about to be stored as a dead letter.");
+    case EventStage::dead_letter:
+      answer.message = event.reason == DeadLetterReason::key_parked
+                           ? "It was set aside behind a dead letter of the same key."
+                           : "It could not be sent to " + broker + " and became a dead letter.";
+      return;
+    case EventStage::filtered:
+      return answer.set(answer.state, "", "The pipeline's filter did not select its type.");
+    case EventStage::delivered:
+      answer.message = broker + " acknowledged it" +
+                       (event.retried ? " when its dead letter was retried." : ".");
+  }
+}
+
+struct TailQuery {
+  using Field = std::string_view (*)(const RecentEvent&);
+
+  std::optional<std::uint64_t> after;
+  std::optional<std::uint64_t> last;
+  std::vector<std::pair<Field, const std::vector<std::string>*>> filters;
+  std::vector<std::size_t> key_hashes;
+
+  bool matches(const RecentEvent& event) const {
+    if (!key_hashes.empty() && std::ranges::count(key_hashes, event.key_hash) == 0) return false;
+    return std::ranges::all_of(filters, [&event](const auto& filter) {
+      const std::vector<std::string>& wanted = *filter.second;
+      return std::find(wanted.begin(), wanted.end(), filter.first(event)) != wanted.end();
+    });
+  }
+};
+
+Result<TailQuery> tail_query_of(const ControlArguments& arguments) {
+  static const std::map<std::string_view, TailQuery::Field> fields = {
+      {"pipeline", [](const RecentEvent& event) { return event.pipeline; }},
+      {"id", [](const RecentEvent& event) { return event.id; }},
+      {"type", [](const RecentEvent& event) { return event.type; }},
+      {"table", [](const RecentEvent& event) { return event.table; }},
+      {"topic", [](const RecentEvent& event) { return event.topic; }},
+      {"state", [](const RecentEvent& event) { return std::string_view(state_of(event)); }},
+  };
+  TailQuery query;
+  for (const auto& [name, values] : arguments) {
+    if (const auto field = fields.find(name); field != fields.end()) {
+      query.filters.emplace_back(field->second, &values);
+      continue;
+    }
+    if (name == "key") {
+      std::ranges::transform(values, std::back_inserter(query.key_hashes),
+                             std::hash<std::string>());
+      continue;
+    }
+    if (name != "after" && name != "last") {
+      return fail(ErrorKind::configuration, fmt::format("argument \"{}\" is unknown", name),
+                  "see outrider tail --help");
+    }
+    std::optional<std::uint64_t>& number = name == "after" ? query.after : query.last;
+    if (values.size() == 1) number = parse_number<std::uint64_t>(values.front());
+    if (!number) {
+      return fail(ErrorKind::configuration,
+                  fmt::format("argument \"{}\" needs one whole number", name),
+                  "see outrider tail --help");
+    }
+  }
+  return query;
+}
+
+/// Returns an id that tells a `tail` client which process its cursor belongs to. The id is random
+/// because pids repeat in containers.
+std::uint64_t process_mark() {
+  static const std::uint64_t mark = std::random_device{}();
+  return mark;
+}
+
+bool stands_by(const Pipeline& pipeline) { return std::string_view(pipeline.role()) == "standby"; }
+
+std::string_view oldest_unsettled_id(const Pipeline& pipeline) {
+  if (stands_by(pipeline)) return {};
+  return pipeline.journal()->oldest_unsettled().value_or(RecentEvent()).id;
+}
+
+}  // namespace
+
+FoundEvents recent_events(const SupervisedPipeline& supervised, std::string_view id,
+                          std::string_view key, FoundEvents* retries) {
+  const Pipeline& pipeline = supervised.current();
+  const std::string cause = unready_cause(supervised);
+  const std::string_view front = oldest_unsettled_id(pipeline);
+  const std::vector<RecentEvent> attempts =
+      key.empty() ? pipeline.journal()->find(id) : pipeline.journal()->find_key(key);
+  const std::span newest = std::span(attempts).last(std::min(attempts.size(), kKeyAttemptsMax));
+  FoundEvents found;
+  found.more = newest.size() < attempts.size();
+  for (const RecentEvent& event : newest) {
+    // A standby relay reports only the events that it delivered. Its other entries may be stale,
+    // because the active relay may have delivered those events since.
+    if (stands_by(pipeline) && event.stage != EventStage::delivered) continue;
+    EventAnswer answer = answer_of(event);
+    answer.source = "relay";
+    explain_stage(event, pipeline.sink_words().name, answer);
+    if (event.number == 0 && event.stage != EventStage::filtered) {
+      answer.cause = cause;
+      if (answer.state == event_state::kWaiting && front != event.id) answer.behind = front;
+    }
+    (event.retried && !key.empty() ? *retries : found).events.push_back(std::move(answer));
+  }
+  if (key.empty()) return found;
+  FoundEvents each_once;
+  each_once.merge(found);
+  return each_once;
+}
+
+void explain_rows(const SupervisedPipeline& supervised, bool all_recent,
+                  std::vector<EventAnswer>& rows) {
+  const Pipeline& pipeline = supervised.current();
+  const bool sees_all = all_recent && !stands_by(pipeline) &&
+                        !pipeline.config().source.allow_row_filter &&
+                        !pipeline.config().outbox.skip_replicated;
+  const std::string since = time_text(pipeline.journal()->complete_since());
+  const std::string cause = unready_cause(supervised);
+  const std::string_view front = oldest_unsettled_id(pipeline);
+  for (EventAnswer& row : rows) {
+    if (row.reason == "passed" && pipeline.sends_older_rows()) row.set_row("unconfirmed");
+    if (row.reason == "unconfirmed" && sees_all && row.time > since) row.set_row("backlog");
+    if (row.reason == "backlog") row.behind = front;
+    if (row.reason == "backlog" || row.reason == "unconfirmed") row.cause = cause;
+  }
+}
+
+std::string pipeline_trace_json(const SupervisedPipeline& supervised, const FoundEvents& found) {
+  const Pipeline& pipeline = supervised.current();
+  JsonWriter json;
+  json.open_object().name("name").text(pipeline.name());
+  json.name("standby").boolean(stands_by(pipeline)).name("cause").text(unready_cause(supervised));
+  json.name("behind").text(oldest_unsettled_id(pipeline));
+  json.name("broker_works").boolean(!pipeline.broker_trouble());
+  json.name("in_snapshot").boolean(pipeline.sends_older_rows());
+  json.name("complete_since").text(time_text(pipeline.journal()->complete_since()));
+  json.name("letter_topic").text(pipeline.config().dead_letters.topic);
+  json.name("more").boolean(found.more).name("gaps").open_array();
+  for (const FoundEvents::Gap& gap : found.gaps) {
+    json.open_object().name("source").text(gap.source).name("code").text(gap.code);
+    json.name("message").text(gap.message).close_object();
+  }
+  json.close_array().name("events").open_array();
+  for (const EventAnswer& event : found.events) event.append_to(json);
+  return json.close_array().close_object().json();
+}
+
+Result<std::string> tail_json(const RecentEvents& events, const ControlArguments& arguments) {
+  OUTRIDER_TRY(refuse_empty_arguments(arguments));
+  OUTRIDER_TRY(const TailQuery query, tail_query_of(arguments));
+  std::uint64_t cursor = events.last_number();
+  std::uint64_t after = std::min(query.after.value_or(0), cursor);
+  // Collect the matching events' sequence numbers first, to copy only the events in the reply.
+  std::vector<std::uint64_t> numbers;
+  events.each_settled(after, [&](const RecentEvent& event) {
+    if (query.matches(event)) numbers.push_back(event.number);
+  });
+  const auto nth = [&numbers](std::size_t index) {
+    std::ranges::nth_element(numbers, numbers.begin() + static_cast<std::ptrdiff_t>(index));
+    return numbers[index];
+  };
+  const std::uint64_t last = query.after ? numbers.size() : query.last.value_or(kTailEventsDefault);
+  const std::size_t skipped = numbers.size() - std::min<std::uint64_t>(last, numbers.size());
+  if (skipped > 0) after = nth(skipped - 1);
+  if (numbers.size() - skipped > kAnswerEventsMax) cursor = nth(skipped + kAnswerEventsMax - 1);
+
+  std::vector<RecentEvent> shown;
+  std::uint64_t missed = cursor - after;
+  events.each_settled(after, [&](const RecentEvent& event) {
+    if (event.number > cursor) return;
+    --missed;
+    if (query.matches(event)) shown.push_back(event);
+  });
+  std::ranges::sort(shown, {}, &RecentEvent::number);
+  JsonWriter json;
+  json.open_object().name("process").number(process_mark()).name("cursor").number(cursor);
+  json.name("missed").number(query.after ? missed : 0).name("events").open_array();
+  for (const RecentEvent& event : shown) answer_of(event).append_to(json);
+  return json.close_array().close_object().json();
+}
+
+}  // namespace outrider

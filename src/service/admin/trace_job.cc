@@ -1,0 +1,233 @@
+#include "service/admin/trace_job.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "service/admin/event_queries.h"
+#include "service/admin/key_rows.h"
+#include "service/pipeline/supervised_pipeline.h"
+
+namespace outrider {
+
+struct TraceRequest {
+  std::string id;
+  std::string key;
+  bool search_table = false;
+  bool refused_table = false;  ///< Another request is searching the tables.
+  std::chrono::seconds timeout{10};
+  /// The pipelines search their tables one after the other, with one timeout for all.
+  std::optional<MonoTime> tables_end;
+  std::weak_ptr<KeyRows> rows;
+  std::vector<std::string> parts;  ///< Each pipeline's JSON; empty until its job is done.
+};
+
+namespace {
+
+constexpr std::uint32_t kTracedLettersPerPage = 1'000;
+constexpr std::uint32_t kTracedLettersExamined = 20'000;
+constexpr std::int64_t kTraceSecondsMax = 86'400;
+
+class TraceJob final : public LetterJob {
+ public:
+  TraceJob(ControlServer& server, std::uint64_t session, ControlTarget& target,
+           std::shared_ptr<TraceRequest> request, Now now)
+      : LetterJob(server, session, now),
+        target_(target),
+        supervised_(*target.supervised()),
+        request_(std::move(request)),
+        part_(request_->parts.size()),
+        began_(now) {
+    request_->parts.emplace_back();
+    const std::vector<EventAnswer> known = recent_events(supervised_, request_->id, {}).events;
+    if (!known.empty() && std::ranges::none_of(known, &EventAnswer::was_set_aside)) return;
+    const DeadLetterReader* letters = target.letters();
+    wants_letters_ = letters != nullptr && letters->ready() && !letters->trouble();
+    if (wants_letters_) return;
+    if (!letter_topic().empty()) {
+      stored_.add_gap("dead_letters", "in_topic",
+                      "older dead letters are in a Kafka topic, which only outrider trace reads");
+    } else if (letters != nullptr || supervised_.current().released()) {
+      stored_.add_gap("dead_letters", "failed", "this relay cannot read the dead letters now");
+    }
+  }
+
+  bool reads() const override { return wants_letters_ || fetching_; }
+  MonoTime deadline() const override {
+    return *earliest(LetterJob::deadline(), rows_ ? rows_->deadline() : std::nullopt);
+  }
+
+  bool outlives_client() const override { return true; }
+  bool step(bool at_place, Now now) override {
+    // Clients that leave are not counted against any limit, so their jobs must not queue up.
+    if (!server_.is_open(session_)) wants_letters_ = false;
+    if (at_place) read_letters(now);
+    if (wants_letters_ && now.mono >= began_.mono + request_->timeout) {
+      wants_letters_ = false;
+      stored_.add_gap("dead_letters", "timeout", "the search of the dead letters timed out");
+    }
+    if (request_ && !wants_letters_ && search_table(now)) finish();
+    if (request_) tell_progress(now, [](JsonWriter&) {});
+    // A fetch that was given up must still be taken, or the next command would get its result.
+    return !request_ && !fetching_;
+  }
+
+ private:
+  const std::string& letter_topic() const {
+    return supervised_.current().config().dead_letters.topic;
+  }
+
+  bool polled() const { return polls(supervised_.current().config()); }
+
+  void read_letters(Now now) {
+    while (reads()) {
+      if (!std::exchange(fetching_, true)) {
+        DeadLetterFilter filter;
+        // A polled table's filter would be SQL text, so there the key is compared only here.
+        if (!polled()) filter.aggregate_id = request_->key;
+        filter.without_content = true;
+        filter.examined_max = request_->key.empty() ? 0 : kTracedLettersExamined;
+        if (!request_->id.empty()) filter.event_ids = {request_->id};
+        target_.letters()->fetch(filter, after_, kTracedLettersPerPage, now);
+      }
+      const std::optional<std::vector<StoredLetter>> page = target_.letters()->take_fetched();
+      fetching_ = !page;
+      if (!page || !wants_letters_) return;
+      wants_letters_ = !page->empty();
+      for (const StoredLetter& letter : *page) add_letter(letter);
+      stored_.keep_newest();
+    }
+  }
+
+  void add_letter(const StoredLetter& letter) {
+    after_ = letter.number;
+    if (!request_->key.empty() && letter.aggregate_id != request_->key) return;
+    EventAnswer& answer = stored_.events.emplace_back();
+    answer.id = letter.event_id;
+    answer.pipeline = target_.name();
+    answer.table = letter.table;
+    answer.type = letter.event_type;
+    answer.topic = letter.topic;
+    answer.time = letter.failed_at ? time_text(*letter.failed_at) : "";
+    answer.number = letter.number;
+    answer.code = letter.code;
+    answer.set_dead_letter(to_string(letter.reason), {}, {});
+    if (parked_by_.empty() && (letter.parked_key || polled())) parked_by_ = answer.id;
+  }
+
+  /// Returns true when the search is over. It outlasts a client that leaves, as its statement does.
+  bool search_table(Now now) {
+    TraceRequest& request = *request_;
+    if (!rows_) {
+      if (!request.search_table || !server_.is_open(session_)) return true;
+      if (!request.rows.expired()) return false;
+      request.tables_end = request.tables_end.value_or(now.mono + request.timeout);
+      const Pipeline& pipeline = supervised_.current();
+      const bool by_id = request.key.empty();
+      request.rows = rows_ = std::make_shared<KeyRows>(
+          pipeline.loop(), pipeline.config(), by_id ? request.id : request.key, *request.tables_end,
+          by_id ? KeyRows::By::id : KeyRows::By::key);
+    }
+    return rows_->step(now);
+  }
+
+  FoundEvents merged(const TraceRequest& request) const {
+    FoundEvents retries;
+    FoundEvents found = recent_events(supervised_, request.id, request.key, &retries);
+    if (rows_) {
+      explain_rows(supervised_, !found.more, rows_->found().events);
+      found.merge(rows_->found());
+    }
+    found.merge(stored_);
+    found.merge(retries);
+    const bool all_letters = stored_.gaps.empty() && !stored_.more && target_.letters() != nullptr;
+    for (EventAnswer& each : found.events) {
+      const bool follows =
+          each.state == event_state::kWaiting && (each.was_set_aside() || polled());
+      if (follows && !parked_by_.empty() && each.id != parked_by_) each.behind = parked_by_;
+      // A dead letter has a receipt too.
+      if (each.reason == row_receipt::kSent && !stored_.gaps.empty()) {
+        each.set(event_state::kUnknown, row_receipt::kSent,
+                 "Its row has a receipt, so it was delivered or is a dead letter. The dead "
+                 "letters were not searched.");
+      }
+      if (each.number || !each.was_set_aside()) continue;
+      if (!letter_topic().empty()) {
+        each.set_dead_letter(std::string(each.reason), {}, letter_topic());
+      } else if (all_letters && each.state == event_state::kDeadLetter &&
+                 each.time < time_text(began_.wall)) {
+        each.set(event_state::kUnknown, "letter_gone",
+                 "It was refused (" + each.reason +
+                     "), and is not among the dead letters now. It "
+                     "was discarded, sent by another relay, or is about to be sent again.");
+      }
+    }
+    if (request.refused_table) {
+      found.add_gap("table", "busy", "another search of the tables is running; try again shortly");
+    }
+    found.keep_newest();
+    return found;
+  }
+
+  void finish() {
+    const std::shared_ptr<TraceRequest> request = std::move(request_);
+    request->parts[part_] = pipeline_trace_json(supervised_, merged(*request));
+    rows_.reset();
+    if (!server_.is_open(session_) || std::ranges::any_of(request->parts, &std::string::empty))
+      return;
+    finish_with([&](JsonWriter& json) {
+      json.name("pipelines").raw("[" + join(request->parts, ",") + "]");
+    });
+  }
+
+  ControlTarget& target_;
+  const SupervisedPipeline& supervised_;
+  std::shared_ptr<TraceRequest> request_;  ///< Null once this pipeline's part is written.
+  const std::size_t part_;
+  const Now began_;
+  FoundEvents stored_;
+  std::int64_t after_ = 0;
+  std::string parked_by_;  ///< The id of the key's oldest parked dead letter.
+  std::shared_ptr<KeyRows> rows_;
+  bool wants_letters_ = false;
+  bool fetching_ = false;
+};
+
+}  // namespace
+
+Result<std::shared_ptr<TraceRequest>> trace_request_of(const ControlArguments& arguments,
+                                                       std::weak_ptr<TraceRequest>& table_search) {
+  auto request = std::make_shared<TraceRequest>();
+  bool valid = true;
+  for (const auto& [name, values] : arguments) {
+    const std::string value = values.size() == 1 ? values.front() : "";
+    const std::int64_t seconds = parse_number(value).value_or(0);
+    if ((name == "id" || name == "key") && is_utf8(value) &&
+        value.find('\0') == std::string::npos) {
+      (name == "id" ? request->id : request->key) = value;
+    } else if (name == "search_table" && (value == "true" || value == "false")) {
+      request->search_table = value == "true";
+    } else if (name == "timeout_s" && seconds > 0 && seconds <= kTraceSecondsMax) {
+      request->timeout = std::chrono::seconds(seconds);
+    } else {
+      valid = valid && name == "pipeline";
+    }
+  }
+  if (!valid || request->id.empty() == request->key.empty()) {
+    return fail(ErrorKind::configuration, "trace needs one event id or one key, in UTF-8",
+                "see outrider trace --help");
+  }
+  if (!table_search.expired()) std::swap(request->search_table, request->refused_table);
+  if (request->search_table) table_search = request;
+  return request;
+}
+
+std::unique_ptr<LetterJob> make_trace_job(ControlServer& server, std::uint64_t session,
+                                          ControlTarget& target,
+                                          std::shared_ptr<TraceRequest> request, Now now) {
+  return std::make_unique<TraceJob>(server, session, target, std::move(request), now);
+}
+
+}  // namespace outrider
