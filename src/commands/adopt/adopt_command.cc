@@ -9,14 +9,14 @@
 #include <optional>
 #include <vector>
 
-#include "commands/admin_session.h"
 #include "commands/adopt/adopted_receipts.h"
 #include "commands/adopt/own_sequences.h"
-#include "commands/adopt/stranded_letters.h"
-#include "commands/checkpoint_place.h"
-#include "commands/forget_command.h"
-#include "commands/init_targets.h"
-#include "commands/repair/kafka_inquiry.h"
+#include "commands/forget_position/forget_command.h"
+#include "commands/init/init_targets.h"
+#include "commands/shared/database/admin_session.h"
+#include "commands/shared/database/checkpoint_place.h"
+#include "commands/shared/losses/stranded_letters.h"
+#include "commands/verify/kafka_inquiry.h"
 #include "config/secrets.h"
 #include "config/time_argument.h"
 #include "core/relay/recovery_rule.h"

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "commands/advised_commands.h"
+#include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
 
 namespace outrider {

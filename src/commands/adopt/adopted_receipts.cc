@@ -6,8 +6,8 @@
 #include <chrono>
 #include <functional>
 
-#include "commands/admin_session.h"
-#include "commands/repair/row_selection.h"
+#include "commands/shared/database/admin_session.h"
+#include "commands/shared/losses/row_selection.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"

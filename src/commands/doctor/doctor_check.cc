@@ -9,7 +9,7 @@
 
 #include "base/text.h"
 #include "commands/doctor/doctor_input.h"
-#include "commands/match_faults.h"
+#include "commands/shared/start/match_faults.h"
 #include "postgres/client/advice.h"
 #include "service/pipeline/pipeline_sink.h"
 

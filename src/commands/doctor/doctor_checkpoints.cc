@@ -3,8 +3,8 @@
 #include <array>
 #include <utility>
 
-#include "commands/checkpoint_place.h"
 #include "commands/doctor/doctor_input.h"
+#include "commands/shared/database/checkpoint_place.h"
 #include "core/model/remedy.h"
 #include "core/ports/table_recovery.h"
 #include "core/relay/recovery_rule.h"

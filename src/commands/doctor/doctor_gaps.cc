@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "commands/control_text.h"
+#include "commands/control/control_text.h"
 #include "commands/doctor/doctor_input.h"
 #include "postgres/checkpoints/checkpoint_contents.h"
 #include "service/admin/gap_words.h"

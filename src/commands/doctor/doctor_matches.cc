@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "commands/doctor/doctor_input.h"
-#include "commands/match_faults.h"
+#include "commands/shared/start/match_faults.h"
 
 namespace outrider {
 namespace {

@@ -2,7 +2,7 @@
 #include <array>
 
 #include "commands/doctor/doctor_input.h"
-#include "commands/kept_pause.h"
+#include "commands/shared/losses/kept_pause.h"
 
 namespace outrider {
 namespace {

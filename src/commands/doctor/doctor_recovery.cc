@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <array>
 
-#include "commands/admin_session.h"
-#include "commands/adopt/stranded_letters.h"
 #include "commands/doctor/doctor_input.h"
-#include "commands/forget_command.h"
+#include "commands/forget_position/forget_command.h"
+#include "commands/shared/database/admin_session.h"
+#include "commands/shared/losses/stranded_letters.h"
 #include "formats/debezium/outbox_columns.h"
 #include "postgres/snapshot/row_order.h"
 #include "service/pipeline/pipeline.h"

@@ -5,9 +5,9 @@
 #include <array>
 #include <chrono>
 
-#include "commands/control_client.h"
+#include "commands/control/status_text.h"
 #include "commands/doctor/doctor_input.h"
-#include "commands/status_text.h"
+#include "commands/shared/relay/control_client.h"
 #include "service/control/automatic_socket.h"
 #include "service/daemon/exit_note.h"
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/timestamp_text.h"
-#include "commands/admin_session.h"
 #include "commands/repair/repair_text.h"
+#include "commands/shared/database/admin_session.h"
 #include "commands/verify/receipt_check.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"

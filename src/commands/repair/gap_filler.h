@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
-#include "commands/advised_commands.h"
-#include "commands/repair/kafka_inquiry.h"
-#include "commands/repair/row_selection.h"
 #include "commands/repair/slot_holder.h"
+#include "commands/shared/losses/row_selection.h"
+#include "commands/shared/terminal/advised_commands.h"
+#include "commands/verify/kafka_inquiry.h"
 
 namespace outrider {
 

@@ -7,16 +7,16 @@
 #include <optional>
 #include <utility>
 
-#include "commands/admin_session.h"
-#include "commands/checkpoint_place.h"
-#include "commands/control_client.h"
-#include "commands/forget_command.h"
-#include "commands/kept_pause.h"
+#include "commands/forget_position/forget_command.h"
 #include "commands/repair/gap_filler.h"
 #include "commands/repair/own_relay.h"
 #include "commands/repair/repair_lock.h"
 #include "commands/repair/repair_text.h"
 #include "commands/repair/running_relay.h"
+#include "commands/shared/database/admin_session.h"
+#include "commands/shared/database/checkpoint_place.h"
+#include "commands/shared/losses/kept_pause.h"
+#include "commands/shared/relay/control_client.h"
 #include "core/relay/recovery_rule.h"
 #include "service/pipeline/pipeline.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "base/exit_code.h"
-#include "commands/advised_commands.h"
+#include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
 
 namespace outrider {

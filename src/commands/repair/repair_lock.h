@@ -7,7 +7,7 @@
 #include <chrono>
 #include <string>
 
-#include "commands/verify/activity.h"
+#include "commands/shared/terminal/activity.h"
 #include "postgres/client/sql_session.h"
 
 namespace outrider {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/exit_code.h"
-#include "commands/advised_commands.h"
-#include "commands/repair/damage.h"
+#include "commands/shared/losses/damage.h"
+#include "commands/shared/terminal/advised_commands.h"
 
 namespace outrider {
 

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "base/json.h"
-#include "commands/advised_commands.h"
 #include "commands/repair/slot_holder.h"
+#include "commands/shared/terminal/advised_commands.h"
 
 namespace outrider {
 

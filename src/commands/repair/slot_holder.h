@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "commands/repair/damage.h"
-#include "commands/verify/activity.h"
+#include "commands/shared/losses/damage.h"
+#include "commands/shared/terminal/activity.h"
 #include "service/pipeline/republish.h"
 
 namespace outrider {

@@ -4,12 +4,12 @@
 #include <cstdio>
 #include <utility>
 
-#include "commands/connector_source.h"
 #include "commands/doctor/doctor_reader.h"
-#include "commands/forget_command.h"
-#include "commands/kept_gaps.h"
-#include "commands/receipt_changes.h"
-#include "commands/repair/loss_check.h"
+#include "commands/forget_position/forget_command.h"
+#include "commands/shared/flags/connector_source.h"
+#include "commands/shared/losses/kept_gaps.h"
+#include "commands/shared/losses/loss_check.h"
+#include "commands/shared/losses/receipt_changes.h"
 #include "commands/take_over/take_over_steps.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/import/import_transforms.h"

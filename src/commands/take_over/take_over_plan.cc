@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "commands/match_faults.h"
+#include "commands/shared/start/match_faults.h"
 #include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {

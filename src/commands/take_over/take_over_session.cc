@@ -5,9 +5,9 @@
 #include <cstdio>
 #include <utility>
 
-#include "commands/admin_session.h"
 #include "commands/doctor/doctor_reader.h"
-#include "commands/forget_command.h"
+#include "commands/forget_position/forget_command.h"
+#include "commands/shared/database/admin_session.h"
 #include "config/secrets.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"

@@ -8,9 +8,9 @@
 
 #include <vector>
 
+#include "commands/shared/terminal/activity.h"
 #include "commands/trace/relay_view.h"
 #include "commands/trace/trace_command.h"
-#include "commands/verify/activity.h"
 #include "config/config.h"
 
 namespace outrider::trace {

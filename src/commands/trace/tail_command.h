@@ -8,7 +8,7 @@
 
 #include <cstdint>
 
-#include "commands/control_client.h"
+#include "commands/shared/relay/control_client.h"
 
 namespace outrider::trace {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "commands/control_client.h"
+#include "commands/shared/relay/control_client.h"
 
 namespace outrider::trace {
 

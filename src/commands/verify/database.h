@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "commands/verify/activity.h"
+#include "commands/shared/terminal/activity.h"
 #include "config/config.h"
 #include "postgres/client/sql_session.h"
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "commands/verify/activity.h"
+#include "commands/shared/terminal/activity.h"
 #include "commands/verify/evidence.h"
 #include "commands/verify/options.h"
 #include "sinks/kafka/client/instance.h"

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "commands/verify/activity.h"
+#include "commands/shared/terminal/activity.h"
 #include "commands/verify/external_sort.h"
 #include "commands/verify/options.h"
 #include "commands/verify/verdict.h"

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "commands/status_text.h"
+#include "commands/control/status_text.h"
 #include "postgres/client/sqlstate.h"
 #include "sinks/kafka/client/errors.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "base/json.h"
-#include "commands/status_text.h"
+#include "commands/control/status_text.h"
 
 namespace outrider {
 namespace {

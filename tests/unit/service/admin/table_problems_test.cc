@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "commands/status_text.h"
+#include "commands/control/status_text.h"
 
 namespace outrider {
 namespace {

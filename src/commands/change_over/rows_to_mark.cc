@@ -1,0 +1,208 @@
+#include "commands/change_over/rows_to_mark.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "commands/shared/database/admin_session.h"
+#include "core/route/outbox_layout.h"
+#include "postgres/cleanup/cleanup_sql.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/schema/receipt_state.h"
+#include "service/pipeline/pipeline.h"
+
+namespace outrider {
+namespace {
+
+/// The number of rows marked as processed in one transaction.
+constexpr int kMarkedAtOnce = 5'000;
+constexpr std::size_t kLettersCopiedAtOnce = 1'000;
+
+std::string remembered(std::size_t table) {
+  return fmt::format("pg_temp.outrider_published_{}", table);
+}
+
+/// Returns an SQL condition: the outbox row `o` is unprocessed, and has the same id and physical
+/// table as the candidate `p` in the temporary table.
+std::string has_remembered_id(const RowsToMark::Table& table) {
+  return fmt::format("o.{} = p.outrider_id AND o.tableoid = p.outrider_relation AND {}", table.id,
+                     table.book.waits("o."));
+}
+
+/// Identifies a candidate row by its xmin as well as its id: ids need not be unique, and a later
+/// row with the same id must be published.
+constexpr char kIsRememberedRow[] = "o.xmin = p.outrider_xid";
+
+}  // namespace
+
+RowsToMark::RowsToMark(const PipelineConfig& config, SqlSession& session, std::vector<Table> tables)
+    : config_(config),
+      session_(session),
+      tables_(std::move(tables)),
+      conditions_(tables_.size(), "true") {}
+
+Result<std::int64_t> RowsToMark::count(const std::string& sql) {
+  OUTRIDER_TRY(const QueryResult rows, session_.query(sql));
+  return rows.number(0, "count").value_or(0);
+}
+
+// Uses one transaction per table, so that many tables cannot fill the server's lock table.
+Result<> RowsToMark::remember(const std::string& snapshot) {
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    OUTRIDER_TRY(session_.query(fmt::format(
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; {}CREATE TEMPORARY "
+        "TABLE {} AS SELECT {} AS outrider_id, tableoid AS outrider_relation, xmin AS outrider_xid "
+        "FROM {} WHERE {}; COMMIT",
+        snapshot.empty() ? "" : "SET TRANSACTION SNAPSHOT " + quote_literal(snapshot) + "; ",
+        remembered(i), tables_[i].id, quote_table_name(tables_[i].name), tables_[i].book.waits())));
+  }
+  return {};
+}
+
+// Copies the dead letters' ids to a temporary table, since they may be in another database.
+Result<std::int64_t> RowsToMark::copy_letters() {
+  OUTRIDER_TRY(
+      session_.query("CREATE TEMPORARY TABLE outrider_letters (name bytea, id bytea, xid bigint)"));
+  if (!needs_dead_letter_table(config_)) return 0;
+  const SecretText& own_dsn = config_.dead_letters.dsn;
+  OUTRIDER_TRY(const auto letters, open_dsn(own_dsn.empty() ? config_.source.dsn : own_dsn,
+                                            {.application_name = "outrider_change_over"}));
+  std::int64_t copied = 0;
+  for (std::string after = "0";;) {
+    OUTRIDER_TRY(const QueryResult page,
+                 letters->query(fmt::format(
+                     "SELECT number, table_name, event_id, xid FROM outrider.dead_letters WHERE "
+                     "slot = {} AND number > {} ORDER BY number LIMIT {}",
+                     quote_literal(config_.source.slot), after, kLettersCopiedAtOnce)));
+    if (page.rows.empty()) return copied;
+    std::vector<std::string> values;
+    for (std::size_t row = 0; row < page.rows.size(); ++row) {
+      values.push_back(fmt::format("({}, {}, {})", quote_literal(page.text(row, "table_name")),
+                                   quote_literal(page.text(row, "event_id")),
+                                   quote_literal(page.text(row, "xid"))));
+      after = quote_literal(page.text(row, "number"));
+    }
+    OUTRIDER_TRY(
+        session_.query("INSERT INTO pg_temp.outrider_letters VALUES " + join(values, ", ")));
+    copied += static_cast<std::int64_t>(values.size());
+  }
+}
+
+// The dead letter of an undecodable row has no event id with which to find that row in the outbox.
+// To be safe, every row of the same transaction is left unprocessed.
+Result<RowsToMark::Letters> RowsToMark::leave_dead_letters() {
+  Letters letters;
+  OUTRIDER_TRY(letters.stored, copy_letters());
+  for (std::size_t i = 0; letters.stored > 0 && i < tables_.size(); ++i) {
+    OUTRIDER_TRY(
+        const std::int64_t rows,
+        count(fmt::format(
+            "WITH gone AS (DELETE FROM {} p WHERE EXISTS (SELECT FROM pg_temp.outrider_letters l "
+            "WHERE l.id = pg_catalog.convert_to(p.outrider_id::text, 'UTF8') AND l.name IN "
+            "(pg_catalog.convert_to({}, 'UTF8'), pg_catalog.convert_to("
+            "p.outrider_relation::pg_catalog.regclass::text, 'UTF8'))) OR "
+            "p.outrider_xid::text::bigint IN (SELECT xid FROM pg_temp.outrider_letters WHERE id = "
+            "'') RETURNING 1) SELECT pg_catalog.count(*) FROM gone",
+            remembered(i), quote_literal(quote_table_name(tables_[i].name)))));
+    letters.rows += rows;
+  }
+  return letters;
+}
+
+Result<std::string> RowsToMark::row_filter(const QualifiedName& table) {
+  OUTRIDER_TRY(const QueryResult rows,
+               session_.query(fmt::format(
+                   "SELECT coalesce(rowfilter, 'true') AS filter FROM "
+                   "pg_catalog.pg_publication_tables WHERE pubname = {} AND schemaname = {} AND "
+                   "tablename = {}",
+                   quote_literal(config_.source.publication), quote_literal(table.schema),
+                   quote_literal(table.table))));
+  return rows.rows.empty() ? "false" : rows.text(0, "filter");
+}
+
+Result<RowsToMark::Unknown> RowsToMark::leave_unknown(const Coverage& coverage) {
+  OUTRIDER_TRY(const CleanupSql sql, CleanupSql::create(config_));
+  OUTRIDER_TRY(const QueryResult rows, session_.query(sql.facts()));
+  const CleanupFacts facts = sql.take_facts_to_read(rows);
+  const CoveredRows covered = covered_rows(coverage, facts, config_.cleanup.time_column);
+  Unknown unknown;
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    const auto table = std::ranges::find(facts.tables, tables_[i].name, &CleanupTable::name);
+    const bool told_apart = table != facts.tables.end() && covers_some(covered, *table);
+    conditions_[i] =
+        told_apart
+            ? published_sql(facts, static_cast<std::size_t>(table - facts.tables.begin()), covered)
+            : "false";
+    if (coverage.row_filters != 0) {
+      OUTRIDER_TRY(const std::string filter, row_filter(tables_[i].name));
+      conditions_[i] += fmt::format(" AND ({})", filter);
+    }
+    OUTRIDER_TRY(
+        const std::int64_t left,
+        count(fmt::format("SELECT pg_catalog.count(*) FROM {} o JOIN {} p ON {} WHERE ({} "
+                          "AND {}) IS NOT TRUE",
+                          quote_table_name(tables_[i].name), remembered(i),
+                          has_remembered_id(tables_[i]), kIsRememberedRow, conditions_[i])));
+    unknown.rows += left;
+    unknown.need_a_decision |=
+        left > 0 && (!told_apart || (coverage.gap && !covered.is_surveyed()));
+  }
+  return unknown;
+}
+
+Result<std::int64_t> RowsToMark::leave_missed() {
+  OUTRIDER_TRY(
+      const ReceiptState state,
+      read_receipt_state(std::bind_front(&SqlSession::query, &session_), config_.source.slot));
+  std::int64_t missed = 0;
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    const Table& table = tables_[i];
+    const std::optional<TableReceipts> receipts = state.receipts_of(table.name);
+    if (!receipts || !state.begun(table.name)->is_current) continue;
+    OUTRIDER_TRY(
+        const std::int64_t rows,
+        count(fmt::format(
+            "SET LOCAL enable_nestloop = off; WITH gone AS (DELETE FROM {} p USING {} o WHERE {} "
+            "AND {} AND ({}) AND ({}) IS NOT TRUE AND NOT EXISTS (SELECT FROM (SELECT "
+            "pg_catalog.unnest(r.hashes) FROM outrider.receipts r WHERE {}) sent (hash) WHERE "
+            "sent.hash = {}) RETURNING 1) SELECT pg_catalog.count(*) FROM gone",
+            remembered(i), quote_table_name(table.name), has_remembered_id(table), kIsRememberedRow,
+            conditions_[i], receipts->predates_sql(), receipts->own_sql("r"),
+            receipts->definition.hash_sql())));
+    missed += rows;
+  }
+  return missed;
+}
+
+void RowsToMark::leave_all_but_sent(const std::vector<TableReceipts>& receipts) {
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    const auto own =
+        std::ranges::find(receipts, quote_table_name(tables_[i].name), &TableReceipts::outbox);
+    conditions_[i] =
+        own != receipts.end() ? own->written_at_sql(kSentKinds) + " IS NOT NULL" : "false";
+  }
+}
+
+Result<std::int64_t> RowsToMark::mark() {
+  std::int64_t marked = 0;
+  for (std::size_t i = 0; i < tables_.size(); ++i) {
+    const std::string sql = fmt::format(
+        "WITH p AS (DELETE FROM {0} WHERE ctid = ANY (ARRAY(SELECT ctid FROM {0} LIMIT {1})) "
+        "RETURNING *), done AS (UPDATE {2} o SET {6} FROM p WHERE {3} "
+        "AND {4} AND ({5}) IS TRUE RETURNING 1) SELECT pg_catalog.count(*) AS taken, (SELECT "
+        "pg_catalog.count(*) FROM done) AS marked FROM p",
+        remembered(i), kMarkedAtOnce, quote_table_name(tables_[i].name),
+        has_remembered_id(tables_[i]), kIsRememberedRow, conditions_[i], tables_[i].book.mark());
+    for (bool more = true; more;) {
+      OUTRIDER_TRY(const QueryResult rows, session_.query(sql));
+      marked += rows.number(0, "marked").value_or(0);
+      more = rows.number(0, "taken").value_or(0) > 0;
+    }
+    OUTRIDER_TRY(session_.query("DROP TABLE " + remembered(i)));
+  }
+  return marked;
+}
+
+}  // namespace outrider

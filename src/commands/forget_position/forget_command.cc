@@ -1,0 +1,270 @@
+#include "commands/forget_position/forget_command.h"
+
+#include <algorithm>
+#include <cstdio>
+
+#include "base/text.h"
+#include "commands/shared/database/admin_session.h"
+#include "commands/shared/database/checkpoint_place.h"
+#include "commands/shared/database/pipeline_traces.h"
+#include "commands/shared/losses/kept_gaps.h"
+#include "commands/shared/losses/loss_check.h"
+#include "commands/shared/losses/receipt_changes.h"
+#include "commands/shared/losses/stranded_letters.h"
+#include "config/secrets.h"
+#include "core/model/remedy.h"
+#include "postgres/client/conninfo.h"
+#include "postgres/receipts/position_sql.h"
+#include "postgres/receipts/receipt_registry.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kName[] = "outrider_forget_position";
+
+}  // namespace
+
+Result<const PipelineConfig*> pipeline_named(const Config& config, const std::string& name) {
+  if (name.empty() && config.pipelines.size() == 1) {
+    return &config.pipelines.front();
+  }
+  const auto found = std::ranges::find(config.pipelines, name, &PipelineConfig::name);
+  if (found == config.pipelines.end()) {
+    return fail(ErrorKind::configuration,
+                name.empty() ? "the configuration has several pipelines"
+                             : "there is no pipeline \"" + name + "\"",
+                config.pipelines.empty() ? "give a configuration with -c"
+                                         : "name one with --pipeline: " +
+                                               join(config.pipelines, ", ", &PipelineConfig::name));
+  }
+  return &*found;
+}
+
+std::string system_identifier_of(SqlSession& session) {
+  const auto rows = session.query("SELECT system_identifier FROM pg_catalog.pg_control_system()");
+  return rows ? rows->text(0, "system_identifier") : std::string();
+}
+
+namespace {
+
+Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlags& flags) {
+  if (!flags.database.empty()) {
+    return flags.database;
+  }
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
+  OUTRIDER_TRY(const auto parameters, connection_parameters(conninfo, {}, 0));
+  for (const char* name : {"dbname", "user"}) {
+    const auto at = parameters.find(name);
+    if (at != parameters.end() && !at->second.empty()) {
+      return at->second;
+    }
+  }
+  return fail(ErrorKind::configuration, "source.dsn does not name a database",
+              "name it with --database");
+}
+
+/// A relay that streams would go on without what tells it of a gap. Where the database does not
+/// answer, which is usual in the middle of a move, nobody can tell. Returns the server's system
+/// identifier, empty if it is not known.
+Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool force) {
+  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
+  ServerFacts facts;
+  std::string system_id;
+  SlotOwner owner;
+  const auto look = [&]() -> Result<> {
+    OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+    OUTRIDER_TRY(facts, read_server(*session, kName, pipeline.source.slot));
+    system_id = system_identifier_of(*session);
+    OUTRIDER_TRY(owner, find_slot_owner(*session, pipeline));
+    return {};
+  };
+  if (auto looked = look(); !looked) {
+    std::fprintf(stderr,
+                 "outrider: warning: could not check whether a relay reads slot \"%s\": %s\n",
+                 pipeline.source.slot.c_str(), looked.error().message.c_str());
+  }
+  if (owner.kind != SlotOwner::Kind::own && !force) {
+    return fail(foreign_slot_error(pipeline, owner));
+  }
+  if (!facts.slot || !facts.slot->active) {
+    return system_id;
+  }
+  return fail(ErrorKind::configuration,
+              "slot \"" + pipeline.source.slot + "\" is in use (process " +
+                  std::to_string(facts.slot->active_pid) + "): nothing was forgotten",
+              "stop every relay of this slot, then run the command again", "55006");
+}
+
+/// Null if source.dsn does not answer, or leads to another database.
+std::unique_ptr<SqlSession> open_source(const PipelineConfig& pipeline,
+                                        const std::string& database) {
+  const auto open = [&]() -> Result<std::unique_ptr<SqlSession>> {
+    OUTRIDER_TRY(auto session, open_dsn(pipeline.source.dsn, {.application_name = kName}));
+    OUTRIDER_TRY(const ServerFacts facts, read_server(*session, kName));
+    if (facts.in_recovery || facts.database != database) session.reset();
+    return session;
+  };
+  Result<std::unique_ptr<SqlSession>> opened = open();
+  if (opened) return std::move(*opened);
+  if (wants_receipts(pipeline)) {
+    std::fprintf(stderr,
+                 "outrider: warning: if the pipeline has receipts, run the command again when "
+                 "source.dsn answers, since they hold a position too: %s\n",
+                 opened.error().message.c_str());
+  }
+  return nullptr;
+}
+
+/// This command is also the way out of a checkpoint that cannot be read.
+Result<std::optional<StoredPosition>> read_if_readable(CheckpointPlace& place,
+                                                       const SlotIdentity& identity,
+                                                       bool accepts_loss) {
+  Result<std::optional<StoredPosition>> stored = place.read(identity);
+  if (stored || (stored.error().kind == ErrorKind::transient && !accepts_loss)) return stored;
+  std::fprintf(stderr, "outrider: warning: could not check for open gaps: %s\n",
+               stored.error().message.c_str());
+  return std::nullopt;
+}
+
+class Forgetting {
+ public:
+  Forgetting(const PipelineConfig& pipeline, const ForgetFlags& flags, CheckpointPlace& place,
+             SlotIdentity identity)
+      : pipeline_(pipeline), flags_(flags), place_(place), identity_(std::move(identity)) {}
+
+  Result<> run() {
+    OUTRIDER_TRY(look());
+    if (flags_.accept_loss || losses_.empty()) return forget_all();
+    if (!flags_.force) OUTRIDER_TRY(place_.check_unused(identity_));
+    OUTRIDER_TRY(forget_all_but_gaps());
+    warn_of_losses(losses_,
+                   "these events stay in an open gap, and the clean-up keeps their rows; once the "
+                   "relay runs, send them with \"outrider repair --apply\" or \"outrider "
+                   "republish\"; to give them up instead, run this command with --accept-loss");
+    tell("the next start adopts the slot as it is, and reports the open gaps");
+    return {};
+  }
+
+ private:
+  Result<> look() {
+    OUTRIDER_TRY(const auto checkpoint, read_if_readable(place_, identity_, flags_.accept_loss));
+    gaps_ = CheckpointContents::of(checkpoint).gaps;
+    session_ = open_source(pipeline_, identity_.database);
+    if (session_) {
+      OUTRIDER_TRY(damage_, examine_damage(*session_, pipeline_, checkpoint));
+      OUTRIDER_TRY(look_at_letters());
+      gaps_ = damage_.contents.gaps;
+    }
+    add_open_gaps(losses_, gaps_);
+    return session_ ? look_at_slot() : Result<>();
+  }
+
+  Result<> look_at_slot() {
+    Losses found;
+    OUTRIDER_TRY(add_departed_rows(found, *session_, damage_));
+    const bool may_be_gone = !found.empty() || !damage_.uncounted.empty() ||
+                             !pipeline_.outbox.messages.prefixes.empty();
+    OUTRIDER_TRY(add_skipped_rows(found, *session_, damage_));
+    if (found.empty()) return {};
+    OUTRIDER_TRY(gaps_.emplace_back(), gap_of_lost_slot(*session_, damage_, may_be_gone));
+    losses_.insert(losses_.begin(), found.begin(), found.end());
+    return {};
+  }
+
+  /// `adopt` still finds the letters in the source database. In another database, which several
+  /// servers may share, only the checkpoint tells which are this pipeline's.
+  Result<> look_at_letters() {
+    if (!damage_.is_other_server) return {};
+    const std::string former = damage_.checkpoint ? damage_.checkpoint->identity.system_id : "";
+    OUTRIDER_TRY(const StrandedLetters found,
+                 StrandedLetters::find(*session_, pipeline_, identity_, former));
+    if (found.letters() == 0) return {};
+    const Losses letters = {
+        transient(std::to_string(found.letters()) +
+                      " dead letter(s) of the former server cannot be listed or retried",
+                  kAdoptAdvice)};
+    if (!pipeline_.dead_letters.dsn.empty()) return refuse_losses(letters, flags_.accept_loss);
+    warn_of_losses(letters, "they stay in their table; once the relay runs, \"outrider adopt "
+                            "--apply\" moves them to this server");
+    return {};
+  }
+
+  /// Receipts that agree with the slot stop no start, and still protect the rows that wait in it.
+  bool receipts_stay() const {
+    return damage_.receipts_fit_slot && !damage_.contents.owes_snapshot();
+  }
+
+  Result<> forget_all() {
+    OUTRIDER_TRY(refuse_losses(losses_, true));
+    OUTRIDER_TRY(place_.forget(identity_, flags_.force));
+    if (receipts_stay() && losses_.empty()) {
+      tell("the next start goes on from the slot, and the receipts stay");
+      return {};
+    }
+    if (session_ && wants_receipts(pipeline_)) {
+      OUTRIDER_TRY(restart_receipts(*session_, identity_.slot));
+      OUTRIDER_TRY(keep_gaps_with_receipts(*session_, identity_.slot, {}));
+    }
+    if (!damage_.slot_loss.empty() && losses_.empty()) {
+      std::fprintf(stderr,
+                   "outrider: warning: %s: any event that was written while no slot saw it is now "
+                   "neither sent nor reported\n",
+                   damage_.slot_loss.c_str());
+    }
+    tell(
+        "the next start adopts the slot as it is, and rows it has passed, or the rest of an "
+        "unfinished snapshot, are not looked for");
+    return {};
+  }
+
+  // In this order, an interruption leaves the gaps on record, and the receipts as they were.
+  Result<> forget_all_but_gaps() {
+    if (!session_) return refuse_losses(losses_, false);
+    bool is_kept = false;
+    if (wants_receipts(pipeline_)) {
+      OUTRIDER_TRY(is_kept, keep_gaps_with_receipts(*session_, identity_.slot, gaps_));
+    }
+    if (!is_kept) {
+      OUTRIDER_TRY(is_kept, keep_gaps_in_checkpoint(*session_, pipeline_, place_, gaps_));
+      return is_kept ? Result<>() : refuse_losses(losses_, false);
+    }
+    OUTRIDER_TRY(place_.forget(identity_, true));
+    if (receipts_stay()) return {};
+    const bool tell_unsent_rows = !damage_.tables.empty() || !damage_.uncounted.empty();
+    if (!tell_unsent_rows || damage_.contents.owes_snapshot()) {
+      return restart_receipts(*session_, identity_.slot);
+    }
+    OUTRIDER_TRY(
+        session_->query(forget_receipts_position_sql(identity_.slot, damage_.is_other_server)));
+    return {};
+  }
+
+  void tell(const char* next_start) const {
+    std::printf("the position of slot \"%s\" in database \"%s\" is forgotten: %s\n",
+                identity_.slot.c_str(), identity_.database.c_str(), next_start);
+  }
+
+  const PipelineConfig& pipeline_;
+  const ForgetFlags& flags_;
+  CheckpointPlace& place_;
+  const SlotIdentity identity_;
+  std::unique_ptr<SqlSession> session_;
+  Damage damage_;
+  std::vector<Gap> gaps_;
+  Losses losses_;  ///< The same, for people.
+};
+
+}  // namespace
+
+Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
+  OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
+  OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
+  OUTRIDER_TRY(const auto place, checkpoint_place_of(*pipeline));
+  SlotIdentity identity;
+  OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
+  identity.slot = pipeline->source.slot;
+  OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline, flags.force));
+  return Forgetting(*pipeline, flags, *place, std::move(identity)).run();
+}
+
+}  // namespace outrider

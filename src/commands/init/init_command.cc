@@ -1,0 +1,872 @@
+#include "commands/init/init_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "commands/doctor/doctor_reader.h"
+#include "commands/init/init_failover.h"
+#include "commands/init/init_migration.h"
+#include "commands/init/init_notice.h"
+#include "commands/init/init_targets.h"
+#include "commands/init/starter_config.h"
+#include "commands/shared/database/admin_session.h"
+#include "commands/shared/database/existing_outbox.h"
+#include "commands/shared/start/start_check.h"
+#include "config/secrets.h"
+#include "core/route/outbox_layout.h"
+#include "postgres/client/conninfo.h"
+#include "postgres/client/sql_session.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/preflight/outbox_tables.h"
+#include "postgres/preflight/platform.h"
+#include "postgres/preflight/preflight_judge.h"
+#include "postgres/preflight/server_abilities.h"
+#include "postgres/preflight/server_facts.h"
+#include "postgres/schema/emit_settings.h"
+#include "postgres/schema/init_all_tables.h"
+#include "postgres/schema/init_helpers.h"
+#include "postgres/schema/init_index.h"
+#include "postgres/schema/init_matches.h"
+#include "postgres/schema/init_polling.h"
+#include "postgres/schema/init_receipts.h"
+#include "postgres/schema/init_sql.h"
+#include "postgres/schema/receipt_state.h"
+#include "postgres/schema/schema_upgrade.h"
+#include "service/pipeline/polled_overlap.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kChangeOverFirst[] = "\nBefore the first start: outrider change-over --to wal\n";
+
+constexpr char kName[] = "outrider_init";
+/// Just below kStatementTimeout, so that the server's refusal is heard.
+constexpr char kSlotPatience[] = "SET LOCAL lock_timeout = '55s'; ";
+constexpr char kNoPrivilege[] = "42501";
+constexpr char kPollingOffer[] =
+    "poll the table, which needs no restart: add --set source.mode=polling";
+
+void warn_from_init(const std::string& message, const std::string& hint) {
+  std::fflush(stdout);
+  std::fprintf(stderr, "outrider: warning: %s\n  hint: %s\n", message.c_str(), hint.c_str());
+}
+
+/// Who may not do it is mostly the relay's own role, out of the configuration.
+Error with_administrator_hint(Error error, const InitFlags& flags) {
+  if (error.kind != ErrorKind::configuration) {
+    return error;
+  }
+  const std::string who = "a superuser, or the database's owner with CREATEROLE and REPLICATION";
+  if (flags.dsn.empty()) {
+    error.hint =
+        "source.dsn is the relay's connection and init needs an administrator's: give it as --dsn "
+        "'host=… dbname=… user=postgres' (" +
+        who + ")";
+  } else {
+    error.hint = "connect with --dsn as " + who;
+  }
+  return error;
+}
+
+struct Step {
+  InitStatement statement;
+  bool is_there = false;
+};
+
+Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& pipeline,
+                                     const InitOptions& options) {
+  OUTRIDER_TRY(std::vector<InitStatement> statements, init_statements(pipeline, options));
+  std::vector<Step> steps;
+  for (InitStatement& statement : statements) {
+    QueryResult rows;
+    if (!statement.present.empty()) {
+      OUTRIDER_TRY(rows, session.query(statement.present));
+    }
+    steps.push_back({std::move(statement), !rows.rows.empty()});
+  }
+  return steps;
+}
+
+/// Runs statements in order, and says what each did, once: a transaction may have to be repeated.
+class StepRunner {
+ public:
+  StepRunner(SqlSession& session, const ServerFacts& facts, const InitFlags& flags,
+             std::size_t total)
+      : session_(session), facts_(facts), flags_(flags), total_(total) {}
+
+  Result<> run(const Step& step, std::size_t number) {
+    const bool is_new = number > told_;
+    if (is_new && !std::exchange(line_open_, true)) {
+      std::printf("[%zu/%zu] %s ... ", number, total_, step.statement.purpose.c_str());
+      std::fflush(stdout);
+    }
+    OUTRIDER_TRY(const char* outcome, step.is_there ? "already there" : attempt(step.statement));
+    if (!is_new) return {};
+    std::printf("%s\n", outcome);
+    std::fflush(stdout);
+    told_ = number;
+    line_open_ = false;
+    return {};
+  }
+
+  void restart() {
+    left_.clear();
+    refusal_.reset();
+    extra_refused_ = false;
+  }
+
+  /// Prints what an administrator has to run. Fails if the server has refused a statement.
+  Result<> hand_over() {
+    if (left_.empty()) return {};
+    std::printf(
+        "\n-- For an administrator, to run with psql in database %s:\n\\set ON_ERROR_STOP "
+        "on\n%s\n-- End of the administrator's statements.\n",
+        as_comment_text(quote_always(facts_.database)).c_str(), left_.c_str());
+    std::fflush(stdout);
+    if (!refusal_) return {};
+    refusal_->hint = "role \"" + facts_.role +
+                     "\" has done what it may: have an administrator run the statements above, "
+                     "then run this command again; or give an administrator's connection as --dsn";
+    return fail(*refusal_);
+  }
+
+  /// The step that was under way is not tried again as it is.
+  void give_up() {
+    if (std::exchange(line_open_, false)) std::printf("failed\n");
+    std::fflush(stdout);
+  }
+
+ private:
+  /// Returns the outcome to print. A statement that lacks a privilege is undone by itself.
+  Result<const char*> attempt(const InitStatement& statement) {
+    const InitPart part = statement.part;
+    // A slot must not be older than its publication.
+    if (part == InitPart::slot && refusal_) {
+      return facts_.may_replicate ? "postponed" : leave(statement);
+    }
+    // These would do nothing, and not fail, while their table is left to the administrator.
+    const bool unchecked = part == InitPart::table && statement.present.empty();
+    if (refusal_ && (unchecked || part == InitPart::ownership)) return leave(statement);
+    if (statement.is_extra && extra_refused_) return leave(statement);
+    if (!statement.alone) OUTRIDER_TRY(session_.query("SAVEPOINT step"));
+    Result<QueryResult> done = execute(statement);
+    const bool optional = part == InitPart::event_trigger;
+    // Without the privilege these only warn.
+    if (done && (optional || part == InitPart::grant || part == InitPart::app_grant)) {
+      OUTRIDER_TRY(done, session_.query(statement.present));
+      if (done->rows.empty()) return optional ? kSkipped : leave(statement);
+    }
+    if (done) return "done";
+    if (!is_for_administrator(done.error().code, part)) return fail(explain(done.error(), part));
+    if (!statement.alone) OUTRIDER_TRY(session_.query("ROLLBACK TO step"));
+    if (optional) return kSkipped;
+    // This role cannot see whether an administrator has done it, so it must not fail each time.
+    if (part == InitPart::registration && !refusal_) {
+      return "kept as it is: this role may not change receipts, and outrider doctor shows them";
+    }
+    if (!statement.installed.empty() && flags_.only.empty()) {
+      OUTRIDER_TRY(const QueryResult rows, session_.query(statement.installed));
+      if (!rows.rows.empty()) return "kept as it is: this role may not replace it";
+    }
+    extra_refused_ |= statement.is_extra && !refusal_;
+    if (!refusal_ && !statement.is_extra) refusal_ = done.error();
+    return leave(statement);
+  }
+
+  /// Whether a privilege is missing, or a role, table, schema or function that was left before.
+  bool is_for_administrator(const std::string& code, InitPart part) const {
+    if (code == kNoPrivilege) return part != InitPart::slot || !facts_.may_replicate;
+    return refusal_ && ((code == "42704" && part != InitPart::app_grant) || code == "42P01" ||
+                        code == "3F000" || code == "42883");
+  }
+
+  const char* leave(const InitStatement& statement) {
+    left_ += psql_text(statement);
+    if (statement.part == InitPart::role) {
+      left_ += "-- Then run: \\password " + as_comment_text(quote_identifier(flags_.role)) + "\n";
+    }
+    return "left for an administrator";
+  }
+
+  Result<QueryResult> execute(const InitStatement& statement) {
+    // A new slot waits for the transactions that are open, but nobody waits for it.
+    if (statement.part == InitPart::slot) return session_.query(kSlotPatience + statement.sql);
+    if (statement.script.empty()) return session_.query(statement.sql);
+    const RunStatement query = [this](const std::string& sql) { return session_.query(sql); };
+    OUTRIDER_TRY(statement.part == InitPart::index
+                     ? build_index(session_, statement)
+                     : run_psql_script(statement.script, statement.variables, query));
+    return QueryResult();
+  }
+
+  Error explain(Error error, InitPart part) const {
+    if (part == InitPart::slot &&
+        is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
+      error.kind = ErrorKind::configuration;
+      error.hint = "install and allow wal2json on the server, or set source.plugin: pgoutput";
+    } else if (error.code == "42704" && (part == InitPart::grant || part == InitPart::ownership)) {
+      error.hint = "create the relay's role first, name it with --role, or pass --role ''";
+    } else if (error.code == "42704" && !flags_.app_role.empty()) {
+      error.hint = "--app-role names the role that the application has: create it first";
+    }
+    return error;
+  }
+
+  static constexpr const char* kSkipped = "skipped: this role may not install it";
+
+  SqlSession& session_;
+  const ServerFacts& facts_;
+  const InitFlags& flags_;
+  const std::size_t total_;
+  std::size_t told_ = 0;  ///< The last step whose outcome is printed.
+  bool line_open_ = false;
+  std::string left_;              ///< The psql script for an administrator.
+  std::optional<Error> refusal_;  ///< Of the first statement in it that failed.
+  bool extra_refused_ = false;    ///< An extra was refused, and later extras build on it.
+};
+
+/// What run would decide about the slot. Tables that are missing get a layout that suits both
+/// plugins. `plan` names a plugin even where that cannot be used.
+Result<> plan_slot(const PipelineConfig& pipeline, const ServerFacts& facts, StartPlan& plan,
+                   std::optional<Plugin> instead = std::nullopt) {
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
+  return choose_plugin(known, usable_tables(known), instead, plan);
+}
+
+/// A script cannot fall back, so it names wal2json only where the server is known to allow it.
+Plugin plugin_for_script(const PipelineConfig& pipeline, const ServerFacts& facts) {
+  StartPlan plan;
+  static_cast<void>(plan_slot(pipeline, facts, plan));
+  StartPlan safe;
+  const bool unsure = plan.fallback_plugin && !facts.output_plugin_libraries;
+  return unsure && plan_slot(pipeline, facts, safe, plan.fallback_plugin) ? safe.plugin
+                                                                          : plan.plugin;
+}
+
+/// Applies the default. A failover slot that is asked for must be there, or possible.
+Result<> choose_failover(SqlSession& session, PipelineConfig& pipeline, const ServerFacts& facts) {
+  SourceConfig& source = pipeline.source;
+  OUTRIDER_TRY(const bool by_default, defaults_to_failover(session, pipeline, facts));
+  source.failover_slot |= by_default;
+  if (!source.failover_slot || source.mode == SourceMode::polling) return {};
+  OUTRIDER_TRY(check_new_failover_slot(facts));
+  if (!facts.slot || facts.slot->failover) return {};
+  return fail(ErrorKind::configuration,
+              "slot \"" + source.slot + "\" exists and is no failover slot",
+              "stop the relay and run " + make_failover_slot_command(facts, source.slot));
+}
+
+/// Each line begins with `prefix`, which makes it a comment in a script.
+std::string patroni_advice(const char* prefix, const PipelineConfig& pipeline,
+                           const ServerFacts& facts, Plugin plugin) {
+  const SourceConfig& source = pipeline.source;
+  if (facts.platform != Platform::patroni || source.mode == SourceMode::polling) return {};
+  std::vector<std::string> lines;
+  if (source.failover_slot || (facts.slot && facts.slot->failover)) {
+    lines = {"Patroni runs this server. From 4.1 on it leaves a failover slot alone: do not list",
+             "the slot under slots:, and let PostgreSQL copy it to the standbys:",
+             "  " + patroni_sync_slots_command(facts)};
+  } else {
+    lines = {"WARNING: Patroni runs this server, and drops any slot that it does not know of. As",
+             "soon as the slot exists, and not before, list it (unless it is listed already):",
+             "  " + patroni_keep_slot_command(facts, source.slot, to_string(plugin))};
+  }
+  std::string text = "\n";
+  for (const std::string& line : lines) text += prefix + as_comment_text(line) + "\n";
+  return text;
+}
+
+std::string slot_advice(const char* prefix, const PipelineConfig& pipeline,
+                        const ServerFacts& facts, Plugin plugin, bool creates_slot) {
+  return (facts.slot ? "" : plugin_notice(prefix, pipeline.source, plugin, creates_slot)) +
+         patroni_advice(prefix, pipeline, facts, plugin);
+}
+
+void print_needed_settings(const PipelineConfig& pipeline, const InitFlags& flags) {
+  const SourceConfig defaults;
+  std::string settings;
+  if (pipeline.source.slot != defaults.slot) {
+    settings += ", source.slot: " + pipeline.source.slot;
+  }
+  if (pipeline.source.publication != defaults.publication) {
+    settings += ", source.publication: " + pipeline.source.publication;
+  }
+  if (pipeline.outbox.tables != OutboxConfig().tables) {
+    const auto as_yaml = [](const std::string& table) { return quote_doubling(table, '\''); };
+    settings += ", outbox.tables: [" + join(pipeline.outbox.tables, ", ", as_yaml) + "]";
+  }
+  std::printf("  - in the configuration: source.dsn with %s%s\n",
+              flags.role.empty() ? "the relay's role" : ("user " + flags.role).c_str(),
+              settings.c_str());
+}
+
+void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& flags,
+                      const InitOptions& options) {
+  const auto any = [&targets](bool (*holds)(const PipelineConfig&)) {
+    return std::ranges::any_of(targets, holds, &InitTarget::pipeline);
+  };
+  std::printf("\nNext:\n");
+  if (!flags.role.empty()) {
+    std::printf("  - give the role a password, if it has none yet, in psql: \\password %s\n",
+                quote_identifier(flags.role).c_str());
+  }
+  if (flags.write_config.empty()) {
+    print_needed_settings(targets.size() == 1 ? targets.front().pipeline : PipelineConfig(), flags);
+  } else {
+    std::printf("  - put the relay's password in the variable %s\n", kRelayPasswordVariable);
+  }
+  const auto elsewhere = [&flags](const char* dsn, const char* helper) {
+    std::printf(
+        "  - in the database of %s: outrider init --only %s --role %s --dsn ADMINISTRATOR "
+        "--apply\n",
+        dsn, helper, shell_word(flags.role).c_str());
+  };
+  if (any([](const PipelineConfig& each) {
+        return !each.dead_letters.dsn.empty() && each.dead_letters.topic.empty();
+      })) {
+    elsewhere("dead_letters.dsn", "dead_letters");
+  }
+  if (any(keeps_checkpoints_elsewhere)) elsewhere("delivery.checkpoint_dsn", "checkpoints");
+  if (flags.app_role.empty()) {
+    if (any([](const PipelineConfig& each) { return !each.outbox.tables.empty(); })) {
+      std::printf(
+          "  - let the application write the outbox: run init again with --app-role ROLE "
+          "added\n");
+    }
+    if (options.wants("messages", any(needs_message_functions)) || options.wants("emit", false)) {
+      std::printf("  - let the application send events: GRANT USAGE ON SCHEMA outrider TO app\n");
+    }
+  }
+  const std::string file = flags.write_config.empty() ? "FILE" : shell_word(flags.write_config);
+  std::printf("  - outrider check-config -c %s, then outrider run -c %s\n", file.c_str(),
+              file.c_str());
+}
+
+Result<Neighbours> survey(SqlSession& session, const ServerFacts& facts,
+                          const PipelineConfig& pipeline,
+                          const std::vector<InitStatement>& planned) {
+  return survey_neighbours([&session](const std::string& sql) { return session.query(sql); },
+                           facts.version_num, pipeline, planned);
+}
+
+/// Says what is going to be added, and whom that affects.
+Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
+                            const PipelineConfig& pipeline, const ReceiptPlan& receipts,
+                            const std::vector<Step>& steps) {
+  std::vector<InitStatement> adding;
+  for (const Step& step : steps) {
+    if (!step.is_there) adding.push_back(step.statement);
+  }
+  OUTRIDER_TRY(Neighbours neighbours, survey(session, facts, pipeline, adding));
+  std::printf("init adds%s to database \"%s\"%s\n", adding.empty() ? " nothing" : "",
+              facts.database.c_str(), adding.empty() ? "." : ":");
+  for (const InitStatement& each : adding) std::printf("  - %s\n", each.purpose.c_str());
+  std::printf("%s%s\n", receipts_notice("", receipts).c_str(),
+              init_notice("", &neighbours, pipeline, adding).c_str());
+  return neighbours;
+}
+
+Result<> check_wal_level_or_offer_polling(const ServerFacts& facts) {
+  Result<> checked = check_wal_level(facts);
+  if (!checked) checked.error().hint += fmt::format("; or {}", kPollingOffer);
+  return checked;
+}
+
+/// A slot for a table that the relay cannot read would only retain WAL.
+Result<> check_existing_tables(PipelineConfig pipeline, const ServerFacts& facts,
+                               const InitFlags& flags) {
+  // A file that is yet to be written by hand may send to one topic, which needs no event type.
+  if (pipeline.source.dsn.empty() && flags.write_config.empty()) pipeline.route.topic = "any";
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
+  for (const QualifiedName& name : facts.rule.names()) {
+    if (facts.find_table(name) == nullptr) continue;
+    Result<OutboxTable> table = check_table(known, name);
+    if (table) continue;
+    Error& error = table.error();
+    if (error.cause == ErrorCause::missing_column) {
+      error.hint +=
+          "; init takes options by -c FILE, or as in "
+          "--set outbox.columns.payload=COLUMN";
+    }
+    if (flags.apply && !facts.slot) return fail(std::move(error));
+    warn_from_init(error.message, error.hint);
+  }
+  return {};
+}
+
+/// Returns advice to print after all the rest.
+Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
+                          const ServerFacts& facts, const InitFlags& flags) {
+  StartPlan plan;
+  const Result<> usable = plan_slot(pipeline, facts, plan);
+  options.plugin = facts.may_replicate ? plan.plugin : plugin_for_script(pipeline, facts);
+  OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
+  for (const Step& step : steps) {
+    const InitPart part = step.statement.part;
+    if (!step.is_there &&
+        (part == InitPart::publication || part == InitPart::all_tables || part == InitPart::slot)) {
+      OUTRIDER_TRY(check_wal_level_or_offer_polling(facts));
+    }
+    if (step.is_there || part != InitPart::slot) continue;
+    if (facts.slot) {
+      std::printf("%s ... failed\n", step.statement.purpose.c_str());
+      if (facts.slot->database == facts.database) {
+        OUTRIDER_TRY(check_slot_created(*facts.slot, pipeline.source.slot));
+      }
+      return fail(ErrorKind::configuration,
+                  "replication slot \"" + pipeline.source.slot + "\" already exists",
+                  "it is physical, or belongs to another database of the server: choose another "
+                  "name (--slot)");
+    }
+    if (!usable) return fail(usable.error());
+  }
+  OUTRIDER_TRY(const Neighbours before,
+               announce(session, facts, pipeline, options.receipts, steps));
+  StepRunner runner(session, facts, flags, steps.size());
+  std::size_t index = 0;
+  bool commits = false;
+  Result<> done = session.change_schema([&]() -> Result<> {
+    runner.restart();
+    for (index = 0; index < steps.size() && !steps[index].statement.alone; ++index) {
+      OUTRIDER_TRY(runner.run(steps[index], index + 1));
+    }
+    commits = true;
+    return {};
+  });
+  if (!done) {
+    runner.give_up();
+    if (!commits) std::printf("rolled back: nothing was changed\n");
+    return fail(std::move(done).error());
+  }
+  for (; done && index < steps.size(); ++index) done = runner.run(steps[index], index + 1);
+  runner.give_up();
+  if (!done && plan.fallback_plugin &&
+      is_plugin_unavailable(done.error().code, done.error().message, plan.plugin)) {
+    std::printf("the server does not have or allow wal2json: the slot is made with pgoutput\n");
+    OUTRIDER_TRY(plan_slot(pipeline, facts, plan, plan.fallback_plugin));
+    options.plugin = plan.plugin;
+    OUTRIDER_TRY(steps, plan_steps(session, pipeline, options));
+    done = runner.run(steps.back(), steps.size());
+    runner.give_up();
+  }
+  OUTRIDER_TRY(done ? runner.hand_over() : done);
+  if (options.receipts.registers && !options.receipts.is_registered && options.create_slot) {
+    if (const Result<> begun = begin_registered_receipts(session, pipeline, facts.rule); !begun) {
+      warn_from_init("the receipts could not begin yet: " + begun.error().message,
+                     "nothing needs to be done: they begin when the relay next starts");
+    }
+  }
+  // All is there by now, so a failure to look again is not one of init.
+  const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
+  return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
+         failover_advice("", session, pipeline, options, facts) +
+         (options.helpers_only
+              ? ""
+              : slot_advice("", pipeline, facts, plan.plugin, options.create_slot));
+}
+
+/// A new slot also misses the rows that commit during its creation, so they are counted afterwards.
+Result<std::string> apply_and_count_older_rows(SqlSession& session, const PipelineConfig& pipeline,
+                                               const InitOptions& options, const ServerFacts& facts,
+                                               const InitFlags& flags,
+                                               std::vector<Error>& warnings) {
+  Result<std::string> advice = apply(session, pipeline, options, facts, flags);
+  ServerFacts after;
+  if (!read_catalogue(session, pipeline, after)) after = facts;
+  after.slot.reset();
+  warn_of_older_rows(session, pipeline, after, flags, warnings);
+  return advice;
+}
+
+/// A slot ends polling, and does not see what polling has left.
+Result<bool> comes_from_polling(SqlSession& session, const PipelineConfig& pipeline,
+                                const TableRule& rule) {
+  if (pipeline.source.mode == SourceMode::polling || rule.empty()) return false;
+  // A tenant's migration names no index, so a match is known by its index of refused rows.
+  std::string sql = fmt::format(
+      "SELECT 1 FROM ({}) o, {} c, LATERAL (SELECT indpred FROM "
+      "pg_catalog.pg_index WHERE indrelid = c.oid AND NOT o.listed OFFSET 0) i WHERE "
+      "pg_catalog.pg_get_expr(i.indpred, c.oid) LIKE '%processed_at IS NULL%attempts > 0%'",
+      outbox_tables_sql(rule), kClassOfOutboxTableSql);
+  for (const QualifiedName& table : rule.names()) sql += " UNION ALL " + polled_present_sql(table);
+  OUTRIDER_TRY(const QueryResult rows, session.query(sql + " LIMIT 1"));
+  return !rows.rows.empty();
+}
+
+/// The slot of a pipeline that is now polled waits for `change-over --to polling`.
+Result<bool> comes_from_wal(SqlSession& session, const PipelineConfig& pipeline) {
+  if (pipeline.source.mode != SourceMode::polling) return false;
+  OUTRIDER_TRY(const QueryResult rows,
+               session.query("SELECT 1 FROM pg_catalog.pg_replication_slots WHERE database = "
+                             "pg_catalog.current_database() AND slot_name = " +
+                             quote_literal(pipeline.source.slot)));
+  return !rows.rows.empty();
+}
+
+/// The version of schema outrider; nothing: there is none.
+Result<std::optional<int>> schema_version(SqlSession& session) {
+  OUTRIDER_TRY(const QueryResult there, session.query(schema_present_sql()));
+  if (there.text(0, "has_table") != "t") return std::optional<int>();
+  if (there.text(0, "has_version") != "t") return std::optional<int>(0);
+  OUTRIDER_TRY(const QueryResult rows, session.query(dead_letter_version_sql()));
+  OUTRIDER_TRY(const int version,
+               parse_schema_version(rows.rows.empty() ? std::nullopt : rows.rows.front().front()));
+  return std::optional<int>(version);
+}
+
+Result<> upgrade(SqlSession& session, const InitFlags& flags) {
+  OUTRIDER_TRY(const QueryResult server, session.query(server_statement(kName)));
+  const std::string where = "schema outrider of database \"" + server.text(0, "database") + "\"";
+  OUTRIDER_TRY(const std::optional<int> version, schema_version(session));
+  if (!version) {
+    return fail(ErrorKind::configuration,
+                "there is nothing to upgrade: " + where + " has no dead-letter table",
+                "make it with outrider init --apply, or name the database of dead_letters.dsn with "
+                "--dsn");
+  }
+  OUTRIDER_TRY(const std::string sql, schema_upgrade_sql(*version));
+  if (sql.empty()) {
+    std::printf("nothing to do: %s has version %d, which is this release's\n", where.c_str(),
+                *version);
+    return {};
+  }
+  if (!flags.apply) {
+    std::printf("-- %s: from version %d to %d\n\\set ON_ERROR_STOP on\nBEGIN;\n%sCOMMIT;\n",
+                where.c_str(), *version, kDeadLetterSchemaVersion, sql.c_str());
+    return {};
+  }
+  // Statements that are sent together are one transaction (manual, "Simple Query").
+  if (auto done = session.query(sql); !done) {
+    const Error& error = done.error();
+    return fail(error.code == kNoPrivilege ? with_administrator_hint(error, flags) : error);
+  }
+  std::printf("%s is upgraded from version %d to %d\n", where.c_str(), *version,
+              kDeadLetterSchemaVersion);
+  return {};
+}
+
+/// `session` is null if there is no database to look at.
+Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options,
+                      SqlSession* session, const ServerFacts& facts) {
+  OUTRIDER_TRY(const std::vector<InitStatement> statements, init_statements(pipeline, options));
+  Neighbours neighbours;
+  if (session != nullptr) {
+    OUTRIDER_TRY(neighbours, survey(*session, facts, pipeline, statements));
+  }
+  const std::string notice =
+      receipts_notice("-- ", options.receipts) +
+      init_notice("-- ", session != nullptr ? &neighbours : nullptr, pipeline, statements);
+  OUTRIDER_TRY(const std::string script, init_sql(pipeline, options, notice));
+  std::fputs(script.c_str(), stdout);
+  return {};
+}
+
+Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const InitFlags& flags) {
+  if (target.conninfo.empty()) {
+    const std::string flag = flags.upgrade ? "--upgrade"
+                             : flags.apply ? "--apply"
+                                           : "--write-config";
+    return fail(ErrorKind::configuration, flag + " needs a database to connect to",
+                "give --dsn, or -c with a file whose pipeline has source.dsn");
+  }
+  auto opened =
+      open_admin_session(target.conninfo, kName, flags.dsn.empty() ? "source.dsn" : "--dsn");
+  if (!opened && flags.dsn.empty()) {
+    return fail(with_administrator_hint(std::move(opened).error(), flags));
+  }
+  return opened;
+}
+
+Result<bool> has_subscribers(SqlSession& session, const PipelineConfig& pipeline) {
+  if (pipeline.source.mode != SourceMode::wal) return false;
+  OUTRIDER_TRY(const QueryResult carriers, session.query(receipt_carriers_sql(pipeline.source)));
+  return !carriers.rows.empty();
+}
+
+void warn_of_slots(const InitTarget& target, ServerFacts& facts) {
+  const PipelineConfig& pipeline = target.pipeline;
+  if (facts.slot && facts.slot->database == facts.database && has_foreign_plugin(*facts.slot)) {
+    warn_from_init(fmt::format("the relay cannot read slot \"{}\" ({})", pipeline.source.slot,
+                               facts.slot->plugin),
+                   kTakeOverHint);
+  }
+  for (const auto& each : target.siblings) std::erase(facts.idle_slots, each.source.slot);
+  if (const auto idle = idle_slots_warning(facts, pipeline.source)) {
+    warn_from_init(idle->message, idle->hint);
+  }
+}
+
+void print_wal_level_advice(const PipelineConfig& pipeline, const ServerFacts& facts) {
+  if (!can_decode(facts) && pipeline.source.mode != SourceMode::polling) {
+    std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
+                check_wal_level(facts).error().hint.c_str());
+    std::printf("-- Or %s\n", kPollingOffer);
+  }
+}
+
+/// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
+Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
+                            std::vector<Error>& warnings) {
+  PipelineConfig pipeline = target.pipeline;
+  options.all_tables = flags.all_tables && suits_all_tables(pipeline);
+  if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
+    if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
+    options.receipts = plan_receipts(pipeline, options);
+    OUTRIDER_TRY(print_script(pipeline, options, nullptr, {}));
+    return options.helpers_only ? "" : slot_advice("-- ", pipeline, {}, options.plugin, true);
+  }
+  OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
+  if (flags.upgrade) {
+    OUTRIDER_TRY(upgrade(*session, flags));
+    return std::string();
+  }
+  ServerFacts facts;
+  OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
+  options.database = facts.database;
+  options.lacks_version =
+      options.wants("dead_letters", true) && schema_version(*session).value_or(std::nullopt) == 0;
+  OUTRIDER_TRY(follow_installed_emit(*session, facts, pipeline, options, warnings));
+  OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
+  if (!options.helpers_only) propose_columns(*session, pipeline, facts, flags, warnings);
+  OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options, warnings));
+  for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
+  if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));
+  options.all_tables = options.all_tables || has_all_tables_publication(facts);
+  // The plugin is chosen as the relay would choose it once the publication is there.
+  if (options.all_tables) facts.publication = PublicationFacts{.all_tables = true};
+  if (options.helpers_only) {
+    if (flags.apply) return apply(*session, pipeline, options, facts, flags);
+    OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
+    return std::string();
+  }
+  if (Result<> intended = check_intended_target(*session, pipeline, facts); !intended) {
+    if (flags.apply) return fail(std::move(intended).error());
+    warn_from_init(intended.error().message, intended.error().hint);
+  }
+  if (pipeline.source.mode == SourceMode::wal) {
+    OUTRIDER_TRY(check_no_take_over(facts, pipeline.source));
+    OUTRIDER_TRY(check_existing_tables(pipeline, facts, flags));
+  }
+  warn_of_slots(target, facts);
+  OUTRIDER_TRY(choose_failover(*session, pipeline, facts));
+  OUTRIDER_TRY(check_cleanup_suits_tables(*session, pipeline));
+  OUTRIDER_TRY(options.receipts, plan_receipts(*session, facts, pipeline, options));
+  OUTRIDER_TRY(options.has_subscribers, has_subscribers(*session, pipeline));
+  OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
+  if (polled && !facts.slot && flags.delete_at_once) return fail(polled_rows_must_stay());
+  if (polled) {
+    options.create_slot = false;
+    std::printf(
+        "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
+  } else {
+    warn_of_other_outboxes(*session, pipeline, facts, flags, warnings);
+    if (flags.apply && !facts.slot && pipeline.source.mode == SourceMode::wal) {
+      return apply_and_count_older_rows(*session, pipeline, options, facts, flags, warnings);
+    }
+    warn_of_older_rows(*session, pipeline, facts, flags, warnings);
+  }
+  if (flags.apply) {
+    OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));
+    return polled && !facts.slot ? advice + kChangeOverFirst : advice;
+  }
+  print_wal_level_advice(pipeline, facts);
+  options.plugin = plugin_for_script(pipeline, facts);
+  OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
+  return failover_advice("-- ", *session, pipeline, options, facts) +
+         slot_advice("-- ", pipeline, facts, options.plugin, options.create_slot);
+}
+
+Error naming_pipeline(Error error, const InitTarget& target, std::size_t targets) {
+  if (targets > 1) error.message = "pipeline \"" + target.pipeline.name + "\": " + error.message;
+  return error;
+}
+
+/// What can be refused before anything is changed or printed.
+Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions& options,
+                       const InitFlags& flags) {
+  std::map<std::string, std::string> emit_tables;  // By database.
+  bool polls = false;
+  for (const InitTarget& target : targets) {
+    polls = polls || target.pipeline.source.mode == SourceMode::polling;
+    OUTRIDER_TRY(check_row_options(target.pipeline, options));
+    if (auto statements = init_statements(target.pipeline, options); !statements) {
+      return fail(naming_pipeline(std::move(statements).error(), target, targets.size()));
+    }
+    if (!flags.apply && as_comment_text(target.database) != target.database) {
+      return fail(ErrorKind::configuration,
+                  "psql cannot connect to a database whose name has a line break",
+                  "use --apply, or print each pipeline's script with --pipeline");
+    }
+    if (!options.helpers.contains("emit")) continue;
+    OUTRIDER_TRY(const QualifiedName table, parse_table_name(target.pipeline.outbox.tables[0]));
+    const std::string name = quote_table_name(table);
+    if (emit_tables.try_emplace(target.database, name).first->second != name) {
+      return fail(
+          ErrorKind::configuration,
+          "outrider.emit() writes to one table, and the pipelines of a database have several",
+          "leave emit out, and then repeat the command with --only emit --pipeline NAME in place "
+          "of --with");
+    }
+  }
+  if (flags.all_tables && std::ranges::none_of(targets, suits_all_tables, &InitTarget::pipeline)) {
+    return fail(ErrorKind::configuration,
+                "--all-tables is for a pipeline that reads the WAL and has a table pattern",
+                "leave it out, or put a pattern such as tenant_*.outbox in outbox.tables");
+  }
+  for (const std::string helper : {"outbox_notify", "polling_refusals"}) {
+    if (polls || options.helpers_only || !options.helpers.contains(helper)) continue;
+    return fail(ErrorKind::configuration, "\"" + helper + "\" is for a table that is polled",
+                "set source.mode: polling, or leave it out");
+  }
+  return {};
+}
+
+Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& options,
+                     const InitFlags& flags, bool file_is_new, std::vector<Error>& warnings) {
+  std::string advice;
+  std::optional<Error> failure;
+  for (const InitTarget& target : targets) {
+    if (targets.size() > 1) {
+      std::printf("%s%spipeline \"%s\"\n", &target == &targets.front() ? "" : "\n",
+                  flags.apply ? "" : "-- ", target.pipeline.name.c_str());
+    }
+    if (!flags.apply && !target.database.empty()) {
+      std::printf("\\connect -reuse-previous=on %s\n", quote_always(target.database).c_str());
+    }
+    Result<std::string> done = prepare(target, options, flags, warnings);
+    advice += done.value_or("");
+    if (!done) failure = naming_pipeline(std::move(done).error(), target, targets.size());
+    // The administrator gets the statements of all pipelines at once.
+    if (failure && failure->code != kNoPrivilege) break;
+  }
+  if (failure) return fail(std::move(*failure));
+  if (!flags.write_config.empty()) {
+    std::printf("%sconfiguration %s ... %s\n", flags.apply ? "" : "-- ",
+                as_comment_text(flags.write_config).c_str(),
+                file_is_new ? "written" : "already there");
+  }
+  if (flags.apply && !flags.upgrade && !options.helpers_only) {
+    print_next_steps(targets, flags, options);
+  }
+  std::fputs(advice.c_str(), stdout);
+  if (options.helpers.contains("messages") &&
+      !std::ranges::all_of(targets, needs_message_functions, &InitTarget::pipeline)) {
+    std::fflush(stdout);
+    std::fputs(
+        "outrider: warning: the events of outrider.emit_message() are skipped for good by a "
+        "pipeline without outbox.messages.prefixes: [outrider]\n",
+        stderr);
+  }
+  return {};
+}
+
+/// Returns whether the file is new. The target gets the column mapping that the file has.
+Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOptions& options,
+                           const InitFlags& flags) {
+  if (flags.write_config == "-" || loaded.config.pipelines.size() > 1) {
+    return fail(ErrorKind::configuration, "--write-config writes one pipeline to a file",
+                "give it a file's name, and set options of one pipeline only");
+  }
+  OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
+  OUTRIDER_TRY(const QueryResult who,
+               session->query("SELECT pg_catalog.current_database() AS name, session_user AS who"));
+  const AdminLogin admin{target.conninfo, who.text(0, "name"), who.text(0, "who")};
+  OUTRIDER_TRY(std::string text, starter_config_text(loaded, flags, admin));
+  // An earlier release may have written this file, without the mapping below.
+  if (file_has_text(flags.write_config, text)) return false;
+  PipelineConfig& pipeline = target.pipeline;
+  ServerFacts facts;
+  OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
+  if (can_map_headers(pipeline, facts, options.helpers) &&
+      loaded.origins.try_emplace("pipelines[0].outbox.columns.headers").second) {
+    loaded.config.pipelines.resize(1);
+    loaded.config.pipelines.front().outbox.columns.headers = kHeadersColumn;
+    pipeline.outbox.columns.headers = kHeadersColumn;
+    OUTRIDER_TRY(text, starter_config_text(loaded, flags, admin));
+  }
+  if (plan_receipts(pipeline, options).registers && suits_recovery(loaded, pipeline) &&
+      !flags.delete_at_once && !file_has_text(flags.write_config, text)) {
+    loaded.origins.try_emplace("pipelines[0].delivery.on_missed_rows");
+    loaded.config.pipelines.resize(1);
+    loaded.config.pipelines.front().delivery.on_missed_rows = OnMissedRows::send;
+    OUTRIDER_TRY(const std::string sending, starter_config_text(loaded, flags, admin));
+    // Nothing is known of how an application treats a table that it already has.
+    const bool makes_tables = facts.tables.empty() && !facts.rule.has_patterns();
+    if (makes_tables || file_has_text(flags.write_config, sending)) text = sending;
+  }
+  if (session->pooled() && pipeline.source.mode == SourceMode::wal && pipeline.source.dsn.empty()) {
+    warn_from_init("--dsn seems to lead to a connection pooler, and most cannot carry the WAL",
+                   "in the new file, give source.dsn the host and port of PostgreSQL itself");
+  }
+  return create_config_file(flags.write_config, text);
+}
+
+/// A connector's file logs in as its database.user, so receipts are of use only to that role.
+std::string role_for_connector(const PipelineConfig& pipeline, const InitOptions& options) {
+  if (pipeline.delivery.receipts != Receipts::on && !options.helpers.contains("receipts")) {
+    return options.role;
+  }
+  // An administrator may lack the connector's password.
+  const SecretText& dsn = pipeline.source.dsn;
+  const auto parameters = connection_parameters(resolve_conninfo(dsn).value_or(dsn.raw), {}, 0);
+  if (!parameters || !parameters->contains("user")) return options.role;
+  const std::string& user = parameters->at("user");
+  return user.empty() || user.find("${") != std::string::npos ? options.role : user;
+}
+
+}  // namespace
+
+Result<> init_command(LoadRequest request, InitFlags flags) {
+  InitOptions options;
+  options.role = flags.role;
+  options.event_trigger = !flags.no_event_trigger;
+  options.app_role = flags.app_role;
+  options.minimal_grants = flags.minimal_grants;
+  options.payload_type = flags.payload_type;
+  if (flags.delete_at_once || flags.keep_rows) options.delete_at_once = flags.delete_at_once;
+  options.helpers_only = !flags.only.empty();
+  OUTRIDER_TRY(options.helpers, parse_helper_names(options.helpers_only ? flags.only : flags.with));
+  if (!flags.write_config.empty()) {
+    // The variable may name the file that is yet to be written.
+    std::erase_if(request.environment,
+                  [](const auto& each) { return each.first.starts_with("OUTRIDER_CONFIG"); });
+    if (options.helpers.contains("messages")) {
+      request.sets.insert(request.sets.begin(), "pipelines.0.outbox.messages.prefixes=[outrider]");
+    }
+    if (!flags.pipeline.empty()) {
+      request.sets.push_back("pipelines.0.name=" + std::exchange(flags.pipeline, {}));
+    }
+  }
+  const bool is_connector = static_cast<bool>(request.translate);
+  OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
+  if (is_connector && !flags.names_role && !loaded.config.pipelines.empty()) {
+    flags.role = options.role = role_for_connector(loaded.config.pipelines.front(), options);
+  }
+  OUTRIDER_TRY(check_polled_tables_apart(loaded.config));
+  OUTRIDER_TRY(std::vector<InitTarget> targets, init_targets(loaded.config, flags));
+  OUTRIDER_TRY(check_targets(targets, options, flags));
+  // First, so that a file which cannot be written leaves no slot behind.
+  bool created = false;
+  if (!flags.write_config.empty()) {
+    OUTRIDER_TRY(created, write_starter(loaded, targets.front(), options, flags));
+  }
+  std::vector<Error> warnings;
+  Result<> done = flags.migration ? print_migration(targets, options, flags, warnings)
+                                  : prepare_all(targets, options, flags, created, warnings);
+  for (const Error& each : warnings) warn_from_init(each.message, each.hint);
+  // The next attempt may have other flags, and would not overwrite it.
+  if (!done && created && std::remove(flags.write_config.c_str()) == 0) {
+    done.error().message += "; no configuration was written";
+  }
+  return done;
+}
+
+}  // namespace outrider

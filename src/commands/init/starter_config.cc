@@ -1,0 +1,280 @@
+#include "commands/init/starter_config.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "base/unique_fd.h"
+#include "base/utf8.h"
+#include "commands/init/init_targets.h"
+#include "config/layers.h"
+#include "config/secrets.h"
+#include "config/values.h"
+#include "core/route/outbox_layout.h"
+#include "service/control/control_server.h"
+
+namespace outrider {
+namespace {
+
+constexpr char kStarterHeader[] =
+    "# Check it with outrider doctor -c FILE. All options: outrider options\nversion: 1\n";
+
+/// With pauses that double from five seconds to an hour, less their jitter.
+constexpr std::int64_t kAttemptsOfADay = 36;
+
+/// Returns the YAML comment to write above an option; empty if the option needs none.
+std::string_view starter_comment(std::string_view path) {
+  if (path == "on_pipeline_failure") return "A pipeline that fails leaves the others running.";
+  if (path == "control.socket") return "For outrider status, dead-letters, pause and resume.";
+  if (path == "pipelines[].outbox.columns.headers") return "Each JSON member becomes a header.";
+  if (path == "pipelines[].kafka.topics.create") return "Create the topics that are missing.";
+  if (path == "pipelines[].delivery.on_missed_rows")
+    return "Recover a lost slot. Remove it if you delete rows, or update id or created_at.";
+  if (path == "pipelines[].dead_letters.on_poison")
+    return "What becomes of an event that keeps failing.";
+  if (path == "pipelines[].dead_letters.max_attempts")
+    return "Pauses between attempts double, up to retry_max_ms.";
+  return {};
+}
+
+std::string relay_dsn(const ConninfoParameters& admin, const AdminLogin& login,
+                      const std::string& role) {
+  // Keep only the server's address and verification settings, not the administrator's credentials.
+  ConninfoParameters kept;
+  for (const char* key :
+       {"host", "hostaddr", "port", "service", "sslmode", "sslrootcert", "sslcrl", "sslcrldir",
+        "sslnegotiation", "channel_binding", "target_session_attrs", "aws_iam", "aws_region"}) {
+    const char* variable = std::getenv(("PG" + to_upper(key)).c_str());
+    if (const auto found = admin.find(key); found != admin.end()) {
+      kept.insert(*found);
+    } else if (variable != nullptr && !admin.contains("service")) {
+      kept[key] = variable;
+    }
+  }
+  const bool needs_password = !kept.contains("aws_iam") || kept["aws_iam"] == "off";
+  std::string dsn = conninfo_text(kept) + (kept.empty() ? "" : " ") +
+                    conninfo_text({{"dbname", login.database}, {"user", role}});
+  dsn = replace_all(dsn, "${", "$${");
+  return needs_password ? dsn + " password=${env:" + kRelayPasswordVariable + "}" : dsn;
+}
+
+std::string pipeline_name_for(const std::string& database) {
+  std::string name = to_lower(database);
+  const auto unfit = [](char c) { return !is_alnum(c) && c != '-'; };
+  std::ranges::replace_if(name, unfit, '_');
+  return std::ranges::any_of(name, is_letter) ? name : "outbox";
+}
+
+/// Chooses the control socket's path: usually beside the configuration file, or in $HOME or /tmp if
+/// that path is unusable.
+std::string control_socket_for(const std::string& config_path) {
+  namespace fs = std::filesystem;
+  std::error_code ignored;
+  const fs::path file = fs::weakly_canonical(fs::absolute(config_path, ignored), ignored);
+  std::vector<std::string> candidates;
+  // The systemd unit outrider@NAME creates /run/outrider-NAME.
+  if (file.parent_path() == "/etc/outrider") {
+    candidates.push_back("/run/outrider-" + file.stem().string() + "/control.sock");
+  }
+  candidates.push_back(fs::path(file).replace_extension("sock").string());
+  const std::string unique =
+      "/.outrider-" + std::to_string(std::hash<std::string>()(file.string())) + ".sock";
+  const char* home = std::getenv("HOME");
+  if (home != nullptr && access(home, W_OK) == 0) candidates.push_back(home + unique);
+  for (const std::string& path : candidates) {
+    if (path.starts_with('/') && path.size() <= kControlPathBytesMax && path != file.string() &&
+        path.find("${") == std::string::npos && is_utf8(path)) {
+      return path;
+    }
+  }
+  return "/tmp" + unique;
+}
+
+tl::unexpected<Error> secret_in_starter(std::string_view option) {
+  return fail(ErrorKind::configuration,
+              "\"" + std::string(option) + "\" holds a secret, which is not written to a file",
+              "give the secret as ${env:NAME} or ${file:/path}");
+}
+
+/// Formats an option's value as the YAML after "key:". Fails if it holds a literal secret.
+Result<std::string> starter_value(const Option& option, const Field& field, std::size_t indent) {
+  std::map<std::string, std::string> entries;
+  if (auto* const* texts = std::get_if<std::map<std::string, std::string>*>(&field)) {
+    entries = **texts;
+  } else if (auto* const* secrets = std::get_if<std::map<std::string, SecretText>*>(&field)) {
+    for (const auto& [key, value] : **secrets) entries[key] = value.raw;
+  } else {
+    auto* const* secret = std::get_if<SecretText*>(&field);
+    const std::string raw = secret == nullptr ? std::string() : (*secret)->raw;
+    const bool plain_url =
+        option.sink() && option.key().ends_with("url") && raw.find_first_of("@?") == raw.npos;
+    if (!raw.empty() && !only_references(raw) && !plain_url &&
+        (option.rule.hidden || (option.rule.conninfo && mask_conninfo(raw) != raw))) {
+      return secret_in_starter(option.path);
+    }
+    return " " + value_text(option, field);
+  }
+  std::string text = entries.empty() ? " {}" : "";
+  for (const auto& [key, value] : entries) {
+    const bool secret = is_secret_property(key) || (option.rule.hidden && option.sink());
+    if (secret && !only_references(value)) return secret_in_starter(key);
+    text += "\n" + std::string(indent + 2, ' ') + yaml_quoted(key) + ": " + yaml_quoted(value);
+  }
+  return text;
+}
+
+bool was_given(const LoadedConfig& loaded, const std::string& path) {
+  const auto entry = loaded.origins.lower_bound(path + ".");
+  return loaded.origins.contains(path) ||
+         (entry != loaded.origins.end() && entry->first.starts_with(path + "."));
+}
+
+/// Returns YAML for the explicitly set options of `pipeline`, or of the process if it is null.
+Result<std::string> given_options_yaml(LoadedConfig& loaded, PipelineConfig* pipeline) {
+  const std::size_t margin = pipeline == nullptr ? 0 : 4;
+  std::string text;
+  std::vector<std::string_view> open_sections;
+  for (const Option& option : options()) {
+    if (option.in_pipeline() != (pipeline != nullptr)) continue;
+    if (!was_given(loaded, option.concrete_path(0))) continue;
+    std::vector<std::string_view> path = split_at(option.path, '.');
+    if (pipeline != nullptr) path.erase(path.begin());
+    path.pop_back();
+    const auto common = std::ranges::mismatch(path, open_sections).in1 - path.begin();
+    for (auto depth = static_cast<std::size_t>(common); depth < path.size(); ++depth) {
+      text.append(margin + 2 * depth, ' ').append(path[depth]).append(":\n");
+    }
+    const std::size_t indent = margin + 2 * path.size();
+    open_sections = std::move(path);
+    if (const std::string_view comment = starter_comment(option.path); !comment.empty()) {
+      text.append(indent, ' ').append("# ").append(comment).append("\n");
+    }
+    const Field field = option.field({&loaded.config, pipeline});
+    OUTRIDER_TRY(const std::string value, starter_value(option, field, indent));
+    text.append(indent, ' ').append(option.key()).append(":" + value + "\n");
+  }
+  return text;
+}
+
+bool uses_headers_column(const PipelineConfig& pipeline) {
+  const OutboxConfig& outbox = pipeline.outbox;
+  const ColumnMapping& mapped = outbox.columns;
+  std::vector<std::string> used = {mapped.id,           mapped.event_type,    mapped.aggregate_type,
+                                   mapped.aggregate_id, mapped.payload,       mapped.timestamp,
+                                   mapped.partition,    mapped.trace_context, pipeline.route.by};
+  for (const HeaderColumn& each : outbox.headers) used.push_back(each.column);
+  for (const HeaderColumn& each : outbox.envelope) used.push_back(each.column);
+  return std::ranges::any_of(used, [](const std::string& name) {
+    const std::optional<ColumnPath> path = parse_column_path(name);
+    return (path ? path->column : name) == kHeadersColumn;
+  });
+}
+
+}  // namespace
+
+bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
+                     const HelperNames& helpers) {
+  if (pipeline.route.router != RouterKind::native || uses_headers_column(pipeline)) return false;
+  const bool fixed_layout =
+      helpers.contains("outbox_table_simple") || helpers.contains("outbox_table_debezium");
+  const auto has_column = [&](const QualifiedName& name) {
+    const OutboxFacts* table = facts.find_table(name);
+    if (table == nullptr) return !fixed_layout;
+    const std::optional<std::size_t> index = find_column(table->columns, kHeadersColumn);
+    return index && table->columns[*index].type_oid == kJsonbOid;
+  };
+  return !facts.wanted.empty() && std::ranges::all_of(facts.wanted, has_column);
+}
+
+bool suits_recovery(const LoadedConfig& loaded, const PipelineConfig& pipeline) {
+  return pipeline.source.snapshot != SnapshotMode::only &&
+         !was_given(loaded, "pipelines[0].delivery.on_slot_lost") &&
+         !was_given(loaded, "pipelines[0].delivery.on_missed_rows");
+}
+
+bool file_has_text(const std::string& path, const std::string& text) {
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  std::string found(text.size() + 1, '\0');
+  const ssize_t size = file.get() < 0 ? -1 : ::read(file.get(), found.data(), found.size());
+  return size >= 0 && found.substr(0, static_cast<std::size_t>(size)) == text;
+}
+
+Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
+                                        const AdminLogin& admin) {
+  OUTRIDER_TRY(const ConninfoParameters parameters, parse_conninfo(admin.conninfo, "--dsn"));
+  Config& config = loaded.config;
+  config.pipelines.resize(1);
+  PipelineConfig& pipeline = config.pipelines.front();
+  const auto fill = [&loaded](const char* path, auto& field, const auto& value) {
+    if (loaded.origins.try_emplace(path).second) field = value;
+  };
+  fill("on_pipeline_failure", config.on_pipeline_failure, OnPipelineFailure::isolate);
+  fill("control.socket", config.control.socket, control_socket_for(flags.write_config));
+  fill("pipelines[0].name", pipeline.name, pipeline_name_for(admin.database));
+  fill("pipelines[0].source.dsn", pipeline.source.dsn.raw,
+       relay_dsn(parameters, admin, flags.role.empty() ? admin.user : flags.role));
+  // If --bootstrap-servers is given with a non-Kafka sink, add the Kafka settings anyway, so that
+  // load_config_text() reports the conflict.
+  if (pipeline.sink() == SinkKind::kafka || !flags.bootstrap_servers.empty()) {
+    fill("pipelines[0].kafka.bootstrap_servers", pipeline.kafka.bootstrap_servers.raw,
+         flags.bootstrap_servers.empty() ? "localhost:9092" : flags.bootstrap_servers);
+    fill("pipelines[0].kafka.topics.create", pipeline.kafka.topics.create, true);
+    if (const std::string& servers = pipeline.kafka.bootstrap_servers.raw;
+        servers.find("${") == std::string::npos) {
+      if (Result<> checked = check_bootstrap_servers(servers); !checked) {
+        checked.error().message.insert(0, "--bootstrap-servers: ");
+        return fail(std::move(checked).error());
+      }
+    }
+  }
+  // Users of webhooks expect a failed event to be retried for about a day.
+  if (DeadLetterConfig& letters = pipeline.dead_letters; pipeline.sink() == SinkKind::webhook &&
+                                                         letters.topic.empty() &&
+                                                         letters.on_poison != OnPoison::stop) {
+    if (pipeline.source.mode != SourceMode::polling) {
+      fill("pipelines[0].dead_letters.on_poison", letters.on_poison, OnPoison::park_key);
+      fill("pipelines[0].dead_letters.automatic_retry", letters.automatic_retry,
+           AutomaticRetry::on);
+    }
+    fill("pipelines[0].dead_letters.max_attempts", letters.max_attempts, kAttemptsOfADay);
+    fill("pipelines[0].dead_letters.retry_max_ms", letters.retry_max_ms,
+         std::max(kHourMs, letters.retry_first_ms));
+  }
+  OUTRIDER_TRY(const std::string process, given_options_yaml(loaded, nullptr));
+  OUTRIDER_TRY(std::string item, given_options_yaml(loaded, &pipeline));
+  std::string text = kStarterHeader + process + "pipelines:\n" + item.replace(0, 4, "  - ");
+  OUTRIDER_TRY(load_config_text(flags.write_config, text));
+  return text;
+}
+
+Result<bool> create_config_file(const std::string& path, const std::string& text) {
+  const auto failed = [&path](int error) {
+    return fail(ErrorKind::configuration, "cannot write \"" + path + "\": " + std::strerror(error),
+                "give --write-config a new file in a folder that you may write to");
+  };
+  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
+  if (file.get() < 0 && errno != EEXIST) return failed(errno);
+  if (file.get() < 0) {
+    if (file_has_text(path, text)) return false;
+    return fail(ErrorKind::configuration, "\"" + path + "\" exists, and is not overwritten",
+                "give it with -c in place of --write-config, or choose another name");
+  }
+  errno = ENOSPC;  // A short write sets no errno and means that the disk is full.
+  if (::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size()) ||
+      ::fsync(file.get()) != 0) {
+    const int error = errno;
+    ::unlink(path.c_str());
+    return failed(error);
+  }
+  return true;
+}
+
+}  // namespace outrider

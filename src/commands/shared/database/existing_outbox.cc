@@ -1,0 +1,191 @@
+#include "commands/shared/database/existing_outbox.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/text.h"
+#include "core/route/outbox_layout.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/polling/mark_proposal.h"
+#include "postgres/receipts/receipt_registry.h"
+
+namespace outrider {
+
+extern const std::string_view kLookalikesSql, kOlderRowsSql;
+
+namespace {
+
+constexpr std::size_t kSampledTablesMax = 100;
+
+/// Returns what to do with the flags that relay another table.
+std::string way_to_other_table(const InitFlags& flags) {
+  std::string way = "to relay it (see also docs/guides/frameworks.md), ";
+  if (flags.apply && std::ranges::count(flags.with, "emit") > 0) {
+    way +=
+        "run DROP FUNCTION outrider.emit_bytes,outrider.emit(text,text,jsonb,jsonb,text,uuid), "
+        "leave out emit, ";
+  }
+  way += flags.write_config.empty() ? "put the settings below in the configuration"
+                                    : "remove " + shell_word(flags.write_config);
+  return way + ", and run init again with these flags in place of any --table:";
+}
+
+/// Whether the table begins with the columns that `init` gives it, of which a stream marks none.
+bool has_own_layout(const OutboxFacts& table) {
+  return join(table.columns, " ", &Column::name)
+      .starts_with(
+          "id aggregate_type aggregate_id event_type payload created_at attempts "
+          "processed_at");
+}
+
+bool has_relayed(SqlSession& session, const std::string& slot) {
+  const auto finds = [&](const std::string& sql) { return !brief_look(session, sql).rows.empty(); };
+  return finds("SELECT 1 WHERE " + receipts_installed_sql(true)) &&
+         finds("SELECT 1 FROM outrider.receipt_pipelines WHERE system_id IS NOT NULL AND slot = " +
+               quote_literal(slot));
+}
+
+Error maybe_sent_warning(const std::string& table) {
+  return {ErrorKind::configuration,
+          table + " has rows from before the slot, which an earlier slot may have sent",
+          "after an upgrade or a restore, see outrider adopt; after a lost slot, see "
+          "docs/operations/lost-slot.md; send rows that no relay has read with outrider republish "
+          "--since TIME",
+          {}};
+}
+
+/// A connector's file has chosen its tables and its snapshot already.
+bool may_overlook_events(const PipelineConfig& pipeline, const ServerFacts& facts) {
+  return pipeline.route.router != RouterKind::debezium && !facts.rule.empty();
+}
+
+std::string pipeline_flag_of(const PipelineConfig& pipeline, const InitFlags& flags) {
+  const bool named = flags.write_config.empty() && !pipeline.name.empty();
+  return named ? " --pipeline " + shell_word(pipeline.name) : "";
+}
+
+void warn(std::vector<Error>& warnings, const std::string& message, const std::string& hint) {
+  warnings.push_back({ErrorKind::configuration, message, hint, {}});
+}
+
+QueryResult find_lookalikes(SqlSession& session, const std::vector<OutboxFacts>& configured,
+                            bool are_unfit) {
+  const std::string oids = "ARRAY[" + join(configured, ", ", &OutboxFacts::oid) + "]::oid[]";
+  return brief_look(session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids),
+                                         fmt::arg("unfit", are_unfit)));
+}
+
+/// Turns the settings of a lookalike into flags, each with a blank before it.
+std::string settings_as_flags(const std::string& settings, const PipelineConfig& pipeline,
+                              const InitFlags& flags) {
+  const std::string name = pipeline_flag_of(pipeline, flags).empty() ? "0" : pipeline.name;
+  std::string words;
+  for (const std::string_view setting : split_at(settings, ' ')) {
+    if (!setting.empty())
+      words += " --set " + shell_word(fmt::format("pipelines.{}.{}", name, setting));
+  }
+  return words;
+}
+
+}  // namespace
+
+void propose_columns(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
+                     const InitFlags& flags, std::vector<Error>& warnings) {
+  if (!may_overlook_events(pipeline, facts)) return;
+  const auto unfit = std::ranges::find_if(facts.tables, [&](const OutboxFacts& table) {
+    return facts.rule.lists(table.name) &&
+           !find_outbox_layout(table.columns, pipeline.outbox, pipeline.route);
+  });
+  if (unfit == facts.tables.end()) return;
+  const QueryResult found = find_lookalikes(session, {*unfit}, /*are_unfit=*/true);
+  if (found.rows.empty() || found.text(0, "settings").empty()) return;
+  warn(warnings,
+       fmt::format("outbox table {} has other columns than the configuration expects",
+                   quote_table_name(unfit->name)),
+       "if these options are right, put them in the configuration, or run init again with:" +
+           settings_as_flags(found.text(0, "settings"), pipeline, flags));
+}
+
+void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
+                            const ServerFacts& facts, const InitFlags& flags,
+                            std::vector<Error>& warnings) {
+  if (!may_overlook_events(pipeline, facts)) return;
+  const std::string which = pipeline_flag_of(pipeline, flags);
+  const QueryResult others = find_lookalikes(session, facts.tables, /*are_unfit=*/false);
+  for (std::size_t row = 0; row < others.rows.size(); ++row) {
+    const std::string name =
+        quote_table_name({others.text(row, "nspname"), others.text(row, "relname")});
+    const std::string hint = way_to_other_table(flags) + which + " --table " + shell_word(name) +
+                             settings_as_flags(others.text(row, "settings"), pipeline, flags);
+    warn(warnings,
+         fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
+                     "has {}, which is new or empty",
+                     name, join(pipeline.outbox.tables, ", ")),
+         hint);
+  }
+}
+
+void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
+                        const ServerFacts& facts, const InitFlags& flags,
+                        std::vector<Error>& warnings) {
+  if (!may_overlook_events(pipeline, facts)) return;
+  const std::string which = pipeline_flag_of(pipeline, flags);
+  const SourceConfig& source = pipeline.source;
+  const bool snapshots = source.snapshot != SnapshotMode::never;
+  const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
+  const bool was_relayed = sampled > 0 && has_relayed(session, source.slot);
+  bool told_of_due_time = false;
+  bool told_of_time = !wants_receipts(pipeline);
+  for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
+    const std::string name = quote_table_name(facts.tables[i].name);
+    const auto& oid = facts.tables[i].oid;
+    const MarkProposal found = propose_marks(session, facts.tables[i].name, source.polling);
+    if (const Result<> heeded =
+            check_due_time_is_heeded(facts.tables[i].name, found.columns, pipeline);
+        !heeded && !std::exchange(told_of_due_time, true)) {
+      warnings.push_back(heeded.error());
+    }
+    if (const auto unnamed = unnamed_time_warning(facts.tables[i].name, {found.columns}, pipeline);
+        unnamed && !std::exchange(told_of_time, true)) {
+      warnings.push_back(*unnamed);
+    }
+    const std::string& waits = found.waits;
+    const QueryResult rows = brief_look(
+        session, fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits),
+                             fmt::arg("table", name), fmt::arg("oid", oid),
+                             fmt::arg("slot", facts.slot ? quote_literal(source.slot) : "NULL"),
+                             fmt::arg("publication", quote_literal(source.publication))));
+    if (rows.rows.empty()) continue;
+    const bool marked = rows.text(0, "marked") != "0";
+    // After a move to another server, every delivered row is older than the slot.
+    const bool may_be_delivered =
+        was_relayed || (!marked && !snapshots && has_own_layout(facts.tables[i]));
+    if (may_be_delivered && rows.text(0, "waiting") != "0") {
+      warnings.push_back(maybe_sent_warning(name));
+      continue;
+    }
+    const bool has_more = rows.text(0, "has_more") == "t";
+    if (snapshots && !facts.slot) {
+      if (!marked) continue;
+      warn(warnings,
+           "the snapshot sends every row of " + name + ", also those that are marked as sent",
+           "to send only the others, set source.snapshot: never, and run init again");
+    } else if (rows.text(0, "waiting") != "0" ||
+               (marked && (has_more || !found.other_values.empty()))) {
+      const std::string count = has_more ? "rows" : rows.text(0, "waiting") + " row(s)";
+      warn(warnings,
+           fmt::format("{} has {} from before the slot that may still wait, and the relay does NOT "
+                       "send those{}{}",
+                       name, count, snapshots ? ": only a new slot gets a snapshot" : "",
+                       found.note_on_others()),
+           fmt::format("if nobody else sends them, start the relay and run this, which may deliver "
+                       "them after newer events: outrider republish -c {}{} --table {} --where {}",
+                       flags.write_config.empty() ? "FILE" : shell_word(flags.write_config), which,
+                       shell_word(name), shell_word(waits)));
+    }
+  }
+}
+
+}  // namespace outrider

@@ -1,0 +1,84 @@
+#include "commands/shared/terminal/advised_commands.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/text.h"
+#include "config/layers.h"
+#include "config/secrets.h"
+
+namespace outrider {
+
+AdvisedCommands::AdvisedCommands(GivenFlags given, const Config& config,
+                                 const PipelineConfig& pipeline)
+    : given_(std::move(given)), pipeline_(config.pipelines.size() > 1 ? pipeline.name : "") {}
+
+std::string AdvisedCommands::on_pipeline(Words words) const {
+  add_source(words);
+  add_pipeline(words);
+  return line_of(words);
+}
+
+// No secret is needed to find the relay's socket.
+std::string AdvisedCommands::to_relay(Words words) const {
+  add_file(words);
+  for (const std::string& set : given_.sets) {
+    if (shown_override(set) == set) words.insert(words.end(), {"--set", set});
+  }
+  add_socket(words);
+  add_pipeline(words);
+  return line_of(words);
+}
+
+std::string AdvisedCommands::repair(const Words& flags) const {
+  Words words = {"repair"};
+  words.insert(words.end(), flags.begin(), flags.end());
+  add_source(words);
+  add_socket(words);
+  add_pipeline(words);
+  return line_of(words);
+}
+
+std::string AdvisedCommands::run_with(const std::string& setting) const {
+  Words words = {"run"};
+  add_source(words);
+  const std::string prefix = pipeline_.empty() ? "" : "pipelines." + pipeline_ + ".";
+  words.insert(words.end(), {"--set", prefix + setting});
+  return line_of(words);
+}
+
+void AdvisedCommands::add_file(Words& words) const {
+  if (given_.path.empty()) return;
+  words.insert(words.end(), {given_.is_connector ? "--debezium" : "-c", given_.path});
+}
+
+void AdvisedCommands::add_source(Words& words) const {
+  add_file(words);
+  if (!given_.bootstrap_servers.empty()) {
+    words.insert(words.end(), {"--bootstrap-servers", given_.bootstrap_servers});
+  }
+  for (const std::string& table : given_.tables) words.insert(words.end(), {"--table", table});
+  for (const std::string& set : given_.sets) {
+    words.insert(words.end(), {"--set", shown_override(set)});
+  }
+}
+
+void AdvisedCommands::add_socket(Words& words) const {
+  if (!given_.socket.empty()) words.insert(words.end(), {"--socket", given_.socket});
+}
+
+void AdvisedCommands::add_pipeline(Words& words) const {
+  if (!pipeline_.empty()) words.insert(words.end(), {"--pipeline", pipeline_});
+}
+
+std::string AdvisedCommands::line_of(const Words& words) const {
+  const auto is_masked = [&words](const std::string& set) {
+    const std::string shown = shown_override(set);
+    return shown != set && std::ranges::count(words, shown) > 0;
+  };
+  std::string line = "outrider " + join(words, " ", shell_word);
+  if (std::ranges::none_of(given_.sets, is_masked)) return line;
+  return line + "  # write your secret in place of " + std::string(kMask);
+}
+
+}  // namespace outrider
