@@ -30,14 +30,17 @@
 #include "commands/cli/likely_mistake.h"
 #include "commands/cli/man_page.h"
 #include "commands/cli/word_order.h"
+#include "commands/control/control_command.h"
 #include "commands/demo/demo.h"
 #include "commands/doctor/doctor_command.h"
 #include "commands/forget_position/forget_command.h"
+#include "commands/import_debezium/import_command.h"
 #include "commands/init/init_command.h"
 #include "commands/repair/repair_command.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/flags/command_flags.h"
 #include "commands/shared/relay/control_client.h"
+#include "commands/shared/terminal/report_error.h"
 #include "commands/sql/sql_command.h"
 #include "commands/take_over/take_over_command.h"
 #include "commands/teardown/teardown_command.h"
@@ -137,8 +140,6 @@ struct CommandLine {
   DemoFlags demo;
   int code = kExitOk;
 };
-
-int reported(const Result<>& done) { return done ? kExitOk : report_error(done.error()); }
 
 /// The flags of a command that reads a configuration file, or a connector's file in its place.
 void add_source_flags(CLI::App& command, ConfigFlags& flags) {

@@ -11,10 +11,10 @@
 
 #include "commands/adopt/adopted_receipts.h"
 #include "commands/adopt/own_sequences.h"
-#include "commands/forget_position/forget_command.h"
-#include "commands/init/init_targets.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
+#include "commands/shared/database/intended_target.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/stranded_letters.h"
 #include "commands/verify/kafka_inquiry.h"
 #include "config/secrets.h"

@@ -9,10 +9,10 @@
 
 #include "base/text.h"
 #include "commands/change_over/rows_to_mark.h"
-#include "commands/forget_position/forget_command.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
 #include "commands/shared/database/pipeline_traces.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/damage.h"
 #include "commands/shared/losses/kept_gaps.h"
 #include "commands/shared/losses/receipt_changes.h"

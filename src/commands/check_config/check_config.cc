@@ -7,6 +7,7 @@
 
 #include "base/exit_code.h"
 #include "commands/shared/start/start_check.h"
+#include "commands/shared/terminal/report_error.h"
 #include "config/secrets.h"
 #include "service/admin/http_routes.h"
 #include "service/pipeline/pipeline_check.h"
@@ -45,13 +46,6 @@ Result<> look_at_database(const PipelineConfig& config) {
 }
 
 }  // namespace
-
-int report_error(const Error& error) {
-  std::fprintf(stderr, "outrider: %s%s%s%s\n", error.message.c_str(),
-               error.code.empty() ? "" : (" (" + error.code + ")").c_str(),
-               error.hint.empty() ? "" : "\n  hint: ", error.hint.c_str());
-  return exit_code_of(error);
-}
 
 int check_config_command(const LoadRequest& request, bool print, bool asks_database) {
   auto report = report_config(request);

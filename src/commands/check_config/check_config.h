@@ -15,7 +15,4 @@ namespace outrider {
 /// `asks_database`: where it answers, fail for whatever in it would stop `run`.
 int check_config_command(const LoadRequest& request, bool print, bool asks_database);
 
-/// An error as every command tells it, on standard error; returns its exit code.
-int report_error(const Error& error);
-
 }  // namespace outrider

@@ -11,9 +11,9 @@
 #include <optional>
 #include <utility>
 
-#include "commands/forget_position/forget_command.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"
 #include "postgres/catalog/catalog_watch.h"

@@ -14,6 +14,7 @@
 #include "commands/control/gaps_text.h"
 #include "commands/control/reload_text.h"
 #include "commands/control/status_text.h"
+#include "commands/shared/terminal/shown_text.h"
 
 namespace outrider {
 namespace {
@@ -177,18 +178,6 @@ ErrorKind kind_of(const std::string& word) {
 }
 
 }  // namespace
-
-std::string shown_text(const std::string& text) {
-  const auto is_control = [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; };
-  // U+0080 to U+009F begin with this byte; json_quoted tells them from the rest.
-  const bool plain = is_utf8(text) && std::none_of(text.begin(), text.end(), is_control) &&
-                     text.find('\xC2') == std::string::npos;
-  if (plain) {
-    return text;
-  }
-  const std::string quoted = json_quoted(text);
-  return quoted.substr(1, quoted.size() - 2);
-}
 
 std::string letter_text(const JsonDom& letter, bool full) {
   static constexpr std::array<std::pair<const char*, const char*>, 14> kLines = {{

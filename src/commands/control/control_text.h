@@ -42,9 +42,6 @@ class ControlText {
   std::optional<std::chrono::steady_clock::time_point> waiting_since_;
 };
 
-/// For one line of a terminal: control characters and bytes that are no UTF-8 as escapes.
-std::string shown_text(const std::string& text);
-
 /// The whole of `outrider dead-letters show`.
 std::string letter_text(const JsonDom& letter, bool full = false);
 

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "commands/control/control_text.h"
+#include "commands/shared/terminal/shown_text.h"
 
 namespace outrider {
 

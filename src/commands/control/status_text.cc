@@ -7,8 +7,9 @@
 #include <vector>
 
 #include "base/text.h"
-#include "commands/control/control_text.h"
 #include "commands/control/reload_text.h"
+#include "commands/shared/relay/control_client.h"
+#include "commands/shared/terminal/shown_text.h"
 #include "core/model/remedy.h"
 #include "service/admin/health_words.h"
 
@@ -211,12 +212,6 @@ std::string flags_for_remedy(const JsonDom& pipeline, const std::string& file_fl
 }
 
 }  // namespace
-
-std::string pipeline_message(const JsonDom& pipeline) {
-  if (pipeline.has("message")) return shown_text(pipeline["message"].text());
-  return (pipeline["ready"].is_true() ? "ready, " : "NOT READY, ") +
-         shown_text(pipeline["reason"].text());
-}
 
 std::string status_text(const JsonDom& status, const std::string& file_flag, bool is_filtered) {
   const bool may_be_several = is_filtered || status["pipelines"].elements().size() > 1;

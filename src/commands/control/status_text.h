@@ -19,7 +19,4 @@ std::string status_text(const JsonDom& status, const std::string& file_flag = {}
 /// `outrider status` shows it in place of the live status.
 std::string exit_note_text(const JsonDom& note);
 
-/// Returns a one-line summary of a pipeline from the status JSON.
-std::string pipeline_message(const JsonDom& pipeline);
-
 }  // namespace outrider

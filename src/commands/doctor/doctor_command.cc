@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/exit_code.h"
-#include "commands/check_config/check_config.h"
 #include "commands/doctor/doctor_report.h"
-#include "commands/forget_position/forget_command.h"
+#include "commands/shared/flags/pipeline_choice.h"
+#include "commands/shared/terminal/report_error.h"
 #include "formats/debezium/outbox_columns.h"
 #include "service/pipeline/pipeline_check.h"
 #include "service/pipeline/polled_overlap.h"

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "commands/control/control_text.h"
 #include "commands/doctor/doctor_input.h"
+#include "commands/shared/terminal/shown_text.h"
 #include "postgres/checkpoints/checkpoint_contents.h"
 #include "service/admin/gap_words.h"
 

@@ -7,11 +7,10 @@
 
 #include "base/parse_number.h"
 #include "base/text.h"
-#include "commands/forget_position/forget_command.h"
-#include "commands/init/init_targets.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/existing_outbox.h"
 #include "commands/shared/start/match_faults.h"
+#include "commands/shared/start/polling_check.h"
 #include "config/secrets.h"
 #include "core/route/outbox_layout.h"
 #include "core/route/topic_router.h"
@@ -154,7 +153,9 @@ Result<> Reader::source_facts(SqlSession& session) {
     in_.near_matches = take_near_matches(rows, server.rule);
   }
   if (polls(in_.pipeline)) {
-    OUTRIDER_TRY(read_polled_tables(session, in_));
+    OUTRIDER_TRY(const PollingFindings polled, find_polling_faults(session, in_.pipeline));
+    in_.polling_fault = polled.fault;
+    in_.polling_warning = polled.warning;
   } else if (!server.rule.empty()) {
     OUTRIDER_TRY(more(session, doctor_moving_keys_statement(server.rule), take_doctor_moving_keys));
     OUTRIDER_TRY(trigger(session));
@@ -304,20 +305,6 @@ void Reader::sink() {
 }
 
 }  // namespace
-
-Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts) {
-  Preflight preflight(pipeline.source, pipeline.outbox, pipeline.route);
-  while (const std::optional<std::string> statement = preflight.next_statement()) {
-    Result<QueryResult> rows = session.query(*statement);
-    if (!rows) {
-      facts = preflight.facts();
-      return fail(std::move(rows).error());
-    }
-    preflight.take(*rows);
-  }
-  facts = preflight.facts();
-  return {};
-}
 
 DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
                        const DoctorFlags& flags, std::vector<Error> problems) {

@@ -24,11 +24,4 @@ struct DoctorFlags {
 DoctorInput read_input(const Config& config, const PipelineConfig& pipeline,
                        const DoctorFlags& flags, std::vector<Error> problems);
 
-/// What is wrong with a table goes into DoctorInput::polling_fault and polling_warning; an error
-/// is returned only if the tables cannot be listed.
-Result<> read_polled_tables(SqlSession& session, DoctorInput& in);
-
-/// What preflight asks, for a pipeline with its native columns; `facts` has what was read so far.
-Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts);
-
 }  // namespace outrider

@@ -6,7 +6,6 @@
 #include <array>
 
 #include "commands/doctor/doctor_input.h"
-#include "commands/forget_position/forget_command.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/losses/stranded_letters.h"
 #include "formats/debezium/outbox_columns.h"

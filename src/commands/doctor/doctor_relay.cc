@@ -5,8 +5,8 @@
 #include <array>
 #include <chrono>
 
-#include "commands/control/status_text.h"
 #include "commands/doctor/doctor_input.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/relay/control_client.h"
 #include "service/control/automatic_socket.h"
 #include "service/daemon/exit_note.h"

@@ -7,6 +7,7 @@
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
 #include "commands/shared/database/pipeline_traces.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/kept_gaps.h"
 #include "commands/shared/losses/loss_check.h"
 #include "commands/shared/losses/receipt_changes.h"
@@ -21,31 +22,6 @@ namespace outrider {
 namespace {
 
 constexpr char kName[] = "outrider_forget_position";
-
-}  // namespace
-
-Result<const PipelineConfig*> pipeline_named(const Config& config, const std::string& name) {
-  if (name.empty() && config.pipelines.size() == 1) {
-    return &config.pipelines.front();
-  }
-  const auto found = std::ranges::find(config.pipelines, name, &PipelineConfig::name);
-  if (found == config.pipelines.end()) {
-    return fail(ErrorKind::configuration,
-                name.empty() ? "the configuration has several pipelines"
-                             : "there is no pipeline \"" + name + "\"",
-                config.pipelines.empty() ? "give a configuration with -c"
-                                         : "name one with --pipeline: " +
-                                               join(config.pipelines, ", ", &PipelineConfig::name));
-  }
-  return &*found;
-}
-
-std::string system_identifier_of(SqlSession& session) {
-  const auto rows = session.query("SELECT system_identifier FROM pg_catalog.pg_control_system()");
-  return rows ? rows->text(0, "system_identifier") : std::string();
-}
-
-namespace {
 
 Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlags& flags) {
   if (!flags.database.empty()) {

@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "commands/doctor/doctor_reader.h"
 #include "commands/init/init_failover.h"
 #include "commands/init/init_migration.h"
 #include "commands/init/init_notice.h"
@@ -18,6 +17,7 @@
 #include "commands/init/starter_config.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/existing_outbox.h"
+#include "commands/shared/database/intended_target.h"
 #include "commands/shared/start/start_check.h"
 #include "config/secrets.h"
 #include "core/route/outbox_layout.h"
@@ -57,6 +57,10 @@ constexpr char kPollingOffer[] =
 void warn_from_init(const std::string& message, const std::string& hint) {
   std::fflush(stdout);
   std::fprintf(stderr, "outrider: warning: %s\n  hint: %s\n", message.c_str(), hint.c_str());
+}
+
+InitRun run_of(const InitFlags& flags) {
+  return {flags.apply && std::ranges::count(flags.with, "emit") > 0, flags.write_config};
 }
 
 /// Who may not do it is mostly the relay's own role, out of the configuration.
@@ -482,7 +486,7 @@ Result<std::string> apply_and_count_older_rows(SqlSession& session, const Pipeli
   ServerFacts after;
   if (!read_catalogue(session, pipeline, after)) after = facts;
   after.slot.reset();
-  warn_of_older_rows(session, pipeline, after, flags, warnings);
+  warn_of_older_rows(session, pipeline, after, run_of(flags), warnings);
   return advice;
 }
 
@@ -635,7 +639,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
       options.wants("dead_letters", true) && schema_version(*session).value_or(std::nullopt) == 0;
   OUTRIDER_TRY(follow_installed_emit(*session, facts, pipeline, options, warnings));
   OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
-  if (!options.helpers_only) propose_columns(*session, pipeline, facts, flags, warnings);
+  if (!options.helpers_only) propose_columns(*session, pipeline, facts, run_of(flags), warnings);
   OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options, warnings));
   for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
   if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));
@@ -667,11 +671,11 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   } else {
-    warn_of_other_outboxes(*session, pipeline, facts, flags, warnings);
+    warn_of_other_outboxes(*session, pipeline, facts, run_of(flags), warnings);
     if (flags.apply && !facts.slot && pipeline.source.mode == SourceMode::wal) {
       return apply_and_count_older_rows(*session, pipeline, options, facts, flags, warnings);
     }
-    warn_of_older_rows(*session, pipeline, facts, flags, warnings);
+    warn_of_older_rows(*session, pipeline, facts, run_of(flags), warnings);
   }
   if (flags.apply) {
     OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));

@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <string>
 
-#include "commands/doctor/doctor_reader.h"
 #include "commands/shared/database/admin_session.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_polling.h"

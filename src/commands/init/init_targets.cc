@@ -1,50 +1,16 @@
 #include "commands/init/init_targets.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <initializer_list>
 #include <set>
 #include <utility>
 
-#include "base/text.h"
-#include "commands/forget_position/forget_command.h"
-#include "config/references.h"
+#include "commands/shared/database/dsn_parts.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "config/secrets.h"
-#include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"
-#include "postgres/client/sql_text.h"
 
 namespace outrider {
 namespace {
-
-std::string quoted_yaml(const std::string& text) { return quote_doubling(text, '\''); }
-
-/// Converts --slot, --publication and --table to --set overrides, to reuse the validation of --set.
-void add_sets(const InitFlags& flags, std::vector<std::string>& sets) {
-  const std::string pipeline = "pipelines." + (flags.pipeline.empty() ? "0" : flags.pipeline);
-  if (!flags.slot.empty()) {
-    sets.push_back(pipeline + ".source.slot=" + flags.slot);
-  }
-  if (!flags.publication.empty()) {
-    sets.push_back(pipeline + ".source.publication=" + flags.publication);
-  }
-  if (flags.failover || flags.no_failover) {
-    sets.push_back(pipeline + ".source.failover_slot=" + (flags.failover ? "true" : "false"));
-  }
-  if (!flags.tables.empty()) {
-    sets.push_back(pipeline + ".outbox.tables=[" + join(flags.tables, ", ", quoted_yaml) + "]");
-  }
-}
-
-ConninfoParameters only_keys(const ConninfoParameters& all,
-                             std::initializer_list<const char*> keys) {
-  ConninfoParameters some;
-  for (const char* key : keys) {
-    if (const auto found = all.find(key); found != all.end()) some.insert(*found);
-  }
-  return some;
-}
 
 /// The servers and databases that appear in the source.dsn of any pipeline.
 struct SourceDatabases {
@@ -118,82 +84,12 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
   return targets;
 }
 
-Result<> check_same_database(SqlSession& session, const PipelineConfig& pipeline,
-                             const std::string& connected) {
-  // If source.dsn cannot be resolved, do not check that --dsn names the same database: the
-  // administrator may lack the environment variables that source.dsn refers to.
-  const std::string wanted =
-      parameters_without_passwords(pipeline.source.dsn).value_or(ConninfoParameters())["dbname"];
-  if (wanted.empty() || wanted == connected) return {};
-  // Accept a database name that the server does not know: it may be a pooler's alias.
-  OUTRIDER_TRY(const QueryResult known,
-               session.query("SELECT 1 FROM pg_catalog.pg_database WHERE datname = " +
-                             quote_literal(wanted)));
-  if (known.rows.empty()) return {};
-  return fail(
-      ErrorKind::configuration,
-      fmt::format(R"(--dsn leads to database "{}", but the relay reads "{}" (source.dsn))",
-                  connected, wanted),
-      fmt::format("put {} in --dsn, or correct source.dsn", conninfo_text({{"dbname", wanted}})));
-}
-
-Result<> check_table_spelling(const std::string& typed, const ServerFacts& facts) {
-  const Result<QualifiedName> folded = parse_table_name(typed);
-  if (!folded || facts.find_table(*folded) != nullptr) return {};
-  for (const QualifiedName& near : facts.near_names) {
-    const std::string unquoted = near.schema + "." + near.table;
-    if (near == *folded || (typed != unquoted && "public." + typed != unquoted)) continue;
-    return fail(ErrorKind::configuration,
-                fmt::format("without double quotes, {} means a new table {}, not the existing {}",
-                            typed, quote_table_name(*folded), quote_table_name(near)),
-                fmt::format("write {} in --table or outbox.tables, or lower case for a new table",
-                            quoted_yaml(quote_table_name(near))));
-  }
-  return {};
-}
-
 }  // namespace
 
-Result<ConninfoParameters> parameters_without_passwords(const SecretText& dsn) {
-  const std::string& raw = dsn.raw;
-  const Glyphs glyphs = split_leniently(raw);
-  const auto offset = [&](std::size_t i) { return i < glyphs.size() ? glyphs[i].at : raw.size(); };
-  std::string text;
-  std::size_t copied = 0;
-  for (const ConninfoValue& value : conninfo_values(glyphs)) {
-    if (!value.key.ends_with("password") || offset(value.begin) < copied) continue;
-    text += raw.substr(copied, offset(value.begin) - copied) + "x";
-    copied = offset(value.end);
-  }
-  OUTRIDER_TRY(const std::string conninfo, resolve_conninfo({text + raw.substr(copied)}));
-  return parse_conninfo(conninfo, "source.dsn");
-}
-
-ConninfoParameters server_of(const ConninfoParameters& all) {
-  ConninfoParameters server = only_keys(all, {"host", "hostaddr", "port", "service"});
-  if (!server.contains("service")) server.try_emplace("port", "5432");
-  return server;
-}
-
-Result<> check_intended_target(SqlSession& session, const PipelineConfig& pipeline,
-                               const ServerFacts& facts) {
-  OUTRIDER_TRY(check_same_database(session, pipeline, facts.database));
-  for (const std::string& typed : pipeline.outbox.tables) {
-    OUTRIDER_TRY(check_table_spelling(typed, facts));
-  }
-  return {};
-}
-
 Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags) {
-  add_sets(flags, request.sets);
-  request.complete = false;
-  return load_config(request);
-}
-
-Result<PipelineConfig> choose_pipeline(const Config& config, const InitFlags& flags) {
-  if (config.pipelines.empty() && flags.pipeline.empty()) return PipelineConfig{};
-  OUTRIDER_TRY(const PipelineConfig* named, pipeline_named(config, flags.pipeline));
-  return with_native_columns(*named);
+  PipelineChoice choice{flags.pipeline, flags.slot, flags.publication, flags.tables};
+  if (flags.failover || flags.no_failover) choice.failover_slot = flags.failover;
+  return load_incomplete_config(std::move(request), choice);
 }
 
 Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags) {
@@ -202,7 +98,7 @@ Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFla
   if (config.pipelines.size() > 1 && !names_one) return all_pipelines(config, flags);
   std::vector<InitTarget> targets(1);
   InitTarget& target = targets.front();
-  OUTRIDER_TRY(target.pipeline, choose_pipeline(config, flags));
+  OUTRIDER_TRY(target.pipeline, choose_pipeline(config, flags.pipeline));
   target.siblings = config.pipelines;
   // A migration is printed where the relay's role and secrets need not exist.
   if (flags.migration && flags.dsn.empty()) return targets;

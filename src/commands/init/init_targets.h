@@ -10,9 +10,6 @@
 #include <vector>
 
 #include "commands/init/init_command.h"
-#include "postgres/client/conninfo.h"
-#include "postgres/client/sql_session.h"
-#include "postgres/preflight/server_facts.h"
 
 namespace outrider {
 
@@ -30,21 +27,7 @@ struct InitTarget {
 /// `flags` override it.
 Result<LoadedConfig> load_for_init(LoadRequest request, const InitFlags& flags);
 
-/// Returns the pipeline that `flags` selects, from the configuration of load_for_init().
-Result<PipelineConfig> choose_pipeline(const Config& config, const InitFlags& flags);
-
 /// Returns the pipelines to prepare, at least one, each with its connection string.
 Result<std::vector<InitTarget>> init_targets(const Config& config, const InitFlags& flags);
-
-/// Fails if init is connected to a different database than the relay uses, or if it would create a
-/// lower-case duplicate of an existing table because the name was typed without double quotes.
-Result<> check_intended_target(SqlSession& session, const PipelineConfig& pipeline,
-                               const ServerFacts& facts);
-
-/// Parses `dsn` without resolving its passwords, which an administrator need not have.
-Result<ConninfoParameters> parameters_without_passwords(const SecretText& dsn);
-
-/// Returns the parameters that name the server.
-ConninfoParameters server_of(const ConninfoParameters& all);
 
 }  // namespace outrider

@@ -7,7 +7,6 @@
 #include <optional>
 #include <utility>
 
-#include "commands/forget_position/forget_command.h"
 #include "commands/repair/gap_filler.h"
 #include "commands/repair/own_relay.h"
 #include "commands/repair/repair_lock.h"
@@ -15,6 +14,7 @@
 #include "commands/repair/running_relay.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/kept_pause.h"
 #include "commands/shared/relay/control_client.h"
 #include "core/relay/recovery_rule.h"

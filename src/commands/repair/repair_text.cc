@@ -6,7 +6,7 @@
 #include <cstdio>
 
 #include "base/text.h"
-#include "commands/control/control_text.h"
+#include "commands/shared/terminal/shown_text.h"
 #include "core/model/remedy.h"
 #include "service/admin/gap_words.h"
 

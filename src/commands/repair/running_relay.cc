@@ -3,9 +3,9 @@
 #include <optional>
 
 #include "base/parse_number.h"
-#include "commands/control/control_text.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/relay/control_client.h"
+#include "commands/shared/terminal/shown_text.h"
 #include "config/time_argument.h"
 
 namespace outrider {

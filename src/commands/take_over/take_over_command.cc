@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "commands/doctor/doctor_reader.h"
-#include "commands/forget_position/forget_command.h"
 #include "commands/shared/flags/connector_source.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/kept_gaps.h"
 #include "commands/shared/losses/loss_check.h"
 #include "commands/shared/losses/receipt_changes.h"

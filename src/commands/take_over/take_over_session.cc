@@ -5,8 +5,6 @@
 #include <cstdio>
 #include <utility>
 
-#include "commands/doctor/doctor_reader.h"
-#include "commands/forget_position/forget_command.h"
 #include "commands/shared/database/admin_session.h"
 #include "config/secrets.h"
 #include "postgres/client/sql_text.h"

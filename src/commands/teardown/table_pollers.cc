@@ -4,8 +4,9 @@
 
 #include <chrono>
 
-#include "commands/init/init_targets.h"
+#include "commands/shared/database/dsn_parts.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/schema/init_sql.h"
 
 namespace outrider {
 namespace {
@@ -45,7 +46,7 @@ std::string table_oid_sql(const QualifiedName& table) {
 Result<std::map<QualifiedName, std::string>> find_pollers(
     SqlSession& session, const PipelineConfig& pipeline, const std::vector<QualifiedName>& tables) {
   auto login = parameters_without_passwords(pipeline.source.dsn).value_or(ConninfoParameters());
-  const std::string own_role = login.contains("user") ? login["user"] : InitFlags().role;
+  const std::string own_role = login.contains("user") ? login["user"] : InitOptions().role;
   std::map<QualifiedName, std::string> pollers;
   std::map<QualifiedName, QueryResult> watched;
   for (const QualifiedName& table : tables) {

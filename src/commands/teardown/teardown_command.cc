@@ -10,12 +10,11 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "commands/doctor/doctor_input.h"
-#include "commands/forget_position/forget_command.h"
-#include "commands/init/init_targets.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
+#include "commands/shared/database/intended_target.h"
 #include "commands/shared/database/pipeline_traces.h"
+#include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/loss_check.h"
 #include "commands/teardown/other_users.h"
 #include "config/secrets.h"
@@ -410,12 +409,9 @@ Result<> run_and_note(SqlSession& session, const std::vector<Step>& steps, const
 }  // namespace
 
 Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags) {
-  InitFlags names;
-  names.pipeline = flags.pipeline;
-  names.slot = flags.slot;
-  names.publication = flags.publication;
-  OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(request, names));
-  OUTRIDER_TRY(const PipelineConfig pipeline, choose_pipeline(loaded.config, names));
+  const PipelineChoice choice{flags.pipeline, flags.slot, flags.publication};
+  OUTRIDER_TRY(const LoadedConfig loaded, load_incomplete_config(request, choice));
+  OUTRIDER_TRY(const PipelineConfig pipeline, choose_pipeline(loaded.config, flags.pipeline));
   OUTRIDER_TRY(const std::string conninfo,
                resolve_conninfo(flags.dsn.empty() ? pipeline.source.dsn : SecretText{flags.dsn}));
   if (conninfo.empty()) {

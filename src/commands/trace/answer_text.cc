@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
-#include "commands/control/control_text.h"
+#include "commands/shared/terminal/shown_text.h"
 
 namespace outrider::trace {
 namespace {

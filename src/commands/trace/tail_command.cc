@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/exit_code.h"
-#include "commands/check_config/check_config.h"
+#include "commands/shared/terminal/report_error.h"
 #include "commands/trace/answer_text.h"
 #include "core/route/outbox_layout.h"
 

@@ -10,9 +10,9 @@
 
 #include "base/exit_code.h"
 #include "base/text.h"
-#include "commands/check_config/check_config.h"
-#include "commands/control/control_text.h"
-#include "commands/forget_position/forget_command.h"
+#include "commands/shared/flags/pipeline_choice.h"
+#include "commands/shared/terminal/report_error.h"
+#include "commands/shared/terminal/shown_text.h"
 #include "commands/trace/answer_text.h"
 #include "commands/trace/stored_search.h"
 #include "service/admin/key_rows.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/spill_directory.h"
-#include "commands/check_config/check_config.h"
-#include "commands/forget_position/forget_command.h"
+#include "commands/shared/flags/pipeline_choice.h"
+#include "commands/shared/terminal/report_error.h"
 #include "commands/verify/receipt_check.h"
 #include "commands/verify/repair.h"
 #include "commands/verify/report.h"

@@ -7,7 +7,7 @@
 #include <cstdio>
 
 #include "base/json.h"
-#include "commands/check_config/check_config.h"
+#include "commands/shared/terminal/report_error.h"
 
 namespace outrider::verify {
 namespace {

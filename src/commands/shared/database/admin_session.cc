@@ -14,9 +14,10 @@
 #include <utility>
 
 #include "base/unique_fd.h"
-#include "commands/init/init_targets.h"
 #include "config/secrets.h"
+#include "postgres/client/conninfo.h"
 #include "postgres/client/sqlstate.h"
+#include "postgres/preflight/preflight.h"
 
 namespace outrider {
 namespace {
@@ -101,6 +102,25 @@ Result<ServerFacts> read_server(SqlSession& session, const std::string& applicat
   OUTRIDER_TRY(rows, session.query(slot_statement(facts.version_num, slot)));
   take_slot(rows, facts);
   return facts;
+}
+
+Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts) {
+  Preflight preflight(pipeline.source, pipeline.outbox, pipeline.route);
+  while (const std::optional<std::string> statement = preflight.next_statement()) {
+    Result<QueryResult> rows = session.query(*statement);
+    if (!rows) {
+      facts = preflight.facts();
+      return fail(std::move(rows).error());
+    }
+    preflight.take(*rows);
+  }
+  facts = preflight.facts();
+  return {};
+}
+
+std::string system_identifier_of(SqlSession& session) {
+  const auto rows = session.query("SELECT system_identifier FROM pg_catalog.pg_control_system()");
+  return rows ? rows->text(0, "system_identifier") : std::string();
 }
 
 Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql) {

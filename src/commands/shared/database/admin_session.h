@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 
+#include "config/config.h"
 #include "config/secret_text.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/preflight/server_facts.h"
@@ -22,6 +23,12 @@ Result<std::unique_ptr<SqlSession>> open_dsn(const SecretText& dsn,
 /// Reads the facts of the server, and of `slot` unless that is empty.
 Result<ServerFacts> read_server(SqlSession& session, const std::string& application_name,
                                 const std::string& slot = {});
+
+/// What preflight asks, for a pipeline with its native columns; `facts` has what was read so far.
+Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, ServerFacts& facts);
+
+/// Returns an empty text if the role may not read it.
+std::string system_identifier_of(SqlSession& session);
 
 /// Runs a query that may read a whole outbox table, and so may take an hour.
 Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql);

@@ -20,15 +20,15 @@ namespace {
 constexpr std::size_t kSampledTablesMax = 100;
 
 /// Returns what to do with the flags that relay another table.
-std::string way_to_other_table(const InitFlags& flags) {
+std::string way_to_other_table(const InitRun& init) {
   std::string way = "to relay it (see also docs/guides/frameworks.md), ";
-  if (flags.apply && std::ranges::count(flags.with, "emit") > 0) {
+  if (init.installs_emit) {
     way +=
         "run DROP FUNCTION outrider.emit_bytes,outrider.emit(text,text,jsonb,jsonb,text,uuid), "
         "leave out emit, ";
   }
-  way += flags.write_config.empty() ? "put the settings below in the configuration"
-                                    : "remove " + shell_word(flags.write_config);
+  way += init.write_config.empty() ? "put the settings below in the configuration"
+                                   : "remove " + shell_word(init.write_config);
   return way + ", and run init again with these flags in place of any --table:";
 }
 
@@ -61,8 +61,8 @@ bool may_overlook_events(const PipelineConfig& pipeline, const ServerFacts& fact
   return pipeline.route.router != RouterKind::debezium && !facts.rule.empty();
 }
 
-std::string pipeline_flag_of(const PipelineConfig& pipeline, const InitFlags& flags) {
-  const bool named = flags.write_config.empty() && !pipeline.name.empty();
+std::string pipeline_flag_of(const PipelineConfig& pipeline, const InitRun& init) {
+  const bool named = init.write_config.empty() && !pipeline.name.empty();
   return named ? " --pipeline " + shell_word(pipeline.name) : "";
 }
 
@@ -79,8 +79,8 @@ QueryResult find_lookalikes(SqlSession& session, const std::vector<OutboxFacts>&
 
 /// Turns the settings of a lookalike into flags, each with a blank before it.
 std::string settings_as_flags(const std::string& settings, const PipelineConfig& pipeline,
-                              const InitFlags& flags) {
-  const std::string name = pipeline_flag_of(pipeline, flags).empty() ? "0" : pipeline.name;
+                              const InitRun& init) {
+  const std::string name = pipeline_flag_of(pipeline, init).empty() ? "0" : pipeline.name;
   std::string words;
   for (const std::string_view setting : split_at(settings, ' ')) {
     if (!setting.empty())
@@ -92,7 +92,7 @@ std::string settings_as_flags(const std::string& settings, const PipelineConfig&
 }  // namespace
 
 void propose_columns(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
-                     const InitFlags& flags, std::vector<Error>& warnings) {
+                     const InitRun& init, std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
   const auto unfit = std::ranges::find_if(facts.tables, [&](const OutboxFacts& table) {
     return facts.rule.lists(table.name) &&
@@ -105,20 +105,20 @@ void propose_columns(SqlSession& session, const PipelineConfig& pipeline, const 
        fmt::format("outbox table {} has other columns than the configuration expects",
                    quote_table_name(unfit->name)),
        "if these options are right, put them in the configuration, or run init again with:" +
-           settings_as_flags(found.text(0, "settings"), pipeline, flags));
+           settings_as_flags(found.text(0, "settings"), pipeline, init));
 }
 
 void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
-                            const ServerFacts& facts, const InitFlags& flags,
+                            const ServerFacts& facts, const InitRun& init,
                             std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
-  const std::string which = pipeline_flag_of(pipeline, flags);
+  const std::string which = pipeline_flag_of(pipeline, init);
   const QueryResult others = find_lookalikes(session, facts.tables, /*are_unfit=*/false);
   for (std::size_t row = 0; row < others.rows.size(); ++row) {
     const std::string name =
         quote_table_name({others.text(row, "nspname"), others.text(row, "relname")});
-    const std::string hint = way_to_other_table(flags) + which + " --table " + shell_word(name) +
-                             settings_as_flags(others.text(row, "settings"), pipeline, flags);
+    const std::string hint = way_to_other_table(init) + which + " --table " + shell_word(name) +
+                             settings_as_flags(others.text(row, "settings"), pipeline, init);
     warn(warnings,
          fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
                      "has {}, which is new or empty",
@@ -128,10 +128,10 @@ void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
 }
 
 void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
-                        const ServerFacts& facts, const InitFlags& flags,
+                        const ServerFacts& facts, const InitRun& init,
                         std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
-  const std::string which = pipeline_flag_of(pipeline, flags);
+  const std::string which = pipeline_flag_of(pipeline, init);
   const SourceConfig& source = pipeline.source;
   const bool snapshots = source.snapshot != SnapshotMode::never;
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
@@ -182,7 +182,7 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
                        found.note_on_others()),
            fmt::format("if nobody else sends them, start the relay and run this, which may deliver "
                        "them after newer events: outrider republish -c {}{} --table {} --where {}",
-                       flags.write_config.empty() ? "FILE" : shell_word(flags.write_config), which,
+                       init.write_config.empty() ? "FILE" : shell_word(init.write_config), which,
                        shell_word(name), shell_word(waits)));
     }
   }

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "commands/init/init_targets.h"
+#include "commands/shared/database/dsn_parts.h"
 #include "core/route/table_rule.h"
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/client/sql_text.h"

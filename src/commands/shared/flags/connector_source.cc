@@ -8,10 +8,8 @@
 #include <cstdio>
 #include <map>
 
-#include "base/exit_code.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "commands/check_config/check_config.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/start/start_check.h"
 #include "config/options.h"
@@ -217,18 +215,6 @@ void ConnectorSource::log_keys(Log& log) const {
   for (const std::string& notice : last_.notices) {
     log.write(LogLevel::warn, notice, {});
   }
-}
-
-int import_command(const ConnectorFlags& flags) {
-  ConnectorSource source(flags);
-  LoadRequest request;
-  source.add_to(request);
-  const Result<LoadedConfig> loaded = load_config(request);
-  std::fputs(source.last().shown_yaml.c_str(), stdout);
-  for (const std::string& warning : warnings_of(source.last())) {
-    std::fprintf(stderr, "outrider: warning: %s\n", warning.c_str());
-  }
-  return loaded ? kExitOk : report_error(loaded.error());
 }
 
 }  // namespace outrider

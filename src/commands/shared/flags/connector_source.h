@@ -55,8 +55,4 @@ class ConnectorSource {
   std::vector<std::string> own_notices_;
 };
 
-/// `outrider import-debezium`: the equivalent configuration on standard output. Returns the exit
-/// code.
-int import_command(const ConnectorFlags& flags);
-
 }  // namespace outrider

@@ -6,7 +6,6 @@
 #include <chrono>
 #include <functional>
 
-#include "commands/forget_position/forget_command.h"
 #include "commands/shared/database/admin_session.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"

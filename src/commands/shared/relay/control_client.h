@@ -1,9 +1,7 @@
-// The commands that talk to a running relay: `outrider status`, `pause`, `resume`, `restart`,
-// `reload`, `log-level`, `republish`, `dead-letters`.
+// How a command finds a running relay and asks it something.
 //
-// Find the socket (--socket, or control.socket of the configuration), send one request, show what
-// comes back until the last line. A process of its own, so it may block; it gives up when the relay
-// says nothing for kSilenceMax. Errors: printed with their hint; the exit code follows exit_code.h.
+// The socket is --socket, or control.socket of the configuration. The calls block, and give up when
+// the relay says nothing for kSilenceMax.
 #pragma once
 
 #include <chrono>
@@ -21,9 +19,6 @@
 #include "service/control/control_request.h"
 
 namespace outrider {
-
-/// A relay that is alive says something once a second while a command is under way.
-inline constexpr std::chrono::seconds kSilenceMax{30};
 
 /// What `dead-letters` takes, as it is typed.
 struct LetterFlags {
@@ -68,24 +63,15 @@ struct CommandFlags {
   RepublishFlags republish;
 };
 
-/// Run the command; the exit code.
-int control_command(const LoadRequest& request, const CommandFlags& flags);
-
 /// The status of the relay at this socket, or nothing if none is running. Errors: it turns us away,
 /// or (fatal) it does not answer.
 Result<std::optional<JsonDom>> relay_status(const std::string& socket);
 
-/// What goes over the wire. Errors: a duration or a reason that is none.
-Result<ControlArguments> control_arguments(const CommandFlags& flags);
-
-/// "10m" in seconds; nothing if it is no duration or zero.
-std::optional<std::int64_t> parse_age(std::string_view text);
-
-/// The words --reason takes, with commas.
-std::string letter_reasons();
-
 /// --socket, or else the socket of the configuration.
 Result<std::string> control_socket_path(const LoadRequest& request, const CommandFlags& flags);
+
+/// Returns a one-line summary of a pipeline from the status JSON.
+std::string pipeline_message(const JsonDom& pipeline);
 
 struct RelayReply {
   std::vector<JsonDom> rows;

@@ -1,4 +1,4 @@
-// Checks whether the outbox tables can be polled, using the same queries and rules as the relay.
+#include "commands/shared/start/polling_check.h"
 
 #include <fmt/core.h>
 
@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "commands/doctor/doctor_reader.h"
 #include "commands/shared/start/mark_trial.h"
 #include "commands/shared/start/poll_plan.h"
 #include "config/secrets.h"
@@ -83,16 +82,17 @@ Error joined_polling_faults(const std::vector<Error>& faults) {
 
 }  // namespace
 
-Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
-  const PipelineConfig config = with_native_columns(in.pipeline);
+Result<PollingFindings> find_polling_faults(SqlSession& session, const PipelineConfig& pipeline) {
+  const PipelineConfig config = with_native_columns(pipeline);
+  PollingFindings found;
   const Result<TableRule> rule = TableRule::create(config.outbox);
-  if (!rule) return {};  // Doctor's configuration check reports invalid outbox settings.
+  if (!rule) return found;  // Doctor's configuration check reports invalid outbox settings.
   OUTRIDER_TRY(const QueryResult rows,
                session.query(table_listing_sql(*rule, config.source.polling)));
   const Result<TableListing> listing = take_table_listing(rows, config.source.polling);
   if (!listing) {
-    in.polling_fault = listing.error();
-    return {};
+    found.fault = listing.error();
+    return found;
   }
   std::vector<Error> faults;
   std::vector<Error> warnings;
@@ -109,12 +109,12 @@ Result<> read_polled_tables(SqlSession& session, DoctorInput& in) {
   if (const auto trouble = polling_slot_trouble(take_polling_slot(slot), config.source)) {
     faults.push_back(*trouble);
   }
-  if (!faults.empty()) in.polling_fault = joined_polling_faults(faults);
+  if (!faults.empty()) found.fault = joined_polling_faults(faults);
   // Only the first gets its SQL printed by itself, and advice on marks may stay for good.
   std::stable_partition(warnings.begin(), warnings.end(),
                         [](const Error& each) { return each.code == kNoIndex; });
-  if (!warnings.empty()) in.polling_warning = joined_polling_faults(warnings);
-  return {};
+  if (!warnings.empty()) found.warning = joined_polling_faults(warnings);
+  return found;
 }
 
 }  // namespace outrider

@@ -3,10 +3,10 @@
 #include <memory>
 #include <utility>
 
-#include "commands/doctor/doctor_reader.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
 #include "commands/shared/start/match_faults.h"
+#include "commands/shared/start/polling_check.h"
 #include "formats/debezium/outbox_columns.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/outbox_access.h"
@@ -35,10 +35,8 @@ Result<> check_publication_in_time(const ServerFacts& facts, const SourceConfig&
 
 Result<std::vector<std::string>> check_polling_start(SqlSession& session,
                                                      const PipelineConfig& pipeline) {
-  DoctorInput found;
-  found.pipeline = pipeline;
-  OUTRIDER_TRY(read_polled_tables(session, found));
-  if (found.polling_fault) return fail(*found.polling_fault);
+  OUTRIDER_TRY(const PollingFindings found, find_polling_faults(session, pipeline));
+  if (found.fault) return fail(*found.fault);
   return std::vector<std::string>();
 }
 

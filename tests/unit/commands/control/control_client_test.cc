@@ -1,4 +1,4 @@
-#include "commands/shared/relay/control_client.h"
+#include "commands/control/control_command.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "commands/control/control_text.h"
+#include "commands/shared/terminal/shown_text.h"
 #include "core/model/dead_letter.h"
 
 namespace outrider {

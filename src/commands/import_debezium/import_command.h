@@ -1,0 +1,13 @@
+// `outrider import-debezium` prints the configuration that is equivalent to a connector's file.
+//
+// It blocks while it looks up the connector's tables in the database.
+#pragma once
+
+#include "commands/shared/flags/connector_source.h"
+
+namespace outrider {
+
+/// Runs the command, and returns its exit code.
+int import_command(const ConnectorFlags& flags);
+
+}  // namespace outrider
