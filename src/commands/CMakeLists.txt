@@ -1,4 +1,4 @@
-outrider_module(commands outrider_daemon outrider_postgres PkgConfig::rdkafka)
+outrider_module(commands outrider_daemon outrider_postgres outrider_version PkgConfig::rdkafka)
 outrider_compile_unit(outrider_commands main ${OUTRIDER_COLD})
 target_link_libraries(outrider_commands PRIVATE CLI11::CLI11 fmt::fmt ${CMAKE_DL_LIBS})
 outrider_unit(outrider_commands doctor "/commands/(doctor|take_over|teardown|change_over)/"
@@ -8,15 +8,15 @@ outrider_unit(outrider_commands adopt "/commands/(adopt|repair|shared/losses)/" 
 # These read whole tables and topics.
 outrider_unit(outrider_commands verify "/commands/(verify|trace)/|/activity\\.cc$" -O1)
 outrider_unit(outrider_commands demo "/commands/demo/" ${OUTRIDER_COLD})
-outrider_unit(outrider_commands flags "/commands/cli/|/command_flags\\.cc$" ${OUTRIDER_CLI11})
+# CLI11 is slow to compile, so all that use it are one unit.
+outrider_unit(outrider_commands flags "/commands/cli/|_flags\\.cc$" ${OUTRIDER_CLI11})
 outrider_embed(outrider_commands kLookalikesSql shared/database/outbox_lookalikes.sql.in)
 outrider_embed(outrider_commands kOlderRowsSql shared/database/outbox_older_rows.sql.in)
 outrider_file_local(outrider_commands kName reachable)
 
 add_library(outrider_app STATIC main.cc)
-target_link_libraries(outrider_app PUBLIC outrider_commands outrider_crash outrider_version
-                                   PRIVATE CLI11::CLI11)
-outrider_optimise(outrider_app ${OUTRIDER_CLI11})
+target_link_libraries(outrider_app PUBLIC outrider_commands outrider_crash)
+outrider_optimise(outrider_app -O0)
 
 # Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
 add_executable(outrider)

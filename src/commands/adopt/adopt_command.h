@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
 
@@ -23,5 +24,8 @@ struct AdoptFlags {
 
 Result<> adopt_command(const LoadRequest& request, const GivenFlags& given,
                        const AdoptFlags& flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_adopt(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

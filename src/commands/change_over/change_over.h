@@ -11,6 +11,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "config/load.h"
 
 namespace outrider {
@@ -25,5 +26,8 @@ struct ChangeOverFlags {
 
 /// The process's exit code, unless it failed before anything was published.
 Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlags& flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_change_over(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "config/config.h"
 #include "config/load.h"
 
@@ -14,5 +15,8 @@ namespace outrider {
 /// The command; returns its exit code. `print`: show the effective values on standard output.
 /// `asks_database`: where it answers, fail for whatever in it would stop `run`.
 int check_config_command(const LoadRequest& request, bool print, bool asks_database);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_check_config(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

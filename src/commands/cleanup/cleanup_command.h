@@ -8,11 +8,15 @@
 #include <string>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "config/load.h"
 
 namespace outrider {
 
 /// The pipeline's `name` is needed if the configuration has several.
 Result<> cleanup_command(const LoadRequest& request, const std::string& name);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_cleanup(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "commands/shared/flags/command_line.h"
 #include "commands/shared/relay/control_client.h"
 
 namespace outrider {
@@ -25,5 +26,17 @@ std::optional<std::int64_t> parse_age(std::string_view text);
 
 /// The words --reason takes, with commas.
 std::string letter_reasons();
+
+/// Each adds its command, with the flags and the help, to the command line.
+void add_status(CLI::App& app, CommandLine& line);
+void add_pause(CLI::App& app, CommandLine& line);
+void add_resume(CLI::App& app, CommandLine& line);
+void add_restart(CLI::App& app, CommandLine& line);
+void add_reload(CLI::App& app, CommandLine& line);
+void add_log_level(CLI::App& app, CommandLine& line);
+void add_republish(CLI::App& app, CommandLine& line);
+void add_skip(CLI::App& app, CommandLine& line);
+void add_dead_letters(CLI::App& app, CommandLine& line);
+void add_gaps(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -9,6 +9,8 @@
 
 #include <string>
 
+#include "commands/shared/flags/command_line.h"
+
 namespace outrider {
 
 struct DemoFlags {
@@ -20,5 +22,8 @@ struct DemoFlags {
 /// 0: every figure held. 1: something could not be started, or a figure did not hold (it is named).
 /// 130: ended by a signal before the end.
 int run_demo(const DemoFlags& flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_demo(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "config/load.h"
 
 namespace outrider {
@@ -17,5 +18,8 @@ struct ForgetFlags {
 
 /// Prints what was done.
 Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_forget(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

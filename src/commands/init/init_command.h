@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "config/load.h"
 
 namespace outrider {
@@ -43,5 +44,8 @@ struct InitFlags {
 
 /// The configuration may be incomplete or not there: the defaults stand for what is missing.
 Result<> init_command(LoadRequest request, InitFlags flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_init(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/exit_code.h"
+#include "commands/shared/flags/command_line.h"
 #include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
 
@@ -25,5 +26,8 @@ struct RepairFlags {
 
 Result<ExitCode> repair_command(const LoadRequest& request, GivenFlags given,
                                 const RepairFlags& flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_repair(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -6,10 +6,14 @@
 #include <string>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 
 namespace outrider {
 
 /// Prints the named file, or lists all files if `name` is empty.
 Result<> sql_command(const std::string& name);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_sql(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "config/load.h"
 
 namespace outrider {
@@ -34,5 +35,8 @@ struct TakeOverFlags {
 /// a native configuration.
 Result<> take_over_command(const LoadRequest& request, const ConnectorSource* connector,
                            const TakeOverFlags& flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_take_over(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

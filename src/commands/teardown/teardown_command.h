@@ -10,6 +10,7 @@
 #include <string>
 
 #include "base/result.h"
+#include "commands/shared/flags/command_line.h"
 #include "config/load.h"
 
 namespace outrider {
@@ -25,5 +26,8 @@ struct TeardownFlags {
 };
 
 Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags);
+
+/// Adds the command, with its flags and help, to the command line.
+void add_teardown(CLI::App& app, CommandLine& line);
 
 }  // namespace outrider

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 
+#include "commands/shared/flags/command_line.h"
 #include "commands/shared/relay/control_client.h"
 
 namespace outrider::trace {
@@ -24,3 +25,10 @@ struct TailFlags {
 int run_tail(const LoadRequest& request, const CommandFlags& control, const TailFlags& flags);
 
 }  // namespace outrider::trace
+
+namespace outrider {
+
+/// Adds the command, with its flags and help, to the command line.
+void add_tail(CLI::App& app, CommandLine& line);
+
+}  // namespace outrider

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "commands/shared/flags/command_line.h"
 #include "commands/shared/relay/control_client.h"
 
 namespace outrider::trace {
@@ -25,3 +26,10 @@ struct TraceFlags {
 int run_trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags);
 
 }  // namespace outrider::trace
+
+namespace outrider {
+
+/// Adds the command, with its flags and help, to the command line.
+void add_trace(CLI::App& app, CommandLine& line);
+
+}  // namespace outrider

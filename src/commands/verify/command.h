@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/exit_code.h"
+#include "commands/shared/flags/command_line.h"
 #include "commands/verify/options.h"
 #include "config/load.h"
 
@@ -13,3 +14,10 @@ namespace outrider::verify {
 int run_verify(const LoadRequest& request, Options options);
 
 }  // namespace outrider::verify
+
+namespace outrider {
+
+/// Adds the command, with its flags and help, to the command line.
+void add_verify(CLI::App& app, CommandLine& line);
+
+}  // namespace outrider

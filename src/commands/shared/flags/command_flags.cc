@@ -35,6 +35,12 @@ void add_connector_tables(CLI::App& command, ConnectorFlags& flags) {
                      "outbox table or pattern, overriding the Debezium file (may be repeated)");
 }
 
+void add_source_flags(CLI::App& command, ConfigFlags& flags) {
+  add_config_flags(command, flags);
+  add_connector_flags(command, flags);
+  add_connector_tables(command, flags.connector);
+}
+
 CLI::Option* as_duration(CLI::Option* option, std::chrono::milliseconds unit) {
   const auto to_number = [unit](std::string& text) -> std::string {
     if (text.empty() || !is_letter(text.back())) return {};

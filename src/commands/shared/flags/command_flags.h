@@ -30,6 +30,8 @@ void add_connector_details(CLI::App& command, ConnectorFlags& flags);
 /// For commands that also take a connector's file.
 void add_connector_flags(CLI::App& command, ConfigFlags& flags);
 void add_connector_tables(CLI::App& command, ConnectorFlags& flags);
+/// The flags of a command that reads a configuration file, or a connector's file in its place.
+void add_source_flags(CLI::App& command, ConfigFlags& flags);
 
 /// Lets a numeric flag take a duration such as "2m" too. A bare number counts in `unit`.
 CLI::Option* as_duration(CLI::Option* option,

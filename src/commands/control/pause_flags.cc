@@ -1,0 +1,24 @@
+#include <CLI/CLI.hpp>
+
+#include "commands/control/control_command.h"
+#include "commands/control/control_flags.h"
+
+namespace outrider {
+
+void add_pause(CLI::App& app, CommandLine& line) {
+  auto& control = line.add_own_flags<CommandFlags>();
+  CLI::App* pause =
+      add_control(app, line, control, "pause",
+                  "stop reading events; they wait in PostgreSQL, which retains WAL", "pause");
+  pause->group(kRunning);
+  pause->add_flag("--keep", control.keep,
+                  "pause all relays of the pipeline, through restarts (default: this process)");
+  add_timeout(*pause, control);
+}
+
+void add_resume(CLI::App& app, CommandLine& line) {
+  auto& control = line.add_own_flags<CommandFlags>();
+  add_control(app, line, control, "resume", "continue after a pause", "resume")->group(kRunning);
+}
+
+}  // namespace outrider

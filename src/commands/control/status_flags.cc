@@ -1,0 +1,16 @@
+#include <CLI/CLI.hpp>
+
+#include "commands/control/control_command.h"
+#include "commands/control/control_flags.h"
+
+namespace outrider {
+
+void add_status(CLI::App& app, CommandLine& line) {
+  auto& control = line.add_own_flags<CommandFlags>();
+  CLI::App* status =
+      add_control(app, line, control, "status", "show the state of each pipeline", "status");
+  status->group(kRunning);
+  status->add_flag("--watch", control.watch, "refresh every second until interrupted");
+}
+
+}  // namespace outrider

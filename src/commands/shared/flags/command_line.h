@@ -1,0 +1,35 @@
+// CommandLine is what the commands share while their flags are parsed, and the chosen one runs.
+//
+// The parser writes through references, so this object must outlive it.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/exit_code.h"
+#include "commands/shared/flags/command_flags.h"
+
+namespace outrider {
+
+class CommandLine {
+ public:
+  /// Makes the place for one command's own flags, which lives as long as this object.
+  template <typename Flags>
+  Flags& add_own_flags() {
+    const auto made = std::make_shared<Flags>();
+    own_flags_.push_back(made);
+    return *made;
+  }
+
+  ConfigFlags flags;
+  int code = kExitOk;  ///< The command that runs leaves its exit code here.
+
+ private:
+  std::vector<std::shared_ptr<void>> own_flags_;
+};
+
+/// The list of exit codes, for the end of a help text.
+std::string exit_codes_text();
+
+}  // namespace outrider
