@@ -11,11 +11,11 @@
 #include <optional>
 #include <string>
 
+#include "sinks/kafka/batches/metadata_refresh.h"
 #include "sinks/kafka/batches/partition_queues.h"
 #include "sinks/kafka/client/credentials.h"
 #include "sinks/kafka/client/instance.h"
 #include "sinks/kafka/client/link_watch.h"
-#include "sinks/kafka/client/metadata_refresh.h"
 #include "sinks/kafka/client/stall_diagnosis.h"
 #include "sinks/kafka/delivery_reports.h"
 #include "sinks/kafka/producer.h"

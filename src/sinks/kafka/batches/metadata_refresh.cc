@@ -1,4 +1,4 @@
-#include "sinks/kafka/client/metadata_refresh.h"
+#include "sinks/kafka/batches/metadata_refresh.h"
 
 #include <algorithm>
 #include <string>
