@@ -1,5 +1,5 @@
 # The rules read the whole tree, which is slow without optimisation.
-add_library(tidy_rules OBJECT tidy_rules.cc)
+add_library(tidy_rules OBJECT tidy_rules.cc folder_rules.cc)
 target_include_directories(tidy_rules PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/..)
 
 add_executable(tidy_test tidy_test.cc)

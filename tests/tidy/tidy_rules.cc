@@ -338,6 +338,14 @@ std::string room_of(std::string_view path) {
   return {};
 }
 
+std::vector<std::string> project_includes(const SourceFile& file) {
+  std::vector<std::string> names;
+  for (const Include& include : includes_of(file)) {
+    if (!include.angle) names.push_back(include.name);
+  }
+  return names;
+}
+
 Findings check_includes(const SourceFile& file) {
   Findings findings;
   const std::string room = room_of(file.path);

@@ -31,6 +31,9 @@ std::string without_comments_and_literals(std::string_view text);
 /// Name of the room a file belongs to ("core/relay" for src/core/relay/…).
 std::string room_of(std::string_view path);
 
+/// The names that a file includes in double quotes.
+std::vector<std::string> project_includes(const SourceFile& file);
+
 /// Includes against the room table, for project headers and for third-party ones.
 Findings check_includes(const SourceFile& file);
 

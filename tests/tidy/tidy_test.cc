@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "tidy/folder_rules.h"
 #include "tidy/tidy_rules.h"
 
 namespace outrider::tidy {
@@ -72,6 +73,13 @@ TEST(Tidy, TheTreeIsRead) { EXPECT_GT(tree().size(), 40U); }
 TEST(Tidy, IncludesFollowTheRoomTable) {
   EXPECT_THAT(over_tree(check_includes), testing::IsEmpty());
 }
+TEST(Tidy, FoldersHaveNoCycle) { EXPECT_THAT(check_folder_cycles(tree()), testing::IsEmpty()); }
+TEST(Tidy, CommandsStandSideBySide) {
+  EXPECT_THAT(over_tree(check_command_includes), testing::IsEmpty());
+}
+TEST(Tidy, OnlyTheClientIsPublic) {
+  EXPECT_THAT(over_tree(check_public_headers), testing::IsEmpty());
+}
 TEST(Tidy, NoThreadsOutsideTheLoop) { EXPECT_THAT(over_tree(check_threads), testing::IsEmpty()); }
 TEST(Tidy, LinesAndFunctionsFitTheirLimits) {
   EXPECT_THAT(over_tree(check_sizes), testing::IsEmpty());
@@ -107,6 +115,30 @@ TEST(TidyRules, RefuseACycleAmongTheFoldersOfPostgres) {
   EXPECT_EQ(check_includes({"src/postgres/recovery/a.cc", receipts}).size(), 0U);
   EXPECT_EQ(check_includes({"src/postgres/catalog/a.cc", receipts}).size(), 1U);
   EXPECT_EQ(check_includes({"src/postgres/unlisted/a.cc", receipts}).size(), 1U);
+}
+
+TEST(TidyRules, FindEachIncludeOfACycleAtAnyDepth) {
+  std::vector<SourceFile> files = {
+      {"src/sinks/kafka/one/a.cc", "#include \"sinks/kafka/two/a.h\"\n"},
+      {"src/sinks/kafka/two/a.cc", "#include \"sinks/kafka/three/deeper/a.h\"\n"},
+      {"src/sinks/kafka/four/a.cc", "#include \"sinks/kafka/one/a.h\"\n"},
+  };
+  EXPECT_THAT(check_folder_cycles(files), testing::IsEmpty());
+  files.push_back({"src/sinks/kafka/three/a.cc", "#include \"sinks/kafka/one/a.h\"\n"});
+  EXPECT_EQ(check_folder_cycles(files).size(), 3U);
+}
+
+TEST(TidyRules, RefuseAHeaderOfAnotherCommand) {
+  const std::string doctor = "#include \"commands/doctor/a.h\"\n";
+  EXPECT_EQ(check_command_includes({"src/commands/init/a.cc", doctor}).size(), 1U);
+  EXPECT_EQ(check_command_includes({"src/commands/shared/start/a.cc", doctor}).size(), 1U);
+  EXPECT_EQ(check_command_includes({"src/commands/take_over/a.cc", doctor}).size(), 0U);
+  EXPECT_EQ(check_command_includes({"src/commands/main.cc", doctor}).size(), 0U);
+}
+
+TEST(TidyRules, RefuseAnInternalHeaderAmongThePublicOnes) {
+  EXPECT_EQ(check_public_headers({"include/outrider/base/a.h", ""}).size(), 1U);
+  EXPECT_EQ(check_public_headers({"include/outrider/client/a.h", ""}).size(), 0U);
 }
 
 TEST(TidyRules, AllowWhatTheTableAllows) {
