@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a throw-away PostgreSQL and Kafka for docs/tutorial.md until Ctrl-C, then removes their data.
+# Runs a throw-away PostgreSQL and Kafka for docs/manual/tutorial.md until Ctrl-C, then removes their data.
 # As in production, logins need a password and Kafka creates no topic by itself.
 set -euo pipefail
 

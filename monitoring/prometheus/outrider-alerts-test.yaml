@@ -26,14 +26,14 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 3m 0s
-              runbook: docs/operations/alerts.md#outridereventsold
+              runbook: docs/reference/alerts.md#outridereventsold
       - eval_time: 4m
         alertname: OutriderKafkaUnhealthy
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: shop}
             exp_annotations:
               summary: relay a cannot write to Kafka
-              runbook: docs/operations/alerts.md#outriderkafkaunhealthy
+              runbook: docs/reference/alerts.md#outriderkafkaunhealthy
       - {eval_time: 1m30s, alertname: OutriderSinkUnhealthy, exp_alerts: []}
       - eval_time: 4m
         alertname: OutriderSinkUnhealthy
@@ -41,7 +41,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: mail, sink: sqs}
             exp_annotations:
               summary: relay a cannot write to sqs
-              runbook: docs/operations/alerts.md#outridersinkunhealthy
+              runbook: docs/reference/alerts.md#outridersinkunhealthy
       - {eval_time: 4m, alertname: OutriderPipelineGone, exp_alerts: []}
       - {eval_time: 4m, alertname: OutriderNoActiveRelay, exp_alerts: []}
       - {eval_time: 4m, alertname: OutriderDown, exp_alerts: []}
@@ -64,28 +64,28 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 4m 0s
-              runbook: docs/operations/alerts.md#outridereventsold
+              runbook: docs/reference/alerts.md#outridereventsold
       - eval_time: 5m
         alertname: OutriderServerUnseen
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay of shop hears from PostgreSQL about its slot
-              runbook: docs/operations/alerts.md#outriderserverunseen
+              runbook: docs/reference/alerts.md#outriderserverunseen
       - eval_time: 5m
         alertname: OutriderNoActiveRelay
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay streams pipeline shop; relays are there
-              runbook: docs/operations/alerts.md#outridernoactiverelay
+              runbook: docs/reference/alerts.md#outridernoactiverelay
       - eval_time: 15m
         alertname: OutriderEventsVeryOld
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 14m 0s
-              runbook: docs/operations/alerts.md#outridereventsold
+              runbook: docs/reference/alerts.md#outridereventsold
 
   # 3. The relay is frozen (SIGSTOP) or dead: no scrape, and its values become stale.
   - name: relay frozen or dead
@@ -106,14 +106,14 @@ tests:
           - exp_labels: {severity: warning, job: outrider, instance: a}
             exp_annotations:
               summary: relay a does not answer
-              runbook: docs/operations/alerts.md#outriderdown
+              runbook: docs/reference/alerts.md#outriderdown
       - eval_time: 5m
         alertname: OutriderPipelineGone
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay serves pipeline shop
-              runbook: docs/operations/alerts.md#outriderpipelinegone
+              runbook: docs/reference/alerts.md#outriderpipelinegone
 
   # 4. Standbys only: somebody else holds the slot and does not serve it. Both show the bound.
   - name: standbys only
@@ -137,14 +137,14 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay streams pipeline shop; relays are there
-              runbook: docs/operations/alerts.md#outridernoactiverelay
+              runbook: docs/reference/alerts.md#outridernoactiverelay
       - eval_time: 5m
         alertname: OutriderEventsOld
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the oldest event of shop may have waited 5m 0s
-              runbook: docs/operations/alerts.md#outridereventsold
+              runbook: docs/reference/alerts.md#outridereventsold
       - {eval_time: 5m, alertname: OutriderStandbyMissing, exp_alerts: []}
 
   # 5. Stopped on a row (on_poison: stop): the process ends with 65, the discovery drops the target.
@@ -163,7 +163,7 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: no relay serves pipeline shop
-              runbook: docs/operations/alerts.md#outriderpipelinegone
+              runbook: docs/reference/alerts.md#outriderpipelinegone
 
   - name: the standby is gone
     interval: 1m
@@ -180,7 +180,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has lost its standby
-              runbook: docs/operations/alerts.md#outriderstandbymissing
+              runbook: docs/reference/alerts.md#outriderstandbymissing
 
   - name: a relay that starts again and again
     interval: 1m
@@ -195,7 +195,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, instance: a}
             exp_annotations:
               summary: relay a has started 3 times in half an hour
-              runbook: docs/operations/alerts.md#outriderrestarting
+              runbook: docs/reference/alerts.md#outriderrestarting
 
   - name: pending is high, on both relays together
     interval: 15s
@@ -211,7 +211,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: 1001 events of shop wait for the broker
-              runbook: docs/operations/alerts.md#outriderpendinghigh
+              runbook: docs/reference/alerts.md#outriderpendinghigh
 
   - name: pending and backlog grow; a peak that passes is none
     interval: 15s
@@ -229,7 +229,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: events of shop come faster than the broker takes them
-              runbook: docs/operations/alerts.md#outriderpendinggrowing
+              runbook: docs/reference/alerts.md#outriderpendinggrowing
       - eval_time: 20m
         alertname: OutriderBacklogGrowing
         exp_alerts: []
@@ -246,7 +246,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: PostgreSQL writes WAL faster than shop reads it
-              runbook: docs/operations/alerts.md#outriderbackloggrowing
+              runbook: docs/reference/alerts.md#outriderbackloggrowing
 
   - name: no progress while there is something to do
     interval: 15s
@@ -266,7 +266,7 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: nothing of shop was confirmed for five minutes
-              runbook: docs/operations/alerts.md#outridernoprogress
+              runbook: docs/reference/alerts.md#outridernoprogress
 
   - name: slow batches
     interval: 15s
@@ -285,7 +285,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: batches of shop take 7.5s (95 %)
-              runbook: docs/operations/alerts.md#outriderbatchslow
+              runbook: docs/reference/alerts.md#outriderbatchslow
 
   - name: paused and forgotten
     interval: 1m
@@ -300,7 +300,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: shop}
             exp_annotations:
               summary: pipeline shop is paused by command; WAL is kept meanwhile
-              runbook: docs/operations/alerts.md#outriderpaused
+              runbook: docs/reference/alerts.md#outriderpaused
 
   - name: a table problem that lasts, and one during a migration
     interval: 1m
@@ -315,7 +315,7 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: some outbox tables of pipeline shop are not relayed, or have lost an index
-              runbook: docs/operations/alerts.md#outridertableproblems
+              runbook: docs/reference/alerts.md#outridertableproblems
       - {eval_time: 17m, alertname: OutriderTableProblems, exp_alerts: []}
 
   - name: dead letters, in the table or in a topic
@@ -332,18 +332,18 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has dead letters
-              runbook: docs/operations/alerts.md#outriderdeadletters
+              runbook: docs/reference/alerts.md#outriderdeadletters
       - eval_time: 25m
         alertname: OutriderDeadLetters
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has dead letters
-              runbook: docs/operations/alerts.md#outriderdeadletters
+              runbook: docs/reference/alerts.md#outriderdeadletters
           - exp_labels: {severity: warning, job: outrider, pipeline: topic}
             exp_annotations:
               summary: pipeline topic has dead letters
-              runbook: docs/operations/alerts.md#outriderdeadletters
+              runbook: docs/reference/alerts.md#outriderdeadletters
       - {eval_time: 45m, alertname: OutriderDeadLetters, exp_alerts: *stored}
 
   - name: slots that are lost, in three ways
@@ -362,15 +362,15 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: lost}
             exp_annotations:
               summary: the slot of lost is lost; rows may be missing; run outrider repair
-              runbook: docs/operations/alerts.md#outriderslotlost
+              runbook: docs/reference/alerts.md#outriderslotlost
           - exp_labels: {severity: critical, job: outrider, pipeline: idle}
             exp_annotations:
               summary: the slot of idle is lost; rows may be missing; run outrider repair
-              runbook: docs/operations/alerts.md#outriderslotlost
+              runbook: docs/reference/alerts.md#outriderslotlost
           - exp_labels: {severity: critical, job: outrider, pipeline: gone}
             exp_annotations:
               summary: the slot of gone is lost; rows may be missing; run outrider repair
-              runbook: docs/operations/alerts.md#outriderslotlost
+              runbook: docs/reference/alerts.md#outriderslotlost
 
   - name: what the slot keeps
     interval: 15s
@@ -392,25 +392,25 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the slot of shop will be lost at max_slot_wal_keep_size
-              runbook: docs/operations/alerts.md#outriderslotnearitslimit
+              runbook: docs/reference/alerts.md#outriderslotnearitslimit
           - exp_labels: {severity: critical, job: outrider, pipeline: edge}
             exp_annotations:
               summary: the slot of edge will be lost at max_slot_wal_keep_size
-              runbook: docs/operations/alerts.md#outriderslotnearitslimit
+              runbook: docs/reference/alerts.md#outriderslotnearitslimit
       - eval_time: 6m
         alertname: OutriderSlotRetainsWal
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: PostgreSQL keeps 56.81GiB of WAL for shop
-              runbook: docs/operations/alerts.md#outriderslotretainswal
+              runbook: docs/reference/alerts.md#outriderslotretainswal
       - eval_time: 6m
         alertname: OutriderCatalogHeldBack
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: the slot of shop keeps 50M transactions from vacuum
-              runbook: docs/operations/alerts.md#outridercatalogheldback
+              runbook: docs/reference/alerts.md#outridercatalogheldback
 
   - name: one pipeline fails, one retries, one is paused
     interval: 15s
@@ -430,14 +430,14 @@ tests:
           - exp_labels: {severity: critical, job: outrider, instance: a, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has failed on a
-              runbook: docs/operations/alerts.md#outriderpipelinefailed
+              runbook: docs/reference/alerts.md#outriderpipelinefailed
       - eval_time: 7m
         alertname: OutriderNotReady
         exp_alerts:
           - exp_labels: {severity: warning, job: outrider, instance: a, pipeline: mail}
             exp_annotations:
               summary: pipeline mail is not ready on a
-              runbook: docs/operations/alerts.md#outridernotready
+              runbook: docs/reference/alerts.md#outridernotready
 
   - name: brokers answer and acknowledge nothing
     interval: 15s
@@ -451,7 +451,7 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: pipeline shop has been stalled for 2m 0s
-              runbook: docs/operations/alerts.md#outriderstalled
+              runbook: docs/reference/alerts.md#outriderstalled
       - {eval_time: 3m, alertname: OutriderStalled, exp_alerts: []}
 
   - name: a bulk job holds events back
@@ -467,7 +467,7 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop}
             exp_annotations:
               summary: PostgreSQL has been decoding a large transaction for shop for 45s
-              runbook: docs/operations/alerts.md#outriderlargetransaction
+              runbook: docs/reference/alerts.md#outriderlargetransaction
       - {eval_time: 1m15s, alertname: OutriderLargeTransaction, exp_alerts: []}
 
   - name: gaps stay open and the clean-up is blocked
@@ -486,14 +486,14 @@ tests:
           - exp_labels: {severity: critical, job: outrider, pipeline: shop}
             exp_annotations:
               summary: events of pipeline shop may be missing; run outrider repair
-              runbook: docs/operations/alerts.md#outriderpossiblegap
+              runbook: docs/reference/alerts.md#outriderpossiblegap
       - eval_time: 7m
         alertname: OutriderRowsMissing
         exp_alerts:
           - exp_labels: {severity: critical, job: outrider, pipeline: pay}
             exp_annotations:
               summary: rows of pipeline pay were never sent; run outrider repair
-              runbook: docs/operations/alerts.md#outriderrowsmissing
+              runbook: docs/reference/alerts.md#outriderrowsmissing
       - {eval_time: 11m, alertname: OutriderPossibleGap, exp_alerts: []}
       - {eval_time: 11m, alertname: OutriderRowsMissing, exp_alerts: []}
       - {eval_time: 50m, alertname: OutriderCleanupBlocked, exp_alerts: []}
@@ -503,4 +503,4 @@ tests:
           - exp_labels: {severity: warning, job: outrider, pipeline: shop, reason: lock}
             exp_annotations:
               summary: old outbox rows of pipeline shop stay (lock)
-              runbook: docs/operations/alerts.md#outridercleanupblocked
+              runbook: docs/reference/alerts.md#outridercleanupblocked

@@ -66,11 +66,11 @@ def parser():
         help="at most so many duplicates per SIGKILL, at least once (default: 10, and the "
              "events between two writes of the receipts)")
     add("--no-disk-full", action="store_true", help="do not mount a small disk for the broker")
-    add("--write-docs", action="store_true", help="write docs/evidence/audit.md")
+    add("--write-docs", action="store_true", help="write docs/reference/audit.md")
     add("--report", nargs="+", metavar="FILE", help="no run: the report of these state files")
     other = made.add_argument_group("another relay")
     other.add_argument("--relay-command", default="", metavar="CMD",
-                       help="command line with placeholders, see docs/evidence/audit.md")
+                       help="command line with placeholders, see docs/reference/audit.md")
     other.add_argument("--id-header", default="id", metavar="NAME")
     other.add_argument("--ignore", type=_names, default=[], metavar="COUNT,…",
                        help="counts that do not fail the audit, e.g. wrong_payload,wrong_key")

@@ -1,4 +1,4 @@
-"""The figures of docs/evidence/audit.md: a run replaces the section of its own kind."""
+"""The figures of docs/reference/audit.md: a run replaces the section of its own kind."""
 
 import os
 import re
@@ -6,7 +6,7 @@ import re
 from audit import report
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PATH = os.path.join("docs/evidence/audit.md")
+PATH = os.path.join("docs/reference/audit.md")
 _SHOWN = ("faults", "cluster faults", "kills", "rows committed", "lost", "inversions",
           "inversions of first appearances", "duplicates",
           "duplicates per SIGKILL under steady load", "refused events",

@@ -1,4 +1,4 @@
-"""Results to verdicts and tables: for people on the terminal, and for docs/evidence/audit.md."""
+"""Results to verdicts and tables: for people on the terminal, and for docs/reference/audit.md."""
 
 import collections
 import datetime

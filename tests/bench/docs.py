@@ -1,4 +1,4 @@
-"""The measured sections of docs/evidence/performance.md and of the README, and the pictures."""
+"""The measured sections of docs/reference/performance.md and of the README, and the pictures."""
 
 import os
 import re
@@ -9,7 +9,7 @@ from bench import goals, headline, plans, plots, report, shape_report
 from bench.runner import QUIET_LOAD
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PATH = os.path.join("docs/evidence/performance.md")
+PATH = os.path.join("docs/reference/performance.md")
 README = "README.md"
 # `./dev bench report` prints these columns and facts; the page leaves them out.
 _DETAILS = ("written/s", "p95 ms", "p99.9 ms", "last record after s", "job s", "load_before",

@@ -79,7 +79,7 @@ prometheusRule:
   labels: {}
   # Added to every alert, for routing.
   alertLabels: {}
-  # Names of alerts to leave out (docs/operations/alerts.md).
+  # Names of alerts to leave out (docs/reference/alerts.md).
   disabled: []
 
 # A Job that runs one command with the relay's configuration and secrets, such as [adopt, --apply].

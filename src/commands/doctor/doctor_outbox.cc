@@ -78,7 +78,7 @@ Outcome slot_exists(const DoctorInput& in) {
           in.slot_name() + " does not exist",
           {FixKind::sql, create_sql(in, plugin_by_hand(in)),
            "a new slot sees only what is committed after it was made; if there was one before, see "
-           "docs/operations/lost-slot.md"}};
+           "docs/manual/missing-events.md"}};
 }
 
 Outcome slot_fits(const DoctorInput& in) {

@@ -34,7 +34,7 @@ Outcome check_spills(const DoctorInput& in) {
                   bytes_words(facts.spilled_bytes), facts.spilled_transactions,
                   facts.spilled_transactions == 1 ? "" : "s", memory),
       fmt::format("{}; or commit bulk jobs in parts, or raise logical_decoding_work_mem for "
-                  "role {} (docs/operations/large-transactions.md). SELECT "
+                  "role {} (docs/guides/large-transactions.md). SELECT "
                   "pg_stat_reset_replication_slot({}) resets the count",
                   streaming_remedy(in), quote_identifier(in.server.role),
                   quote_literal(in.pipeline.source.slot)));

@@ -71,7 +71,8 @@ void add_init(CLI::App& app, CommandLine& line) {
       "The configuration file is optional, and may be incomplete. One pipeline is prepared in the\n"
       "database of --dsn, and each of several in that of its source.dsn.\n"
       "outrider sql lists the helpers, such as emit (a function that writes events) and inbox\n"
-      "(a table with which consumers skip duplicates). See docs/guides/applications.md.\n");
+      "(a table with which consumers skip duplicates). See "
+      "docs/manual/writing-and-consuming.md.\n");
   init->callback([&line, &flags, init] {
     flags.names_role = init->count("--role") > 0;
     line.flags.connector.tables = flags.tables;

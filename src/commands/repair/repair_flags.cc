@@ -23,7 +23,7 @@ void add_repair(CLI::App& app, CommandLine& line) {
   repair->footer(
       "The relay may run or be stopped. The command gives no event up, and can be repeated.\n"
       "Exit code 0: nothing is left to do. 2: the plan needs --apply. 3: it names a decision\n"
-      "that is yours. See docs/operations/lost-slot.md.\n");
+      "that is yours. See docs/manual/missing-events.md.\n");
   repair->callback([&line, &flags] {
     const Result<ExitCode> code =
         repair_command(request_of(line.flags), given_flags_of(line.flags), flags);

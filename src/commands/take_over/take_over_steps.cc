@@ -93,7 +93,7 @@ class TakeOverSteps {
       OUTRIDER_TRY(const std::optional<SlotFacts> slot, session_.slot(slot_));
       if (!slot || slot->wal_status == "lost") {
         return fail(ErrorKind::fatal, title() + " was dropped or invalidated meanwhile",
-                    "see docs/operations/troubleshooting.md, \"Lost slot\"");
+                    "see docs/manual/troubleshooting.md, \"Lost slot\"");
       }
       const bool past = slot->confirmed_flush_lsn >= point_.lsn;
       if (past && !to_stop) return {};

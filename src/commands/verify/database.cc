@@ -52,7 +52,7 @@ Result<QueryResult> Database::receive() {
     if (error.code == "42501") {
       error.hint =
           "verify needs SELECT on the outbox and dead-letter tables and USAGE on their schemas: "
-          "grant these, or give another login with --set (docs/operations/verify.md)";
+          "grant these, or give another login with --set (docs/guides/verifying.md)";
     }
     return fail(std::move(error));
   }

@@ -1,7 +1,7 @@
 // Classifies an outbox row whose Kafka record is absent, different or duplicated.
 //
 // A row is missing only when every other explanation is ruled out. The code does no I/O. The rules
-// are described for operators in docs/operations/verify.md.
+// are described for operators in docs/guides/verifying.md.
 #pragma once
 
 #include <compare>

@@ -37,7 +37,7 @@ void add_verify(CLI::App& app, CommandLine& line) {
   check->footer(
       "Runs beside a live relay or without one. Exit code 0: every row is delivered. 1: some are\n"
       "missing, differ, or are duplicates under exactly once. 2: none of that, but some are not\n"
-      "yet relayed, dead-lettered or undecidable. See docs/operations/verify.md.\n");
+      "yet relayed, dead-lettered or undecidable. See docs/guides/verifying.md.\n");
   check->callback(
       [&line, &flags] { line.code = verify::run_verify(request_of(line.flags), flags); });
 }

@@ -3,7 +3,7 @@
 //
 // Views where the relay hands it over (they live as long as the row does), owned text where the
 // place hands it back. A row is named by the server, the slot and its place in the WAL; the same
-// row refused again after a crash is the same dead letter (docs/concepts/delivery.md).
+// row refused again after a crash is the same dead letter (docs/reference/delivery.md).
 #pragma once
 
 #include <array>

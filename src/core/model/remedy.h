@@ -17,7 +17,7 @@ inline constexpr char kCommitsSkippedCode[] = "COMMITS_SKIPPED";
 /// Comes before kRepairAdvice for that code, because a repair moves the slot past those commits.
 inline constexpr char kSnapshotAdvice[] =
     "another server's snapshot file can bring deleted rows back, but only before a repair (see "
-    "\"Commits that the server skips\" in docs/operations/lost-slot.md)";
+    "\"Commits that the server skips\" in docs/manual/missing-events.md)";
 inline constexpr char kAdoptAdvice[] =
     "if this server replaces the former one, and is no clone, run \"outrider adopt --apply\"";
 

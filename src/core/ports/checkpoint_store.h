@@ -1,5 +1,5 @@
 // CheckpointStore is the interface that stores a checkpoint, the relay's own copy of its slot's
-// position (docs/concepts/checkpoints.md).
+// position (docs/reference/recovery.md).
 //
 // The owner of a store drives its I/O and reports its errors; a store in the broker is driven with
 // its sink. It runs on the event loop thread and never blocks. A store writes only what was asked

@@ -1,5 +1,5 @@
 // Peers is the interface through which a relay learns of the other relays of its pipeline
-// (docs/operations/high-availability.md). It is driven with the source, and its answers are as old
+// (docs/guides/failover.md). It is driven with the source, and its answers are as old
 // as the source's last look at the slot. Thread: loop; nothing blocks.
 #pragma once
 

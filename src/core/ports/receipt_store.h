@@ -1,5 +1,5 @@
 // ReceiptStore is the interface that records which rows were sent, together with the exact position
-// up to which every streamed row has its receipt (docs/concepts/receipts.md).
+// up to which every streamed row has its receipt (docs/reference/receipts.md).
 //
 // A receipt is true whoever holds the slot, so the store keeps writing those that it has after
 // withdraw(). A position is written only between claim() and withdraw(). The store retries a failed

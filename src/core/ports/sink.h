@@ -77,7 +77,7 @@ struct Message {
   Record record;  ///< The string views of `record` and `row` point into `bytes`.
   RowDetails row;
   /// The deduplication id: 64 hexadecimal digits, or empty for a broker that has no use for one. It
-  /// is unique to a row, and stable across retries and replays (docs/concepts/delivery.md).
+  /// is unique to a row, and stable across retries and replays (docs/reference/delivery.md).
   std::string identity;
   std::unique_ptr<char[]> bytes;
 };

@@ -4,7 +4,7 @@
 // sent because its fault is over by now, the letter, sent again, would be a second copy. So letters
 // of rows that are still to come are read when a stream begins, a page at a time, and until the
 // stream has passed them none of them is sent again. Owns at most one page, of some 50 bytes a
-// letter. Thread: loop. Pure. The rule: docs/concepts/delivery.md, "Dead letters".
+// letter. Thread: loop. Pure. The rule: docs/reference/delivery.md, "Dead letters".
 #pragma once
 
 #include <cstddef>

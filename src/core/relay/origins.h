@@ -3,7 +3,7 @@
 // If two different records share an id, the broker drops one, whereas a resend under a new id is
 // only a duplicate. So an id includes everything that may differ. It is built from the source row,
 // because a mapped record may depend on the time or the process. Both classes are views for one
-// EventSink::produce() call. Pure. Rules: docs/concepts/delivery.md, "Deduplication ids".
+// EventSink::produce() call. Pure. Rules: docs/reference/delivery.md, "Deduplication ids".
 #pragma once
 
 #include "core/model/dead_letter.h"

@@ -3,7 +3,7 @@
 // It loads the checkpoint, validates the slot against it, and sets the position to resume from.
 // Owns the handshake state and the WAL history. Only this class asks the store to write, and only
 // once the slot is validated. After any error the caller closes the source. Thread: loop. Pure.
-// Rules: docs/concepts/checkpoints.md.
+// Rules: docs/reference/recovery.md.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 //
 // A broker refuses a batch, so every row of it is a suspect until it was sent alone; a row refused
 // alone is condemned. Both are remembered by the row's place in the WAL until the position has
-// passed it: bounded by the rows in flight. Pure; thread: loop. See docs/concepts/delivery.md.
+// passed it: bounded by the rows in flight. Pure; thread: loop. See docs/reference/delivery.md.
 #pragma once
 
 #include <algorithm>

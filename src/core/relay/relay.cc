@@ -596,7 +596,7 @@ void Relay::warn_of_unrecorded_gap(const std::string& why) {
   observer_.on_slot_verdict(
       false, {gap_warning(why + ": the gap in the slot could not be recorded so far, so the next "
                                 "start may not notice the gap; note the range in the error above, "
-                                "and resend its rows (docs/operations/troubleshooting.md, "
+                                "and resend its rows (docs/manual/troubleshooting.md, "
                                 "\"Lost slot\")")});
 }
 

@@ -3,7 +3,7 @@
 // Driven once a turn by its owner; pulls from a ChangeSource, maps rows, pushes into an EventSink,
 // and sends positions back. It never touches a socket, a clock or a log: same calls, same results.
 // It owns the phase and the order of a turn; its parts decide the rest. Thread: loop. Errors: they
-// end in phase `stopped` with stop_error(). Rules: docs/concepts/delivery.md,
+// end in phase `stopped` with stop_error(). Rules: docs/reference/delivery.md,
 // docs/adr/0003-ack-tracker.md.
 #pragma once
 

@@ -2,7 +2,7 @@
 //
 // A pipeline stops only when going on could lose or corrupt events, when its own configuration is
 // wrong, or when a policy says so. Settings that have worked once are not wrong: if the server
-// rejects them later, that may be temporary. Thread: loop. Pure. Rules: docs/concepts/delivery.md.
+// rejects them later, that may be temporary. Thread: loop. Pure. Rules: docs/reference/delivery.md.
 #pragma once
 
 #include <array>

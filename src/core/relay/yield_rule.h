@@ -2,7 +2,7 @@
 //
 // Some sinks notice an outage only when they send, so a standby that calls itself able may not be.
 // A relay that has yielded therefore offers itself again only when it has seen its sink recover,
-// or after a long rest. Thread: loop. Pure. Rules: docs/operations/high-availability.md.
+// or after a long rest. Thread: loop. Pure. Rules: docs/guides/failover.md.
 #pragma once
 
 #include <algorithm>

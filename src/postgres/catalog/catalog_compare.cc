@@ -83,7 +83,7 @@ Findings publication_flaws(const CatalogFacts& seen, const CatalogRules& rules) 
   const std::string title = publication_title(rules);
   if (seen.publication.oid.empty()) {
     found.push_back({Weight::drift, title + " does not exist any more",
-                     "see docs/operations/troubleshooting.md, \"Dropped publication\""});
+                     "see docs/manual/troubleshooting.md, \"Dropped publication\""});
   } else if (!seen.publication.publishes_insert) {
     found.push_back(
         {Weight::drift, title + " does not publish inserts any more",

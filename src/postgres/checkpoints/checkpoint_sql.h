@@ -2,7 +2,7 @@
 //
 // The table has one row per database, slot and source.name. Its `checkpoint` column has the same
 // versioned format as a record in the Kafka checkpoint topic, or is NULL if an operator cleared it.
-// Nothing here does I/O. Errors are of kind `configuration`. See docs/concepts/checkpoints.md.
+// Nothing here does I/O. Errors are of kind `configuration`. See docs/reference/recovery.md.
 #pragma once
 
 #include <cstdint>

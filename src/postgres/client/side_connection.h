@@ -3,7 +3,7 @@
 // The policy says how a session is set up, how long it may hold or await a lock, when it is tried
 // again, and how it follows a failover. Its owner only names a purpose and sends statements.
 // Connection applies the settings, to each transaction if a pooler shares the session. Thread:
-// loop. Errors: those of SqlRunner. Limits: docs/guides/database.md, "Locks and snapshots".
+// loop. Errors: those of SqlRunner. Limits: docs/reference/database.md, "Locks and snapshots".
 #pragma once
 
 #include <chrono>

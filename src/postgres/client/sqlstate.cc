@@ -34,7 +34,7 @@ constexpr std::array kTable = {
                 "grant the role what outrider sql least_privilege_role lists"},
     SqlstateRow{"42601", kConfiguration, "this server's version may not be supported"},
     SqlstateRow{"42704", kConfiguration,
-                "a role, slot or publication is gone: see docs/operations/troubleshooting.md"},
+                "a role, slot or publication is gone: see docs/manual/troubleshooting.md"},
     SqlstateRow{"42710", kTransient, ""},
     SqlstateRow{"42P01", kConfiguration, "name an existing table in outbox.tables"},
     SqlstateRow{"42", kConfiguration, ""},
@@ -45,7 +45,7 @@ constexpr std::array kTable = {
     SqlstateRow{"53400", kTransient, "raise max_replication_slots and restart PostgreSQL"},
     SqlstateRow{"54", kFatal, "a row or transaction is beyond a limit of the server"},
     SqlstateRow{"55000", kConfiguration,
-                "if the message mentions a slot, see docs/operations/troubleshooting.md, \"Lost "
+                "if the message mentions a slot, see docs/manual/troubleshooting.md, \"Lost "
                 "slot\"; else bring the server into the state it asks for"},
     SqlstateRow{"55006", kTransient, "another process holds the slot"},
     SqlstateRow{"55P03", kTransient,

@@ -44,7 +44,7 @@ std::string past_rows_warning(const Case& known) {
   }
   return "; mind that rows written while it was missing cannot be read through the slot \"" +
          known.source.slot +
-         "\", not even afterwards: see docs/operations/troubleshooting.md, \"Dropped publication\"";
+         "\", not even afterwards: see docs/manual/troubleshooting.md, \"Dropped publication\"";
 }
 
 /// What the slot has not passed yet and was written as the publication is now.
@@ -54,7 +54,7 @@ std::string passed_rows_warning(const Case& known) {
   }
   return "; rows written meanwhile never arrive: those from " +
          known.facts.slot->confirmed_flush_lsn.to_string() +
-         " on may be missing (docs/operations/troubleshooting.md, \"Missing rows\")";
+         " on may be missing (docs/manual/troubleshooting.md, \"Missing rows\")";
 }
 
 /// The publication hides rows, some of which may have been written already if there is a slot.

@@ -86,7 +86,7 @@ Error explain_missing_object(const Refusal& refusal) {
             "\" was missing when rows were written that " + refusal.slot() +
             " still has to send; to make it now does not help, PostgreSQL "
             "decodes with the catalogue of that time",
-        "keep the slot, and see docs/operations/troubleshooting.md, \"Dropped publication\"");
+        "keep the slot, and see docs/manual/troubleshooting.md, \"Dropped publication\"");
   }
   // Preflight has just seen it, so the two connections may have reached different servers.
   return refusal.error(ErrorKind::transient, refusal.slot() + " is gone",

@@ -459,7 +459,7 @@ Result<> SlotOpener::check_same_server() const {
                       "); rows committed on the earlier one after " + resume_from_->to_string() +
                       " may be missing in " + words_of(settings_.route.sink).name,
                   "point source.dsn at the right server; after a planned move run \"outrider "
-                  "adopt\" (docs/operations/maintenance.md)",
+                  "adopt\" (docs/guides/moving-servers.md)",
                   "OTHER_CLUSTER"}));
   }
   if (slot_.identity.timeline < streamed) {

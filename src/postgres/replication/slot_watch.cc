@@ -129,7 +129,7 @@ void SlotWatch::tell_delay() {
   next_delay_note_ = now + kDelayNoteInterval;
   note_({LogLevel::warn,
          "PostgreSQL is decoding a large transaction; later events wait for it, and none is lost",
-         {{"hint", "see docs/operations/large-transactions.md"}}});
+         {{"hint", "see docs/guides/large-transactions.md"}}});
 }
 
 void SlotWatch::lost() {

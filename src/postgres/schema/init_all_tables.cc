@@ -59,7 +59,7 @@ Result<> check_all_tables(const SourceConfig& source, const ServerFacts& facts) 
                 fmt::format(R"(slot "{}" could not read its backlog with a new publication "{}")",
                             source.slot, source.publication),
                 "name the publication that the slot reads now; if that was dropped, see "
-                "docs/operations/troubleshooting.md, \"Dropped publication\"");
+                "docs/manual/troubleshooting.md, \"Dropped publication\"");
   }
   return {};
 }

@@ -1,7 +1,7 @@
 // MessageForm converts a record to an AMQP message: exchange, routing key, properties and body.
 //
 // It does no I/O and truncates nothing: a record that AMQP cannot carry gets a `poison` error.
-// Invalid settings give a `configuration` error. The format is in docs/sinks/rabbitmq.md.
+// Invalid settings give a `configuration` error. The format is in docs/guides/sinks/rabbitmq.md.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Converts a record to a SendMessageBatch entry, by the rules in docs/sinks/sqs.md.
+// Converts a record to a SendMessageBatch entry, by the rules in docs/guides/sinks/sqs.md.
 //
 // Content that SQS cannot carry is encoded reversibly; nothing is truncated. A record can be
 // rejected only for its size. These functions do no I/O.

@@ -2,7 +2,7 @@
 //
 // Whatever comes from a row is encoded, and its headers get a prefix, so that a row can neither
 // break a line nor set a header of the request's own. The signature follows Standard Webhooks.
-// docs/sinks/webhook.md has the formats. Thread: loop. It does no I/O.
+// docs/guides/sinks/webhook.md has the formats. Thread: loop. It does no I/O.
 #pragma once
 
 #include <cstddef>

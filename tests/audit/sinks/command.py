@@ -32,7 +32,7 @@ def parse(words):
     add("--only", default="", metavar="KIND,…", help="only these kinds of fault")
     add("--nats", choices=CLUSTER_GENERATIONS, default="2.10", help="the server of --sink nats")
     add("--binary", metavar="PATH", help="the outrider binary (default: OUTRIDER_BIN or the build)")
-    add("--write-docs", action="store_true", help="write docs/evidence/audit.md")
+    add("--write-docs", action="store_true", help="write docs/reference/audit.md")
     asked = parser.parse_args(words)
     asked.only = [name for name in asked.only.split(",") if name]
     for name in asked.only:

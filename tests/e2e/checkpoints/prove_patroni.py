@@ -1,6 +1,6 @@
 """Under Patroni, switchovers and failovers lose no event, need nobody, and flow resumes in 10 s.
 
-Three nodes are set up as docs/operations/high-availability.md says,
+Three nodes are set up as docs/guides/failover.md says,
 with the command that `outrider init`
 prints. Two relays, one for each guarantee, stream one outbox without a supervisor while a writer
 commits about 50 rows a second. First Patroni restarts the primary, which drops a slot that it was

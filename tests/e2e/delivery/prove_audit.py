@@ -1,6 +1,6 @@
 """Crash audit, at least once: any kill, nothing lost, order kept, few duplicates.
 
-./dev audit has the long form, with its seed, its length and its table in docs/evidence/audit.md.
+./dev audit has the long form, with its seed, its length and its table in docs/reference/audit.md.
 """
 
 from audit import __main__ as audit

@@ -1,6 +1,6 @@
 """Every crash point from the application's transaction to the effect in a consumer: exactly once.
 
-docs/concepts/delivery.md has a row for each test.
+docs/reference/delivery.md has a row for each test.
 An event goes from outrider.emit() through a relay and a topic
 to a consumer with an inbox, whose effect is a row without a unique column.
 """
@@ -173,7 +173,7 @@ def test_consumer_dies_after_its_effect_before_its_offset(walk):
 
 
 def test_every_crash_point_has_its_row_in_the_documentation():
-    with open(os.path.join(ROOT, "docs/concepts/delivery.md"), encoding="utf-8") as page:
+    with open(os.path.join(ROOT, "docs/reference/delivery.md"), encoding="utf-8") as page:
         section = page.read().partition("## Every crash point")[2].partition("\n## ")[0]
     rows = re.findall(r"\| `(\w+)` \|$", section, flags=re.M)
     assert sorted(rows) == sorted(name[5:] for name, test in globals().items()

@@ -325,7 +325,7 @@ def test_the_rules_of_a_release_see_only_its_own_series(tmp_path):
         "exp_labels": {**labels, "severity": "critical"},
         "exp_annotations": {
             "summary": "no relay streams pipeline shop; relays are there",
-            "runbook": "docs/operations/alerts.md#outridernoactiverelay",
+            "runbook": "docs/reference/alerts.md#outridernoactiverelay",
         },
     }
     series = [

@@ -199,7 +199,7 @@ def exit_codes():
 def test_the_one_table_of_exit_codes_is_complete():
     tables = [(page, table) for page in PAGES for table in
               re.findall(r"^\| (?:exit )?code \|.*?\n\n", read(page), flags=re.M | re.S | re.I)]
-    assert [page for page, _table in tables] == ["docs/operations/running.md"]
+    assert [page for page, _table in tables] == ["docs/manual/running.md"]
     table = tables[0][1]
     assert {int(code) for code in re.findall(r"^\| (\d+) \|", table, flags=re.M)} == exit_codes()
 

@@ -1,4 +1,4 @@
-"""docs/tutorial.md as it is written, on two terminals. Only the ports differ.
+"""docs/manual/tutorial.md as it is written, on two terminals. Only the ports differ.
 
 Its first block installs and builds, which ./dev test has done. A block that is followed by its
 output is repeated until it prints that output, because a reader is slower than the relay.

@@ -3,7 +3,7 @@
 1,000 events a second, both guarantees. Twenty rolling restarts by SIGTERM: the consumer waits less
 than five seconds each time, nothing is lost and nothing comes twice. Then kill -9 of the active
 relay, and a link to PostgreSQL that swallows everything without a FIN: the server frees the slot
-after source.wal_sender_timeout_ms, and docs/operations/high-availability.md
+after source.wal_sender_timeout_ms, and docs/guides/failover.md
 promises the standby within
 slot_poll_interval_ms of that. Before all of it a standby waits a minute beside an exactly-once
 relay: neither the relay nor its producer is disturbed, and rows flow on.

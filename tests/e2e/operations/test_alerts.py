@@ -158,18 +158,18 @@ def test_the_tests_of_the_rules_use_series_that_exist():
 
 
 def test_each_rule_has_a_page_for_the_night():
-    runbook = read(os.path.join(ROOT, "docs/operations/alerts.md"))
+    runbook = read(os.path.join(ROOT, "docs/reference/alerts.md"))
     for rule in rules():
         assert rule["labels"]["severity"] in ("warning", "critical")
         page, _hash, anchor = rule["annotations"]["runbook"].partition("#")
-        assert page == "docs/operations/alerts.md" and anchor, rule["alert"]
+        assert page == "docs/reference/alerts.md" and anchor, rule["alert"]
         headings = [line.lstrip("#").strip().lower().replace(" ", "-")
                     for line in runbook.splitlines() if line.startswith("#")]
         assert anchor in headings, f"{rule['alert']}: no heading {anchor}"
 
 
 def test_the_runbook_lists_the_critical_rules_first():
-    introduction = read(os.path.join(ROOT, "docs/operations/alerts.md")).partition("\n## ")[0]
+    introduction = read(os.path.join(ROOT, "docs/reference/alerts.md")).partition("\n## ")[0]
     critical = {rule["alert"] for rule in rules() if rule["labels"]["severity"] == "critical"}
     assert set(re.findall(r"Outrider\w+", introduction)) == critical
 

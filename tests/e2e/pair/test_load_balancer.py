@@ -15,7 +15,7 @@ PAUSE = '[data-field="pause"] button'
 
 
 def site_of_the_manual(r, port, passwords):
-    manual = (CHECKOUT / "docs/operations/high-availability.md").read_text()
+    manual = (CHECKOUT / "docs/guides/failover.md").read_text()
     site = re.search(r"```nginx\n(.*?)```", manual, re.DOTALL)[1]
     for name, relay in zip("ab", r.relays, strict=True):
         site = re.sub(rf"relay-{name}:\d+", f"127.0.0.1:{relay.http_port}", site)

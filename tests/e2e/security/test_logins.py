@@ -105,7 +105,7 @@ def test_the_readmes_quickstart_with_its_login(reader, broker, tmp_path):
 @pytest.mark.parametrize("snapshot", [True, False], ids=["every row", "only waiting rows"])
 def test_the_guide_sends_the_rows_of_an_existing_outbox(reader, broker, tmp_path, snapshot):
     cluster, terminal = reader
-    guide = "docs/guides/existing-outbox.md"
+    guide = "docs/manual/setting-up.md"
     row = f"INSERT INTO outbox_events VALUES (DEFAULT, 17, '{terminal.event_type}', '%d', %s);"
     cluster.psql(
         "CREATE TABLE outbox_events (id bigserial PRIMARY KEY, order_id integer, event_type text,"

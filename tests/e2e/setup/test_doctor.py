@@ -195,7 +195,7 @@ def test_the_table_in_the_docs_is_the_list_of_checks():
     listed = re.findall(r"^ ?(\d+)  .{20}  (.*)$", subprocess.run(
         [binary(), "doctor", "--list"], capture_output=True, text=True, check=True).stdout,
         flags=re.M)
-    with open(os.path.join(ROOT, "docs/operations/running.md"), encoding="utf-8") as file:
+    with open(os.path.join(ROOT, "docs/manual/running.md"), encoding="utf-8") as file:
         part = file.read().partition("## Doctor")[2].partition("\n## ")[0]
     assert re.findall(r"[|;] (\d+) ([^|;]+?)(?=;| \|)", part) == listed
 

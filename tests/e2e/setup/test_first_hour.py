@@ -52,7 +52,7 @@ def test_a_null_column_leaves_a_cloudevent_its_defaults(rig):
 
 
 def test_the_guides_event_with_headers_arrives_after_the_quickstart(kafka, consumer, tmp_path):
-    (example,) = blocks("docs/guides/applications.md", "Writing an event", "sql")
+    (example,) = blocks("docs/manual/writing-and-consuming.md", "Writing an event", "sql")
     with PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster:
         cluster.create_database("shop")
         cluster.query("CREATE TABLE orders (id int, state text)", dbname="shop")

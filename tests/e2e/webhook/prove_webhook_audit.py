@@ -1,6 +1,6 @@
 """Webhooks: every answer, hangs, cut answers and kills lose nothing, and keep order and signatures.
 
-./dev audit --sink webhook has the long form, with its table in docs/evidence/audit.md.
+./dev audit --sink webhook has the long form, with its table in docs/reference/audit.md.
 """
 
 from audit import __main__ as audit

@@ -12,7 +12,7 @@ UNIT = os.path.join(ROOT, "packaging", "systemd", "outrider@.service")
 WANTED = (
     "/usr/bin/outrider", "/etc/outrider/example.yaml", "/usr/lib/systemd/system/outrider@.service",
     "/usr/share/doc/outrider/copyright", "/usr/share/doc/outrider/changelog.gz",
-    "/usr/share/doc/outrider/README.md", "/usr/share/doc/outrider/docs/operations/running.md",
+    "/usr/share/doc/outrider/README.md", "/usr/share/doc/outrider/docs/manual/running.md",
     "/usr/share/doc/outrider/docs/guides/security.md", "/usr/share/outrider/sql/outbox_table.sql",
     "/usr/share/outrider/sql/uninstall.sql", "/usr/share/outrider/sql/emit.sql",
     "/usr/share/outrider/sql/inbox.sql", "/usr/share/outrider/sql/queries.sql",

@@ -49,7 +49,7 @@ class Message(collections.namedtuple("Message", "body attributes group deduplica
 
     @property
     def value(self):
-        """The record's value, decoded as docs/sinks/sqs.md says."""
+        """The record's value, decoded as docs/guides/sinks/sqs.md says."""
         encoding = self.attributes.get("outrider.body")
         if encoding == "base64":
             return base64.b64decode(self.body)

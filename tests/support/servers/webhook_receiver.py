@@ -48,7 +48,7 @@ class Answer:
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Event:
-    """An event of a request, decoded as docs/sinks/webhook.md says."""
+    """An event of a request, decoded as docs/guides/sinks/webhook.md says."""
 
     webhook_id: str
     id: str | None

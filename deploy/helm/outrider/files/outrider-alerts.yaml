@@ -1,4 +1,4 @@
-# Alerts of Outrider for Prometheus. What each means and what to do: docs/operations/alerts.md.
+# Alerts of Outrider for Prometheus. What each means and what to do: docs/reference/alerts.md.
 #
 # `job` tells environments apart, `pipeline` the slots; standbys of one slot share both. Thresholds
 # suit an outbox whose consumers wait seconds; raise them together with `for`, then run
@@ -16,7 +16,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: relay {{ $labels.instance }} does not answer
-          runbook: docs/operations/alerts.md#outriderdown
+          runbook: docs/reference/alerts.md#outriderdown
 
       - alert: OutriderPipelineGone
         # Its last value is at most a day old, and nobody shows it now: dead, or stopped on a row.
@@ -27,7 +27,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: no relay serves pipeline {{ $labels.pipeline }}
-          runbook: docs/operations/alerts.md#outriderpipelinegone
+          runbook: docs/reference/alerts.md#outriderpipelinegone
 
       - alert: OutriderPipelineFailed
         # With on_pipeline_failure: isolate the process stays up, so no supervisor notices.
@@ -35,7 +35,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: pipeline {{ $labels.pipeline }} has failed on {{ $labels.instance }}
-          runbook: docs/operations/alerts.md#outriderpipelinefailed
+          runbook: docs/reference/alerts.md#outriderpipelinefailed
 
       - alert: OutriderNotReady
         # What the relay retries without end, such as a revoked grant; also on a standby.
@@ -47,7 +47,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: pipeline {{ $labels.pipeline }} is not ready on {{ $labels.instance }}
-          runbook: docs/operations/alerts.md#outridernotready
+          runbook: docs/reference/alerts.md#outridernotready
 
       - alert: OutriderNoActiveRelay
         expr: sum by (job, pipeline) (outbox_role{role="active"}) == 0
@@ -55,7 +55,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: no relay streams pipeline {{ $labels.pipeline }}; relays are there
-          runbook: docs/operations/alerts.md#outridernoactiverelay
+          runbook: docs/reference/alerts.md#outridernoactiverelay
 
       - alert: OutriderStandbyMissing
         # Only where there was a standby within the last day.
@@ -66,14 +66,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: pipeline {{ $labels.pipeline }} has lost its standby
-          runbook: docs/operations/alerts.md#outriderstandbymissing
+          runbook: docs/reference/alerts.md#outriderstandbymissing
 
       - alert: OutriderRestarting
         expr: resets(outbox_loop_idle_seconds_total[30m]) >= 3
         labels: {severity: warning}
         annotations:
           summary: relay {{ $labels.instance }} has started {{ $value }} times in half an hour
-          runbook: docs/operations/alerts.md#outriderrestarting
+          runbook: docs/reference/alerts.md#outriderrestarting
 
       # Do events arrive? ----------------------------------------------------------------------
       - alert: OutriderStalled
@@ -82,7 +82,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: pipeline {{ $labels.pipeline }} has been stalled for {{ $value | humanizeDuration }}
-          runbook: docs/operations/alerts.md#outriderstalled
+          runbook: docs/reference/alerts.md#outriderstalled
 
       - alert: OutriderEventsOld
         # The smallest: each relay shows the age or an upper bound of it.
@@ -91,7 +91,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: the oldest event of {{ $labels.pipeline }} may have waited {{ $value | humanizeDuration }}
-          runbook: docs/operations/alerts.md#outridereventsold
+          runbook: docs/reference/alerts.md#outridereventsold
 
       - alert: OutriderEventsVeryOld
         expr: min by (job, pipeline) (outbox_oldest_unconfirmed_age_seconds) > 600
@@ -99,7 +99,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the oldest event of {{ $labels.pipeline }} may have waited {{ $value | humanizeDuration }}
-          runbook: docs/operations/alerts.md#outridereventsold
+          runbook: docs/reference/alerts.md#outridereventsold
 
       - alert: OutriderPendingHigh
         expr: max by (job, pipeline) (outbox_events_pending) > 1000
@@ -107,7 +107,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} events of {{ $labels.pipeline }} wait for the broker"
-          runbook: docs/operations/alerts.md#outriderpendinghigh
+          runbook: docs/reference/alerts.md#outriderpendinghigh
 
       - alert: OutriderPendingGrowing
         # At no moment of the last five minutes as few as ever in five minutes a little before.
@@ -118,7 +118,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: events of {{ $labels.pipeline }} come faster than the broker takes them
-          runbook: docs/operations/alerts.md#outriderpendinggrowing
+          runbook: docs/reference/alerts.md#outriderpendinggrowing
 
       - alert: OutriderBacklogGrowing
         # What the relay has not received yet: pending is bounded by the limits in flight.
@@ -129,7 +129,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: PostgreSQL writes WAL faster than {{ $labels.pipeline }} reads it
-          runbook: docs/operations/alerts.md#outriderbackloggrowing
+          runbook: docs/reference/alerts.md#outriderbackloggrowing
 
       - alert: OutriderNoProgress
         expr: |
@@ -139,7 +139,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: nothing of {{ $labels.pipeline }} was confirmed for five minutes
-          runbook: docs/operations/alerts.md#outridernoprogress
+          runbook: docs/reference/alerts.md#outridernoprogress
 
       - alert: OutriderLargeTransaction
         # A delay, not a stall: the pipeline stays ready.
@@ -147,7 +147,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: PostgreSQL has been decoding a large transaction for {{ $labels.pipeline }} for {{ $value | humanizeDuration }}
-          runbook: docs/operations/alerts.md#outriderlargetransaction
+          runbook: docs/reference/alerts.md#outriderlargetransaction
 
       - alert: OutriderBatchSlow
         expr: |
@@ -157,7 +157,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: batches of {{ $labels.pipeline }} take {{ $value | humanizeDuration }} (95 %)
-          runbook: docs/operations/alerts.md#outriderbatchslow
+          runbook: docs/reference/alerts.md#outriderbatchslow
 
       - alert: OutriderKafkaUnhealthy
         expr: outbox_kafka_healthy == 0
@@ -165,7 +165,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: relay {{ $labels.instance }} cannot write to Kafka
-          runbook: docs/operations/alerts.md#outriderkafkaunhealthy
+          runbook: docs/reference/alerts.md#outriderkafkaunhealthy
 
       - alert: OutriderSinkUnhealthy
         expr: outbox_sink_healthy{sink!="kafka"} == 0
@@ -173,7 +173,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: relay {{ $labels.instance }} cannot write to {{ $labels.sink }}
-          runbook: docs/operations/alerts.md#outridersinkunhealthy
+          runbook: docs/reference/alerts.md#outridersinkunhealthy
 
       - alert: OutriderPaused
         expr: outbox_paused_by_operator == 1
@@ -181,7 +181,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: pipeline {{ $labels.pipeline }} is paused by command; WAL is kept meanwhile
-          runbook: docs/operations/alerts.md#outriderpaused
+          runbook: docs/reference/alerts.md#outriderpaused
 
       # Gaps and the clean-up ------------------------------------------------------------------
       - alert: OutriderRowsMissing
@@ -189,7 +189,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: rows of pipeline {{ $labels.pipeline }} were never sent; run outrider repair
-          runbook: docs/operations/alerts.md#outriderrowsmissing
+          runbook: docs/reference/alerts.md#outriderrowsmissing
 
       - alert: OutriderPossibleGap
         # Receipts settle most possible gaps before this fires.
@@ -198,7 +198,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: events of pipeline {{ $labels.pipeline }} may be missing; run outrider repair
-          runbook: docs/operations/alerts.md#outriderpossiblegap
+          runbook: docs/reference/alerts.md#outriderpossiblegap
 
       - alert: OutriderCleanupBlocked
         # Rows that are dated in the future go by themselves.
@@ -207,7 +207,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: old outbox rows of pipeline {{ $labels.pipeline }} stay ({{ $labels.reason }})
-          runbook: docs/operations/alerts.md#outridercleanupblocked
+          runbook: docs/reference/alerts.md#outridercleanupblocked
 
       # Rows that were refused -----------------------------------------------------------------
       - alert: OutriderTableProblems
@@ -216,7 +216,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: some outbox tables of pipeline {{ $labels.pipeline }} are not relayed, or have lost an index
-          runbook: docs/operations/alerts.md#outridertableproblems
+          runbook: docs/reference/alerts.md#outridertableproblems
 
       - alert: OutriderDeadLetters
         # The table as counted, or, where they go to a topic, those of the last 15 minutes.
@@ -226,7 +226,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: pipeline {{ $labels.pipeline }} has dead letters
-          runbook: docs/operations/alerts.md#outriderdeadletters
+          runbook: docs/reference/alerts.md#outriderdeadletters
 
       # The slot and the server ------------------------------------------------------------------
       - alert: OutriderSlotLost
@@ -237,7 +237,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the slot of {{ $labels.pipeline }} is lost; rows may be missing; run outrider repair
-          runbook: docs/operations/alerts.md#outriderslotlost
+          runbook: docs/reference/alerts.md#outriderslotlost
 
       - alert: OutriderSlotNearItsLimit
         # Left of max_slot_wal_keep_size; no value without that setting.
@@ -249,7 +249,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the slot of {{ $labels.pipeline }} will be lost at max_slot_wal_keep_size
-          runbook: docs/operations/alerts.md#outriderslotnearitslimit
+          runbook: docs/reference/alerts.md#outriderslotnearitslimit
 
       - alert: OutriderSlotRetainsWal
         expr: max by (job, pipeline) (outbox_slot_retained_bytes) > 20 * 1073741824
@@ -257,7 +257,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: PostgreSQL keeps {{ $value | humanize1024 }}B of WAL for {{ $labels.pipeline }}
-          runbook: docs/operations/alerts.md#outriderslotretainswal
+          runbook: docs/reference/alerts.md#outriderslotretainswal
 
       - alert: OutriderCatalogHeldBack
         expr: max by (job, pipeline) (outbox_slot_catalog_xmin_age_transactions) > 50000000
@@ -265,7 +265,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: the slot of {{ $labels.pipeline }} keeps {{ $value | humanize }} transactions from vacuum
-          runbook: docs/operations/alerts.md#outridercatalogheldback
+          runbook: docs/reference/alerts.md#outridercatalogheldback
 
       - alert: OutriderServerUnseen
         expr: min by (job, pipeline) (outbox_slot_seen_age_seconds) > 120
@@ -273,4 +273,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: no relay of {{ $labels.pipeline }} hears from PostgreSQL about its slot
-          runbook: docs/operations/alerts.md#outriderserverunseen
+          runbook: docs/reference/alerts.md#outriderserverunseen

@@ -22,7 +22,7 @@
   {{- $_ := set $group "rules" $rules }}
 {{- end }}
 {{- with $unknown }}
-{{- fail (printf "prometheusRule.disabled: there is no alert %q; docs/operations/alerts.md lists them" (first .)) }}
+{{- fail (printf "prometheusRule.disabled: there is no alert %q; docs/reference/alerts.md lists them" (first .)) }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -51,7 +51,7 @@ Error maybe_sent_warning(const std::string& table) {
   return {ErrorKind::configuration,
           table + " has rows from before the slot, which an earlier slot may have sent",
           "after an upgrade or a restore, see outrider adopt; after a lost slot, see "
-          "docs/operations/lost-slot.md; send rows that no relay has read with outrider republish "
+          "docs/manual/missing-events.md; send rows that no relay has read with outrider republish "
           "--since TIME",
           {}};
 }

@@ -9,7 +9,7 @@ namespace outrider {
 namespace {
 
 constexpr Section kKafkaSections[] = {
-    {"pipelines[].kafka", "See [Kafka](../sinks/kafka.md)."},
+    {"pipelines[].kafka", "See [Kafka](../guides/sinks/kafka.md)."},
     {"pipelines[].kafka.oauth", "For `sasl.mechanism: OAUTHBEARER` without OIDC or `aws_iam`."},
     {"pipelines[].kafka.topics", ""},
 };

@@ -4,7 +4,7 @@
 namespace outrider {
 namespace {
 
-constexpr Section kNatsSections[] = {{"pipelines[].nats", "See [NATS](../sinks/nats.md)."}};
+constexpr Section kNatsSections[] = {{"pipelines[].nats", "See [NATS](../guides/sinks/nats.md)."}};
 
 const Option kNatsOptions[] = {
     {PIPELINE_OPTION(nats.servers),

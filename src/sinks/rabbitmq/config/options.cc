@@ -7,7 +7,7 @@ namespace outrider {
 namespace {
 
 constexpr Section kRabbitMqSections[] = {
-    {"pipelines[].rabbitmq", "See [RabbitMQ](../sinks/rabbitmq.md)."},
+    {"pipelines[].rabbitmq", "See [RabbitMQ](../guides/sinks/rabbitmq.md)."},
 };
 
 const Option kRabbitMqOptions[] = {

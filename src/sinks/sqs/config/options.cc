@@ -5,7 +5,7 @@ namespace outrider {
 namespace {
 
 constexpr Section kSqsSections[] = {
-    {"pipelines[].sqs", "See [Amazon SQS](../sinks/sqs.md)."},
+    {"pipelines[].sqs", "See [Amazon SQS](../guides/sinks/sqs.md)."},
 };
 
 const Option kSqsOptions[] = {

@@ -8,7 +8,7 @@ namespace outrider {
 namespace {
 
 constexpr Section kWebhookSections[] = {
-    {"pipelines[].webhook", "See [Webhooks](../sinks/webhook.md)."},
+    {"pipelines[].webhook", "See [Webhooks](../guides/sinks/webhook.md)."},
     {"pipelines[].webhook.oauth", "A login by OAuth 2's client credentials."},
 };
 
