@@ -2,7 +2,7 @@
 //
 // Parsing is strict (RFC 8259), except that invalid UTF-8 passes through, because an SQL_ASCII
 // database may hold it. The input is never changed. Nesting is limited to kJsonDepthMax.
-// docs/adr/0008-rapidjson.md explains the additions to RapidJSON. Thread: any.
+// docs/internals/design/program.md explains the additions to RapidJSON. Thread: any.
 #pragma once
 
 #include <cstddef>

@@ -2,7 +2,7 @@
 //
 // Every room returns Result; exceptions of third-party libraries are caught at the door of the room
 // that includes them. A dropped Result is a compiler warning. See
-// docs/adr/0002-result-and-check.md.
+// docs/internals/design/program.md.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 // A thin (low-rate) stream is relayed at once, because waiting would not fill a batch. A dense
 // (high-rate) stream is batched briefly, because a wake-up or request costs nearly the same for any
 // batch size. A backlog is a dense stream of old events, where only throughput matters
-// (docs/adr/0031).
+// (docs/internals/design/kafka.md).
 #pragma once
 
 #include <chrono>

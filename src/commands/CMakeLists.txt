@@ -30,7 +30,8 @@ foreach(module decode relay route postgres kafka keyed debezium base loop stdout
   endif()
 endforeach()
 target_link_libraries(outrider PRIVATE outrider_app)
-# malloc for the whole process, the libraries included (docs/adr/0028). Sanitizers bring their own.
+# malloc for the whole process, the libraries included (docs/internals/design/program.md).
+# Sanitizers bring their own.
 if(NOT OUTRIDER_SANITIZE)
   find_library(OUTRIDER_MIMALLOC mimalloc REQUIRED)
   target_link_libraries(outrider PRIVATE ${OUTRIDER_MIMALLOC})

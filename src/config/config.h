@@ -1,9 +1,9 @@
 // Config: everything an operator can set, as plain typed data.
 //
-// Filled by src/config from file, environment and flags (one table of options, docs/adr/0005); the
-// other rooms read the struct of their own concern from here and nothing else of the config room.
-// Units are in the names. Defaults here are the defaults: the table of options takes them from a
-// default-constructed Config.
+// Filled by src/config from file, environment and flags (one table of options,
+// docs/internals/design/program.md); the other rooms read the struct of their own concern from here
+// and nothing else of the config room. Units are in the names. Defaults here are the defaults: the
+// table of options takes them from a default-constructed Config.
 #pragma once
 
 #include <cstdint>

@@ -4,12 +4,12 @@
 // "timeline":…,"lsn":…,"flushed_lsn":…,"writer":…,"written_at":…}, within a split transaction
 // "partial_commit_lsn" and "partial_rows", with a dead letter that was sent again "retried_letter",
 // "retried_commit_lsn" and "retried_index",
-// while a snapshot is published "snapshot" (docs/adr/0022). The tenure, `receipts_from` and the
-// HistoryMark stand in "writer", as name.tenure@lsn;kind;lsn;xid;microseconds.
-// With source.name the key's slot is "name/slot", which released readers take for another slot.
-// The system is not in the key, so that a record of another system is found and judged. Reading is
-// strict; another version is a configuration error. Pure. Format and reasons:
-// docs/adr/0013-witness-and-stored-position.md.
+// while a snapshot is published "snapshot" (docs/internals/design/sources.md). The tenure,
+// `receipts_from` and the HistoryMark stand in "writer", as
+// name.tenure@lsn;kind;lsn;xid;microseconds. With source.name the key's slot is "name/slot", which
+// released readers take for another slot. The system is not in the key, so that a record of another
+// system is found and judged. Reading is strict; another version is a configuration error. Pure.
+// Format and reasons: docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <cstdint>

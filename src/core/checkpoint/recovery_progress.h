@@ -2,7 +2,7 @@
 //
 // Its text stands in ResumePoint::snapshot, so a release that knows no recovery stops at it. Which
 // rows are still to be sent is not stored here: they are those without a receipt. Pure. Rules:
-// docs/adr/0040-recovery.md.
+// docs/internals/design/receipts.md.
 #pragma once
 
 #include <optional>

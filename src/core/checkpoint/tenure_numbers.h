@@ -1,5 +1,6 @@
 // TenureNumbers draws the numbers under which one process holds the slot, and tells from each
-// loaded checkpoint whether another relay has held it in between (docs/adr/0039-tenures.md). Pure.
+// loaded checkpoint whether another relay has held it in between
+// (docs/internals/design/checkpoints.md). Pure.
 #pragma once
 
 #include <algorithm>

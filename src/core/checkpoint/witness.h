@@ -4,7 +4,7 @@
 // what is asked for by kAheadBytes or by two seconds' worth of WAL, whichever is more; one is
 // written when half of that is used up, at most one an interval (sooner only when all of it is
 // used up, since confirmations wait then), none when nothing moves. Pure:
-// the caller writes and tells what became of it. Rules: docs/adr/0013.
+// the caller writes and tells what became of it. Rules: docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <algorithm>

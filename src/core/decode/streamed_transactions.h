@@ -1,9 +1,10 @@
 // StreamedTransactions buffers the open transactions that pgoutput streams, until they commit.
 //
 // It converts protocol version 2 to version 1, so the decoder sees only whole, committed
-// transactions, in commit order (docs/adr/0034). An instance serves one connection. Thread: loop.
-// Pure. Limits: `bytes_max` for all open transactions together. Errors: it gives up on input that
-// it cannot buffer or verify, and the caller then rereads the stream with streaming off.
+// transactions, in commit order (docs/internals/design/sources.md). An instance serves one
+// connection. Thread: loop. Pure. Limits: `bytes_max` for all open transactions together. Errors:
+// it gives up on input that it cannot buffer or verify, and the caller then rereads the stream with
+// streaming off.
 #pragma once
 
 #include <cstddef>

@@ -4,7 +4,7 @@
 // At least once: a *witness*, the highest position that may have been confirmed, durable before the
 // slot is confirmed past it. Exactly once: the *stored position*, written in the same Kafka
 // transaction as the records before it, which is the witness as well. Plain data.
-// Rules: docs/adr/0013-witness-and-stored-position.md.
+// Rules: docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <cstdint>
@@ -55,7 +55,7 @@ struct ResumePoint {
   /// The first dead letter that was sent again in the same Kafka transaction; 0: none.
   std::int64_t retried_letter = 0;
   /// How far a snapshot has come that is published before the stream, in the source's own words;
-  /// empty: none is under way (docs/adr/0022).
+  /// empty: none is under way (docs/internals/design/sources.md).
   std::string snapshot = {};
   /// The row of the last such letter (see RetryOutcome): numbers begin anew in another table.
   RowPlace retried_row = {};

@@ -1,7 +1,7 @@
 // TableRecovery is the part of a source that sends the rows without a receipt from their tables.
 //
 // The rows come as changes like any others, with made-up positions below the slot's. So a recovery
-// can only begin with a tenure. Thread: loop. Rules: docs/adr/0040-recovery.md.
+// can only begin with a tenure. Thread: loop. Rules: docs/internals/design/receipts.md.
 #pragma once
 
 #include <optional>

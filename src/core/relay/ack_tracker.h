@@ -8,7 +8,8 @@
 // link or producer the ring stays and says, row by row, what of a transaction that is sent again is
 // still wanted: nothing that was acknowledged goes out twice. Thread: loop. Limits: the caller's
 // flow gate bounds `span()`. Errors: a server that sends something else than before (`fatal`);
-// everything else that must hold is a CHECK. Pure: no I/O, no clock. See docs/adr/0003.
+// everything else that must hold is a CHECK. Pure: no I/O, no clock. See
+// docs/internals/design/delivery.md.
 #pragma once
 
 #include <cstddef>

@@ -4,7 +4,7 @@
 // broker's round-trip time require and never beyond a fixed cap, and halves when it is mostly
 // unused. It grows only after acknowledgements, so an outage costs no memory. A limit that the user
 // has set is never exceeded. After a timeout the sink may impose a lower byte limit
-// (docs/adr/0031). Thread: loop. Pure.
+// (docs/internals/design/kafka.md). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>

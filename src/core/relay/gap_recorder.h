@@ -3,7 +3,8 @@
 // An at-least-once checkpoint runs ahead of the slot, and a slot that was replaced within that
 // margin looks sound to the next process. So the relay that sees the gap first rewrites the
 // checkpoint without the margin. That is an ordinary checkpoint, which every release reads and
-// which an operator overrides in the usual ways. Thread: loop. Pure. Rules: docs/adr/0013.
+// which an operator overrides in the usual ways. Thread: loop. Pure. Rules:
+// docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <cstdint>

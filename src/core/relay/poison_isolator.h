@@ -2,7 +2,7 @@
 //
 // A broker rejects a whole batch, so only a record that was sent alone can be blamed. This state is
 // reset with the producer; state that must outlive a producer (the known rejections) belongs in
-// RefusalBook. Thread: loop. Pure. Rules: docs/adr/0018-refused-records-and-dead-letters.md.
+// RefusalBook. Thread: loop. Pure. Rules: docs/internals/design/delivery.md.
 #pragma once
 
 #include <cstdint>

@@ -30,8 +30,8 @@
 
 namespace outrider {
 
-/// librdkafka's memory per record for its message, header list and queue entry (measured, ADR
-/// 0004).
+/// librdkafka's memory per record for its message, header list and queue entry (measured,
+/// docs/internals/design/delivery.md).
 inline constexpr std::uint64_t kRecordOverheadBytes = 400;
 /// Returns the bytes that a record counts against the in-flight limit: content plus client
 /// overhead.

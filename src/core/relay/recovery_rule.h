@@ -2,7 +2,7 @@
 //
 // The relay that last held the slot knows of acknowledgements that have no receipt yet. So other
 // relays leave it the time to write those, and this class keeps the timers for that. One rule
-// serves one tenure. Thread: loop. Pure. Rules: docs/adr/0040-recovery.md.
+// serves one tenure. Thread: loop. Pure. Rules: docs/internals/design/receipts.md.
 #pragma once
 
 #include <chrono>

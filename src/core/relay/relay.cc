@@ -728,7 +728,7 @@ void Relay::update_reading() {
 }
 
 /// A dense stream is read by the clock, and a turn for each ack between two reads would double the
-/// wake-ups (docs/adr/0027). Where rows wait for an ack, it wakes at once.
+/// wake-ups (docs/internals/design/sources.md). Where rows wait for an ack, it wakes at once.
 void Relay::update_waking(Now now) {
   const std::optional<MonoTime> read =
       phase_ == Phase::streaming ? source_.deadline() : std::nullopt;

@@ -4,7 +4,7 @@
 // and sends positions back. It never touches a socket, a clock or a log: same calls, same results.
 // It owns the phase and the order of a turn; its parts decide the rest. Thread: loop. Errors: they
 // end in phase `stopped` with stop_error(). Rules: docs/reference/delivery.md,
-// docs/adr/0003-ack-tracker.md.
+// docs/internals/design/delivery.md.
 #pragma once
 
 #include <chrono>
@@ -112,7 +112,7 @@ class Relay {
   static constexpr std::uint32_t kTurnChangesMax = 2'000;
   static constexpr std::uint32_t kTurnReportsMax = 10'000;
   /// From the oldest record without an acknowledgement to the newest there are at most so many
-  /// times in_flight_records_max (docs/adr/0004).
+  /// times in_flight_records_max (docs/internals/design/delivery.md).
   static constexpr std::uint64_t kSpan = 4;
 
  private:

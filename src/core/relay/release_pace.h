@@ -3,7 +3,7 @@
 // A release reads a page of letters, sends it in batches, and reads again until a page is empty.
 // While the key's events keep coming no page would be, so the stream is held for the last short
 // one. Owns the size of a batch and that hold. Thread: loop. Pure. Reasons:
-// docs/adr/0018-refused-records-and-dead-letters.md.
+// docs/internals/design/delivery.md.
 #pragma once
 
 #include <chrono>

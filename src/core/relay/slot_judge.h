@@ -2,7 +2,7 @@
 //
 // Pure functions over plain facts. Every disagreement is a distinct fatal error with the bounds of
 // what may be missing and what to do; nothing here moves a position.
-// Rules: docs/adr/0013-witness-and-stored-position.md, docs/reference/delivery.md.
+// Rules: docs/internals/design/checkpoints.md, docs/reference/delivery.md.
 #pragma once
 
 #include <algorithm>

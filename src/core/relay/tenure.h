@@ -3,7 +3,7 @@
 //
 // A reconnect keeps it. When another relay has held the slot, Relay destroys it, and the next one
 // learns everything from the slot, the checkpoint and the dead-letter table, as a new process
-// would (docs/adr/0039-tenures.md). Thread: loop. Pure.
+// would (docs/internals/design/checkpoints.md). Thread: loop. Pure.
 #pragma once
 
 #include "core/relay/ack_tracker.h"

@@ -4,7 +4,7 @@
 // the last flushed one on. A new stream must replay each with the same xid and commit time, and no
 // other events in between; only the verified part is confirmed. A matching transaction verifies all
 // WAL before it. Thread: loop. Pure. Limits: one mark per transaction in flight. Errors: a diverged
-// history (`fatal`, SERVER_RESTORED). Rules: docs/adr/0013-witness-and-stored-position.md.
+// history (`fatal`, SERVER_RESTORED). Rules: docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <chrono>

@@ -3,7 +3,7 @@
 // find_drift() compares a look with the last good one, find_flaws() judges one by itself, and
 // find_remade() tells what a relay without memory can still see from the numbers of the
 // transactions that wrote the catalogue's rows. Pure. The rules that PostgreSQL's manual does not
-// state were provoked on a server; the reasons are in docs/adr/0017-catalogue-watch.md.
+// state were provoked on a server; the reasons are in docs/internals/design/catalog.md.
 #pragma once
 
 #include <cstdint>

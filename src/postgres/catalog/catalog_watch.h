@@ -6,7 +6,7 @@
 // compared with the last good one. Where the event trigger has recorded all DDL in between, its log
 // decides instead, and a probe replaces the look while the log does not grow. A change that is
 // over raises doubts, which become gaps. Pure: StreamWatch asks the statement and hands in
-// the rows. Thread: loop. Limits: docs/adr/0017-catalogue-watch.md.
+// the rows. Thread: loop. Limits: docs/internals/design/catalog.md.
 #pragma once
 
 #include <algorithm>

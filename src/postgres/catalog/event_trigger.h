@@ -1,7 +1,7 @@
 // The statements that install, find and remove the event trigger of sql/event_trigger.sql.
 //
 // One trigger serves all pipelines of a database; each registers its slot and tables with it. Pure.
-// What it records and why is in docs/adr/0017-catalogue-watch.md.
+// What it records and why is in docs/internals/design/catalog.md.
 #pragma once
 
 #include <string>

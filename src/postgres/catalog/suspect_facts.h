@@ -1,7 +1,7 @@
 // The SQL for facts that can rule out a doubt, which is asked only of the tables in doubt.
 //
 // None of it reads a table's rows or the server's statistics, which lag and can be reset. Where a
-// fact cannot be had, the doubt stands. Pure. The reasons are in docs/adr/0017-catalogue-watch.md.
+// fact cannot be had, the doubt stands. Pure. The reasons are in docs/internals/design/catalog.md.
 #pragma once
 
 #include <cstdint>

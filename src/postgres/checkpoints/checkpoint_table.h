@@ -5,7 +5,7 @@
 // cover the WAL that the write itself generates, so an idle pipeline stops writing. It runs on the
 // event loop thread; only libpq's DNS look-up blocks. drive() returns `configuration` errors while
 // opening, and a `transient` error if another relay has overwritten the checkpoint. Other errors
-// are retried with backoff and reported by trouble(). See docs/adr/0033-checkpoints-in-a-table.md.
+// are retried with backoff and reported by trouble(). See docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <memory>

@@ -6,7 +6,7 @@
 // position. Owns its connection, which works behind a transaction pooler, too. `source` outlives
 // it, and so does the loop. Thread: loop; nothing blocks. Errors never end the relay: each is told
 // once, and the next round comes a minute later at the latest. An error of a pattern's match only
-// leaves that table out of the round. See docs/adr/0026.
+// leaves that table out of the round. See docs/internals/design/receipts.md.
 #pragma once
 
 #include <chrono>

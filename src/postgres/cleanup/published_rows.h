@@ -4,8 +4,8 @@
 // A row is known to be published (or dead-lettered) if polling has marked it as sent, or if it
 // was written within the slot's coverage (the period in which it delivered every row) and the slot
 // has advanced past it. A row stores no LSN, and an UPDATE or a rewrite changes its xmin, so its
-// timestamp decides whether it falls in that period (docs/adr/0026). These functions do no I/O;
-// they build SQL conditions on the table alias `o`.
+// timestamp decides whether it falls in that period (docs/internals/design/receipts.md). These
+// functions do no I/O; they build SQL conditions on the table alias `o`.
 #pragma once
 
 #include <cstddef>

@@ -2,8 +2,8 @@
 // message and never shrinks.
 //
 // libpq does not expose its buffers, so the calls that grow them allocate from a separate heap,
-// whose large blocks can only be libpq's (docs/adr/0028). Without mimalloc, as under sanitizers,
-// nothing is released. Thread: the one that created it. No errors.
+// whose large blocks can only be libpq's (docs/internals/design/program.md). Without mimalloc, as
+// under sanitizers, nothing is released. Thread: the one that created it. No errors.
 #pragma once
 
 #include <functional>

@@ -3,7 +3,7 @@
 // All that stems from a row goes as bytes, so that no content of a row can be refused by the server
 // (a zero byte, another encoding); sizes are bounded by kLetterBytesMax, which is checked before.
 // Statements name everything with its schema, for a session whose search_path is pg_catalog. The
-// table: sql/dead_letters.sql; why it is as it is: docs/adr/0014-dead-letter-table.md.
+// table: sql/dead_letters.sql; why it is as it is: docs/internals/design/delivery.md.
 #pragma once
 
 #include <chrono>

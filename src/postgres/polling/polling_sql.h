@@ -3,7 +3,8 @@
 // Pure. Keys are divided into kLanes lanes by a hash that the server computes; a transaction holds
 // the advisory locks of the lanes it works on, so no other relay takes later rows of their keys.
 // Everything is scoped to the transaction, as behind a pooler it has to be. The number of lanes is
-// fixed: two relays that disagreed about it would pass each other. See docs/adr/0025.
+// fixed: two relays that disagreed about it would pass each other. See
+// docs/internals/design/sources.md.
 #pragma once
 
 #include <cstdint>

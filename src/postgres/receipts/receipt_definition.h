@@ -2,7 +2,7 @@
 //
 // It is stored in outrider.receipt_tables, so that the clean-up of another pipeline can check these
 // receipts too. The functions build SQL about the row `o`. They need the pinned session settings,
-// which give a key the same text as in the stream. Pure. Rules: docs/adr/0037-receipts.md.
+// which give a key the same text as in the stream. Pure. Rules: docs/internals/design/receipts.md.
 #pragma once
 
 #include <cstdint>

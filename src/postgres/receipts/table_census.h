@@ -3,7 +3,7 @@
 // One statement compares the table's storage with the point's, and looks for the rows of the newest
 // receipts. A recovery judges its gap by the answer, and the reconciliation makes the next point of
 // it. Without a point, every sent row that is gone counts as new. Pure. Rules:
-// docs/adr/0040-recovery.md.
+// docs/internals/design/receipts.md.
 #pragma once
 
 #include <optional>

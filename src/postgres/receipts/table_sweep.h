@@ -4,7 +4,7 @@
 // the WAL, and a suspect is missing if it still has no receipt once the stored position has passed
 // that fence. The sweep also raises the floor, and deletes the older receipts whose rows are
 // gone. Its owner waits for fence(), runs statement() and passes the rows to take(), until
-// is_done(). Pure. Limits: kSuspectsMax hashes. Rules: docs/adr/0037-receipts.md.
+// is_done(). Pure. Limits: kSuspectsMax hashes. Rules: docs/internals/design/receipts.md.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 // Whatever left the table before that moment took no unsent row along, so a gap is judged only by
 // what has changed since (table_census.h). The point is stored as JSON in a second row of
 // outrider.receipt_tables, whose slot name no pipeline can have. That needs no migration, and older
-// releases ignore it. Pure. Rules: docs/adr/0040-recovery.md.
+// releases ignore it. Pure. Rules: docs/internals/design/receipts.md.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 // the core begins one. At all other times it passes everything on.
 //
 // Owns the run, the pace of late rows and the counters. The sources and the receipts outlive it.
-// Thread: loop. Rules: docs/adr/0040-recovery.md.
+// Thread: loop. Rules: docs/internals/design/receipts.md.
 #pragma once
 
 #include <cstdint>

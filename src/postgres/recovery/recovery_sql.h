@@ -1,7 +1,7 @@
 // The statements that select the rows of a recovery, and check that it may send them.
 //
 // The relay and `adopt` share them, so that the command counts what the relay sends. Pure. Rules:
-// docs/adr/0040-recovery.md.
+// docs/internals/design/receipts.md.
 #pragma once
 
 #include <string>

@@ -2,8 +2,9 @@
 //
 // While our receive window is open each of its messages is a packet, and it pays for every
 // packet. While the window is full the kernel merges them. So when the reader has caught up
-// with a server that is itself behind, it rests until a queue has formed again (docs/adr/0027).
-// Pure: time comes from the caller. Limits: one rest for kQueueBytes at most, none above kRestMax.
+// with a server that is itself behind, it rests until a queue has formed again
+// (docs/internals/design/sources.md). Pure: time comes from the caller. Limits: one rest for
+// kQueueBytes at most, none above kRestMax.
 #pragma once
 
 #include <algorithm>

@@ -2,8 +2,9 @@
 //
 // It buffers their messages in StreamedTransactions. At a commit it asks the server whether a
 // savepoint may have been rolled back without the stream saying so. If it cannot verify a
-// transaction, the caller rereads it without streaming (docs/adr/0034). Thread: loop. Limits:
-// source.streaming_bytes_max for the buffer, and kCheckTimeout for the server's answer.
+// transaction, the caller rereads it without streaming (docs/internals/design/sources.md). Thread:
+// loop. Limits: source.streaming_bytes_max for the buffer, and kCheckTimeout for the server's
+// answer.
 #pragma once
 
 #include <chrono>

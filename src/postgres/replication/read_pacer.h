@@ -2,9 +2,9 @@
 //
 // The walsender writes each message with its own send; a reader that is always waiting is woken for
 // each, and wakes the Kafka client for each. So a dense stream is read after the pause in which
-// kGatherBytes come together, and a thin one as soon as a message is there (docs/adr/0027). Pure:
-// time comes from the caller. Limits: no read is put off by more than `pause_max`, and none while
-// bytes are known to wait; zero never pauses.
+// kGatherBytes come together, and a thin one as soon as a message is there
+// (docs/internals/design/sources.md). Pure: time comes from the caller. Limits: no read is put off
+// by more than `pause_max`, and none while bytes are known to wait; zero never pauses.
 #pragma once
 
 #include <algorithm>

@@ -1,9 +1,9 @@
 // RollbackCheck builds the query that looks for rollbacks which the server did not stream.
 //
 // An unreported rollback of a savepoint can leave the savepoint's rows or logical messages in a
-// streamed transaction, or make the server miss another transaction's DDL (docs/adr/0034). The
-// query may suspect a sound transaction, which only costs a reread. It locks no table. An instance
-// serves one replication connection. Pure.
+// streamed transaction, or make the server miss another transaction's DDL
+// (docs/internals/design/sources.md). The query may suspect a sound transaction, which only costs a
+// reread. It locks no table. An instance serves one replication connection. Pure.
 #pragma once
 
 #include <cstdint>

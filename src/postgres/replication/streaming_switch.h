@@ -3,7 +3,7 @@
 // Streaming is suspended when the relay cannot buffer a transaction. Switching it on or off needs a
 // new connection, on which the server decodes again from the slot's restart_lsn. So streaming
 // resumes only after restart_lsn has passed that transaction, with exponential backoff if it keeps
-// being suspended (docs/adr/0034). Thread: loop. Pure.
+// being suspended (docs/internals/design/sources.md). Thread: loop. Pure.
 #pragma once
 
 #include <algorithm>

@@ -4,7 +4,7 @@
 // Such a snapshot also sees rows that the stream will deliver. The scan finds them, so that the
 // snapshot can skip them and they are published in commit order. No LSN is confirmed meanwhile, and
 // the stream must be restarted afterwards. Thread: loop. Errors of the stream and of StreamedRows
-// are passed on. See docs/adr/0022.
+// are passed on. See docs/internals/design/sources.md.
 #pragma once
 
 #include <utility>

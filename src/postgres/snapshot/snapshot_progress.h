@@ -3,7 +3,7 @@
 // The text stands beside the position in the position topic (ResumePoint::snapshot), so that
 // another process goes on behind the last key that is in Kafka. Keys are cursors, as
 // row_identity.h defines them. Pure. Errors: a text that another version wrote
-// (`configuration`). Rules: docs/adr/0022-snapshot-before-the-stream.md.
+// (`configuration`). Rules: docs/internals/design/sources.md.
 #pragma once
 
 #include <cstddef>

@@ -7,7 +7,8 @@
 // How far they are goes with the stored position (written()), and another process goes on there
 // with a new snapshot (join()). That one also sees newer rows, so a LookAhead comes before its
 // pages, and the stream is started again behind them. Owns the reader's session; the stream
-// outlives it. Thread: loop. Limits: those of TableRows. Rules and reasons: docs/adr/0022.
+// outlives it. Thread: loop. Limits: those of TableRows. Rules and reasons:
+// docs/internals/design/sources.md.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 // It carries out nothing itself: a request that passes the allow-list is submitted to the
 // ControlServer, and the lines of the answer are sent back. What needs the admin token is logged.
 // Configuration, server and log outlive it. Thread: loop. Errors: told to the client. Limits: the
-// commands at once, and the time that one is waited for. See docs/adr/0036-admin-token.md.
+// commands at once, and the time that one is waited for. See docs/internals/design/program.md.
 #pragma once
 
 #include "config/config.h"

@@ -4,7 +4,7 @@
 // is at fault once it has kStrikes and patience has ended; an outage gives no strikes. The state
 // outlives a restart of the sink, since polling restarts it to read other rows. Thread: loop. Pure.
 // Limits: one entry for each failing key, kKeysKept of earlier ones and of invalid messages, and
-// kDestinationsMax. Reasons: docs/adr/0038-who-is-at-fault.md.
+// kDestinationsMax. Reasons: docs/internals/design/delivery.md.
 #pragma once
 
 #include <chrono>

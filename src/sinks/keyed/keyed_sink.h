@@ -4,7 +4,7 @@
 // transient failure a message is retried while its key waits. A rejected message is reported as
 // TurnedDown, and only its key waits for the relay's answer. Owns and drives the transport and the
 // checkpoint store; drive() returns their errors. Thread: loop. Limits: one copy of each record, so
-// the relay's flow control bounds the memory. Reasons: docs/adr/0032-one-message-per-key.md.
+// the relay's flow control bounds the memory. Reasons: docs/internals/design/delivery.md.
 #pragma once
 
 #include <chrono>

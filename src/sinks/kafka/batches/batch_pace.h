@@ -3,8 +3,9 @@
 // A request costs the broker nearly the same at any size, and librdkafka needs one per partition.
 // So a low-rate (thin) stream is sent at once, a high-rate (dense) one every few milliseconds, and
 // a backlog when its batches are large. To stay within the request timeout, the batches in flight
-// share an allowance of bytes that follows the measured throughput (docs/adr/0031). The
-// measurements survive a producer restart. Thread: loop. Pure.
+// share an allowance of bytes that follows the measured throughput
+// (docs/internals/design/kafka.md). The measurements survive a producer restart. Thread: loop.
+// Pure.
 #pragma once
 
 #include <chrono>

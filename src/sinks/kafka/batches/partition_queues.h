@@ -2,9 +2,10 @@
 //
 // A broker without state for a producer accepts any sequence number, so a second batch can overtake
 // a failed first one, and a client cannot know when the broker has dropped that state
-// (docs/adr/0029). Each partition uses one producer of the pool, and its next batch grows here
-// while that producer is busy. A stuck partition does not block the others. The pool must outlive
-// this object. Bounded by the first producer's queue.buffering.max.* settings. Thread: loop.
+// (docs/internals/design/kafka.md). Each partition uses one producer of the pool, and its next
+// batch grows here while that producer is busy. A stuck partition does not block the others. The
+// pool must outlive this object. Bounded by the first producer's queue.buffering.max.* settings.
+// Thread: loop.
 #pragma once
 
 #include <chrono>

@@ -1,8 +1,8 @@
 // PausedPartitions pauses partitions while their records are passed to librdkafka.
 //
 // librdkafka's threads send whatever is queued, so records passed one by one would otherwise be
-// split into several batches (docs/adr/0029). Thread: loop; pause() and resume() wait for the
-// producer's main thread.
+// split into several batches (docs/internals/design/kafka.md). Thread: loop; pause() and resume()
+// wait for the producer's main thread.
 #pragma once
 
 #include <cstdint>

@@ -1,10 +1,10 @@
 // ProducerPool holds the producers that send batches; number 0 is the sink's first producer.
 //
-// The additional producers exist only to provide more broker connections (docs/adr/0031). They are
-// created and destroyed off the event loop, and send to a topic only after seeing the same cluster
-// and partitions as producer 0. Idle producers are kept, because brokers store state for each
-// producer id for a day. A producer that cannot connect is drained and removed. Producer 0 and its
-// topic handles must outlive the pool. Thread: loop.
+// The additional producers exist only to provide more broker connections
+// (docs/internals/design/kafka.md). They are created and destroyed off the event loop, and send to
+// a topic only after seeing the same cluster and partitions as producer 0. Idle producers are kept,
+// because brokers store state for each producer id for a day. A producer that cannot connect is
+// drained and removed. Producer 0 and its topic handles must outlive the pool. Thread: loop.
 #pragma once
 
 #include <cstddef>

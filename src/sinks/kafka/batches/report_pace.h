@@ -1,8 +1,8 @@
 // ReportPace decides whether a delivery report has to wake the event loop.
 //
 // In a steady stream the next event brings a turn within milliseconds, and that turn finds the
-// report. This saves a wake-up for each event and delays no record (docs/adr/0027). Thread: loop.
-// Pure.
+// report. This saves a wake-up for each event and delays no record
+// (docs/internals/design/sources.md). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>

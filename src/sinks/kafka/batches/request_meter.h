@@ -4,8 +4,8 @@
 // A connection carries five requests, which the broker answers in order, so more producers help
 // when batches queue for a connection. But a batch that waits in the relay can still take more
 // records, unlike one that waits inside a busy broker. So the in-flight limit is only a little
-// above the number of batches recently acknowledged per round trip (docs/adr/0031). Thread: loop.
-// Pure.
+// above the number of batches recently acknowledged per round trip
+// (docs/internals/design/kafka.md). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,5 @@
-// KafkaCheckpointStore keeps a slot's checkpoints in the position topic (docs/adr/0013 and 0015).
+// KafkaCheckpointStore keeps a slot's checkpoints in the position topic
+// (docs/internals/design/checkpoints.md and kafka.md).
 //
 // With at-least-once delivery, a checkpoint is written separately from the events, before the slot
 // may advance to its LSN. With exactly-once delivery, the checkpoint is the last record of each

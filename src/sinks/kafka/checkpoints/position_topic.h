@@ -2,7 +2,7 @@
 //
 // Small segments are compacted soon, which keeps the topic small (Kafka's least size since 4.0 is
 // a mebibyte). Used by the session, which makes the topic, and by the doctor, which only asks
-// whether it could be made. Pure. Rules: docs/adr/0013.
+// whether it could be made. Pure. Rules: docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <cstdint>

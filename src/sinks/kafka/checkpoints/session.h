@@ -6,7 +6,8 @@
 // can acknowledge the marker, so a read that reaches it has missed nothing. Owns the marker's
 // writer, the reader and the position topic's handle; uses the sink's client. Errors of drive():
 // kind configuration is the caller's to report, others lose the producer. Thread: loop;
-// init_transactions blocks for at most a millisecond a call. Rules: docs/adr/0013 and 0015.
+// init_transactions blocks for at most a millisecond a call. Rules:
+// docs/internals/design/checkpoints.md and kafka.md.
 #pragma once
 
 #include <chrono>

@@ -3,7 +3,8 @@
 // Kafka has no conditional write, so the newest checkpoint may be the late one of a former holder.
 // Each tenure therefore keeps a copy of its checkpoint under a key of its own, which compaction
 // leaves alone. A tenure's number is above the offset of its session marker
-// (docs/adr/0039-tenures.md). Records may come in any order. Pure. Limits: kCopiesMax keys.
+// (docs/internals/design/checkpoints.md). Records may come in any order. Pure. Limits: kCopiesMax
+// keys.
 #pragma once
 
 #include <cstddef>

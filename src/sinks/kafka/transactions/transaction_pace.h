@@ -4,7 +4,7 @@
 // soon as it pauses, because consumers wait for the commit, and a high-rate stream at its first
 // pause 100 ms after the previous commit began. New records wait while a commit flushes its
 // batches, so in a backlog a transaction stays open several times as long as the previous commit
-// took (docs/adr/0031). Thread: loop. Pure.
+// took (docs/internals/design/kafka.md). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>

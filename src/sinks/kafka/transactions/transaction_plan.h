@@ -3,7 +3,7 @@
 // One Kafka transaction holds whole PostgreSQL transactions as far as that goes. At a transaction's
 // end it is committed once a limit of delivery.transaction_* is reached; a limit that one
 // PostgreSQL transaction passes by itself splits it at a row or ends the relay, as configured. So a
-// Kafka transaction holds less than twice the limits. Pure. Rules: docs/adr/0015.
+// Kafka transaction holds less than twice the limits. Pure. Rules: docs/internals/design/kafka.md.
 #pragma once
 
 #include <cstdint>
