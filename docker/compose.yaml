@@ -83,7 +83,7 @@ services:
     # Longer than limits.shutdown_timeout_ms.
     stop_grace_period: 60s
     restart: on-failure
-    # Enough for rows of 150 MB in one pipeline: docs/operations/sizing.md#memory
+    # Enough for rows of 150 MB in one pipeline: docs/manual/running.md#memory
     mem_limit: 512m
     read_only: true
     tmpfs: ["/run/outrider:uid=10001,gid=10001,mode=0750"]

@@ -113,8 +113,8 @@ def service_and_database(draw):
     draw.text(384, 137, "PostgreSQL", "title", "end")
     draw.box(36, 146, 348, 206, "frame", 10)
     draw.text(52, 170, "one transaction: both rows, or none", "promise small")
-    table(draw, 52, 202, 316, "orders", "id  customer    total", "17  customer-1  49.90", "cell")
-    table(draw, 52, 286, 316, "outbox", "id    aggregate_id  payload", 'a1f…  customer-1    {"order":17}',
+    table(draw, 52, 202, 316, "orders", "id  state   total", "17  placed  49.90", "cell")
+    table(draw, 52, 286, 316, "outbox", "id    aggregate_id  payload", 'a1f…  17            {"total":4990}',
           "event")
 
     draw.text(36, 382, "write-ahead log, in commit order", "small soft")
@@ -131,8 +131,8 @@ def relay(draw):
     draw.box(494, 196, 196, 264, "relay")
     draw.text(592, 226, "Outrider", "title", "middle")
     draw.text(592, 248, "the relay", "soft", "middle")
-    draw.lines(510, 280, 21, "small", "kind: log tailing", "reads the log through a", "replication slot, sends",
-               "each inserted outbox row,", "polls no table")
+    draw.lines(510, 280, 21, "small", "reads the log through a", "replication slot, and sends",
+               "each committed outbox row")
     draw.badge(592, 430, "at least once", 140)
 
     draw.arrow((374, 402), (494, 402))
@@ -145,7 +145,7 @@ def topic(draw):
     draw.box(770, 116, 240, 344)
     draw.text(786, 142, "Kafka topic", "title")
     draw.text(786, 164, "outbox.event.OrderPlaced", "mono soft")
-    for number, keys in enumerate([["customer-2"], ["customer-1", "customer-1"], ["customer-3"]]):
+    for number, keys in enumerate([["key 16"], ["key 14", "key 17"], ["key 15"]]):
         y = 180 + number * 40
         draw.text(786, y + 20, str(number), "small soft")
         draw.box(804, y, 190, 30, "cell", 3)
@@ -155,7 +155,7 @@ def topic(draw):
     draw.text(786, 322, "message key = aggregate_id:", "small")
     draw.text(786, 341, "one key, one partition, in order", "small promise")
     draw.box(786, 358, 208, 84, "event", 3)
-    draw.lines(798, 379, 18, "mono", "key    customer-1", "id     a1f…", 'value  {"order":17}', "time   of COMMIT")
+    draw.lines(798, 379, 18, "mono", "key    17", "id     a1f…", 'value  {"total":4990}', "time   of COMMIT")
 
     draw.arrow((690, 290), (770, 290))
     draw.text(730, 280, "records", "small", "middle")
@@ -187,18 +187,23 @@ def draw_all():
     return draw.parts
 
 
-def svg(always_dark=False):
+def document(parts, width, height, title, always_dark=False):
     if always_dark:
         style = STYLE + COLOURS["dark"]
     else:
         style = (STYLE + COLOURS["light"] + "@media (prefers-color-scheme: dark) {"
                  + COLOURS["dark"] + "}\n")
-    return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" role="img"'
+    return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" role="img"'
             ' aria-labelledby="title">\n'
-            '<title id="title">A service writes an order and an outbox row in one transaction; '
-            "Outrider reads the write-ahead log and sends the row to a Kafka topic at least once; "
-            "consumers keep the ids they have processed and are idempotent.</title>\n"
-            f"<style>{style}</style>\n" + "\n".join(draw_all()) + "\n</svg>\n")
+            f'<title id="title">{title}</title>\n'
+            f"<style>{style}</style>\n" + "\n".join(parts) + "\n</svg>\n")
+
+
+def svg(always_dark=False):
+    title = ("A service writes an order and an outbox row in one transaction; "
+             "Outrider reads the write-ahead log and sends the row to a Kafka topic at least once; "
+             "consumers keep the ids they have processed and are idempotent.")
+    return document(draw_all(), WIDTH, HEIGHT, title, always_dark)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// The exit codes of every command, one table: --help and docs/manual/running.md come from it.
+// The exit codes of every command, one table: --help and docs/reference/commands.md come from it.
 //
 // 64, 65, 69, 75 and 78 are sysexits(3)'s numbers for the same ideas.
 #pragma once

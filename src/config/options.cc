@@ -62,8 +62,8 @@ const std::vector<Section>& sections() {
   static const std::vector<Section> rows = with_sink_sections({
       {"", ""},
       {"log", "The log goes to standard error, and never has payloads, headers or secrets."},
-      {"http", "See [Health checks](../manual/running.md#health-checks)."},
-      {"control", "See [Commands](../manual/running.md#commands)."},
+      {"http", "See [Health checks](commands.md#health-checks)."},
+      {"control", "See [Commands](commands.md#controlling-a-running-relay)."},
       {"pipelines[]", pipelines},
       {"pipelines[].source", ""},
       {"pipelines[].source.polling", "Only for [polling](../guides/polling.md)."},

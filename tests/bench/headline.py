@@ -5,19 +5,32 @@ from bench.goals import NO_RELAY, OURS, OURS_JSON, TUNED, Figure
 
 _COLUMNS = {OURS: "pgoutput", OURS_JSON: "wal2json", TUNED: "tuned Debezium"}
 _ALONE = Figure("pgbench", NO_RELAY, "transactions_per_s")
+_5K = "sustained-5k-144p-2ms"
+#: The (scenario, relay) pairs that a session leaves out.
+_NOT_RUN = {(_5K, OURS_JSON)}
 #: (title, scenario, figure, unit)
 _ROWS = (
     ("Backlog on loopback, events a second", "single", "rows_per_s", ""),
-    ("The same, with rows deleted at once", "deleted", "rows_per_s", ""),
     ("Backlog over TLS, 144 partitions, 20 ms to Kafka", "single-144p-20ms", "rows_per_s", ""),
     ("Median latency at 1,000 events a second on loopback", "live-1k", "p50_ms", " ms"),
+    (
+        "Median latency at 5,000 events a second, 144 partitions, 2 ms to Kafka",
+        _5K,
+        "p50_ms",
+        " ms",
+    ),
     ("p99 latency beside a bulk job", "bulk", "p99_ms", " ms"),
     ("pgbench with an event, commits a second ({alone} with no relay)", "pgbench", _ALONE.name, ""),
 )
-_MEMORY = [Figure(scenario, OURS, "peak_mb") for scenario in ("single", "single-144p-20ms")]
+_MEMORY = Figure("single", OURS, "peak_mb")
 FIGURES = (
-    *(Figure(scenario, name, figure) for _, scenario, figure, _ in _ROWS for name in _COLUMNS),
-    *_MEMORY,
+    *(
+        Figure(scenario, name, figure)
+        for _, scenario, figure, _ in _ROWS
+        for name in _COLUMNS
+        if (scenario, name) not in _NOT_RUN
+    ),
+    _MEMORY,
     _ALONE,
 )
 
@@ -31,11 +44,11 @@ def section(runs):
     """`runs` must have all of FIGURES."""
     rows = [["", *_COLUMNS.values()]]
     for title, scenario, figure, unit in _ROWS:
-        cells = [_rounded(Figure(scenario, name, figure), runs) + unit for name in _COLUMNS]
-        rows.append([title.format(alone=_rounded(_ALONE, runs)), *cells])
-    near, far = (figure.value(runs) for figure in _MEMORY)
+        figures = [Figure(scenario, name, figure) for name in _COLUMNS]
+        cells = [_rounded(each, runs) + unit if each in FIGURES else "not run" for each in figures]
+        caveat = " (one round)" if len(figures[0].rounds(runs)) == 1 else ""
+        rows.append([title.format(alone=_rounded(_ALONE, runs)) + caveat, *cells])
     return (
-        "With the configuration above and its receipts, for each of PostgreSQL's decoding plugins:"
-        f"\n\n{markdown(rows)}\n\n"
-        f"A backlog needed {near:.0f} MB of memory on loopback, and {far:.0f} MB over TLS.\n"
+        f"{markdown(rows)}\n\n"
+        f"The relay needed {_MEMORY.value(runs):.0f} MB of memory for the backlog on loopback.\n"
     )

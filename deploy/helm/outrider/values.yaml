@@ -89,7 +89,7 @@ job:
 
 resources:
   requests: {cpu: 100m, memory: 64Mi}
-  # Enough for rows of 150 MB in one pipeline: docs/operations/sizing.md#memory
+  # Enough for rows of 150 MB in one pipeline: docs/manual/running.md#memory
   limits: {memory: 512Mi}
 
 # Says whether the loop turns. An outage of a server does not change it.

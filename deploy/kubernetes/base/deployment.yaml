@@ -54,7 +54,7 @@ spec:
             timeoutSeconds: 5
           resources:
             requests: {cpu: 100m, memory: 64Mi}
-            # Enough for rows of 150 MB in one pipeline: docs/operations/sizing.md#memory
+            # Enough for rows of 150 MB in one pipeline: docs/manual/running.md#memory
             limits: {memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false

@@ -8,7 +8,7 @@
 //
 // WARNING: after `outrider init --delete-at-once` each row is deleted as soon as it is written, and
 // the event is only in the WAL. It is then LOST under polling, and when the relay's slot is lost:
-// delivery.on_missed_rows: send cannot recover it. See docs/manual/writing-and-consuming.md.
+// delivery.on_missed_rows: send cannot recover it. See docs/reference/sql-helpers.md.
 #pragma once
 
 #include <stdexcept>

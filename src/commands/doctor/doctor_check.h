@@ -1,6 +1,6 @@
 // Check: one numbered question of `outrider doctor`, its verdict and what repairs it.
 //
-// A number keeps its meaning for good (docs/manual/running.md has the table); a check that is
+// A number keeps its meaning for good (doctor --list prints them); a check that is
 // given up leaves a gap. The tables below are in the order of the report. Judges are pure: facts
 // in, outcome out; what could not be asked because something before it failed is not applicable and
 // says so.

@@ -26,7 +26,7 @@ Fix fix_for_equal_ids(const DoctorInput& in, const NumberedOutbox& own,
   const bool native = in.pipeline.route.router == RouterKind::native;
   return {FixKind::config, "outbox.source_headers: true",
           fmt::format("then deduplicate by the headers outrider.schema, outrider.table and id "
-                      "together (docs/manual/writing-and-consuming.md); or {}use UUIDs as ids",
+                      "together (docs/reference/sql-helpers.md); or {}use UUIDs as ids",
                       native ? "put ${schema} and ${table} into the topic, or " : "")};
 }
 

@@ -142,7 +142,7 @@ def test_the_clean_up_goes_on_after_a_replay_from_a_copied_slot(counting, receip
     r.add(2)
     r.wait_empty()
     names = {"outrider.yaml": r.relay.config_path, "16/B374D848": r.wait_confirmed()}
-    (replay,) = commands_of(blocks("docs/manual/running.md", "Republishing rows")[-1], names)
+    (replay,) = commands_of(blocks("docs/reference/commands.md", "Republishing rows")[-1], names)
     flags = replay[1 : replay.index("--until-lsn")]
     outrider(*([word.replace("=off", "=on") for word in replay] if receipts_stay_on else replay))
     wait_until(lambda: not r.cluster.slot("outrider_again")["active"], 30, "a free slot")

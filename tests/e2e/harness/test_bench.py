@@ -157,7 +157,9 @@ def test_the_manual_gets_no_limit_and_no_earlier_release():
 def test_one_session_fills_each_cell_of_the_readme():
     runs = figures_session()[0]["runs"]
     assert docs.lacking(runs) == []
-    assert "(12,000 with no relay) | 12,000 | 12,000 | 12,000 |" in headline.section(runs)
+    table = headline.section(runs)
+    assert "(12,000 with no relay) (one round) | 12,000 | 12,000 | 12,000 |" in table
+    assert table.count("not run") == 1
     fewer = [one for one in runs if (one["scenario"], one["contestant"]) != ("bulk", goals.TUNED)]
     assert docs.lacking(fewer) == ["debezium-tuned in bulk"]
 

@@ -161,7 +161,7 @@ def test_the_unit_can_do_little():
 
 def test_the_unit_follows_the_exit_codes():
     (prevent,) = debian_package.unit_values("RestartPreventExitStatus")
-    operations = open(os.path.join(ROOT, "docs/manual/running.md"), encoding="utf-8").read()
+    operations = open(os.path.join(ROOT, "docs/reference/commands.md"), encoding="utf-8").read()
     stay = {code for code, what in re.findall(r"^\| (\d+) \|[^|]*\| (.*) \|$", operations, re.M)
             if what.startswith("do not restart") and code != "0"}
     assert set(prevent.split()) == stay

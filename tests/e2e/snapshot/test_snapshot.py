@@ -283,7 +283,7 @@ def test_a_run_until_a_time_ends_with_and_without_later_rows(rig):
 
 
 def test_a_copy_of_the_slot_sends_again_from_where_it_stood(rig):
-    """docs/manual/running.md, "Republishing rows"."""
+    """docs/reference/commands.md, "Republishing rows"."""
     r = rig()
     r.start()
     r.singles(3)
