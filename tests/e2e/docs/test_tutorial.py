@@ -11,17 +11,12 @@ import re
 from support import cleanup
 from support.clients.consumer import Consumer
 from support.clients.keyboard import Keyboard
+from support.rigs.reader import shows
 from support.rigs.relay import ROOT, binary, environment
 
-PAGE = pathlib.Path(ROOT, "docs", "tutorial.md")
+PAGE = pathlib.Path(ROOT, "docs", "manual", "tutorial.md")
 BLOCK = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", flags=re.M | re.S)
 SHELL = 'while read -r line; do eval "$line"; echo "[exit code $?]"; done'
-
-
-def shows(output, shortened):
-    output = re.sub(r".*\x1b\[K", "", output)  # A slow command erases its progress line.
-    lines = [map(re.escape, re.split(" ?… ?", line)) for line in shortened.splitlines()]
-    return all(re.search(f"^{'.*'.join(parts)}$", output, flags=re.M) for parts in lines)
 
 
 def run_block(shell, script, expected):

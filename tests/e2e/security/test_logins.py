@@ -15,6 +15,7 @@ from support.clients.consumer import Consumer
 from support.downloads import shipped_librdkafka
 from support.proofs import EVENT_TYPES, SteadyLoad, audit_topics, stop_cleanly, wait_caught_up
 from support.rigs.quickstart import Terminal, blocks, first_terminal, quickstart_blocks
+from support.rigs.reader import Reader
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, binary, environment
 from support.rigs.rig import Rig
 from support.servers.certificates import Authority, put_in_place
@@ -91,11 +92,18 @@ def reader(broker, shipped):
         yield cluster, Terminal(cluster, broker, ("kcat",), broker.login("SCRAM-SHA-512"), env)
 
 
-def test_the_readmes_quickstart_with_its_login(reader, broker, tmp_path):
+def test_the_readmes_quickstart_with_the_guides_login(reader, broker, tmp_path):
     _cluster, terminal = reader
-    first, second, read = quickstart_blocks()
-    terminal.save_configuration()
-    with first_terminal(terminal, first, tmp_path / "log"):
+    first, second, _read = quickstart_blocks()
+    section = ("docs/guides/security.md", "Logging in to Kafka")
+    check, read = blocks(*section)
+    config = yaml.safe_load(quickstart_blocks(language="yaml")[0])
+    config["pipelines"][0] |= yaml.safe_load(blocks(*section, "yaml")[0])
+    terminal.save_configuration(yaml.safe_dump(config, width=200))
+    export, doctor = check.splitlines()
+    assert doctor in first
+    commands = f"{export}\n{first}"
+    with first_terminal(terminal, commands, tmp_path / "log"):
         terminal.wait_for_status("ready, streaming")
         terminal.run(second)
         Consumer(broker.bootstrap_servers).read_until(terminal.topic, 1, 120)
@@ -109,26 +117,30 @@ def test_the_guide_sends_the_rows_of_an_existing_outbox(reader, broker, tmp_path
     row = f"INSERT INTO outbox_events VALUES (DEFAULT, 17, '{terminal.event_type}', '%d', %s);"
     cluster.psql(
         "CREATE TABLE outbox_events (id bigserial PRIMARY KEY, order_id integer, event_type text,"
-        " body json, processed_at timestamptz);"
+        " body json, processed_at timestamptz, created_at timestamptz DEFAULT now());"
         + "".join(row % each for each in [(1, "now()"), (2, "NULL"), (3, "NULL")]),
         "shop",
     )
-    config = yaml.safe_load(quickstart_blocks("The configuration", "yaml")[0])
+    cluster.psql("CREATE ROLE app")
+    config = yaml.safe_load(blocks(guide, "Write the configuration", "yaml")[0])
     (pipeline,) = config["pipelines"]
-    pipeline |= yaml.safe_load(blocks(guide, "Describe your table", "yaml")[0])
+    pipeline |= yaml.safe_load(blocks(guide, "An existing outbox", "yaml")[0])
     if snapshot:
         pipeline["source"]["snapshot"] = "initial"
     terminal.save_configuration(yaml.safe_dump(config, width=200))
-    with first_terminal(terminal, *blocks(guide, "Start"), tmp_path / "log"):
+    manual = Reader(terminal, guide)
+    manual.run("Prepare PostgreSQL")
+    manual.run("Prepare the database")
+    with manual.start("Start the relay", tmp_path / "log"):
         terminal.wait_for_status("ready, ")
         if not snapshot:
-            terminal.run(*blocks(guide, "Send only the waiting rows"))
+            manual.run("Send the unsent rows of an existing outbox")
         cluster.psql(row % (4, "NULL"), "shop")
         expected = [(b"17", b"%d" % number) for number in range(1 if snapshot else 2, 5)]
         records = Consumer(broker.bootstrap_servers).read_until(terminal.topic, len(expected), 120)
         assert [(record.key, record.value) for record in records] == expected
         if snapshot:
-            terminal.run(*blocks(guide, "Check"))
+            manual.run("Compare the table with Kafka")
 
 
 @pytest.mark.parametrize("words", ["doctor", "verify"])

@@ -4,6 +4,7 @@ Each run carries a mark in its environment, which every process it starts inheri
 """
 
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -14,7 +15,7 @@ import uuid
 import pytest
 
 from support import cleanup
-from support.rigs.relay import binary
+from support.rigs.relay import ROOT, binary
 
 RUN_LIMIT_S = 60
 
@@ -95,6 +96,15 @@ def assert_shows_an_outage(text):
     assert outage and float(outage.group(1)) >= 3, text
 
 
+def assert_prints_the_readmes_lines(text):
+    """Times and counts of duplicates differ from run to run."""
+    def steady(output):
+        return re.sub(r"[\d,]+ (?=ms |came twice)", "N ", output).splitlines()
+    readme = pathlib.Path(ROOT, "README.md").read_text(encoding="utf-8")
+    shown = steady(re.search(r"^```text\n(.*?)^```", readme, flags=re.M | re.S)[1])
+    assert len(shown) > 3 and [line for line in steady(text) if line in shown] == shown, text
+
+
 @pytest.mark.alone
 def test_the_first_line_comes_at_once():
     demo = Demo()
@@ -111,6 +121,7 @@ def test_shows_the_main_job_and_leaves_nothing_behind():
     assert code == 0, demo.text()
     assert_shows_everything(demo.text())
     assert_shows_an_outage(demo.text())
+    assert_prints_the_readmes_lines(demo.text())
     demo.assert_nothing_left()
 
 

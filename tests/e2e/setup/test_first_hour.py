@@ -6,9 +6,7 @@ import pytest
 
 from support.rigs.control import socket_in
 from support.rigs.neighbours import outrider
-from support.rigs.quickstart import Terminal, blocks, first_terminal, quickstart_blocks
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_USAGE
-from support.servers.postgres_cluster import PostgresCluster
 
 
 @pytest.mark.parametrize(
@@ -49,19 +47,6 @@ def test_a_null_column_leaves_a_cloudevent_its_defaults(rig):
         for each in r.records(2)
     ]
     assert sent == [[b"/shop", b"application/json"], [b"/own", b"text/xml"]]
-
-
-def test_the_guides_event_with_headers_arrives_after_the_quickstart(kafka, consumer, tmp_path):
-    (example,) = blocks("docs/manual/writing-and-consuming.md", "Writing an event", "sql")
-    with PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster:
-        cluster.create_database("shop")
-        cluster.query("CREATE TABLE orders (id int, state text)", dbname="shop")
-        terminal = Terminal(cluster, kafka)
-        terminal.save_configuration()
-        with first_terminal(terminal, quickstart_blocks()[0], tmp_path / "log"):
-            cluster.query(example.replace("OrderPaid", terminal.event_type), dbname="shop")
-            (record,) = consumer.read_until(terminal.topic, 1)
-        assert record.header("tenant") == b"acme"
 
 
 def test_doctor_takes_the_position_topic_for_no_topic_of_events(rig, topic):

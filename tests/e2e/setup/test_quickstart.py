@@ -3,7 +3,7 @@
 import uuid
 
 from support.cleanup import wait_until
-from support.rigs.quickstart import Terminal, first_terminal, quickstart_blocks
+from support.rigs.quickstart import Terminal, blocks, first_terminal, quickstart_blocks
 from support.servers.postgres_cluster import PostgresCluster
 
 COLUMNS = """SELECT column_name, data_type, is_nullable, column_default
@@ -36,10 +36,10 @@ def test_the_quickstart_needs_no_checkout_and_no_root(kafka, consumer, tmp_path)
                 "the dead letter",
                 0.2,
             )
-        (table,) = quickstart_blocks("The table", "sql")
+        (table,) = blocks("docs/manual/writing-and-consuming.md", "The outbox table", "sql")
         cluster.psql(f"CREATE SCHEMA shown; SET search_path = shown; {table}", "shop")
         shown, made = (set(cluster.query(COLUMNS, (name,), "shop")) for name in ("shown", "public"))
-        # The README shortens the id's default, and says that init makes a UUIDv7.
+        # The manual shortens the id's default, and says that init makes a UUIDv7.
         assert len(shown) == 8 and shown - made == {("id", "uuid", "NO", "gen_random_uuid()")}
         assert ("id", "uuid", "NO") in {column[:3] for column in made}
         assert uuid.UUID(event.decode()).version == 7

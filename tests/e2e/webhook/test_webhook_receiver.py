@@ -1,4 +1,4 @@
-"""The README's way to a verified webhook as it is written, and the manual's receiver."""
+"""The manual's way to a verified webhook as it is written, and its receiver."""
 
 import contextlib
 import http.client
@@ -12,7 +12,7 @@ from pathlib import Path
 from support import cleanup
 from support.cleanup import wait_until
 from support.downloads import standard_webhooks
-from support.rigs.quickstart import PASSWORD, Terminal, first_terminal, quickstart_blocks
+from support.rigs.quickstart import PASSWORD, Terminal, blocks, first_terminal
 from support.rigs.relay import ROOT
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.webhook_receiver import SECRET
@@ -20,8 +20,8 @@ from support.servers.webhook_receiver import SECRET
 RECEIVER = "docs/examples/webhook/receiver.py"
 
 
-def test_the_readme_reaches_a_verified_webhook_in_five_commands(tmp_path):
-    (commands,) = quickstart_blocks("Other sinks")
+def test_the_guide_reaches_a_verified_webhook_in_five_commands(tmp_path):
+    (commands,) = blocks("docs/guides/sinks/webhook.md", "A first webhook")
     assert len(commands.replace("\\\n", "").splitlines()) == 5
     log = tmp_path / "log"
     with PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster:

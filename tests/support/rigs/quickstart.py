@@ -29,10 +29,11 @@ def quickstart_blocks(heading="Quickstart", language="sh"):
 class Terminal:
     """Runs the README's commands as a user without privileges, with our servers' addresses.
 
-    `login` is a SecureKafka's. Without one, the README's login is left out, as it says.
+    `login` is a SecureKafka's. Without one, the manual's Kafka login is left out. So is its TLS to
+    PostgreSQL, unless `database_ca` is the file of the cluster's certificate authority.
     """
 
-    def __init__(self, cluster, kafka, tools=(), login=None, env=None):
+    def __init__(self, cluster, kafka, tools=(), login=None, env=None, database_ca=None):
         # The broker is shared, so the event type and with it the topic are our own.
         self.event_type = f"Quickstart{os.getpid()}x{cluster.port}"
         self.topic = f"outbox.event.{self.event_type}"
@@ -63,6 +64,11 @@ class Terminal:
             "kafka.internal:9092": kafka.bootstrap_servers if kafka else "",
             "OrderPlaced": self.event_type,
         }
+        if database_ca:
+            readable = shutil.copy(database_ca, f"{programs}/db-ca.pem")
+            self._addresses["/etc/outrider/db-ca.pem"] = readable
+        else:
+            self._addresses["sslmode=verify-full sslrootcert=/etc/outrider/db-ca.pem"] = ""
         self._login = login
         if login:
             self._addresses |= {
@@ -71,7 +77,8 @@ class Terminal:
                 "the Kafka password": login["properties"]["sasl.password"],
             }
 
-    def _ours(self, text):
+    def ours(self, text):
+        """The text with our addresses and event type in place of the manual's."""
         for written, ours in self._addresses.items():
             text = text.replace(written, ours)
         assert ".internal" not in text
@@ -81,13 +88,13 @@ class Terminal:
 
     def save_configuration(self, text=None):
         """By default the README's."""
-        text = text or quickstart_blocks("The configuration", "yaml")[0]
+        text = text or quickstart_blocks(language="yaml")[0]
         path = pathlib.Path(self.folder, "outrider.yaml")
-        path.write_text(self._ours(text), encoding="utf-8")
+        path.write_text(self.ours(text), encoding="utf-8")
         path.chmod(0o644)
 
     def start(self, commands, **streams):
-        commands = self._ours(commands)
+        commands = self.ours(commands)
         # Without a controlling terminal, psql reads the new password from standard input.
         return subprocess.Popen(
             [shutil.which("bash"), "-ec", commands],
