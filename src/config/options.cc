@@ -78,7 +78,7 @@ const std::vector<Section>& sections() {
       {"pipelines[].schema_registry", "See [Schema registry](../guides/schema-registry.md)."},
       {"pipelines[].delivery", "See [Delivery guarantees](delivery.md)."},
       {"pipelines[].dead_letters", "See [Dead letters](../manual/dead-letters.md)."},
-      {"pipelines[].cleanup", "See [Removing old rows](../operations/cleanup.md)."},
+      {"pipelines[].cleanup", "See [Clean-up](../manual/running.md#clean-up)."},
       {"pipelines[].limits", ""},
   });
   return rows;

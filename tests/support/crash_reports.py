@@ -11,8 +11,8 @@ from support.paths import CHECKOUT
 
 def resolved(report, symbols):
     """Returns a line for each of our functions, innermost first. The build ids must agree."""
-    page = (CHECKOUT / "docs/operations/crashes.md").read_text(encoding="utf-8")
-    (commands,) = re.findall(r"```sh\n(.*?)```", page, re.S)
+    page = (CHECKOUT / "docs/reference/errors.md").read_text(encoding="utf-8")
+    (commands,) = re.findall(r"```sh\n(.*?)```", page.partition("## Crash reports")[2], re.S)
     variables = {**os.environ, "SYMBOLS": os.path.abspath(symbols)}
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "crash.txt").write_text(report, encoding="utf-8")

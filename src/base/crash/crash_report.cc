@@ -95,7 +95,7 @@ void print_heading(const siginfo_t& info) {
     print_line({"outrider: crashed with ", each.name, sent ? " from another process" : "",
                 " in thread ", thread.data(),
                 ". A restart continues from the confirmed position. Please report these lines; ",
-                "see docs/operations/crashes.md"});
+                "see docs/manual/troubleshooting.md"});
   }
   print_line({"  version ", program_version});
   print_line({"  build id ", program_code->build_id});

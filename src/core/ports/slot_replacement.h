@@ -2,7 +2,7 @@
 //
 // It notes the loss first, in the receipts if the pipeline has them. Otherwise it has the caller
 // store that note in the checkpoint. It retries by itself, and logs why it makes no slot. Thread:
-// loop; nothing blocks. Rules: docs/manual/missing-events.md.
+// loop; nothing blocks. Rules: docs/reference/recovery.md.
 #pragma once
 
 #include <cstdint>

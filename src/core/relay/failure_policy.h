@@ -3,7 +3,7 @@
 //
 // Owns the dead-letter rate limit, the recent errors of topics and routes, and the parked keys. A
 // parked key has a dead letter, and its later rows are dead-lettered too, to keep their order.
-// Thread: loop. Pure. Rules: docs/manual/dead-letters.md.
+// Thread: loop. Pure. Rules: docs/reference/dead-letters.md.
 #pragma once
 
 #include <cstddef>

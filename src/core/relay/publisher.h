@@ -3,7 +3,7 @@
 // A row is sent, becomes a dead letter or has to wait; stored dead letters are retried between
 // rows. Owns the list of rows that the broker has rejected, and the in-flight state of the current
 // producer. An error from any call means that the relay has to stop. Thread: loop. Pure. Rules:
-// docs/reference/delivery.md, docs/manual/dead-letters.md.
+// docs/reference/delivery.md, docs/reference/dead-letters.md.
 #pragma once
 
 #include <cstddef>

@@ -2,7 +2,7 @@
 //
 // A replacement begins when the loss stops the relay. It also begins if a relay has to wait for its
 // broker before it can stop or go on, since events that are only in the WAL would be lost
-// meanwhile. Thread: loop. Pure. Rules: docs/manual/missing-events.md.
+// meanwhile. Thread: loop. Pure. Rules: docs/reference/recovery.md.
 #pragma once
 
 #include <chrono>

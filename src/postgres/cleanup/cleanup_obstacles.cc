@@ -11,7 +11,7 @@ std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
     return fmt::format(
         "do not delete them; they go once each pipeline that selects them has sent them (slots: "
         "{}): see that each runs, and give each \"outrider republish --missing\", or a --where for "
-        "rows from before its receipts or its filter (docs/operations/cleanup.md)",
+        "rows from before its receipts or its filter (docs/reference/receipts.md)",
         join(table.readers, ", ", [](const ReceiptReader& each) { return each.receipts.slot; }));
   }
   const std::string send =
@@ -22,7 +22,7 @@ std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
                        shell_word(quote_table_name(table.name)));
   const bool is_shared = table.is_shared || !table.readers.empty();
   return (is_shared ? "for every pipeline that reads the table, not only this one: " : "") + send +
-         "; then delete them yourself (docs/operations/cleanup.md)";
+         "; then delete them yourself (docs/reference/receipts.md)";
 }
 
 std::string kept_times_text(const KeptTimes& times) {

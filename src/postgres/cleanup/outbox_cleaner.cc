@@ -589,7 +589,7 @@ Result<> OutboxCleaner::note_latest(Now now) {
          std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
                                  : "once the consumers have them all") +
              (others_.empty() ? "" : ", for every pipeline that reads the table") +
-             ", delete them yourself (docs/operations/cleanup.md)");
+             ", delete them yourself (docs/reference/receipts.md)");
   }
   return survey_left_out(now);
 }

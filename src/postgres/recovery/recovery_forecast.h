@@ -2,7 +2,7 @@
 //
 // A recovery checks the same once it has its slot, but a relay that then refuses would leave that
 // slot unread. The relay and doctor both run statement() and pass the rows to take(), until
-// is_done(). The statements change nothing. Pure. Rules: docs/manual/missing-events.md.
+// is_done(). The statements change nothing. Pure. Rules: docs/reference/recovery.md.
 #pragma once
 
 #include <cstddef>

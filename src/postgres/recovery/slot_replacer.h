@@ -3,7 +3,7 @@
 // After each step it reads the server's state again, so that it can continue what a killed relay
 // has begun, and work beside a partner. Owns one replication connection, which is open only during
 // a replacement. Thread: loop; nothing blocks. It gives up after kFailuresMax errors, but waits for
-// open transactions without a limit. Rules: docs/manual/missing-events.md.
+// open transactions without a limit. Rules: docs/reference/recovery.md.
 #pragma once
 
 #include <cstdint>

@@ -41,7 +41,7 @@ def wait_gone(relays, pid):
 
 
 def from_manual(pattern):
-    text = (CHECKOUT / "docs/manual/troubleshooting.md").read_text()
+    text = (CHECKOUT / "docs/reference/errors.md").read_text()
     return re.search(pattern, text, re.S).group()
 
 

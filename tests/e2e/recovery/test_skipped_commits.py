@@ -45,7 +45,7 @@ def stop_and_copy(pair, bank, missed=30):
 
 def documented_query(page, slot):
     """The manual's statement about the snapshot file."""
-    text = (CHECKOUT / "docs/operations" / page).read_text()
+    text = (CHECKOUT / "docs/reference" / page).read_text()
     (query,) = re.findall(r"SELECT regexp_replace\(restart_lsn.*?;", text, re.DOTALL)
     return query.replace("'outrider'", f"'{slot}'")
 
@@ -83,7 +83,7 @@ def test_the_former_primarys_snapshot_brings_deleted_rows_back(pair, webhook):
     stop_and_copy(pair, bank)
     pair.switch_over()
     assert SKIPPED in refused_start(bank.relays[0])
-    ((name,),) = bank.sql(documented_query("lost-slot.md", bank.name))
+    ((name,),) = bank.sql(documented_query("recovery.md", bank.name))
     pair.copy(f"pg_logical/snapshots/{name}")
     bank.start().catch_up().assert_in_order()
     assert not bank.lost()
