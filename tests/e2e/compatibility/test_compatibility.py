@@ -85,9 +85,8 @@ def test_each_option_alone_takes_the_values_that_a_release_took(revision):
 
 
 def test_a_withdrawn_value_is_refused_and_named_in_the_upgrade_steps():
-    pages = [Path(ROOT, "docs/operations", name) for name in ("upgrading.md", "old-releases.md")]
-    section = re.compile(r"^## Steps\n.*?^## ", flags=re.M | re.S)
-    steps = "".join(section.search(page.read_text())[0] for page in pages)
+    page = Path(ROOT, "docs/guides/upgrading.md").read_text()
+    steps = re.search(r"^## What changes\n.*?^## ", page, flags=re.M | re.S)[0]
     for setting in released_values.read(DATA / "withdrawn-values.txt"):
         assert released_values.refused(binary(), [setting])
         assert setting.name in steps
