@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from support import named_pages
+from support.downloads.released import VERSIONS
 from support.markdown import anchors, dead_links, without_blocks
 from support.released_values import REVISIONS
 from support.rigs.relay import ROOT, binary
@@ -63,48 +65,54 @@ def test_links_lead_somewhere(page):
     assert dead_links(Path(ROOT, page)) == []
 
 
-def named_by(revision):
-    """(page, alert) wherever a release's alerts or messages name a page; comments do not count."""
-    sources = subprocess.check_output(
-        ["git", "grep", "-h", "docs/", revision, "--", "src", "monitoring", "deploy", "packaging"],
-        cwd=ROOT, text=True)
-    # The commands that print a page name the file that they make, not one to read.
-    sources = re.sub(r"// .*|^\s*# .*|(print|-docs >) docs/\S+", "", sources, flags=re.M)
-    return re.findall(r"(docs/[\w/-]+\.md)(?:#(outrider\w+))?", sources)
-
-
-def packaged_redirects():
-    """The present page for each former one that only the packages redirect."""
-    rows = re.findall(r"^(\w\S+) (\S+)$", read("packaging/moved-pages.txt"), flags=re.M)
-    return {f"docs/{old}": f"docs/{new}" for old, new in rows}
+@pytest.fixture(scope="module")
+def redirects(tmp_path_factory):
+    """The folder with the redirects that a package installs beside the manual."""
+    folder = tmp_path_factory.mktemp("redirects")
+    named_pages.write_redirects(folder)
+    return folder
 
 
 @pytest.mark.parametrize("revision", REVISIONS)
-def test_pages_that_a_release_names_lead_somewhere(revision):
-    named = named_by(revision)
+def test_pages_and_sections_that_a_release_names_lead_somewhere(revision, redirects):
+    named = named_pages.in_sources(revision)
     assert len(named) > 20
-    moved = packaged_redirects()
-    for page, alert in named:
-        assert moved.get(page, page) in PAGES
-        assert not alert or alert in anchors(read(page)), f"{page}#{alert}"
+    assert named_pages.not_found(named, ROOT, redirects) == []
 
 
-def test_a_page_only_redirects_if_a_release_names_it():
-    named = [each for revision in REVISIONS for each in named_by(revision)]
-    of_alerts = {page for page, alert in named if alert}
-    assert {page for page in PAGES if read(page).startswith("Moved to ")} <= of_alerts
-    assert set(packaged_redirects()) <= {page for page, _alert in named} - set(PAGES)
+def test_a_page_only_redirects_if_a_release_names_it_and_it_is_gone(redirects):
+    named = {page for revision in REVISIONS for page, _anchor in named_pages.in_sources(revision)}
+    former = {str(path.relative_to(redirects)) for path in redirects.rglob("*.md")}
+    assert former - named == set()
+    assert former & set(PAGES) == set()
+
+
+def test_each_redirect_leads_to_a_present_page_and_section(redirects):
+    text = "".join(path.read_text() for path in redirects.rglob("*.md"))
+    targets = re.findall(r"\[(docs/[^#\]]+)[^\]]*\]\([^#)]*#?([^)]*)\)", text)
+    assert len(targets) > 100
+    assert named_pages.not_found(set(targets), ROOT) == []
 
 
 def test_pages_and_sections_that_the_sources_name_exist():
-    for folder in ("src", "include", "monitoring", "deploy", "packaging", "sql"):
-        for path in glob.glob(os.path.join(ROOT, folder, "**", "*.*"), recursive=True):
-            if not path.endswith((".h", ".cc", ".yaml", ".sql")):
-                continue
-            text = re.sub(r'"\n\s*"', "", read(path))  # Joins the pieces of a C++ string.
-            for page, section in re.findall(r'(docs/[a-z/-]+\.md)(?:, \\?"([\w -]+)\\?")?', text):
-                assert page in PAGES, f"{path}: {page}"
-                assert not section or f"# {section}\n" in read(page), f"{path}: {section}"
+    named = named_pages.in_sources()
+    assert len(named) > 50
+    assert named_pages.not_found(named, ROOT) == []
+
+
+def test_earlier_releases_are_named_only_where_an_upgrade_needs_them():
+    numbers = "|".join({re.escape(re.match(r"[\d.]+", name)[0]) for name in VERSIONS.values()})
+    # A figure names the build that was measured, such as 0.5.0+1183, and that is no release.
+    release = re.compile(rf"(?<![\w.])({numbers})(?![\w+]|\.\d)")
+    assert [page for page in PAGES if release.search(without_blocks(read(page)))] == [
+        "docs/CHANGELOG.md", "docs/guides/upgrading.md", "docs/internals/stored-formats.md"]
+
+
+def test_every_page_is_once_in_the_navigation_which_begins_with_the_main_path():
+    listed = re.findall(r"^ +- (?:[\w ]+: )?(\S+\.md)$", read("mkdocs.yml"), flags=re.M)
+    assert sorted(listed) == sorted(PAGES)
+    main_path = re.findall(r"^\d\. .*?\]\((.*?)\)", read("docs/README.md"), flags=re.M)
+    assert listed[:9] == [os.path.normpath(f"docs/{link}") for link in main_path]
 
 
 @pytest.mark.parametrize("page", ["stored-formats.md", "dependencies.md"])
@@ -130,39 +138,30 @@ def test_every_page_can_be_reached_from_the_readme():
         for target in re.findall(r"\]\(([^)#\s]+)", read(page)):
             linked.add(os.path.normpath(os.path.join(os.path.dirname(page), target)))
     lost = [page for page in PAGES[1:]
-            if page not in linked and os.path.dirname(page) not in linked
-            and not read(page).startswith("Moved to ")]
+            if page not in linked and os.path.dirname(page) not in linked]
     assert not lost
 
 
-def test_the_picture_is_what_its_source_makes():
-    source = os.path.join(ROOT, "docs", "images", "outbox.py")
+@pytest.mark.parametrize("script, picture", [("outbox.py", "outbox.svg"),
+                                             ("lost_slot.py", "lost-slot.svg")])
+def test_a_picture_is_what_its_source_makes(script, picture):
+    source = os.path.join(ROOT, "docs", "images", script)
     made = subprocess.run([sys.executable, source], capture_output=True, text=True,
                           encoding="utf-8", check=True).stdout
-    assert read("docs/images/outbox.svg") == made, (
-        "run docs/images/outbox.py > docs/images/outbox.svg")
+    assert read(f"docs/images/{picture}") == made, (
+        f"run docs/images/{script} > docs/images/{picture}")
     assert "prefers-color-scheme: dark" in made
 
 
-def test_decisions_have_their_parts_and_are_there_where_they_are_named():
-    numbers = {}
-    for path in glob.glob(os.path.join(ROOT, "docs", "adr", "*.md")):
-        name = os.path.basename(path)
-        number = name[:4]
-        assert number not in numbers, f"{name} and {numbers[number]}"
-        numbers[number] = name
-        text = read(f"docs/adr/{name}")
-        for part in ("## Context", "## Decision", "## What it costs",
-                     "## What would change our mind"):
-            assert part in text, f"{name} lacks {part}"
-        if number != "0000":
-            assert text.startswith(f"# {int(number)}. "), name
-    for folder in ("src", "include", "tests"):
-        for path in glob.glob(os.path.join(ROOT, folder, "**", "*.*"), recursive=True):
-            if not path.endswith((".h", ".cc", ".py", ".txt")):
-                continue
-            for number in re.findall(r"(?:docs/adr/|ADR )(\d{4})", read(path)):
-                assert number in numbers, f"{path} names decision {number}"
+def test_each_decision_says_what_it_costs_and_what_would_change_it():
+    notes = [page for page in PAGES if "/design/" in page and not page.endswith("README.md")]
+    assert len(notes) > 5
+    for note in notes:
+        text = " ".join(read(note).split())
+        parts = re.findall(r"\*\*What (it costs|would change this)\.\*\*", text)
+        # The note on the catalog is about one decision, and the others have one in each section.
+        decisions = 1 if note.endswith("/catalog.md") else read(note).count("\n## ")
+        assert parts == ["it costs", "would change this"] * decisions, note
 
 
 # Commands, exit codes, options, metrics ----------------------------------------------------------
@@ -199,7 +198,7 @@ def exit_codes():
 def test_the_one_table_of_exit_codes_is_complete():
     tables = [(page, table) for page in PAGES for table in
               re.findall(r"^\| (?:exit )?code \|.*?\n\n", read(page), flags=re.M | re.S | re.I)]
-    assert [page for page, _table in tables] == ["docs/manual/running.md"]
+    assert [page for page, _table in tables] == ["docs/reference/commands.md"]
     table = tables[0][1]
     assert {int(code) for code in re.findall(r"^\| (\d+) \|", table, flags=re.M)} == exit_codes()
 

@@ -14,9 +14,10 @@ import time
 
 import pytest
 
-from support import cleanup
+from support import cleanup, named_pages
 from support.markdown import dead_links
 from support.packaging import debian_package, deploy_files, packaged_failures
+from support.released_values import REVISIONS
 from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, ROOT, Relay, binary, pipeline
 
 WATCHDOG_S = 2.0
@@ -51,9 +52,8 @@ def test_the_links_of_the_packaged_manual_lead_somewhere(package, tmp_path):
     for path in (manual, "usr/share/doc/outrider/OPERATIONS.md",
                  "usr/share/doc/outrider/CONFIGURATION.md"):
         assert tmp_path / "relay" / path in pages
-    with open(os.path.join(ROOT, "packaging/moved-pages.txt"), encoding="utf-8") as moved:
-        for page in re.findall(r"^\w\S+", moved.read(), flags=re.M):
-            assert tmp_path / "relay/usr/share/doc/outrider/docs" / page in pages
+    named = named_pages.in_sources().union(*map(named_pages.in_sources, REVISIONS))
+    assert named_pages.not_found(named, tmp_path / "relay/usr/share/doc/outrider") == []
 
 
 def test_the_package_depends_on_the_libraries_the_binary_loads(package):
