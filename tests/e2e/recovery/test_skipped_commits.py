@@ -45,7 +45,7 @@ def stop_and_copy(pair, bank, missed=30):
 
 def documented_query(page, slot):
     """The manual's statement about the snapshot file."""
-    text = (CHECKOUT / "docs/reference" / page).read_text()
+    text = (CHECKOUT / "docs" / page).read_text()
     (query,) = re.findall(r"SELECT regexp_replace\(restart_lsn.*?;", text, re.DOTALL)
     return query.replace("'outrider'", f"'{slot}'")
 
@@ -83,7 +83,7 @@ def test_the_former_primarys_snapshot_brings_deleted_rows_back(pair, webhook):
     stop_and_copy(pair, bank)
     pair.switch_over()
     assert SKIPPED in refused_start(bank.relays[0])
-    ((name,),) = bank.sql(documented_query("recovery.md", bank.name))
+    ((name,),) = bank.sql(documented_query("reference/recovery.md", bank.name))
     pair.copy(f"pg_logical/snapshots/{name}")
     bank.start().catch_up().assert_in_order()
     assert not bank.lost()
@@ -92,7 +92,7 @@ def test_the_former_primarys_snapshot_brings_deleted_rows_back(pair, webhook):
 def test_the_manuals_check_by_hand_tells_whether_a_copy_has_its_snapshot(pair, webhook):
     bank = pair.bank(webhook)
     stop_and_copy(pair, bank)
-    check = documented_query("upgrading.md", bank.name)
+    check = documented_query("guides/upgrading.md", bank.name)
     assert pair.standby.scalar(check) is False
     pair.copy_snapshots(since=0)
     assert pair.standby.scalar(check) is True
