@@ -253,7 +253,7 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
         order_warnings_.push_back(fmt::format(
             "warning: rows of {} that still wait and have the same {} are published in the order "
             "of the primary key, which may not be the order in which they were written; none is "
-            "lost. See docs/guides/migrating.md, \"From polling to the WAL\"",
+            "lost. See docs/guides/change-over.md, \"From polling to the WAL\"",
             quote_table_name(name), quote_identifier(polled.order.name)));
       }
       if (polled.due) scheduled_.push_back(polled);

@@ -212,7 +212,7 @@ def expect_no_gap(s):
 
 
 def change_over(s):
-    """To the other source mode (docs/guides/migrating.md), with events waiting at each step."""
+    """To the other source mode (docs/guides/change-over.md), with events waiting at each step."""
     assert s.relay.stop() == 0
     s.write(8)
     if s.setup.polls:

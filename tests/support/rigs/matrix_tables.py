@@ -107,7 +107,7 @@ class Layout:
         )
 
 
-#: What docs/guides/migrating.md adds to a table before it is polled.
+#: What docs/guides/polling.md adds to a table before it is polled.
 POLLING_COLUMNS = [
     "processed_at timestamptz",
     "attempts integer NOT NULL DEFAULT 0",
