@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.downloads import promtool, shipped_librdkafka
 from support.rigs.quickstart import Terminal, blocks, first_terminal
@@ -106,15 +107,16 @@ def write_and_consume(reader, cluster, consumer):
     return kind
 
 
-def turn_on_the_clean_up(reader, cluster, kind):
+def turn_on_the_clean_up(reader, cluster, consumer, kind):
     edit(reader.terminal, piece(RUNNING, "Clean-up"))
     old = "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, created_at)"
     cluster.psql(f"{old} VALUES ('{kind}', '17', 'Old', now() - interval '8 days')", "shop")
+    # The reload then stores the row's receipt, so the clean-up's first round can delete it.
+    consumer.read_until(f"outbox.event.{kind}", 3)
     reader.run("Clean-up")
     reader.run("Clean-up")
-    assert cluster.scalar(
-        "SELECT has_table_privilege('outrider_relay', 'outbox', 'DELETE')", dbname="shop"
-    )
+    rows = "SELECT event_type = 'Old' FROM outbox"
+    wait_until(lambda: cluster.query(rows, dbname="shop") == [(False,)] * 3, 90, "the clean-up")
 
 
 def check_the_scrape_configuration(reader, tmp_path):
@@ -143,7 +145,7 @@ def test_a_reader_reaches_a_pair_with_clean_up_and_alerts(database, broker, tmp_
             kind = write_and_consume(reader, cluster, consumer)
             reader.repeat("The status")
             reader.run("Changing the configuration")
-            turn_on_the_clean_up(reader, cluster, kind)
+            turn_on_the_clean_up(reader, cluster, consumer, kind)
 
             reader.terminal = second
             shutil.copy(Path(first.folder, "outrider.yaml"), second.folder)

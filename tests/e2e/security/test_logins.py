@@ -130,7 +130,7 @@ def test_the_guide_sends_the_rows_of_an_existing_outbox(reader, broker, tmp_path
     terminal.save_configuration(yaml.safe_dump(config, width=200))
     manual = Reader(terminal, guide)
     manual.run("Prepare PostgreSQL")
-    manual.run("Prepare the database")
+    manual.run("Prepare the database", replace={"--with emit ": ""})
     with manual.start("Start the relay", tmp_path / "log"):
         terminal.wait_for_status("ready, ")
         if not snapshot:
