@@ -20,7 +20,7 @@ PROGRAMS = {"python3": [sys.executable], "mvn": MAVEN}
 
 
 def commands_of(language):
-    row = re.search(rf"^\| \[{language}\].*", (EXAMPLES / "README.md").read_text(), flags=re.M)
+    row = re.search(rf"^\| {language}: .*", (EXAMPLES / "README.md").read_text(), flags=re.M)
     commands = map(shlex.split, re.findall(r"`(.*?)`", row.group()))
     return [[*PROGRAMS.get(first, [first]), *rest] for first, *rest in commands]
 

@@ -197,7 +197,8 @@ def exit_codes():
 
 def test_the_one_table_of_exit_codes_is_complete():
     tables = [(page, table) for page in PAGES for table in
-              re.findall(r"^\| (?:exit )?code \|.*?\n\n", read(page), flags=re.M | re.S | re.I)]
+              re.findall(r"^\| (?:exit )?code \|.*?\n\n", read(page), flags=re.M | re.S | re.I)
+              if re.search(r"^\| \d+ \|", table, flags=re.M)]  # Errors have codes too.
     assert [page for page, _table in tables] == ["docs/reference/commands.md"]
     table = tables[0][1]
     assert {int(code) for code in re.findall(r"^\| (\d+) \|", table, flags=re.M)} == exit_codes()
@@ -231,8 +232,8 @@ def test_options_that_are_named_exist(page):
     for span in code_spans(read(page)):
         name = span.partition(":")[0].strip()
         if re.fullmatch(r"[a-z_]+(\.[a-z_]+)+", name) and name.split(".")[0] in SECTIONS:
-            if name.startswith("outbox.event"):
-                continue  # A topic.
+            if name.startswith("outbox.event") or name.endswith(".yaml"):
+                continue  # A topic or a file.
             assert name in known or name in sections, f"{page}: {span}"
         elif re.fullmatch(r"[a-z_]+_(ms|us)|[a-z]+_[a-z_]*_max", name):
             assert name in last_words, f"{page}: {span}"
