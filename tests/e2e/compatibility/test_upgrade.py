@@ -234,6 +234,11 @@ def trigger_check(r):
     return next(check for check in json.loads(told)["checks"] if check["number"] == 44)
 
 
+def is_verdict_of_the_receipts(line):
+    """They may have found the hidden row already, and cannot close a gap in a rewritten table."""
+    return line.get("rows") == "1" or (line.get("gap") == "1" and "rewritten" in line["message"])
+
+
 @pytest.mark.parametrize("init_again", [False, True], ids=["old_trigger", "after_init"])
 def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     r = watched.start(program=later_release)
@@ -268,6 +273,6 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     assert [gap.covers(row) for row in (before, hidden, last)] == [False, True, False], gap
     usual = {json.loads(line)["message"] for line in of_the_release}
     alarms = [line for line in r.complaints() if json.loads(line)["message"] not in usual]
-    if released.has_receipts(later_release):  # They may have shown it the hidden row already.
-        alarms = [line for line in alarms if json.loads(line).get("rows") != "1"]
+    if released.has_receipts(later_release):
+        alarms = [line for line in alarms if not is_verdict_of_the_receipts(json.loads(line))]
     assert len(alarms) == 1 and GAP_POSSIBLE in alarms[0], alarms
