@@ -49,8 +49,9 @@ def _cached(unit: Unit, command: list[str]) -> list[str]:
     findings = _run(unit, command)
     broken = {_place(one) for one in findings if _DOES_NOT_COMPILE in one}
     if broken and len(unit.files) > 1:
-        # Two files may have private helpers of one name; the error is then in the later one.
-        apart = tuple(path for path in unit.files if path in broken)
+        # Two files may have private helpers of one name; the error is then in the later one, or in
+        # a header that it includes.
+        apart = tuple(path for path in unit.files if Unit((path,), unit.flags).reach() & broken)
         if len(apart) in (0, len(unit.files)):
             apart = unit.files[len(unit.files) // 2 :]
         rest = tuple(path for path in unit.files if path not in apart)

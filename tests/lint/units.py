@@ -24,6 +24,8 @@ _DECLARATION = re.compile(
     r"|(?!namespace|using namespace)[A-Za-z\[][^(={\n]*?[ &*](\w+)(?:\(| =|\{|\[|;))",
     re.M,
 )
+_NAMESPACE = re.compile(r"^namespace (\S+)", re.M)
+_TYPE = re.compile(r"^(?:(?:struct|class|enum class|enum) (\w+)[^;\n]*\{|using (\w+) =)", re.M)
 
 Flag = tuple[str, ...]
 
@@ -75,13 +77,15 @@ class _Pack:
     lines: int
     private_names: frozenset[str]
     names_in_headers: frozenset[str]
+    header_of_type: dict[str, str]
 
     @classmethod
     def of(cls, single: Unit) -> "_Pack":
         private = "".join(_ANONYMOUS_NAMESPACE.findall(read(single.files[0])))
-        headers = (read(path) for path in single.reach() if path.endswith(".h"))
-        public = frozenset().union(*map(_declared_names, headers))
-        return cls(single, single.lines(), _declared_names(private), public)
+        headers = sorted(path for path in single.reach() if path.endswith(".h"))
+        public = frozenset().union(*(_declared_names(read(path)) for path in headers))
+        types = {name: path for path in headers for name in _defined_types(path)}
+        return cls(single, single.lines(), _declared_names(private), public, types)
 
     def fits(self, other: "_Pack") -> bool:
         return (
@@ -89,6 +93,7 @@ class _Pack:
             and self.private_names.isdisjoint(other.private_names)
             and self.private_names.isdisjoint(other.names_in_headers - self.names_in_headers)
             and other.private_names.isdisjoint(self.names_in_headers - other.names_in_headers)
+            and all(self.header_of_type.get(t, h) == h for t, h in other.header_of_type.items())
         )
 
     def joined(self, other: "_Pack") -> "_Pack":
@@ -98,6 +103,7 @@ class _Pack:
             self.lines + other.lines,
             self.private_names | other.private_names,
             self.names_in_headers | other.names_in_headers,
+            self.header_of_type | other.header_of_type,
         )
 
 
@@ -127,6 +133,13 @@ def packed_by_folder(singles: list[Unit]) -> list[Unit]:
 @cache
 def _declared_names(text: str) -> frozenset[str]:
     return frozenset(match[1] or match[2] for match in _DECLARATION.finditer(text))
+
+
+@cache
+def _defined_types(header: str) -> list[str]:
+    """Their names, each with the header's first namespace."""
+    namespace = _NAMESPACE.findall(read(header))[:1]
+    return ["::".join([*namespace, one[1] or one[2]]) for one in _TYPE.finditer(read(header))]
 
 
 def _flags_by_source(build: Path) -> dict[str, list[Flag]]:

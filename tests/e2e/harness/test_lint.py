@@ -189,6 +189,18 @@ def test_sources_that_cannot_be_joined_are_checked_apart(repository):
     assert code == 1 and "undeclared identifier 'missing'" in output, output
 
 
+def test_names_that_would_clash_are_kept_apart_without_a_failed_run(repository):
+    repository.write("src/a/alias.h", "using Field = int;\n")
+    repository.write("src/b/type.h", "struct Field {};\n")
+    private = "namespace {\nconst int kSize = 1;\n}  // namespace\n"
+    repository.write("src/a/first.cc", '#include "a/alias.h"\n' + private)
+    repository.write("src/a/second.cc", private)
+    repository.write("src/b/third.cc", '#include "b/type.h"\n')
+    code, output = repository.lint()
+    assert code == 0, output
+    assert len(list(repository.folder.glob("build/lint/clang-tidy/*.json"))) == 2
+
+
 def test_a_cached_result_ends_with_a_change_of_an_included_header(repository):
     repository.write("src/a/big.h", "struct Big {\n  int size() const;\n};\n")
     repository.release()
