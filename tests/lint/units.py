@@ -64,7 +64,8 @@ def single_units(files: list[str], build: Path) -> list[Unit]:
         # A header, or a source that the build has not seen yet, borrows its nearest neighbour's.
         folder = os.path.dirname(path)
         own = known.get(path) or flags_in(f"{folder}/")
-        return (*own, ("-iquote", os.path.abspath(folder)))
+        # Programs that tests compile by themselves need the client's headers.
+        return (*own, ("-I", os.path.abspath("include")), ("-iquote", os.path.abspath(folder)))
 
     return [Unit((path,), flags_of(path)) for path in files]
 
