@@ -90,7 +90,7 @@ TEST(KafkaPartitions, ABatchForADeletedTopicLosesTheProducer) {
   ASSERT_TRUE(driver.produce_all(10, 20));
   ASSERT_TRUE(driver.turn_until([&] { return !driver.lost_.empty(); }));
   EXPECT_EQ(driver.lost_[0].kind, ErrorKind::transient);
-  EXPECT_THAT(driver.lost_[0].message, testing::HasSubstr(kTopic));
+  EXPECT_THAT(driver.lost_[0].message, ::testing::HasSubstr(kTopic));
   EXPECT_EQ(driver.delivered_.size(), 10U);
 }
 

@@ -12,11 +12,11 @@ namespace {
 
 using test::MockBroker;
 using test::SinkDriver;
-using testing::Contains;
-using testing::HasSubstr;
-using testing::Not;
+using ::testing::Contains;
+using ::testing::HasSubstr;
+using ::testing::Not;
 
-class KafkaRotation : public testing::Test {
+class KafkaRotation : public ::testing::Test {
  protected:
   void SetUp() override { driver_.sink(); }
 

@@ -9,9 +9,9 @@ namespace outrider {
 namespace {
 
 using namespace std::chrono_literals;
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
-class KafkaStall : public testing::Test {
+class KafkaStall : public ::testing::Test {
  protected:
   void SetUp() override {
     broker_.create_topic(positions_, 1);
@@ -50,7 +50,7 @@ TEST_F(KafkaStall, TheBrokersErrorIsNamedUntilTheAcknowledgement) {
   broker_.clear_errors(test::kProduceRequest);
   ASSERT_TRUE(driver_.turn_until([&] { return driver_.delivered_.size() == 2; }));
   EXPECT_EQ(reason(), "");
-  EXPECT_THAT(driver_.log_, testing::Not(testing::Contains(HasSubstr("MessageSet"))));
+  EXPECT_THAT(driver_.log_, ::testing::Not(::testing::Contains(HasSubstr("MessageSet"))));
 }
 
 TEST_F(KafkaStall, APartitionWithoutALeader) {

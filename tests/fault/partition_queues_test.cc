@@ -11,9 +11,9 @@ namespace outrider {
 namespace {
 
 using namespace std::chrono_literals;
-using testing::ContainsRegex;
-using testing::HasSubstr;
-using testing::Not;
+using ::testing::ContainsRegex;
+using ::testing::HasSubstr;
+using ::testing::Not;
 
 /// It has seen the path carry megabytes at once.
 BatchPace fast_pace() {
@@ -22,7 +22,7 @@ BatchPace fast_pace() {
   return pace;
 }
 
-class PartitionQueuesTest : public testing::Test {
+class PartitionQueuesTest : public ::testing::Test {
  protected:
   /// The partition has acknowledged one record, so the next ones are queued.
   void SetUp() override {

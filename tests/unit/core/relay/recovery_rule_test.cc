@@ -8,7 +8,7 @@
 namespace outrider {
 namespace {
 
-class RecoveryRuleTest : public testing::Test {
+class RecoveryRuleTest : public ::testing::Test {
  protected:
   /// The checkpoint is at 500, behind an event at 400, and the slot has moved on to 900.
   RecoveryRuleTest() {
@@ -74,7 +74,7 @@ TEST_F(RecoveryRuleTest, LateRowsNeverTakeTheCheckpointBack) {
 
 TEST_F(RecoveryRuleTest, AnUnfinishedSnapshotStops) {
   stored_.point.snapshot = "{}";
-  EXPECT_THAT(decide().error().message, testing::HasSubstr("the snapshot is not finished"));
+  EXPECT_THAT(decide().error().message, ::testing::HasSubstr("the snapshot is not finished"));
 }
 
 TEST_F(RecoveryRuleTest, ARefusalIsForeseenWithoutASlot) {
@@ -82,7 +82,7 @@ TEST_F(RecoveryRuleTest, ARefusalIsForeseenWithoutASlot) {
   EXPECT_TRUE(rule_.foresee(facts_, second(0)));
   facts_.obstacle = "rows are gone";
   EXPECT_THAT(rule_.foresee(facts_, second(0)).error().message,
-              testing::HasSubstr("rows are gone"));
+              ::testing::HasSubstr("rows are gone"));
   facts_.checkpoint.reset();
   EXPECT_EQ(rule_.foresee(facts_, second(0)).error().cause, ErrorCause::slot_lost);
   facts_.receipts_position = Lsn();
@@ -92,7 +92,7 @@ TEST_F(RecoveryRuleTest, ARefusalIsForeseenWithoutASlot) {
 TEST_F(RecoveryRuleTest, ARunWithoutReceiptsIsForeseen) {
   facts_.receipts_position = wal(450);
   facts_.checkpoint = stored_;
-  EXPECT_THAT(rule_.foreseen_obstacle(facts_), testing::HasSubstr("no receipts from before"));
+  EXPECT_THAT(rule_.foreseen_obstacle(facts_), ::testing::HasSubstr("no receipts from before"));
   facts_.checkpoint->receipts_from = wal(100);
   EXPECT_EQ(rule_.foreseen_obstacle(facts_), "");
 }

@@ -5,7 +5,7 @@
 namespace outrider {
 namespace {
 
-class TimestampWindowsTest : public testing::Test {
+class TimestampWindowsTest : public ::testing::Test {
  protected:
   static constexpr std::int64_t kMinute = 60'000;
   static constexpr std::int64_t kStart = 1'800'000'000'000;

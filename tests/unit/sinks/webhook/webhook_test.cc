@@ -134,7 +134,7 @@ TEST(WebhookRequest, DebeziumsFormatHasTheFirstHeadersAndNoTombstones) {
       config, {event({}, {{"id", "0"}}), event("1", {{"id", "\"a\""}}), event("2", {{"id", "b"}})});
   EXPECT_EQ(request.body, "[1,2]");
   EXPECT_THAT(request.headers,
-              AllOf(testing::StartsWith("X-DEBEZIUM-ID: ImEi\nContent-Type: application/"),
+              AllOf(::testing::StartsWith("X-DEBEZIUM-ID: ImEi\nContent-Type: application/"),
                     Not(HasSubstr("outrider"))));
 }
 

@@ -7,7 +7,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class ReportPaceTest : public testing::Test {
+class ReportPaceTest : public ::testing::Test {
  protected:
   /// Returns after how many of the turns a report would wake the loop.
   int stream(int turns, std::chrono::milliseconds gap) {
