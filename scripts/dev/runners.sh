@@ -63,6 +63,7 @@ python_tests() {
 
 # test_workers [PER_CORE]: each worker runs servers of its own, and most tests wait more than they
 # compute. The long ones compute more, and have two workers a core.
+# shellcheck disable=SC2120  # Other parts pass the argument.
 test_workers() {
   local per_core=${1:-2} cores
   cores=$(nproc)
