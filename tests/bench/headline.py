@@ -19,8 +19,13 @@ _ROWS = (
         "p50_ms",
         " ms",
     ),
-    ("p99 latency beside a bulk job", "bulk", "p99_ms", " ms"),
-    ("pgbench with an event, commits a second ({alone} with no relay)", "pgbench", _ALONE.name, ""),
+    ("p99 latency while one transaction fills another table", "bulk", "p99_ms", " ms"),
+    (
+        "pgbench commits a second, each with one event ({alone} with no relay)",
+        "pgbench",
+        _ALONE.name,
+        "",
+    ),
 )
 _MEMORY = Figure("single", OURS, "peak_mb")
 FIGURES = (
@@ -46,7 +51,7 @@ def section(runs):
     for title, scenario, figure, unit in _ROWS:
         figures = [Figure(scenario, name, figure) for name in _COLUMNS]
         cells = [_rounded(each, runs) + unit if each in FIGURES else "not run" for each in figures]
-        caveat = " (one round)" if len(figures[0].rounds(runs)) == 1 else ""
+        caveat = " (measured once)" if len(figures[0].rounds(runs)) == 1 else ""
         rows.append([title.format(alone=_rounded(_ALONE, runs)) + caveat, *cells])
     return (
         f"{markdown(rows)}\n\n"
