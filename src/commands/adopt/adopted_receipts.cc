@@ -87,9 +87,12 @@ Result<> examine_table(SqlSession& session, const QualifiedName& name,
   // A table that is newer than the relay's last look has no row in the registry yet.
   OUTRIDER_TRY(QueryResult rows,
                session.query(fmt::format(
-                   "SELECT {} AS floor FROM ((SELECT {} AS slot, {} AS outbox) own LEFT JOIN "
-                   "outrider.receipt_tables USING (slot, outbox)) t",
-                   floor_sql(), quote_literal(receipts.slot), quote_literal(receipts.outbox))));
+                   R"(SELECT {floor} AS floor
+FROM (
+  (SELECT {slot} AS slot, {outbox} AS outbox) own
+  LEFT JOIN outrider.receipt_tables USING (slot, outbox)) t)",
+                   fmt::arg("floor", floor_sql()), fmt::arg("slot", quote_literal(receipts.slot)),
+                   fmt::arg("outbox", quote_literal(receipts.outbox)))));
   const Second floor = rows.number(0, "floor").value_or(kEndOfTime);
   TableCensus census(receipts, point, false);
   OUTRIDER_TRY(rows, scan_outbox(session, census.statement()));
@@ -156,23 +159,38 @@ std::string receipts_since_sql(const PipelineConfig& pipeline,
                                const std::vector<CandidateTable>& tables, Second since) {
   const std::string& slot = pipeline.source.slot;
   return fmt::format(
-      "{2};\n{3};\nDELETE FROM outrider.receipts WHERE slot = {0} AND kind = 'e' AND second >= "
-      "{1};\n"
-      "UPDATE outrider.receipt_tables SET first_second = least(first_second, {1}), floor_second = "
-      "{1} WHERE slot = {0} AND first_second IS NOT NULL;\n",
-      quote_literal(slot), since, unregister_pipeline_sql(slot),
-      register_pipeline_sql(pipeline, tables));
+      R"({unregister};
+{register};
+DELETE FROM outrider.receipts
+WHERE slot = {slot} AND kind = 'e' AND second >= {since};
+UPDATE outrider.receipt_tables
+SET first_second = least(first_second, {since}), floor_second = {since}
+WHERE slot = {slot} AND first_second IS NOT NULL;
+)",
+      fmt::arg("slot", quote_literal(slot)), fmt::arg("since", since),
+      fmt::arg("unregister", unregister_pipeline_sql(slot)),
+      fmt::arg("register", register_pipeline_sql(pipeline, tables)));
 }
 
 // After a dump and restore the stored OIDs name other tables, and would look like renames.
 std::string adopt_receipts_sql(const SlotIdentity& here) {
   return fmt::format(
-      "UPDATE outrider.receipt_tables t SET earlier_until = NULL, floor_second = {2}, table_oid = "
-      "CASE WHEN absent_since IS NULL THEN pg_catalog.to_regclass(outbox) END WHERE slot = {0};\n"
-      "UPDATE outrider.receipt_pipelines SET position = CASE WHEN system_id = {1} AND position <= "
-      "pg_catalog.pg_current_wal_lsn() THEN position ELSE '0/1' END, system_id = {1}, timeline = "
-      "NULL, writers = '{{}}' WHERE slot = {0}",
-      quote_literal(here.slot), quote_literal(here.system_id), floor_sql());
+      R"(UPDATE outrider.receipt_tables t
+SET earlier_until = NULL,
+  floor_second = {floor},
+  table_oid = CASE WHEN absent_since IS NULL THEN pg_catalog.to_regclass(outbox) END
+WHERE slot = {slot};
+UPDATE outrider.receipt_pipelines
+SET position = CASE
+    WHEN system_id = {system} AND position <= pg_catalog.pg_current_wal_lsn() THEN position
+    ELSE '0/1'
+  END,
+  system_id = {system},
+  timeline = NULL,
+  writers = '{{}}'
+WHERE slot = {slot})",
+      fmt::arg("slot", quote_literal(here.slot)), fmt::arg("system", quote_literal(here.system_id)),
+      fmt::arg("floor", floor_sql()));
 }
 
 }  // namespace outrider

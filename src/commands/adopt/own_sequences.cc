@@ -64,12 +64,15 @@ Result<OwnSequences> find_own_sequences(SqlSession& session,
 
 // Writers wait for the lock, so the table is searched before it is taken.
 Result<> advance_sequence(SqlSession& session, const OwnSequence& sequence) {
-  OUTRIDER_TRY(
-      const QueryResult last,
-      session.query(fmt::format("SELECT {0} AS number, {1} AS time FROM {2} ORDER BY {0} "
-                                "DESC NULLS LAST LIMIT 1",
-                                sequence.column, sequence.time.empty() ? "NULL" : sequence.time,
-                                sequence.table)));
+  OUTRIDER_TRY(const QueryResult last,
+               session.query(fmt::format(
+                   R"(SELECT {column} AS number, {time} AS time
+FROM {table}
+ORDER BY {column} DESC NULLS LAST
+LIMIT 1)",
+                   fmt::arg("column", sequence.column),
+                   fmt::arg("time", sequence.time.empty() ? "NULL" : sequence.time),
+                   fmt::arg("table", sequence.table))));
   if (last.rows.empty()) return {};
   const std::int64_t highest = last.number(0, "number").value_or(0);
   std::string sql = "LOCK TABLE " + sequence.table + " IN SHARE ROW EXCLUSIVE MODE; ";

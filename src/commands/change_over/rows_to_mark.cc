@@ -52,11 +52,18 @@ Result<std::int64_t> RowsToMark::count(const std::string& sql) {
 Result<> RowsToMark::remember(const std::string& snapshot) {
   for (std::size_t i = 0; i < tables_.size(); ++i) {
     OUTRIDER_TRY(session_.query(fmt::format(
-        "BEGIN ISOLATION LEVEL REPEATABLE READ; {}CREATE TEMPORARY "
-        "TABLE {} AS SELECT {} AS outrider_id, tableoid AS outrider_relation, xmin AS outrider_xid "
-        "FROM {} WHERE {}; COMMIT",
-        snapshot.empty() ? "" : "SET TRANSACTION SNAPSHOT " + quote_literal(snapshot) + "; ",
-        remembered(i), tables_[i].id, quote_table_name(tables_[i].name), tables_[i].book.waits())));
+        R"(BEGIN ISOLATION LEVEL REPEATABLE READ;
+{use_snapshot}CREATE TEMPORARY TABLE {remembered} AS
+SELECT {id} AS outrider_id, tableoid AS outrider_relation, xmin AS outrider_xid
+FROM {table}
+WHERE {waits};
+COMMIT)",
+        fmt::arg(
+            "use_snapshot",
+            snapshot.empty() ? "" : "SET TRANSACTION SNAPSHOT " + quote_literal(snapshot) + "; "),
+        fmt::arg("remembered", remembered(i)), fmt::arg("id", tables_[i].id),
+        fmt::arg("table", quote_table_name(tables_[i].name)),
+        fmt::arg("waits", tables_[i].book.waits()))));
   }
   return {};
 }
@@ -73,9 +80,13 @@ Result<std::int64_t> RowsToMark::copy_letters() {
   for (std::string after = "0";;) {
     OUTRIDER_TRY(const QueryResult page,
                  letters->query(fmt::format(
-                     "SELECT number, table_name, event_id, xid FROM outrider.dead_letters WHERE "
-                     "slot = {} AND number > {} ORDER BY number LIMIT {}",
-                     quote_literal(config_.source.slot), after, kLettersCopiedAtOnce)));
+                     R"(SELECT number, table_name, event_id, xid
+FROM outrider.dead_letters
+WHERE slot = {slot} AND number > {after}
+ORDER BY number
+LIMIT {limit})",
+                     fmt::arg("slot", quote_literal(config_.source.slot)), fmt::arg("after", after),
+                     fmt::arg("limit", kLettersCopiedAtOnce))));
     if (page.rows.empty()) return copied;
     std::vector<std::string> values;
     for (std::size_t row = 0; row < page.rows.size(); ++row) {
@@ -96,16 +107,22 @@ Result<RowsToMark::Letters> RowsToMark::leave_dead_letters() {
   Letters letters;
   OUTRIDER_TRY(letters.stored, copy_letters());
   for (std::size_t i = 0; letters.stored > 0 && i < tables_.size(); ++i) {
-    OUTRIDER_TRY(
-        const std::int64_t rows,
-        count(fmt::format(
-            "WITH gone AS (DELETE FROM {} p WHERE EXISTS (SELECT FROM pg_temp.outrider_letters l "
-            "WHERE l.id = pg_catalog.convert_to(p.outrider_id::text, 'UTF8') AND l.name IN "
-            "(pg_catalog.convert_to({}, 'UTF8'), pg_catalog.convert_to("
-            "p.outrider_relation::pg_catalog.regclass::text, 'UTF8'))) OR "
-            "p.outrider_xid::text::bigint IN (SELECT xid FROM pg_temp.outrider_letters WHERE id = "
-            "'') RETURNING 1) SELECT pg_catalog.count(*) FROM gone",
-            remembered(i), quote_literal(quote_table_name(tables_[i].name)))));
+    OUTRIDER_TRY(const std::int64_t rows,
+                 count(fmt::format(
+                     R"(WITH gone AS (
+  DELETE FROM {remembered} p
+  WHERE EXISTS (
+      SELECT FROM pg_temp.outrider_letters l
+      WHERE l.id = pg_catalog.convert_to(p.outrider_id::text, 'UTF8')
+        AND l.name IN (
+          pg_catalog.convert_to({name}, 'UTF8'),
+          pg_catalog.convert_to(p.outrider_relation::pg_catalog.regclass::text, 'UTF8')))
+    OR p.outrider_xid::text::bigint IN (SELECT xid FROM pg_temp.outrider_letters WHERE id = '')
+  RETURNING 1)
+SELECT pg_catalog.count(*)
+FROM gone)",
+                     fmt::arg("remembered", remembered(i)),
+                     fmt::arg("name", quote_literal(quote_table_name(tables_[i].name))))));
     letters.rows += rows;
   }
   return letters;
@@ -114,11 +131,12 @@ Result<RowsToMark::Letters> RowsToMark::leave_dead_letters() {
 Result<std::string> RowsToMark::row_filter(const QualifiedName& table) {
   OUTRIDER_TRY(const QueryResult rows,
                session_.query(fmt::format(
-                   "SELECT coalesce(rowfilter, 'true') AS filter FROM "
-                   "pg_catalog.pg_publication_tables WHERE pubname = {} AND schemaname = {} AND "
-                   "tablename = {}",
-                   quote_literal(config_.source.publication), quote_literal(table.schema),
-                   quote_literal(table.table))));
+                   R"(SELECT coalesce(rowfilter, 'true') AS filter
+FROM pg_catalog.pg_publication_tables
+WHERE pubname = {publication} AND schemaname = {schema} AND tablename = {table})",
+                   fmt::arg("publication", quote_literal(config_.source.publication)),
+                   fmt::arg("schema", quote_literal(table.schema)),
+                   fmt::arg("table", quote_literal(table.table)))));
   return rows.rows.empty() ? "false" : rows.text(0, "filter");
 }
 
@@ -139,12 +157,16 @@ Result<RowsToMark::Unknown> RowsToMark::leave_unknown(const Coverage& coverage) 
       OUTRIDER_TRY(const std::string filter, row_filter(tables_[i].name));
       conditions_[i] += fmt::format(" AND ({})", filter);
     }
-    OUTRIDER_TRY(
-        const std::int64_t left,
-        count(fmt::format("SELECT pg_catalog.count(*) FROM {} o JOIN {} p ON {} WHERE ({} "
-                          "AND {}) IS NOT TRUE",
-                          quote_table_name(tables_[i].name), remembered(i),
-                          has_remembered_id(tables_[i]), kIsRememberedRow, conditions_[i])));
+    OUTRIDER_TRY(const std::int64_t left, count(fmt::format(
+                                              R"(SELECT pg_catalog.count(*)
+FROM {table} o
+JOIN {remembered} p ON {same_id}
+WHERE ({same_row} AND {condition}) IS NOT TRUE)",
+                                              fmt::arg("table", quote_table_name(tables_[i].name)),
+                                              fmt::arg("remembered", remembered(i)),
+                                              fmt::arg("same_id", has_remembered_id(tables_[i])),
+                                              fmt::arg("same_row", kIsRememberedRow),
+                                              fmt::arg("condition", conditions_[i]))));
     unknown.rows += left;
     unknown.need_a_decision |=
         left > 0 && (!told_apart || (coverage.gap && !covered.is_surveyed()));
@@ -164,13 +186,26 @@ Result<std::int64_t> RowsToMark::leave_missed() {
     OUTRIDER_TRY(
         const std::int64_t rows,
         count(fmt::format(
-            "SET LOCAL enable_nestloop = off; WITH gone AS (DELETE FROM {} p USING {} o WHERE {} "
-            "AND {} AND ({}) AND ({}) IS NOT TRUE AND NOT EXISTS (SELECT FROM (SELECT "
-            "pg_catalog.unnest(r.hashes) FROM outrider.receipts r WHERE {}) sent (hash) WHERE "
-            "sent.hash = {}) RETURNING 1) SELECT pg_catalog.count(*) FROM gone",
-            remembered(i), quote_table_name(table.name), has_remembered_id(table), kIsRememberedRow,
-            conditions_[i], receipts->predates_sql(), receipts->own_sql("r"),
-            receipts->definition.hash_sql())));
+            R"(SET LOCAL enable_nestloop = off;
+WITH gone AS (
+  DELETE FROM {remembered} p
+  USING {table} o
+  WHERE {same_id}
+    AND {same_row}
+    AND ({condition})
+    AND ({predates}) IS NOT TRUE
+    AND NOT EXISTS (
+      SELECT FROM (SELECT pg_catalog.unnest(r.hashes) FROM outrider.receipts r WHERE {own})
+        sent (hash)
+      WHERE sent.hash = {hash})
+  RETURNING 1)
+SELECT pg_catalog.count(*)
+FROM gone)",
+            fmt::arg("remembered", remembered(i)), fmt::arg("table", quote_table_name(table.name)),
+            fmt::arg("same_id", has_remembered_id(table)), fmt::arg("same_row", kIsRememberedRow),
+            fmt::arg("condition", conditions_[i]), fmt::arg("predates", receipts->predates_sql()),
+            fmt::arg("own", receipts->own_sql("r")),
+            fmt::arg("hash", receipts->definition.hash_sql()))));
     missed += rows;
   }
   return missed;
@@ -189,12 +224,22 @@ Result<std::int64_t> RowsToMark::mark() {
   std::int64_t marked = 0;
   for (std::size_t i = 0; i < tables_.size(); ++i) {
     const std::string sql = fmt::format(
-        "WITH p AS (DELETE FROM {0} WHERE ctid = ANY (ARRAY(SELECT ctid FROM {0} LIMIT {1})) "
-        "RETURNING *), done AS (UPDATE {2} o SET {6} FROM p WHERE {3} "
-        "AND {4} AND ({5}) IS TRUE RETURNING 1) SELECT pg_catalog.count(*) AS taken, (SELECT "
-        "pg_catalog.count(*) FROM done) AS marked FROM p",
-        remembered(i), kMarkedAtOnce, quote_table_name(tables_[i].name),
-        has_remembered_id(tables_[i]), kIsRememberedRow, conditions_[i], tables_[i].book.mark());
+        R"(WITH p AS (
+  DELETE FROM {remembered}
+  WHERE ctid = ANY (ARRAY(SELECT ctid FROM {remembered} LIMIT {limit}))
+  RETURNING *),
+done AS (
+  UPDATE {table} o
+  SET {mark}
+  FROM p
+  WHERE {same_id} AND {same_row} AND ({condition}) IS TRUE
+  RETURNING 1)
+SELECT pg_catalog.count(*) AS taken, (SELECT pg_catalog.count(*) FROM done) AS marked
+FROM p)",
+        fmt::arg("remembered", remembered(i)), fmt::arg("limit", kMarkedAtOnce),
+        fmt::arg("table", quote_table_name(tables_[i].name)),
+        fmt::arg("same_id", has_remembered_id(tables_[i])), fmt::arg("same_row", kIsRememberedRow),
+        fmt::arg("condition", conditions_[i]), fmt::arg("mark", tables_[i].book.mark()));
     for (bool more = true; more;) {
       OUTRIDER_TRY(const QueryResult rows, session_.query(sql));
       marked += rows.number(0, "marked").value_or(0);

@@ -34,14 +34,18 @@ Fix fix_for_equal_ids(const DoctorInput& in, const NumberedOutbox& own,
 
 std::string numeric_columns_statement(const DoctorInput& in) {
   return fmt::format(
-      "SELECT a.attrelid, a.attname, (SELECT pg_catalog.min(s.oid) FROM pg_catalog.pg_attrdef f "
-      "JOIN pg_catalog.pg_depend d ON d.classid = f.tableoid AND d.objid = f.oid "
-      "JOIN pg_catalog.pg_class s ON s.tableoid = d.refclassid AND s.oid = d.refobjid "
-      "WHERE f.adrelid = a.attrelid AND f.adnum = a.attnum AND s.relkind = 'S') AS sequence "
-      "FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type t ON t.oid = a.atttypid "
-      "WHERE a.attrelid = ANY ('{{{}}}'::pg_catalog.oid[]) AND a.attnum > 0 "
-      "AND t.typcategory = 'N'",
-      join(in.server.tables, ",", &OutboxFacts::oid));
+      R"(SELECT a.attrelid, a.attname,
+  (SELECT pg_catalog.min(s.oid)
+   FROM pg_catalog.pg_attrdef f
+   JOIN pg_catalog.pg_depend d ON d.classid = f.tableoid AND d.objid = f.oid
+   JOIN pg_catalog.pg_class s ON s.tableoid = d.refclassid AND s.oid = d.refobjid
+   WHERE f.adrelid = a.attrelid AND f.adnum = a.attnum AND s.relkind = 'S') AS sequence
+FROM pg_catalog.pg_attribute a
+JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
+WHERE a.attrelid = ANY ('{{{tables}}}'::pg_catalog.oid[])
+  AND a.attnum > 0
+  AND t.typcategory = 'N')",
+      fmt::arg("tables", join(in.server.tables, ",", &OutboxFacts::oid)));
 }
 
 std::vector<NumberedOutbox> numbered_outboxes(const DoctorInput& in, const QueryResult& columns) {

@@ -14,12 +14,19 @@ namespace {
 /// `is_gone` is NULL if no row was sent yet, and false if a clean-up may have taken the rows.
 std::string newest_rows_sql(const TableReceipts& table) {
   return fmt::format(
-      "SELECT CASE WHEN t.cleaned_second >= coalesce(n.second, t.cleaned_second) THEN false WHEN "
-      "n.second IS NOT NULL THEN NOT EXISTS (SELECT FROM {} o WHERE {} >= "
-      "pg_catalog.to_timestamp(n.second)) END AS is_gone FROM outrider.receipt_tables t, (SELECT "
-      "pg_catalog.max(r.second) AS second FROM outrider.receipts r WHERE {} AND r.kind = 's' AND "
-      "r.second > {}) n WHERE {}",
-      table.outbox, table.definition.time_sql(), table.own_sql("r"), kUndated, table.own_sql("t"));
+      R"(SELECT CASE
+    WHEN t.cleaned_second >= coalesce(n.second, t.cleaned_second) THEN false
+    WHEN n.second IS NOT NULL
+      THEN NOT EXISTS (SELECT FROM {table} o WHERE {time} >= pg_catalog.to_timestamp(n.second))
+  END AS is_gone
+FROM outrider.receipt_tables t,
+  (SELECT pg_catalog.max(r.second) AS second
+   FROM outrider.receipts r
+   WHERE {own} AND r.kind = 's' AND r.second > {undated}) n
+WHERE {registered})",
+      fmt::arg("table", table.outbox), fmt::arg("time", table.definition.time_sql()),
+      fmt::arg("own", table.own_sql("r")), fmt::arg("undated", kUndated),
+      fmt::arg("registered", table.own_sql("t")));
 }
 
 std::string table_without_rows(const DoctorInput& in) {

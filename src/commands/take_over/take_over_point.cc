@@ -1,5 +1,7 @@
 #include "commands/take_over/take_over_point.h"
 
+#include <fmt/format.h>
+
 #include <map>
 #include <optional>
 #include <string_view>
@@ -30,11 +32,12 @@ struct PublicationState {
 };
 
 Result<PublicationState> publication_state(TakeOverSession& session) {
-  OUTRIDER_TRY(
-      const QueryResult slot,
-      session.slots().query("SELECT max(catalog_xmin::text) AS xid FROM pg_replication_slots WHERE "
-                            "slot_name = " +
-                            quote_literal(session.source().slot)));
+  OUTRIDER_TRY(const QueryResult slot,
+               session.slots().query(fmt::format(
+                   R"(SELECT max(catalog_xmin::text) AS xid
+FROM pg_replication_slots
+WHERE slot_name = {slot})",
+                   fmt::arg("slot", quote_literal(session.source().slot)))));
   const std::optional<std::string>& xid = slot.value(0, "xid");
   const std::string schemas =
       session.version_num() >= kPublishesSchemas
@@ -42,15 +45,23 @@ Result<PublicationState> publication_state(TakeOverSession& session) {
           : "";
   OUTRIDER_TRY(
       const QueryResult rows,
-      session.admin().query(
-          "SELECT obj_description(p.oid, 'pg_publication') AS comment, pg_has_role(p.pubowner, "
-          "'USAGE') AS may_comment, x.* FROM pg_publication p, LATERAL (SELECT md5(string_agg("
-          "writer::text, ',' ORDER BY writer::text)) AS version, bool_and(age(writer) > age(" +
-          (xid ? quote_literal(*xid) : "NULL") +
-          "::xid)) AS passed FROM (SELECT p.xmin UNION ALL SELECT xmin FROM pg_publication_rel "
-          "WHERE prpubid = p.oid" +
-          schemas +
-          ") w(writer)) x WHERE p.pubname = " + quote_literal(session.source().publication)));
+      session.admin().query(fmt::format(
+          R"(SELECT obj_description(p.oid, 'pg_publication') AS comment,
+  pg_has_role(p.pubowner, 'USAGE') AS may_comment,
+  x.*
+FROM pg_publication p,
+  LATERAL (
+    SELECT md5(string_agg(writer::text, ',' ORDER BY writer::text)) AS version,
+      bool_and(age(writer) > age({xid}::xid)) AS passed
+    FROM (
+      SELECT p.xmin
+      UNION ALL
+      SELECT xmin
+      FROM pg_publication_rel
+      WHERE prpubid = p.oid{schemas}) w(writer)) x
+WHERE p.pubname = {publication})",
+          fmt::arg("xid", xid ? quote_literal(*xid) : "NULL"), fmt::arg("schemas", schemas),
+          fmt::arg("publication", quote_literal(session.source().publication)))));
   if (rows.rows.empty()) {
     return fail(ErrorKind::transient,
                 "publication \"" + session.source().publication + "\" was dropped meanwhile",
@@ -66,15 +77,19 @@ Result<std::map<std::string, std::string>> outbox_writers(TakeOverSession& sessi
                                                           const TakeOverPlan& plan) {
   const std::string tables = "ARRAY(SELECT unnest(" + table_tree_sql("root") + ") FROM unnest('{" +
                              join(plan.tables, ",", &OutboxFacts::oid) + "}'::oid[]) root)";
-  OUTRIDER_TRY(
-      const QueryResult rows,
-      session.admin().query(
-          std::string("SELECT l.virtualtransaction AS id, coalesce(") + kProcessSql +
-          ", 'a prepared transaction') AS who FROM pg_locks l LEFT JOIN pg_stat_activity a ON "
-          "a.pid = l.pid JOIN pg_database d ON d.oid = l.database WHERE l.granted AND d.datname = "
-          "current_database() AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'ShareLock', "
-          "'SIReadLock') AND l.locktype = 'relation' AND l.relation = ANY (" +
-          tables + ")"));
+  OUTRIDER_TRY(const QueryResult rows,
+               session.admin().query(fmt::format(
+                   R"(SELECT l.virtualtransaction AS id,
+  coalesce({process}, 'a prepared transaction') AS who
+FROM pg_locks l
+LEFT JOIN pg_stat_activity a ON a.pid = l.pid
+JOIN pg_database d ON d.oid = l.database
+WHERE l.granted
+  AND d.datname = current_database()
+  AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'ShareLock', 'SIReadLock')
+  AND l.locktype = 'relation'
+  AND l.relation = ANY ({tables}))",
+                   fmt::arg("process", kProcessSql), fmt::arg("tables", tables))));
   std::map<std::string, std::string> writers;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     writers[rows.text(row, "id")] = rows.text(row, "who");
@@ -127,13 +142,16 @@ Result<> create_publication(TakeOverSession& session, const TakeOverPlan& plan) 
 // pg_current_snapshot(), since the system views can miss one that is being prepared.
 Result<> wait_for_open_transactions(TakeOverSession& session) {
   OUTRIDER_TRY(const QueryResult own, session.admin().query("SELECT pg_current_xact_id() AS xid"));
-  const std::string sql =
-      std::string("SELECT coalesce(") + kProcessSql +
-      ", 'prepared transaction ' || quote_literal(p.gid), 'transaction ' || x) AS who FROM "
-      "pg_snapshot_xip(pg_current_snapshot()) x LEFT JOIN pg_stat_activity a ON a.backend_xid = "
-      "xid(x) LEFT JOIN pg_prepared_xacts p ON p.transaction = xid(x) WHERE coalesce(a.datname, "
-      "p.database, current_database()) = current_database() AND x < " +
-      quote_literal(own.text(0, "xid")) + "::xid8 ORDER BY x";
+  const std::string sql = fmt::format(
+      R"(SELECT coalesce(
+  {process}, 'prepared transaction ' || quote_literal(p.gid), 'transaction ' || x) AS who
+FROM pg_snapshot_xip(pg_current_snapshot()) x
+LEFT JOIN pg_stat_activity a ON a.backend_xid = xid(x)
+LEFT JOIN pg_prepared_xacts p ON p.transaction = xid(x)
+WHERE coalesce(a.datname, p.database, current_database()) = current_database()
+  AND x < {xid}::xid8
+ORDER BY x)",
+      fmt::arg("process", kProcessSql), fmt::arg("xid", quote_literal(own.text(0, "xid"))));
   while (true) {
     OUTRIDER_TRY(const QueryResult open, session.admin().query(sql));
     if (open.rows.empty()) return {};

@@ -1,5 +1,7 @@
 #include "commands/take_over/take_over_steps.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -117,10 +119,13 @@ class TakeOverSteps {
   // back, so the same statement rechecks that the new plugin can decode from the slot's position. A
   // resumed take-over can therefore trust any copy that it finds.
   Result<> make_copy() {
-    const std::string sql =
-        copy_sql(slot_, quote_literal(copy_), false) +
-        " FROM pg_replication_slots WHERE NOT active AND slot_name = " + quote_literal(slot_) +
-        " AND confirmed_flush_lsn >= " + quote_literal(point_.lsn.to_string());
+    const std::string sql = fmt::format(
+        R"({copy}
+FROM pg_replication_slots
+WHERE NOT active AND slot_name = {slot} AND confirmed_flush_lsn >= {point})",
+        fmt::arg("copy", copy_sql(slot_, quote_literal(copy_), false)),
+        fmt::arg("slot", quote_literal(slot_)),
+        fmt::arg("point", quote_literal(point_.lsn.to_string())));
     while (true) {
       OUTRIDER_TRY(wait_for_connector(true));
       if (plan_.needs_point) OUTRIDER_TRY(check_safe_point(session_, point_));

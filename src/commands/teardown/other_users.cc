@@ -20,22 +20,29 @@ namespace {
 
 /// The logical slots of the database. A walsender shows its START_REPLICATION as its query.
 constexpr char kLogicalSlotsSql[] =
-    "SELECT s.slot_name, s.plugin, (SELECT pg_catalog.substring(a.query, "
-    "'^START_REPLICATION .*publication_names(.*)[)][ ;]*$') FROM pg_catalog.pg_stat_activity a "
-    "WHERE a.pid = s.active_pid) AS options FROM pg_catalog.pg_replication_slots s WHERE "
-    "s.database = pg_catalog.current_database() ORDER BY 1";
+    R"(SELECT s.slot_name, s.plugin,
+  (SELECT pg_catalog.substring(a.query, '^START_REPLICATION .*publication_names(.*)[)][ ;]*$')
+   FROM pg_catalog.pg_stat_activity a
+   WHERE a.pid = s.active_pid) AS options
+FROM pg_catalog.pg_replication_slots s
+WHERE s.database = pg_catalog.current_database()
+ORDER BY 1)";
 
 /// From PostgreSQL 16 on, a standby may have logical slots, which show here only as the
 /// catalog_xmin of its physical slot. The copies of failover slots have the same effect, until
 /// those are dropped.
 constexpr char kDecodingStandbysSql[] =
-    "SELECT slot_name FROM pg_catalog.pg_replication_slots WHERE slot_type = 'physical' AND "
-    "catalog_xmin IS NOT NULL AND pg_catalog.current_setting('server_version_num')::integer >= "
-    "160000";
+    R"(SELECT slot_name
+FROM pg_catalog.pg_replication_slots
+WHERE slot_type = 'physical'
+  AND catalog_xmin IS NOT NULL
+  AND pg_catalog.current_setting('server_version_num')::integer >= 160000)";
 
 constexpr char kDeadLetterSessionSql[] =
-    "SELECT pid FROM pg_catalog.pg_stat_activity WHERE datname = pg_catalog.current_database() AND "
-    "application_name = 'outrider_dead_letters' LIMIT 1";
+    R"(SELECT pid
+FROM pg_catalog.pg_stat_activity
+WHERE datname = pg_catalog.current_database() AND application_name = 'outrider_dead_letters'
+LIMIT 1)";
 
 struct OtherReader {
   std::string name;
@@ -119,12 +126,20 @@ Result<std::vector<OtherReader>> find_other_readers(SqlSession& session,
 /// Selects the tables that have rows in common with `table`, each with its publications.
 std::string table_family_sql(const QualifiedName& table) {
   return fmt::format(
-      "WITH RECURSIVE up(relid) AS (SELECT {} UNION SELECT inhparent FROM "
-      "pg_catalog.pg_inherits JOIN up ON inhrelid = relid) SELECT n.nspname, c.relname, p.pubname "
-      "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace LEFT "
-      "JOIN pg_catalog.pg_publication_tables p ON (p.schemaname, p.tablename) = (n.nspname, "
-      "c.relname) WHERE c.oid = ANY (ARRAY(TABLE up) || {})",
-      table_oid_sql(table), table_tree_sql(table_oid_sql(table)));
+      R"(WITH RECURSIVE up(relid) AS (
+  SELECT {table}
+  UNION
+  SELECT inhparent
+  FROM pg_catalog.pg_inherits
+  JOIN up ON inhrelid = relid)
+SELECT n.nspname, c.relname, p.pubname
+FROM pg_catalog.pg_class c
+JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+LEFT JOIN pg_catalog.pg_publication_tables p
+  ON (p.schemaname, p.tablename) = (n.nspname, c.relname)
+WHERE c.oid = ANY (ARRAY(TABLE up) || {tree}))",
+      fmt::arg("table", table_oid_sql(table)),
+      fmt::arg("tree", table_tree_sql(table_oid_sql(table))));
 }
 
 // The event trigger's list of tables acquits nobody: outbox.tables may have grown without `init`.

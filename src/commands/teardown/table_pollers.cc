@@ -20,27 +20,38 @@ constexpr std::chrono::milliseconds kScanWatchStep{250};
 std::string polling_signs_sql(const QualifiedName& table, const std::string& own_role) {
   return fmt::format(
       R"(SELECT
-  (SELECT pg_catalog.min(r.rolname::text) FROM pg_catalog.aclexplode(c.relacl) a
-   JOIN pg_catalog.pg_roles r ON r.oid = a.grantee WHERE a.privilege_type = 'UPDATE'
-     AND r.rolname <> {} AND NOT pg_catalog.has_table_privilege(r.oid, c.oid, 'INSERT')) AS role,
+  (SELECT pg_catalog.min(r.rolname::text)
+   FROM pg_catalog.aclexplode(c.relacl) a
+   JOIN pg_catalog.pg_roles r ON r.oid = a.grantee
+   WHERE a.privilege_type = 'UPDATE'
+     AND r.rolname <> {own_role}
+     AND NOT pg_catalog.has_table_privilege(r.oid, c.oid, 'INSERT')) AS role,
   (SELECT pg_catalog.max(COALESCE(state_change, pg_catalog.clock_timestamp()))
-   FROM pg_catalog.pg_stat_activity WHERE datname = pg_catalog.current_database()
-    AND application_name = 'outrider_polling'
-    AND pg_catalog.has_any_column_privilege(usesysid, c.oid, 'UPDATE')) AS last_poll,
-  (SELECT pg_catalog.sum(pg_catalog.pg_stat_get_numscans(o)) FROM pg_catalog.unnest(t.tree || ARRAY(
-     SELECT indexrelid FROM pg_catalog.pg_index WHERE indrelid = ANY (t.tree))) o
+   FROM pg_catalog.pg_stat_activity
+   WHERE datname = pg_catalog.current_database()
+     AND application_name = 'outrider_polling'
+     AND pg_catalog.has_any_column_privilege(usesysid, c.oid, 'UPDATE')) AS last_poll,
+  (SELECT pg_catalog.sum(pg_catalog.pg_stat_get_numscans(o))
+   FROM pg_catalog.unnest(
+     t.tree || ARRAY(
+       SELECT indexrelid FROM pg_catalog.pg_index WHERE indrelid = ANY (t.tree))) o
    WHERE pg_catalog.current_setting('track_counts')::boolean) AS scans
-FROM pg_catalog.pg_class c, LATERAL (SELECT {} AS tree) t WHERE c.oid = {})",
-      quote_literal(own_role), table_tree_sql("c.oid"), table_oid_sql(table));
+FROM pg_catalog.pg_class c, LATERAL (SELECT {tree} AS tree) t
+WHERE c.oid = {table})",
+      fmt::arg("own_role", quote_literal(own_role)), fmt::arg("tree", table_tree_sql("c.oid")),
+      fmt::arg("table", table_oid_sql(table)));
 }
 
 }  // namespace
 
 std::string table_oid_sql(const QualifiedName& table) {
   return fmt::format(
-      "(SELECT k.oid FROM pg_catalog.pg_class k JOIN pg_catalog.pg_namespace s ON s.oid = "
-      "k.relnamespace WHERE s.nspname = {} AND k.relname = {})",
-      quote_literal(table.schema), quote_literal(table.table));
+      R"((SELECT k.oid
+ FROM pg_catalog.pg_class k
+ JOIN pg_catalog.pg_namespace s ON s.oid = k.relnamespace
+ WHERE s.nspname = {schema} AND k.relname = {table}))",
+      fmt::arg("schema", quote_literal(table.schema)),
+      fmt::arg("table", quote_literal(table.table)));
 }
 
 Result<std::map<QualifiedName, std::string>> find_pollers(

@@ -57,13 +57,24 @@ std::string second_and_hash_sql(const TableReceipts& table) {
 
 std::string receipt_page_sql(const TableReceipts& receipts, const std::string& after, Second last) {
   return fmt::format(
-      "SELECT second, written_at, kind, pg_catalog.cardinality(hashes) AS size, "
-      "pg_catalog.array_to_string(hashes[:{}], ' ') AS hashes FROM "
-      "(SELECT p.*, pg_catalog.sum(pg_catalog.pg_column_size(hashes)) OVER (ORDER BY second, "
-      "written_at) - pg_catalog.pg_column_size(hashes) AS before FROM (SELECT * FROM "
-      "outrider.receipts r WHERE {} AND (r.second, r.written_at) > ({}) AND r.second <= {} ORDER "
-      "BY r.second, r.written_at LIMIT {}) p) sized WHERE before < {} ORDER BY 1, 2",
-      kHashesAtOnce, receipts.own_sql("r"), after, last, kReceiptsPerPage, kReceiptBytesPerPage);
+      R"(SELECT second, written_at, kind,
+  pg_catalog.cardinality(hashes) AS size,
+  pg_catalog.array_to_string(hashes[:{hashes}], ' ') AS hashes
+FROM (
+  SELECT p.*,
+    pg_catalog.sum(pg_catalog.pg_column_size(hashes)) OVER (ORDER BY second, written_at) -
+      pg_catalog.pg_column_size(hashes) AS before
+  FROM (
+    SELECT *
+    FROM outrider.receipts r
+    WHERE {own} AND (r.second, r.written_at) > ({after}) AND r.second <= {last}
+    ORDER BY r.second, r.written_at
+    LIMIT {receipts}) p) sized
+WHERE before < {bytes}
+ORDER BY 1, 2)",
+      fmt::arg("hashes", kHashesAtOnce), fmt::arg("own", receipts.own_sql("r")),
+      fmt::arg("after", after), fmt::arg("last", last), fmt::arg("receipts", kReceiptsPerPage),
+      fmt::arg("bytes", kReceiptBytesPerPage));
 }
 
 }  // namespace
@@ -177,9 +188,11 @@ Result<> ReceiptCheck::read_receipts(std::uint32_t index, const TableReceipts& r
       for (std::int64_t read = kHashesAtOnce; read < size; read += kHashesAtOnce) {
         OUTRIDER_TRY(const QueryResult part,
                      database_.query(fmt::format(
-                         "SELECT pg_catalog.array_to_string(hashes[{}:{}], ' ') AS hashes FROM "
-                         "outrider.receipts r WHERE {} AND (r.second, r.written_at) = ({})",
-                         read + 1, read + kHashesAtOnce, receipts.own_sql("r"), after)));
+                         R"(SELECT pg_catalog.array_to_string(hashes[{first}:{last}], ' ') AS hashes
+FROM outrider.receipts r
+WHERE {own} AND (r.second, r.written_at) = ({receipt}))",
+                         fmt::arg("first", read + 1), fmt::arg("last", read + kHashesAtOnce),
+                         fmt::arg("own", receipts.own_sql("r")), fmt::arg("receipt", after))));
         if (!part.rows.empty()) OUTRIDER_TRY(add_hashes(index, mark, part.text(0, "hashes")));
       }
     }

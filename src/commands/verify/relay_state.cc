@@ -1,5 +1,7 @@
 #include "commands/verify/relay_state.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <limits>
 
@@ -20,9 +22,11 @@ constexpr std::uint32_t kLettersPerPage = 1'000;
 constexpr char kSystemIdSql[] = "SELECT system_identifier AS id FROM pg_control_system()";
 
 constexpr char kLetterTableSql[] =
-    "SELECT has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AS "
-    "readable FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
-    "WHERE n.nspname = 'outrider' AND c.relname = 'dead_letters'";
+    R"(SELECT has_schema_privilege(n.oid, 'USAGE')
+  AND has_table_privilege(c.oid, 'SELECT') AS readable
+FROM pg_class c
+JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE n.nspname = 'outrider' AND c.relname = 'dead_letters')";
 
 std::string_view last_header(const KafkaRecord& record, std::string_view name) {
   const auto found = std::find_if(record.headers.rbegin(), record.headers.rend(),
@@ -47,13 +51,16 @@ Result<RelayProgress> RelayState::await_slot() {
   using State = RelayProgress::State;
   activity_.begin("waiting for slot " + config_.source.slot);
   OUTRIDER_TRY(const QueryResult end, database_.query(kLastRecordEndSql));
-  const std::string sql =
-      "SELECT active, catalog_xmin, txid_snapshot_xmax(txid_current_snapshot()) AS next_xid, "
-      "confirmed_flush_lsn >= " +
-      quote_literal(end.text(0, "lsn")) +
-      " AS caught_up FROM pg_replication_slots WHERE database = current_database() AND "
-      "wal_status IS DISTINCT FROM 'lost' AND slot_name = " +
-      quote_literal(config_.source.slot);
+  const std::string sql = fmt::format(
+      R"(SELECT active, catalog_xmin,
+  txid_snapshot_xmax(txid_current_snapshot()) AS next_xid,
+  confirmed_flush_lsn >= {end} AS caught_up
+FROM pg_replication_slots
+WHERE database = current_database()
+  AND wal_status IS DISTINCT FROM 'lost'
+  AND slot_name = {slot})",
+      fmt::arg("end", quote_literal(end.text(0, "lsn"))),
+      fmt::arg("slot", quote_literal(config_.source.slot)));
   const MonoTime deadline = activity_.now().mono + std::chrono::seconds(options_.wait_seconds);
   for (;;) {
     OUTRIDER_TRY(const QueryResult slot, database_.query(sql));
@@ -154,11 +161,18 @@ Result<> RelayState::read_letter_table(Database& database, const LetterVisitor& 
             to_hex(key.empty() ? options_.event_ids->front() : key) + "', 'hex')";
   }
   for (std::string after = "0";;) {
-    const std::string sql =
-        "SELECT number, encode(table_name, 'hex') AS name, encode(event_id, 'hex') AS id, reason, "
-        "encode(message, 'hex') AS error FROM outrider.dead_letters WHERE slot = " +
-        quote_literal(config_.source.slot) + of_id + " AND number > " + quote_literal(after) +
-        " ORDER BY number LIMIT " + std::to_string(kLettersPerPage);
+    const std::string sql = fmt::format(
+        R"(SELECT number,
+  encode(table_name, 'hex') AS name,
+  encode(event_id, 'hex') AS id,
+  reason,
+  encode(message, 'hex') AS error
+FROM outrider.dead_letters
+WHERE slot = {slot}{of_id} AND number > {after}
+ORDER BY number
+LIMIT {limit})",
+        fmt::arg("slot", quote_literal(config_.source.slot)), fmt::arg("of_id", of_id),
+        fmt::arg("after", quote_literal(after)), fmt::arg("limit", kLettersPerPage));
     OUTRIDER_TRY(const QueryResult page, database.query(sql));
     for (std::size_t i = 0; i < page.rows.size(); ++i) {
       const Letter letter{from_hex(page.text(i, "name")),  from_hex(page.text(i, "id")),

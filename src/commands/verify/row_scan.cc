@@ -30,14 +30,19 @@ constexpr char kChangedMark = '2';
 /// Returns SQL that lists the separately scanned parts of a table, such as its partitions, each
 /// with the OIDs of its physical tables as `members`.
 std::string scanned_parts_sql(const PagedTable& table) {
+  // Disabling sequential scans avoids one catalog scan per partition.
   return fmt::format(
-      // Disabling sequential scans avoids one catalog scan per partition.
-      "SET LOCAL enable_seqscan = off; "
-      "SELECT ({})::text AS part, pg_catalog.string_agg(l.oid::text, ',') AS members FROM "
-      "pg_catalog.pg_class c JOIN pg_catalog.pg_class l ON l.relkind = 'r' AND l.oid = ANY ({}) "
-      "AND l.oid <> ALL ('{{{}}}') WHERE c.oid = {}::pg_catalog.regclass GROUP BY 1 ORDER BY 1",
-      part_oid_sql(), table_tree_sql("c.oid"), table.listed_children,
-      quote_literal(quote_table_name(table.name)));
+      R"(SET LOCAL enable_seqscan = off;
+SELECT ({part})::text AS part, pg_catalog.string_agg(l.oid::text, ',') AS members
+FROM pg_catalog.pg_class c
+JOIN pg_catalog.pg_class l
+  ON l.relkind = 'r' AND l.oid = ANY ({tree}) AND l.oid <> ALL ('{{{listed_children}}}')
+WHERE c.oid = {table}::pg_catalog.regclass
+GROUP BY 1
+ORDER BY 1)",
+      fmt::arg("part", part_oid_sql()), fmt::arg("tree", table_tree_sql("c.oid")),
+      fmt::arg("listed_children", table.listed_children),
+      fmt::arg("table", quote_literal(quote_table_name(table.name))));
 }
 
 /// Fetches rows in batches, and passes each batch to the visitor while the next query runs.
@@ -121,12 +126,14 @@ class PartScan {
         fmt::format("pg_catalog.unnest('{{{}}}'::pg_catalog.oid[]) m", members_);
     const std::string files = fmt::format(
         "(SELECT pg_catalog.array_agg(pg_catalog.pg_relation_filenode(m))::text FROM {})", each);
-    OUTRIDER_TRY(
-        const QueryResult rows,
-        database_.query(fmt::format(
-            "{}, pg_catalog.xid(pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())) "
-            "AS horizon, {} AS files, (SELECT pg_catalog.max({}) FROM {}) AS pages",
-            part_bounds_sql(part), files, page_count_sql("m"), each)));
+    OUTRIDER_TRY(const QueryResult rows,
+                 database_.query(fmt::format(
+                     R"({select_bounds},
+  pg_catalog.xid(pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())) AS horizon,
+  {files} AS files,
+  (SELECT pg_catalog.max({pages}) FROM {members}) AS pages)",
+                     fmt::arg("select_bounds", part_bounds_sql(part)), fmt::arg("files", files),
+                     fmt::arg("pages", page_count_sql("m")), fmt::arg("members", each))));
     in_part_ = fmt::format("tableoid IN ({}) AND ({})", members_, rows.text(0, "bounds"));
     recent_ = fmt::format("pg_catalog.age(xmin) BETWEEN 0 AND pg_catalog.age({}::pg_catalog.xid)",
                           quote_literal(rows.text(0, "horizon")));
@@ -177,10 +184,17 @@ class PartScan {
       groups += fmt::format(", {}", i + 3);
     }
     return fmt::format(
-        "{}SELECT {}, CASE WHEN NOT {} THEN {} END AS range, pg_catalog.count(*) AS rows {} "
-        "GROUP BY {} ORDER BY {} LIMIT {}",
-        kSurveySettings, columns, unsettled_, page_range_sql(range_pages_), from_part(), groups,
-        key_names_.size() + 2, kListedKeysMax);
+        R"({settings}SELECT {columns},
+  CASE WHEN NOT {unsettled} THEN {range} END AS range,
+  pg_catalog.count(*) AS rows
+{from_part}
+GROUP BY {groups}
+ORDER BY {order}
+LIMIT {limit})",
+        fmt::arg("settings", kSurveySettings), fmt::arg("columns", columns),
+        fmt::arg("unsettled", unsettled_), fmt::arg("range", page_range_sql(range_pages_)),
+        fmt::arg("from_part", from_part()), fmt::arg("groups", groups),
+        fmt::arg("order", key_names_.size() + 2), fmt::arg("limit", kListedKeysMax));
   }
 
   Result<> note(const std::string& table_oid, const SnapshotKey& key, char mark) {
@@ -251,10 +265,14 @@ class PartScan {
         fmt::format("SELECT {}, ROW(tableoid, {})::text COLLATE \"C\" AS place {} AND ({} OR {})",
                     columns, join(key_names_, ", "), from_part(), unsettled_, rewritten_);
     for (std::string rest = "true";;) {
-      OUTRIDER_TRY(const QueryResult rows,
-                   database_.query(fmt::format("SELECT *, pg_catalog.max(place) OVER () AS last "
-                                               "FROM ({}) c WHERE {} ORDER BY place LIMIT {}",
-                                               changed, rest, kListedKeysMax)));
+      OUTRIDER_TRY(const QueryResult rows, database_.query(fmt::format(
+                                               R"(SELECT *, pg_catalog.max(place) OVER () AS last
+FROM ({changed}) c
+WHERE {rest}
+ORDER BY place
+LIMIT {limit})",
+                                               fmt::arg("changed", changed), fmt::arg("rest", rest),
+                                               fmt::arg("limit", kListedKeysMax))));
       for (std::size_t row = 0; row < rows.rows.size(); ++row) {
         OUTRIDER_TRY(want(rows, row, kChangedMark));
       }

@@ -175,14 +175,17 @@ class TableScan {
       return fmt::format("({}, {})", quote_literal(table.name.schema),
                          quote_literal(table.name.table));
     });
-    OUTRIDER_TRY(const QueryResult rows,
-                 database_.query(fmt::format(
-                     "SELECT t.schemaname, t.tablename, pg_catalog.to_jsonb(t) ->> 'rowfilter' AS "
-                     "filter FROM "
-                     "pg_catalog.pg_publication_tables t, pg_catalog.pg_replication_slots s WHERE "
-                     "s.plugin = 'pgoutput' AND s.slot_name = {} AND t.pubname = {} AND "
-                     "(t.schemaname::text, t.tablename::text) IN (VALUES {})",
-                     quote_literal(source.slot), quote_literal(source.publication), names)));
+    OUTRIDER_TRY(
+        const QueryResult rows,
+        database_.query(fmt::format(
+            R"(SELECT t.schemaname, t.tablename, pg_catalog.to_jsonb(t) ->> 'rowfilter' AS filter
+FROM pg_catalog.pg_publication_tables t, pg_catalog.pg_replication_slots s
+WHERE s.plugin = 'pgoutput'
+  AND s.slot_name = {slot}
+  AND t.pubname = {publication}
+  AND (t.schemaname::text, t.tablename::text) IN (VALUES {names}))",
+            fmt::arg("slot", quote_literal(source.slot)),
+            fmt::arg("publication", quote_literal(source.publication)), fmt::arg("names", names))));
     for (std::size_t row = 0; row < rows.rows.size(); ++row) {
       if (const std::optional<std::string>& filter = rows.value(row, "filter")) {
         row_filters_[{rows.text(row, "schemaname"), rows.text(row, "tablename")}] = *filter;

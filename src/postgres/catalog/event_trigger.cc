@@ -10,8 +10,10 @@ namespace outrider {
 namespace {
 
 constexpr char kAllEnabled[] =
-    " AND NOT EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtenabled <> 'A' AND evtname "
-    "IN ('outrider_ddl_start', 'outrider_ddl_end', 'outrider_ddl_drop'))";
+    " AND NOT EXISTS ("
+    "SELECT FROM pg_catalog.pg_event_trigger "
+    "WHERE evtenabled <> 'A' "
+    "AND evtname IN ('outrider_ddl_start', 'outrider_ddl_end', 'outrider_ddl_drop'))";
 
 /// Returns a FROM clause with the `schema_name` and `table_name` of each table configured by name.
 std::string listed_tables(const TableRule& rule) {
@@ -38,14 +40,15 @@ std::string shipped_parts_sql() {
     parts += fmt::format(", ('{}', {})", sql.substr(at, sql.find('(', at) - at),
                          quote_literal(sql.substr(body, sql.find("$$", body) - body)));
   }
-  return fmt::format(R"(SELECT name, pg_catalog.count(i.name) > 0 AS present,
+  return fmt::format(
+      R"(SELECT name, pg_catalog.count(i.name) > 0 AS present,
   pg_catalog.count(i.name) FILTER (WHERE s.body IS NULL OR s.body = i.body) > 0 AS current
-FROM (VALUES {}) s(name, body) LEFT JOIN (
+FROM (VALUES {parts}) s(name, body) LEFT JOIN (
   SELECT proname::text, prosrc FROM pg_catalog.pg_proc WHERE pronamespace = en.oid
   UNION ALL SELECT relname, '' FROM pg_catalog.pg_class WHERE relnamespace = en.oid
   UNION ALL SELECT evtname, '' FROM pg_catalog.pg_event_trigger) i(name, body) USING (name)
 GROUP BY name)",
-                     parts);
+      fmt::arg("parts", parts));
 }
 
 std::string installed_rule(const std::string& slot) {
@@ -65,19 +68,27 @@ std::string rule_json(const SourceConfig& source, const TableRule& rule, const M
   // The trigger keeps watching existing tables that an earlier `init` registered, even if they are
   // no longer configured, since they remain in the publication.
   const std::string earlier = fmt::format(
-      "UNION SELECT s.key, t FROM pg_catalog.jsonb_each({} -> 'tables') s, "
+      "UNION SELECT s.key, t "
+      "FROM pg_catalog.jsonb_each({installed} -> 'tables') s, "
       "pg_catalog.jsonb_array_elements_text(s.value) t\n"
-      "     WHERE EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = s.key::name AND "
-      "tablename = t::name){}",
-      installed_rule(source.slot),
-      rule.has_patterns() ? " AND s.key || '.' || t !~ " + quote_literal(rule.regex()) : "");
+      "     WHERE EXISTS (SELECT FROM pg_catalog.pg_tables "
+      "WHERE schemaname = s.key::name AND tablename = t::name){unmatched}",
+      fmt::arg("installed", installed_rule(source.slot)),
+      fmt::arg("unmatched", rule.has_patterns()
+                                ? " AND s.key || '.' || t !~ " + quote_literal(rule.regex())
+                                : ""));
   return fmt::format(
-      "pg_catalog.jsonb_strip_nulls(pg_catalog.jsonb_build_object('publication', {}, 'tables',\n"
-      "    (SELECT pg_catalog.jsonb_object_agg(schema_name, names) FROM (SELECT schema_name,\n"
-      "     pg_catalog.jsonb_agg(table_name ORDER BY table_name) AS names FROM (SELECT * {}\n     "
-      "{}) a GROUP BY 1) s){}))",
-      quote_literal(source.publication), listed_tables(rule), earlier,
-      rule.has_patterns() ? patterns : "");
+      "pg_catalog.jsonb_strip_nulls(pg_catalog.jsonb_build_object("
+      "'publication', {publication}, 'tables',\n"
+      "    (SELECT pg_catalog.jsonb_object_agg(schema_name, names) "
+      "FROM (SELECT schema_name,\n"
+      "     pg_catalog.jsonb_agg(table_name ORDER BY table_name) AS names "
+      "FROM (SELECT * {listed}\n"
+      "     {earlier}) a "
+      "GROUP BY 1) s){patterns}))",
+      fmt::arg("publication", quote_literal(source.publication)),
+      fmt::arg("listed", listed_tables(rule)), fmt::arg("earlier", earlier),
+      fmt::arg("patterns", rule.has_patterns() ? patterns : ""));
 }
 
 /// Returns SQL that selects `columns` if the trigger is installed and the SQL condition `current`
@@ -86,11 +97,18 @@ std::string rule_json(const SourceConfig& source, const TableRule& rule, const M
 std::string select_if_installed(const std::string& columns, const std::string& first_version,
                                 const std::string& current) {
   const std::string block = fmt::format(
-      "BEGIN IF NOT EXISTS (SELECT {0}) OR pg_catalog.to_regclass('outrider_ddl.watched') IS NULL "
-      "THEN RETURN; ELSIF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL "
-      "THEN PERFORM pg_catalog.set_config('outrider.found', ({1})::text, true); "
-      "ELSE PERFORM pg_catalog.set_config('outrider.found', ({2})::text, true); END IF; END",
-      kEventTriggerRow, first_version, current);
+      "BEGIN "
+      "IF NOT EXISTS (SELECT {trigger}) "
+      "OR pg_catalog.to_regclass('outrider_ddl.watched') IS NULL THEN "
+      "RETURN; "
+      "ELSIF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL THEN "
+      "PERFORM pg_catalog.set_config('outrider.found', ({first_version})::text, true); "
+      "ELSE "
+      "PERFORM pg_catalog.set_config('outrider.found', ({current})::text, true); "
+      "END IF; "
+      "END",
+      fmt::arg("trigger", kEventTriggerRow), fmt::arg("first_version", first_version),
+      fmt::arg("current", current));
   return "DO " + quote_literal(block) + "; SELECT " + columns + " " + kEventTriggerRow +
          " AND pg_catalog.current_setting('outrider.found', true) = 'true'";
 }
@@ -102,12 +120,16 @@ std::string select_if_installed(const std::string& columns, const std::string& f
 std::string install_event_trigger_body(const SourceConfig& source, const TableRule& rule,
                                        const MatchGrant& grant) {
   return fmt::format(
-      "  SET LOCAL client_min_messages = warning;\n  EXECUTE $objects$\n{}$objects$;\n"
-      "  PERFORM outrider_ddl.watch({}, {});\n"
-      "EXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN\n"
-      "  RAISE WARNING 'the optional event trigger was not installed: %', SQLERRM;\n",
-      sql_file_objects("event_trigger"), quote_literal(source.slot),
-      rule_json(source, rule, grant));
+      R"(  SET LOCAL client_min_messages = warning;
+  EXECUTE $objects$
+{objects}$objects$;
+  PERFORM outrider_ddl.watch({slot}, {rule});
+EXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN
+  RAISE WARNING 'the optional event trigger was not installed: %', SQLERRM;
+)",
+      fmt::arg("objects", sql_file_objects("event_trigger")),
+      fmt::arg("slot", quote_literal(source.slot)),
+      fmt::arg("rule", rule_json(source, rule, grant)));
 }
 
 std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
@@ -143,10 +165,17 @@ FROM (SELECT bool_or(NOT current) AS outdated, string_agg('outrider_ddl.' || nam
 
 std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule) {
   const std::string first_version = fmt::format(
-      "{} AND NOT EXISTS (SELECT {}, {}, * {} EXCEPT SELECT slot, publication, schema_name, "
-      "table_name FROM outrider_ddl.watched)",
-      !rule.has_patterns(), quote_literal(source.slot), quote_literal(source.publication),
-      listed_tables(rule));
+      R"({has_only_names}
+  AND NOT EXISTS (
+    SELECT {slot}, {publication}, *
+    {listed}
+    EXCEPT
+    SELECT slot, publication, schema_name, table_name
+    FROM outrider_ddl.watched))",
+      fmt::arg("has_only_names", !rule.has_patterns()),
+      fmt::arg("slot", quote_literal(source.slot)),
+      fmt::arg("publication", quote_literal(source.publication)),
+      fmt::arg("listed", listed_tables(rule)));
   return select_if_installed(fmt::format("{} AS version", kEventTriggerVersion), first_version,
                              installed_rule(source.slot) + " @> " + rule_json(source, rule, {})) +
          kAllEnabled;
@@ -161,15 +190,21 @@ std::string event_trigger_serves_sql(const std::string& slot) {
 
 std::string remove_event_trigger_sql(const std::string& slot) {
   return "DO " + quote_literal(fmt::format(
-                     "BEGIN IF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL THEN "
-                     "DELETE FROM outrider_ddl.log WHERE watched IN (SELECT id FROM "
-                     "outrider_ddl.watched WHERE slot = {0}); "
-                     "IF EXISTS (SELECT FROM outrider_ddl.watched WHERE slot <> {0}) THEN "
-                     "DELETE FROM outrider_ddl.watched WHERE slot = {0}; RETURN; END IF; "
-                     "ELSIF outrider_ddl.rules() - {0} <> '{{}}' THEN PERFORM "
-                     "outrider_ddl.watch({0}, NULL); RETURN; "
-                     "END IF; DROP SCHEMA outrider_ddl CASCADE; END",
-                     quote_literal(slot)));
+                     "BEGIN "
+                     "IF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL THEN "
+                     "DELETE FROM outrider_ddl.log "
+                     "WHERE watched IN (SELECT id FROM outrider_ddl.watched WHERE slot = {slot}); "
+                     "IF EXISTS (SELECT FROM outrider_ddl.watched WHERE slot <> {slot}) THEN "
+                     "DELETE FROM outrider_ddl.watched WHERE slot = {slot}; "
+                     "RETURN; "
+                     "END IF; "
+                     "ELSIF outrider_ddl.rules() - {slot} <> '{{}}' THEN "
+                     "PERFORM outrider_ddl.watch({slot}, NULL); "
+                     "RETURN; "
+                     "END IF; "
+                     "DROP SCHEMA outrider_ddl CASCADE; "
+                     "END",
+                     fmt::arg("slot", quote_literal(slot))));
 }
 
 }  // namespace outrider

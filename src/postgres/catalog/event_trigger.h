@@ -15,14 +15,18 @@ namespace outrider {
 /// outrider_ddl is not enough: any role with CREATE could have made it, and the relay would then
 /// run that role's functions with its own privileges.
 inline constexpr char kEventTriggerRow[] =
-    "FROM pg_catalog.pg_event_trigger e JOIN pg_catalog.pg_proc ef ON ef.oid = e.evtfoid "
+    "FROM pg_catalog.pg_event_trigger e "
+    "JOIN pg_catalog.pg_proc ef ON ef.oid = e.evtfoid "
     "JOIN pg_catalog.pg_namespace en ON en.oid = ef.pronamespace "
     "WHERE e.evtname = 'outrider_ddl_end' AND en.nspname = 'outrider_ddl'";
 
 /// The SQL expression for the event trigger's version: 2 if outrider_ddl_drop exists, else 1.
 inline constexpr char kEventTriggerVersion[] =
-    "CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = "
-    "'outrider_ddl_drop') THEN 2 ELSE 1 END";
+    R"(CASE
+  WHEN EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = 'outrider_ddl_drop')
+    THEN 2
+  ELSE 1
+END)";
 
 /// The privileges that the event trigger grants to `role` on each new table that matches an outbox
 /// pattern. If `role` is empty, the previously registered role and privileges stay in effect.

@@ -33,9 +33,13 @@ std::string tables_in_any_case(const TableRule& rule) {
     }
   }
   return fmt::format(
-      "(VALUES {}) r(low, high), LATERAL (SELECT oid, relname, relnamespace, relkind FROM pg_class "
-      "WHERE relname BETWEEN low::name AND high::name OFFSET 0)",
-      join(ranges, ", "));
+      R"((VALUES {ranges}) r(low, high),
+  LATERAL (
+    SELECT oid, relname, relnamespace, relkind
+    FROM pg_class
+    WHERE relname BETWEEN low::name AND high::name
+    OFFSET 0))",
+      fmt::arg("ranges", join(ranges, ", ")));
 }
 
 }  // namespace
@@ -44,19 +48,31 @@ std::string tables_in_any_case(const TableRule& rule) {
 // version also changes every ten minutes.
 std::string near_matches_sql(const TableRule& rule, const std::string& seen) {
   return fmt::format(
-      R"(SET LOCAL search_path = pg_catalog; SET LOCAL enable_seqscan = off;
-SELECT version, near.* FROM (SELECT concat(floor(date_part('epoch', now()) / 600), ' ',
-    sum(pg_stat_get_tuples_inserted(t) + pg_stat_get_tuples_updated(t)
-        + pg_stat_get_tuples_deleted(t))) AS version
-  FROM unnest(ARRAY['pg_class', 'pg_namespace']::regclass[]) t) v LEFT JOIN LATERAL (
-  SELECT DISTINCT nspname, relname FROM {0} c,
-    LATERAL (SELECT nspname FROM pg_namespace WHERE oid = relnamespace OFFSET 0) n
-  WHERE version <> {1} AND relkind IN ('r', 'p')
-    AND (nspname || '.' || relname) ~* {2} AND (nspname || '.' || relname) !~ {2}
-    AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid OFFSET 0)
-  ORDER BY 1, 2 LIMIT {3}) near ON true)",
-      tables_in_any_case(rule), quote_literal(seen), quote_literal(rule.regex()),
-      rule.names().size() + 100);
+      R"(SET LOCAL search_path = pg_catalog;
+SET LOCAL enable_seqscan = off;
+SELECT version, near.*
+FROM (
+  SELECT concat(
+    floor(date_part('epoch', now()) / 600), ' ',
+    sum(
+      pg_stat_get_tuples_inserted(t) + pg_stat_get_tuples_updated(t) +
+        pg_stat_get_tuples_deleted(t))) AS version
+  FROM unnest(ARRAY['pg_class', 'pg_namespace']::regclass[]) t) v
+LEFT JOIN LATERAL (
+    SELECT DISTINCT nspname, relname
+    FROM {tables} c,
+      LATERAL (SELECT nspname FROM pg_namespace WHERE oid = relnamespace OFFSET 0) n
+    WHERE version <> {seen}
+      AND relkind IN ('r', 'p')
+      AND (nspname || '.' || relname) ~* {pattern}
+      AND (nspname || '.' || relname) !~ {pattern}
+      AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid OFFSET 0)
+    ORDER BY 1, 2
+    LIMIT {limit}) near
+  ON true)",
+      fmt::arg("tables", tables_in_any_case(rule)), fmt::arg("seen", quote_literal(seen)),
+      fmt::arg("pattern", quote_literal(rule.regex())),
+      fmt::arg("limit", rule.names().size() + 100));
 }
 
 std::vector<Error> take_near_matches(const QueryResult& rows, const TableRule& rule) {

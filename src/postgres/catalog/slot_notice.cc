@@ -37,10 +37,15 @@ std::string post_notice_sql(const std::optional<SlotNotice>& notice, int walsend
 
 std::string read_notice_sql() {
   return fmt::format(
-      "(SELECT pg_catalog.string_agg(objid::text, ' ' ORDER BY classid) FROM (SELECT DISTINCT "
-      "classid, objid FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND "
-      "classid::bigint - s.active_pid IN ({}, {}, {})) l)",
-      kNoticeKeys[0], kNoticeKeys[1], kNoticeKeys[2]);
+      R"((SELECT pg_catalog.string_agg(objid::text, ' ' ORDER BY classid)
+ FROM (
+   SELECT DISTINCT classid, objid
+   FROM pg_catalog.pg_locks
+   WHERE locktype = 'advisory'
+     AND objsubid = 2
+     AND classid::bigint - s.active_pid IN ({first_key}, {second_key}, {third_key})) l))",
+      fmt::arg("first_key", kNoticeKeys[0]), fmt::arg("second_key", kNoticeKeys[1]),
+      fmt::arg("third_key", kNoticeKeys[2]));
 }
 
 std::optional<SlotNotice> take_notice(std::string_view text) {

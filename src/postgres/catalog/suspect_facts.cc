@@ -66,8 +66,10 @@ constexpr char kPublishedByTrigger[] =
 
 // The last change of the schema was the trigger's GRANT, in the call that published the table.
 constexpr char kGrantedByTrigger[] =
-    "birth.xmin IN (SELECT xid(a.xid) FROM outrider_ddl.added a WHERE membership = pr.oid AND "
-    "a.xmin = n.xmin)";
+    R"(birth.xmin IN (
+  SELECT xid(a.xid)
+  FROM outrider_ddl.added a
+  WHERE membership = pr.oid AND a.xmin = n.xmin))";
 
 // A rename writes the table's row type. ATTACH, DETACH, INHERIT and NO INHERIT write its columns.
 constexpr char kStoodAlone[] = R"(SET LOCAL search_path = pg_catalog;

@@ -1,5 +1,7 @@
 #include "postgres/checkpoints/checkpoint_sql.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "core/checkpoint/position_record.h"
@@ -13,8 +15,10 @@ namespace {
 
 /// A FROM clause for the checkpoint table `c` and its schema `n`; either may be missing.
 constexpr char kCheckpointCatalog[] =
-    " FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = 'outrider' "
-    "LEFT JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid AND c.relname = 'checkpoints'";
+    " FROM (SELECT 1) AS one "
+    "LEFT JOIN pg_catalog.pg_namespace n ON n.nspname = 'outrider' "
+    "LEFT JOIN pg_catalog.pg_class c "
+    "ON c.relnamespace = n.oid AND c.relname = 'checkpoints'";
 
 std::string may_use_checkpoints(const std::string& role) {
   std::string sql = "pg_catalog.has_schema_privilege(" + role + ", n.oid, 'USAGE')";
@@ -26,13 +30,16 @@ std::string may_use_checkpoints(const std::string& role) {
 
 std::string upsert_checkpoint(const SlotIdentity& slot, std::string_view source_name,
                               const CheckpointRevision& revision, const std::string& value) {
-  return "INSERT INTO outrider.checkpoints AS c (database, slot, source_name, writer, revision, "
-         "checkpoint) VALUES (" +
-         quote_literal(slot.database) + ", " + quote_literal(slot.slot) + ", " +
-         quote_literal(source_name) + ", " + quote_literal(revision.writer) + ", " +
-         std::to_string(revision.number) + ", " + value +
-         ") ON CONFLICT (database, slot, source_name) DO UPDATE SET writer = excluded.writer, "
-         "checkpoint = excluded.checkpoint, revision = ";
+  return fmt::format(
+      R"(INSERT INTO outrider.checkpoints AS c (
+  database, slot, source_name, writer, revision, checkpoint)
+VALUES ({database}, {slot}, {source}, {writer}, {revision}, {checkpoint})
+ON CONFLICT (database, slot, source_name) DO UPDATE
+SET writer = excluded.writer, checkpoint = excluded.checkpoint, revision = )",
+      fmt::arg("database", quote_literal(slot.database)),
+      fmt::arg("slot", quote_literal(slot.slot)), fmt::arg("source", quote_literal(source_name)),
+      fmt::arg("writer", quote_literal(revision.writer)), fmt::arg("revision", revision.number),
+      fmt::arg("checkpoint", value));
 }
 
 Result<std::optional<StoredPosition>> decode_checkpoint(const std::optional<std::string>& record,
@@ -62,16 +69,21 @@ const char* checkpoint_dsn_name(const PipelineConfig& config) {
 }
 
 std::string checkpoint_facts_sql() {
-  return "SELECT pg_catalog.current_database() AS database, CURRENT_USER AS role, "
-         "pg_catalog.pg_is_in_recovery() AS standby, "
-         "pg_catalog.current_setting('transaction_read_only') = 'on' AS read_only, "
-         "n.oid IS NOT NULL AS has_schema, c.oid IS NOT NULL AS has_table, "
-         "coalesce(pg_catalog.has_schema_privilege(n.oid, 'CREATE') AND "
-         "pg_catalog.has_schema_privilege(n.oid, 'USAGE'), "
-         "pg_catalog.has_database_privilege(pg_catalog.current_database(), 'CREATE')) "
-         "AS may_create, " +
-         may_use_checkpoints("CURRENT_USER") + " AS may_use, c.relpersistence <> 'p' AS unlogged" +
-         kCheckpointCatalog;
+  return fmt::format(
+      R"(SELECT pg_catalog.current_database() AS database,
+  CURRENT_USER AS role,
+  pg_catalog.pg_is_in_recovery() AS standby,
+  pg_catalog.current_setting('transaction_read_only') = 'on' AS read_only,
+  n.oid IS NOT NULL AS has_schema,
+  c.oid IS NOT NULL AS has_table,
+  coalesce(
+    pg_catalog.has_schema_privilege(n.oid, 'CREATE')
+      AND pg_catalog.has_schema_privilege(n.oid, 'USAGE'),
+    pg_catalog.has_database_privilege(pg_catalog.current_database(), 'CREATE')) AS may_create,
+  {may_use} AS may_use,
+  c.relpersistence <> 'p' AS unlogged{from_catalog})",
+      fmt::arg("may_use", may_use_checkpoints("CURRENT_USER")),
+      fmt::arg("from_catalog", kCheckpointCatalog));
 }
 
 CheckpointTableFacts take_checkpoint_facts(const QueryResult& rows) {
@@ -131,17 +143,23 @@ std::string checkpoint_grants_sql(const std::string& role) {
 }
 
 std::string checkpoint_grants_present_sql(const std::string& role) {
-  return std::string("SELECT 1") + kCheckpointCatalog +
-         " JOIN pg_catalog.pg_roles r ON r.rolname = " + quote_literal(role) + " WHERE " +
-         may_use_checkpoints("r.oid");
+  return fmt::format(
+      "SELECT 1{from_catalog} "
+      "JOIN pg_catalog.pg_roles r ON r.rolname = {role} "
+      "WHERE {may_use}",
+      fmt::arg("from_catalog", kCheckpointCatalog), fmt::arg("role", quote_literal(role)),
+      fmt::arg("may_use", may_use_checkpoints("r.oid")));
 }
 
 std::string load_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name) {
-  return "SELECT c.source_name, c.writer, c.revision, c.checkpoint FROM outrider.checkpoints c "
-         "WHERE c.database = " +
-         quote_literal(slot.database) + " AND c.slot = " + quote_literal(slot.slot) +
-         " AND c.source_name IN (" + quote_literal(source_name) +
-         ", '') ORDER BY c.source_name = '' LIMIT 1";
+  return fmt::format(
+      R"(SELECT c.source_name, c.writer, c.revision, c.checkpoint
+FROM outrider.checkpoints c
+WHERE c.database = {database} AND c.slot = {slot} AND c.source_name IN ({source}, '')
+ORDER BY c.source_name = ''
+LIMIT 1)",
+      fmt::arg("database", quote_literal(slot.database)),
+      fmt::arg("slot", quote_literal(slot.slot)), fmt::arg("source", quote_literal(source_name)));
 }
 
 Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const SlotIdentity& slot,
@@ -163,11 +181,14 @@ Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const S
 std::string write_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name,
                                  std::string_view record, const CheckpointRevision& own,
                                  const CheckpointRevision& loaded) {
-  return upsert_checkpoint(slot, source_name, own, quote_literal(record)) +
-         "excluded.revision WHERE c.writer = excluded.writer AND c.revision < excluded.revision "
-         "OR c.writer = " +
-         quote_literal(loaded.writer) + " AND c.revision <= " + std::to_string(loaded.number) +
-         " RETURNING 1";
+  return fmt::format(
+      R"({upsert}excluded.revision
+WHERE c.writer = excluded.writer AND c.revision < excluded.revision
+  OR c.writer = {loaded_writer} AND c.revision <= {loaded_revision}
+RETURNING 1)",
+      fmt::arg("upsert", upsert_checkpoint(slot, source_name, own, quote_literal(record))),
+      fmt::arg("loaded_writer", quote_literal(loaded.writer)),
+      fmt::arg("loaded_revision", loaded.number));
 }
 
 std::string forget_checkpoint_sql(const SlotIdentity& slot, std::string_view source_name) {

@@ -53,10 +53,13 @@ OtherSlots::OtherSlots(PipelineConfig config) : config_(std::move(config)) {
 // A slot that is still being created has no position yet.
 std::string OtherSlots::statement() const {
   return fmt::format(
-      "SELECT slot_name, confirmed_flush_lsn, wal_status, temporary, {} AS notice, {} AS wal_end "
-      "FROM pg_catalog.pg_replication_slots s WHERE database = pg_catalog.current_database() AND "
-      "confirmed_flush_lsn IS NOT NULL ORDER BY 1",
-      empty() ? "NULL" : read_notice_sql(), kWalEndSql);
+      R"(SELECT slot_name, confirmed_flush_lsn, wal_status, temporary,
+  {notice} AS notice,
+  {wal_end} AS wal_end
+FROM pg_catalog.pg_replication_slots s
+WHERE database = pg_catalog.current_database() AND confirmed_flush_lsn IS NOT NULL
+ORDER BY 1)",
+      fmt::arg("notice", empty() ? "NULL" : read_notice_sql()), fmt::arg("wal_end", kWalEndSql));
 }
 
 void OtherSlots::take(const QueryResult& rows) {

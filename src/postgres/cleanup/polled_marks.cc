@@ -34,9 +34,10 @@ std::string starts_unsent_sql(const MarkConfig& marks) {
 
 std::string has_column_sql(const std::string& name, const std::string& condition) {
   return fmt::format(
-      "EXISTS (SELECT FROM pg_catalog.pg_attribute a WHERE attrelid = c.oid AND attname = {} AND "
-      "{})",
-      quote_literal(name), condition);
+      R"(EXISTS (
+  SELECT FROM pg_catalog.pg_attribute a
+  WHERE attrelid = c.oid AND attname = {name} AND {condition}))",
+      fmt::arg("name", quote_literal(name)), fmt::arg("condition", condition));
 }
 
 }  // namespace

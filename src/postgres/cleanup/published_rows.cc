@@ -27,10 +27,11 @@ std::string xid_literal(const std::string& xid) {
 /// which kept its xmin across wraparound.
 std::string written_since(const std::string& xid_sql) {
   return fmt::format(
-      "(pg_catalog.age(o.xmin) <= pg_catalog.age({}) AND pg_catalog.age(o.xmin) > (SELECT "
-      "pg_catalog.age(pg_catalog.xid(pg_catalog.pg_snapshot_xmax("
-      "pg_catalog.pg_current_snapshot())))))",
-      xid_sql);
+      R"((pg_catalog.age(o.xmin) <= pg_catalog.age({xid})
+ AND pg_catalog.age(o.xmin) > (
+   SELECT pg_catalog.age(
+     pg_catalog.xid(pg_catalog.pg_snapshot_xmax(pg_catalog.pg_current_snapshot()))))))",
+      fmt::arg("xid", xid_sql));
 }
 
 /// Returns the SQL condition that a row was written after its table became a partition or child of
@@ -68,10 +69,14 @@ std::string marked_by_polling(const CleanupTable& table, std::span<const Cleanup
   std::vector<std::string> oids{table.oid};
   for (const CleanupMember& member : members) oids.push_back(member.oid);
   return fmt::format(
-      "{} AND (SELECT pg_catalog.bool_and({}) FROM pg_catalog.pg_attribute "
-      "a WHERE attrelid IN ({}) AND attname = {})",
-      table.marks->is_sent, table.marks->starts_unsent, join(oids, ", "),
-      quote_literal(table.marks->column));
+      R"({is_sent}
+  AND (
+    SELECT pg_catalog.bool_and({starts_unsent})
+    FROM pg_catalog.pg_attribute a
+    WHERE attrelid IN ({tables}) AND attname = {column}))",
+      fmt::arg("is_sent", table.marks->is_sent),
+      fmt::arg("starts_unsent", table.marks->starts_unsent), fmt::arg("tables", join(oids, ", ")),
+      fmt::arg("column", quote_literal(table.marks->column)));
 }
 
 /// Returns the SQL condition that a row was not written by the transaction that added its table to
@@ -82,11 +87,13 @@ std::string written_once_published(const CleanupMembership& membership) {
   std::string sql = fmt::format("o.xmin <> {}", xid_literal(membership.xid));
   if (membership.first_command < membership.end_command) {
     sql += fmt::format(
-        " AND NOT ((pg_catalog.age({})::bigint - pg_catalog.age(o.xmin)) & 4294967295 BETWEEN 1 "
-        "AND {} AND "
-        "o.cmin::text::bigint BETWEEN {} AND {})",
-        xid_literal(membership.xid), kSubtransactionDistanceMax, membership.first_command,
-        membership.end_command - 1);
+        R"( AND NOT (
+  (pg_catalog.age({xid})::bigint - pg_catalog.age(o.xmin)) & 4294967295 BETWEEN 1 AND {distance}
+  AND o.cmin::text::bigint BETWEEN {first_command} AND {last_command}))",
+        fmt::arg("xid", xid_literal(membership.xid)),
+        fmt::arg("distance", kSubtransactionDistanceMax),
+        fmt::arg("first_command", membership.first_command),
+        fmt::arg("last_command", membership.end_command - 1));
   }
   return sql;
 }
@@ -102,9 +109,12 @@ std::string later_than_noted(const CleanupTable& table, const NotedTime& noted, 
   }
   if (recheck && noted.stamps && noted.stamps->contains(table.oid)) {
     sql += fmt::format(
-        " AND (SELECT pg_catalog.concat_ws('.', attnum, atttypid, xmin) FROM "
-        "pg_catalog.pg_attribute WHERE attrelid = {} AND attname = {}) = {}",
-        table.oid, quote_literal(table.time.name), quote_literal(table.time.stamp()));
+        R"( AND (
+  SELECT pg_catalog.concat_ws('.', attnum, atttypid, xmin)
+  FROM pg_catalog.pg_attribute
+  WHERE attrelid = {table} AND attname = {column}) = {stamp})",
+        fmt::arg("table", table.oid), fmt::arg("column", quote_literal(table.time.name)),
+        fmt::arg("stamp", quote_literal(table.time.stamp())));
   }
   return sql;
 }
@@ -114,10 +124,13 @@ std::string later_than_noted(const CleanupTable& table, const NotedTime& noted, 
 /// have been written at any time.
 std::string later_than_origin(const CleanupTable& table, const ServerMoment& origin) {
   return fmt::format(
-      "{0} - interval '{1} hours' BETWEEN pg_catalog.to_timestamp({2} / 1000.0) AND "
-      "pg_catalog.now() + interval '1 minute' AND {3}",
-      row_time_sql(table), table.time.lacks_zone() ? 14 : 0, origin.time_ms,
-      written_since(xid_literal(std::to_string(static_cast<std::uint32_t>(origin.next_xid)))));
+      R"({time} - interval '{zone} hours'
+    BETWEEN pg_catalog.to_timestamp({origin_ms} / 1000.0) AND pg_catalog.now() + interval '1 minute'
+  AND {written_since})",
+      fmt::arg("time", row_time_sql(table)), fmt::arg("zone", table.time.lacks_zone() ? 14 : 0),
+      fmt::arg("origin_ms", origin.time_ms),
+      fmt::arg("written_since", written_since(xid_literal(
+                                    std::to_string(static_cast<std::uint32_t>(origin.next_xid))))));
 }
 
 /// Returns false if a table's time column was replaced or possibly converted, which invalidates the
@@ -209,8 +222,9 @@ std::string published_sql(const CleanupTable& table, std::span<const CleanupMemb
     }
     if (table.has_refusals) {
       tests.emplace_back(
-          "NOT EXISTS (SELECT FROM outrider.polling_refusals x WHERE x.relation = o.tableoid AND "
-          "x.tid = o.ctid)");
+          R"(NOT EXISTS (
+  SELECT FROM outrider.polling_refusals x
+  WHERE x.relation = o.tableoid AND x.tid = o.ctid))");
     }
   }
   if (mark && !mark->empty()) tests.push_back(behind_mark_sql(*mark));
@@ -253,11 +267,21 @@ std::string row_time_sql(const CleanupTable& table) {
 
 std::string attached_by_sql(const std::string& oid) {
   return fmt::format(
-      "(WITH RECURSIVE up AS (SELECT inhparent, xmin AS xid FROM pg_catalog.pg_inherits WHERE "
-      "inhrelid = {} UNION ALL SELECT i.inhparent, i.xmin FROM up, LATERAL (SELECT inhparent, xmin "
-      "FROM pg_catalog.pg_inherits WHERE inhrelid = up.inhparent OFFSET 0) i) "
-      "SELECT pg_catalog.string_agg(xid::text, ',' ORDER BY xid::text) FROM up)",
-      oid);
+      R"((WITH RECURSIVE up AS (
+   SELECT inhparent, xmin AS xid
+   FROM pg_catalog.pg_inherits
+   WHERE inhrelid = {table}
+   UNION ALL
+   SELECT i.inhparent, i.xmin
+   FROM up,
+     LATERAL (
+       SELECT inhparent, xmin
+       FROM pg_catalog.pg_inherits
+       WHERE inhrelid = up.inhparent
+       OFFSET 0) i)
+ SELECT pg_catalog.string_agg(xid::text, ',' ORDER BY xid::text)
+ FROM up))",
+      fmt::arg("table", oid));
 }
 
 // Frozen pg_inherits rows are ignored, because a catalog check saw their ATTACH long ago. If the

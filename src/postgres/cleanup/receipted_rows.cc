@@ -93,17 +93,24 @@ std::string with_receipts_sql(const CleanupTable& table, const std::string& rows
   for (std::size_t i = 0; i < table.readers.size(); ++i) {
     const TableReceipts& receipts = table.readers[i].receipts;
     // The planner takes any array for short. So it hashes these rows, and streams the receipts.
-    const std::string wanted =
-        in_backfill ? fmt::format(
-                          "(hash IN (SELECT pg_catalog.unnest(ARRAY(SELECT {} FROM {} AND "
-                          "({}) IS TRUE)))) IS TRUE",
-                          receipts.definition.hash_sql(), rows, judged)
-                    : "true";
+    const std::string wanted = in_backfill ? fmt::format(
+                                                 R"((hash IN (
+   SELECT pg_catalog.unnest(ARRAY(SELECT {hash} FROM {rows} AND ({judged}) IS TRUE)))) IS TRUE)",
+                                                 fmt::arg("hash", receipts.definition.hash_sql()),
+                                                 fmt::arg("rows", rows), fmt::arg("judged", judged))
+                                           : "true";
     sql += fmt::format(
-        " LEFT JOIN (SELECT hash, pg_catalog.bool_or(kind IN {kinds}) AS is_settled FROM (SELECT "
-        "r.kind, pg_catalog.unnest(r.hashes) AS hash FROM outrider.receipts r WHERE {own} AND "
-        "r.second = ANY (ARRAY(SELECT DISTINCT {second} FROM {rows} AND ({judged}) IS TRUE))) h "
-        "WHERE {wanted} GROUP BY hash) receipt{i} ON receipt{i}.hash = {hash}",
+        R"( LEFT JOIN (
+    SELECT hash, pg_catalog.bool_or(kind IN {kinds}) AS is_settled
+    FROM (
+      SELECT r.kind, pg_catalog.unnest(r.hashes) AS hash
+      FROM outrider.receipts r
+      WHERE {own}
+        AND r.second = ANY (ARRAY(
+          SELECT DISTINCT {second} FROM {rows} AND ({judged}) IS TRUE))) h
+    WHERE {wanted}
+    GROUP BY hash) receipt{i}
+  ON receipt{i}.hash = {hash})",
         fmt::arg("kinds", kSettledKinds), fmt::arg("own", receipts.own_sql("r")),
         fmt::arg("second", receipts.definition.second_sql()), fmt::arg("rows", rows),
         fmt::arg("judged", judged), fmt::arg("i", i), fmt::arg("wanted", wanted),
@@ -126,11 +133,15 @@ std::string receipted_sql(const CleanupTable& table, const std::string& inferred
 
 std::string note_cleaned_sql(const CleanupTable& table, const std::string& rows) {
   return fmt::format(
-      "UPDATE outrider.receipt_tables t SET cleaned_second = c.second FROM (SELECT "
-      "pg_catalog.max({}) AS second FROM {}) c WHERE t.outbox = {} AND c.second > "
-      "coalesce(t.cleaned_second, {}) AND t.slot NOT LIKE '%{}'",
-      receipt_second_sql("o." + quote_always(table.time.name)), rows,
-      quote_literal(quote_table_name(table.name)), kUndated, kPointSuffix);
+      R"(UPDATE outrider.receipt_tables t
+SET cleaned_second = c.second
+FROM (SELECT pg_catalog.max({second}) AS second FROM {rows}) c
+WHERE t.outbox = {outbox}
+  AND c.second > coalesce(t.cleaned_second, {undated})
+  AND t.slot NOT LIKE '%{point_suffix}')",
+      fmt::arg("second", receipt_second_sql("o." + quote_always(table.time.name))),
+      fmt::arg("rows", rows), fmt::arg("outbox", quote_literal(quote_table_name(table.name))),
+      fmt::arg("undated", kUndated), fmt::arg("point_suffix", kPointSuffix));
 }
 
 }  // namespace outrider

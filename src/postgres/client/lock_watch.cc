@@ -26,8 +26,9 @@ ConnectionOptions watch_options(ConnectionOptions options) {
 /// Picks the watched backend from pg_stat_activity, whose alias is w.
 std::string watched_backend_sql(std::optional<int> pid) {
   if (pid) return fmt::format("w.pid = {}", *pid);
-  return "w.usename = session_user AND w.datname = current_database() AND w.application_name = "
-         "current_setting('application_name')";
+  return R"(w.usename = session_user
+  AND w.datname = current_database()
+  AND w.application_name = current_setting('application_name'))";
 }
 
 // Returns the query for the sessions that block the watched backend. Any role can read their user,
@@ -35,13 +36,17 @@ std::string watched_backend_sql(std::optional<int> pid) {
 // appears as pid 0, and autovacuum has no user.
 std::string lock_holders_sql(std::optional<int> pid) {
   return fmt::format(
-      "SELECT DISTINCT b.pid, quote_ident(a.usename) AS role, a.application_name, a.backend_xid, "
-      "floor(extract(epoch FROM now() - a.xact_start)) AS seconds, "
-      "a.pid IS NOT NULL AND a.usesysid IS NULL AS autovacuum "
-      "FROM pg_stat_activity w CROSS JOIN LATERAL unnest(pg_blocking_pids(w.pid)) b(pid) "
-      "LEFT JOIN pg_stat_activity a ON a.pid = b.pid "
-      "WHERE w.wait_event_type = 'Lock' AND {} ORDER BY seconds DESC NULLS LAST, b.pid",
-      watched_backend_sql(pid));
+      R"(SELECT DISTINCT b.pid,
+  quote_ident(a.usename) AS role,
+  a.application_name, a.backend_xid,
+  floor(extract(epoch FROM now() - a.xact_start)) AS seconds,
+  a.pid IS NOT NULL AND a.usesysid IS NULL AS autovacuum
+FROM pg_stat_activity w
+CROSS JOIN LATERAL unnest(pg_blocking_pids(w.pid)) b(pid)
+LEFT JOIN pg_stat_activity a ON a.pid = b.pid
+WHERE w.wait_event_type = 'Lock' AND {watched}
+ORDER BY seconds DESC NULLS LAST, b.pid)",
+      fmt::arg("watched", watched_backend_sql(pid)));
 }
 
 std::string lock_holder_text(const QueryResult& rows, std::size_t row) {
@@ -64,9 +69,13 @@ std::string lock_holder_text(const QueryResult& rows, std::size_t row) {
 
 std::string blocks_others_sql(Held held, std::string_view pid) {
   return fmt::format(
-      "EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE CASE WHEN NOT l.granted AND l.locktype = "
-      "'{}' THEN {} = ANY (pg_catalog.pg_blocking_pids(l.pid)) END)",
-      held == Held::table ? "relation" : "virtualxid", pid);
+      R"(EXISTS (
+  SELECT FROM pg_catalog.pg_locks l
+  WHERE CASE
+    WHEN NOT l.granted AND l.locktype = '{lock_type}'
+      THEN {pid} = ANY (pg_catalog.pg_blocking_pids(l.pid))
+  END))",
+      fmt::arg("lock_type", held == Held::table ? "relation" : "virtualxid"), fmt::arg("pid", pid));
 }
 
 LockWatch::LockWatch(EventLoop& loop, const ConnectionOptions& watched)

@@ -25,10 +25,15 @@ constexpr char kIsRelaySessionSql[] =
 std::string ShutdownWatch::ask() const {
   if (!may_ask_) return ", false AS only_relays";
   return fmt::format(
-      ", NOT EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) a WHERE a.datid IS NOT NULL "
-      "AND a.usesysid IS NOT NULL AND NOT {} AND a.pid NOT IN (SELECT pid FROM "
-      "pg_catalog.pg_stat_get_wal_senders())) AS only_relays",
-      kIsRelaySessionSql);
+      R"(,
+  NOT EXISTS (
+    SELECT FROM pg_catalog.pg_stat_get_activity(NULL) a
+    WHERE a.datid IS NOT NULL
+      AND a.usesysid IS NOT NULL
+      AND NOT {is_relay}
+      AND a.pid NOT IN (
+        SELECT pid FROM pg_catalog.pg_stat_get_wal_senders())) AS only_relays)",
+      fmt::arg("is_relay", kIsRelaySessionSql));
 }
 
 void ShutdownWatch::take(const Answer& answer, Now asked) {
@@ -49,11 +54,13 @@ std::optional<std::string> ShutdownWatch::next_statement() {
          "database keeps the events that are not sent yet",
          {}});
   return fmt::format(
-      "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_get_activity(NULL) a "
-      "WHERE {} AND pg_catalog.pg_get_userbyid(a.usesysid) = session_user "
-      "AND (a.application_name <> 'outrider_polling' OR a.backend_xid IS NULL) "
-      "ORDER BY a.pid = pg_catalog.pg_backend_pid()",
-      kIsRelaySessionSql);
+      R"(SELECT pg_catalog.pg_terminate_backend(a.pid)
+FROM pg_catalog.pg_stat_get_activity(NULL) a
+WHERE {is_relay}
+  AND pg_catalog.pg_get_userbyid(a.usesysid) = session_user
+  AND (a.application_name <> 'outrider_polling' OR a.backend_xid IS NULL)
+ORDER BY a.pid = pg_catalog.pg_backend_pid())",
+      fmt::arg("is_relay", kIsRelaySessionSql));
 }
 
 void ShutdownWatch::connection_lost() {

@@ -49,11 +49,16 @@ std::string PauseChange::statement() const {
                     : "DELETE FROM outrider.pauses WHERE slot = " + slot);
   }
   return fmt::format(
-      "SELECT s.active_pid IS NULL OR EXISTS (SELECT FROM outrider.active_relays a WHERE a.slot = "
-      "p.slot AND a.walsender_pid = s.active_pid AND a.paused_at = p.paused_at) AS obeyed FROM "
-      "outrider.pauses p LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = {0} WHERE "
-      "p.slot = {0}",
-      slot);
+      R"(SELECT s.active_pid IS NULL
+  OR EXISTS (
+    SELECT FROM outrider.active_relays a
+    WHERE a.slot = p.slot
+      AND a.walsender_pid = s.active_pid
+      AND a.paused_at = p.paused_at) AS obeyed
+FROM outrider.pauses p
+LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = {slot}
+WHERE p.slot = {slot})",
+      fmt::arg("slot", slot));
 }
 
 Result<> PauseChange::take(const Answer& answer, Now now) {

@@ -44,9 +44,11 @@ std::string PeerWatch::ask() {
   if (!is_standby) return sql;
   for (const char* column : {"address", "gaps", "has_receipts"}) {
     sql += fmt::format(
-        ", (SELECT a.{} FROM outrider.active_relays a WHERE a.slot = {} AND a.walsender_pid = "
-        "s.active_pid)",
-        column, quote_literal(slot_));
+        R"(,
+  (SELECT a.{column}
+   FROM outrider.active_relays a
+   WHERE a.slot = {slot} AND a.walsender_pid = s.active_pid))",
+        fmt::arg("column", column), fmt::arg("slot", quote_literal(slot_)));
   }
   return sql;
 }
@@ -105,15 +107,23 @@ std::optional<PeerWatch::Request> PeerWatch::next_request() {
   if (!has_tables_ || session_.shown == presence) return std::nullopt;
   session_.shown = presence;
   return Request{fmt::format(
-      "SET TRANSACTION READ WRITE, ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = "
-      "off; INSERT INTO outrider.active_relays (slot, walsender_pid, address, paused_at, gaps, "
-      "has_receipts) SELECT slot_name, active_pid, {}, {}, {}, {} FROM "
-      "pg_catalog.pg_replication_slots WHERE slot_name = {} AND active_pid = {} ON CONFLICT (slot) "
-      "DO UPDATE SET walsender_pid = excluded.walsender_pid, address = excluded.address, paused_at "
-      "= excluded.paused_at, gaps = excluded.gaps, has_receipts = excluded.has_receipts",
-      quote_literal(address_), paused_at_ ? quote_literal(*paused_at_) : "NULL",
-      gaps != nullptr ? quote_literal(gaps->encode()) : "NULL", presence.has_receipts,
-      quote_literal(slot_), link_.walsender_pid)};
+      R"(SET TRANSACTION READ WRITE, ISOLATION LEVEL READ COMMITTED;
+SET LOCAL synchronous_commit = off;
+INSERT INTO outrider.active_relays (slot, walsender_pid, address, paused_at, gaps, has_receipts)
+SELECT slot_name, active_pid, {address}, {paused_at}, {gaps}, {has_receipts}
+FROM pg_catalog.pg_replication_slots
+WHERE slot_name = {slot} AND active_pid = {pid}
+ON CONFLICT (slot) DO UPDATE
+SET walsender_pid = excluded.walsender_pid,
+  address = excluded.address,
+  paused_at = excluded.paused_at,
+  gaps = excluded.gaps,
+  has_receipts = excluded.has_receipts)",
+      fmt::arg("address", quote_literal(address_)),
+      fmt::arg("paused_at", paused_at_ ? quote_literal(*paused_at_) : "NULL"),
+      fmt::arg("gaps", gaps != nullptr ? quote_literal(gaps->encode()) : "NULL"),
+      fmt::arg("has_receipts", presence.has_receipts), fmt::arg("slot", quote_literal(slot_)),
+      fmt::arg("pid", link_.walsender_pid))};
 }
 
 // A standby has no replication connection to ask, and needs the identifier to find its dead

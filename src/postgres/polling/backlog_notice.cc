@@ -31,12 +31,18 @@ std::string backlog_counts_sql(const PolledTable& table) {
     waits += " AND (attempts > 0 AND retry_after = 'infinity') IS NOT TRUE";
   }
   return fmt::format(
-      "SELECT count(*) AS waiting, date_trunc('second', now() - min({0})) AS oldest, "
-      "date_trunc('second', now() - max({0})) AS newest, count(*) FILTER (WHERE {1}) AS given_up, "
-      "count(*) FILTER (WHERE {2} > 0) AS tried, max({2}) AS attempts FROM {3} WHERE {4}",
-      backlog_time_sql(table), given_up.empty() ? "false" : given_up,
-      attempts == columns.end() ? "0" : quote_identifier(attempts->name),
-      quote_table_name(table.table.name), waits);
+      R"(SELECT count(*) AS waiting,
+  date_trunc('second', now() - min({time})) AS oldest,
+  date_trunc('second', now() - max({time})) AS newest,
+  count(*) FILTER (WHERE {given_up}) AS given_up,
+  count(*) FILTER (WHERE {attempts} > 0) AS tried,
+  max({attempts}) AS attempts
+FROM {table}
+WHERE {waits})",
+      fmt::arg("time", backlog_time_sql(table)),
+      fmt::arg("given_up", given_up.empty() ? "false" : given_up),
+      fmt::arg("attempts", attempts == columns.end() ? "0" : quote_identifier(attempts->name)),
+      fmt::arg("table", quote_table_name(table.table.name)), fmt::arg("waits", waits));
 }
 
 }  // namespace

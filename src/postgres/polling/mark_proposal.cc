@@ -24,10 +24,13 @@ std::set<std::string> status_values(SqlSession& session, const QualifiedName& ta
   std::set<std::string> values(status.labels.begin(), status.labels.end());
   if (const auto first = status.constant_default()) values.insert(*first);
   const QueryResult rows = brief_look(
-      session, fmt::format("SELECT DISTINCT coalesce(left(v::text, 64), 'NULL') AS value FROM "
-                           "(SELECT {} AS v FROM {} LIMIT {}) s LIMIT {}",
-                           quote_always(status.name), quote_table_name(table), kStatusRowsSampled,
-                           kStatusValuesMax + 1));
+      session,
+      fmt::format(
+          R"(SELECT DISTINCT coalesce(left(v::text, 64), 'NULL') AS value
+FROM (SELECT {status} AS v FROM {table} LIMIT {rows}) s
+LIMIT {values})",
+          fmt::arg("status", quote_always(status.name)), fmt::arg("table", quote_table_name(table)),
+          fmt::arg("rows", kStatusRowsSampled), fmt::arg("values", kStatusValuesMax + 1)));
   if (rows.rows.size() > kStatusValuesMax) return values;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) values.insert(rows.text(row, "value"));
   return values;
@@ -70,10 +73,15 @@ Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
   if (!book.marks_with_time() && !book.processed->is_integer()) return {};
   const std::string column = quote_identifier(book.processed->name);
   const QueryResult rows = brief_look(
-      session, fmt::format("SELECT v FROM (SELECT {} AS v FROM {} LIMIT {}) s WHERE v IS "
-                           "NOT NULL AND NOT ({}) LIMIT 1",
-                           column, quote_table_name(table), kStatusRowsSampled,
-                           book.marks_with_time() ? is_real_time_sql("v") : "v >= 0"));
+      session,
+      fmt::format(
+          R"(SELECT v
+FROM (SELECT {column} AS v FROM {table} LIMIT {rows}) s
+WHERE v IS NOT NULL AND NOT ({is_usual})
+LIMIT 1)",
+          fmt::arg("column", column), fmt::arg("table", quote_table_name(table)),
+          fmt::arg("rows", kStatusRowsSampled),
+          fmt::arg("is_usual", book.marks_with_time() ? is_real_time_sql("v") : "v >= 0")));
   if (rows.rows.empty()) return {};
   return fail(
       ErrorKind::configuration,
@@ -171,8 +179,9 @@ Result<> check_none_given_up(SqlSession& session, const QualifiedName& table,
 
 QueryResult brief_look(SqlSession& session, const std::string& sql) {
   const char* const settings =
-      "SET LOCAL search_path = pg_catalog; SET LOCAL lock_timeout = '200ms'; "
-      "SET LOCAL statement_timeout = '5s'; ";
+      R"(SET LOCAL search_path = pg_catalog;
+SET LOCAL lock_timeout = '200ms';
+SET LOCAL statement_timeout = '5s'; )";
   return session.query(settings + sql).value_or(QueryResult());
 }
 

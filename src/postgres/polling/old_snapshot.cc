@@ -37,16 +37,28 @@ std::string old_snapshot_sql(const PolledTable& table) {
       fmt::format("SELECT ctid FROM {} WHERE {}{} LIMIT 1", name, table.book.waits(),
                   table.due ? " ORDER BY " + table.due->value() : "");
   const std::string passed = fmt::format(
-      "(SELECT coalesce(pg_catalog.sum(pg_catalog.pg_stat_get_xact_tuples_returned(indexrelid) - "
-      "pg_catalog.pg_stat_get_xact_tuples_fetched(indexrelid)), 0) FROM pg_catalog.pg_index WHERE "
-      "indrelid = ANY ({}))",
-      table_tree_sql(table.oid_sql()));
+      R"((SELECT coalesce(
+   pg_catalog.sum(
+     pg_catalog.pg_stat_get_xact_tuples_returned(indexrelid) -
+       pg_catalog.pg_stat_get_xact_tuples_fetched(indexrelid)),
+   0)
+ FROM pg_catalog.pg_index
+ WHERE indrelid = ANY ({tree})))",
+      fmt::arg("tree", table_tree_sql(table.oid_sql())));
   return fmt::format(
-      "{0}; {1}; SELECT pg_catalog.set_config('outrider.passed', {2}::text, true); {1}; "
-      "SELECT {3} AS outbox, e.entries, h.* FROM (SELECT {2} - pg_catalog.current_setting("
-      "'outrider.passed')::bigint AS entries OFFSET 0) e, ({4}) h WHERE e.entries >= {5}",
-      PollingSql::plan_settings(), scan, passed, quote_literal(name), kOldestHolderSql,
-      kDeadEntriesMax);
+      R"({settings};
+{scan};
+SELECT pg_catalog.set_config('outrider.passed', {passed}::text, true);
+{scan};
+SELECT {name} AS outbox, e.entries, h.*
+FROM (
+    SELECT {passed} - pg_catalog.current_setting('outrider.passed')::bigint AS entries
+    OFFSET 0) e,
+  ({oldest_holder}) h
+WHERE e.entries >= {entries})",
+      fmt::arg("settings", PollingSql::plan_settings()), fmt::arg("scan", scan),
+      fmt::arg("passed", passed), fmt::arg("name", quote_literal(name)),
+      fmt::arg("oldest_holder", kOldestHolderSql), fmt::arg("entries", kDeadEntriesMax));
 }
 
 std::optional<Error> take_old_snapshot(const QueryResult& rows) {

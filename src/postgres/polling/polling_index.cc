@@ -30,14 +30,18 @@ std::string bare_literal_sql(const std::string& expression) {
 std::string lists_waiting_values_sql(const MarkConfig& marks) {
   const std::string equals = bare_literal_sql(marks.status_column + " =");
   const std::string listed = fmt::format(
-      "pg_catalog.string_to_array(pg_catalog.regexp_replace(pg_catalog.substr(p, 1 + "
-      "pg_catalog.length({})), {}, {}), ',')",
-      equals, quote_literal(R"(^ANY(?:ARRAY\[|\{)([^\]}]*)[\]}]$)"), quote_literal("\\1"));
+      "pg_catalog.string_to_array(pg_catalog.regexp_replace("
+      "pg_catalog.substr(p, 1 + pg_catalog.length({equals})), {pattern}, {replacement}), ',')",
+      fmt::arg("equals", equals),
+      fmt::arg("pattern", quote_literal(R"(^ANY(?:ARRAY\[|\{)([^\]}]*)[\]}]$)")),
+      fmt::arg("replacement", quote_literal("\\1")));
   return fmt::format(
-      "pg_catalog.starts_with(p, {0}) AND {1} @> pg_catalog.string_to_array({2}, ',') AND {3} <> "
-      "ALL ({1})",
-      equals, listed, bare_literal_sql(join(marks.waiting_values, ",")),
-      bare_literal_sql(marks.sent_value));
+      "pg_catalog.starts_with(p, {equals}) "
+      "AND {listed} @> pg_catalog.string_to_array({waiting}, ',') "
+      "AND {sent} <> ALL ({listed})",
+      fmt::arg("equals", equals), fmt::arg("listed", listed),
+      fmt::arg("waiting", bare_literal_sql(join(marks.waiting_values, ","))),
+      fmt::arg("sent", bare_literal_sql(marks.sent_value)));
 }
 
 /// The condition that the planner can prove the predicate `p` of a waiting row, and that a sent row
@@ -70,12 +74,16 @@ std::string polling_index_present_sql(const PolledTable& table, PollingIndex ind
   const std::string name = quote_literal(quote_table_name(table.table.name));
   // `p` is the predicate without the condition that a row was refused.
   return fmt::format(
-      "SELECT 1 FROM {}, {} whole, pg_catalog.regexp_replace(whole, "
-      "'^attempts>0(AND|$)|ANDattempts>0$', '') p WHERE {} AND {} AND p {} whole AND ({})",
-      usable_indexes_sql(fmt::format("pg_catalog.to_regclass({})", name)),
-      bare_expression_sql("coalesce(pg_catalog.pg_get_expr(i.indpred, i.indrelid), '')"),
-      begins_right, kIndexSortsSql, index == PollingIndex::refused ? "<>" : "=",
-      selects_waiting_rows_sql(table.book));
+      "SELECT 1 "
+      "FROM {indexes}, {predicate} whole, "
+      "pg_catalog.regexp_replace(whole, '^attempts>0(AND|$)|ANDattempts>0$', '') p "
+      "WHERE {begins_right} AND {sorts} AND p {comparison} whole AND ({selects_waiting})",
+      fmt::arg("indexes", usable_indexes_sql(fmt::format("pg_catalog.to_regclass({})", name))),
+      fmt::arg("predicate",
+               bare_expression_sql("coalesce(pg_catalog.pg_get_expr(i.indpred, i.indrelid), '')")),
+      fmt::arg("begins_right", begins_right), fmt::arg("sorts", kIndexSortsSql),
+      fmt::arg("comparison", index == PollingIndex::refused ? "<>" : "="),
+      fmt::arg("selects_waiting", selects_waiting_rows_sql(table.book)));
 }
 
 std::string polling_index_definition(const PolledTable& table, PollingIndex index) {

@@ -72,10 +72,15 @@ std::string PollingSql::finish_rows(std::string_view step, const std::string& ta
     return fmt::format("WITH {} AS ({} WHERE {} RETURNING 1)", step, change, rows);
   }
   return fmt::format(
-      "WITH {0} AS ({1} WHERE {2} RETURNING o.tableoid AS relation, {3} AS event_id), noted AS "
-      "(DELETE FROM outrider.polling_refusals WHERE ((relation, event_id) IN (SELECT * FROM {0})) "
-      "IS TRUE)",
-      step, change, rows, fmt::format("CASE WHEN {} THEN {} END", kHasNotesSql, id_of("o")));
+      R"(WITH {step} AS (
+  {change}
+  WHERE {rows}
+  RETURNING o.tableoid AS relation, {event_id} AS event_id),
+noted AS (
+  DELETE FROM outrider.polling_refusals
+  WHERE ((relation, event_id) IN (SELECT * FROM {step})) IS TRUE))",
+      fmt::arg("step", step), fmt::arg("change", change), fmt::arg("rows", rows),
+      fmt::arg("event_id", fmt::format("CASE WHEN {} THEN {} END", kHasNotesSql, id_of("o"))));
 }
 
 std::string PollingSql::publish(const std::string& target, const PolledOutcomes& outcomes) const {
@@ -128,11 +133,18 @@ std::string PollingSql::refuse(const std::string& target,
   }
   const auto note = [&](const std::string& rows) {
     return fmt::format(
-        "WITH refused AS ({}) INSERT INTO outrider.polling_refusals (relation, tid, event_id, "
-        "attempts, retry_after, last_error) SELECT refused.*, {}, {}, {} FROM refused ON CONFLICT "
-        "(relation, tid) DO UPDATE SET event_id = excluded.event_id, attempts = excluded.attempts, "
-        "retry_after = excluded.retry_after, last_error = excluded.last_error",
-        rows, attempts, next, quote_literal(why));
+        R"(WITH refused AS ({rows})
+INSERT INTO outrider.polling_refusals (
+  relation, tid, event_id, attempts, retry_after, last_error)
+SELECT refused.*, {attempts}, {next}, {error}
+FROM refused
+ON CONFLICT (relation, tid) DO UPDATE
+SET event_id = excluded.event_id,
+  attempts = excluded.attempts,
+  retry_after = excluded.retry_after,
+  last_error = excluded.last_error)",
+        fmt::arg("rows", rows), fmt::arg("attempts", attempts), fmt::arg("next", next),
+        fmt::arg("error", quote_literal(why)));
   };
   const std::string identity = "o.tableoid, o.ctid, " + id_of("o");
   std::string alone = note(fmt::format("SELECT {} FROM {} o {}", identity, target, row));
@@ -152,9 +164,12 @@ std::string PollingSql::refuse(const std::string& target,
 std::string PollingSql::marks(const PolledOutcomes& outcomes) const {
   const std::string& target = outcomes.name.empty() ? name_ : outcomes.name;
   std::string sql = fmt::format(
-      "SELECT EXISTS (SELECT {} AND ARRAY[{}]::text[] = pg_catalog.parse_ident({})) AS in_place; "
-      "SET LOCAL search_path TO DEFAULT; ",
-      from_class(outcomes.root), kSchemaAndName, quote_literal(target));
+      R"(SELECT EXISTS (
+  SELECT {from_class}
+    AND ARRAY[{schema_and_name}]::text[] = pg_catalog.parse_ident({target})) AS in_place;
+SET LOCAL search_path TO DEFAULT; )",
+      fmt::arg("from_class", from_class(outcomes.root)),
+      fmt::arg("schema_and_name", kSchemaAndName), fmt::arg("target", quote_literal(target)));
   if (!outcomes.published.empty()) sql += publish(target, outcomes) + "; ";
   for (const PolledOutcomes::Refusal& refusal : outcomes.refused) {
     sql += refuse(target, refusal) + "; ";

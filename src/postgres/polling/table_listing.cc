@@ -57,22 +57,38 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
 std::string table_listing_sql(const TableRule& rule, const PollingConfig& polling) {
   return fmt::format(
       R"(SELECT pg_catalog.pg_backend_pid() AS pid,
-  pg_catalog.pg_is_in_recovery() AS recovery, current_user AS role, t.schema_name, t.table_name, c.*
-FROM (SELECT) one LEFT JOIN ({}) t ON true LEFT JOIN LATERAL (
-  SELECT c.oid, c.xmin AS version, pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE')
-      AND pg_catalog.has_table_privilege(c.oid, 'SELECT')
-      AND pg_catalog.has_any_column_privilege(c.oid, 'UPDATE'){} AS granted,
-    (WITH RECURSIVE up(oid) AS (
-       SELECT inhparent FROM pg_catalog.pg_inherits WHERE inhrelid = c.oid UNION
-       SELECT i.inhparent FROM up, pg_catalog.pg_inherits i WHERE i.inhrelid = up.oid)
-     SELECT pg_catalog.string_agg(oid::text, ',') FROM up) AS ancestors
-  FROM pg_catalog.pg_class c WHERE c.relname = t.table_name AND c.relkind IN ('r', 'p')
-    AND c.relnamespace = (SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = t.schema_name)
-  OFFSET 0) c ON true)",
-      outbox_tables_sql(rule),
-      polling.on_success == OnPublished::mark
-          ? ""
-          : " AND pg_catalog.has_table_privilege(c.oid, 'DELETE')");
+  pg_catalog.pg_is_in_recovery() AS recovery,
+  current_user AS role,
+  t.schema_name, t.table_name, c.*
+FROM (SELECT) one
+LEFT JOIN ({tables}) t ON true
+LEFT JOIN LATERAL (
+    SELECT c.oid,
+      c.xmin AS version,
+      pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE')
+        AND pg_catalog.has_table_privilege(c.oid, 'SELECT')
+        AND pg_catalog.has_any_column_privilege(c.oid, 'UPDATE'){may_delete} AS granted,
+      (WITH RECURSIVE up(oid) AS (
+         SELECT inhparent
+         FROM pg_catalog.pg_inherits
+         WHERE inhrelid = c.oid
+         UNION
+         SELECT i.inhparent
+         FROM up, pg_catalog.pg_inherits i
+         WHERE i.inhrelid = up.oid)
+       SELECT pg_catalog.string_agg(oid::text, ',')
+       FROM up) AS ancestors
+    FROM pg_catalog.pg_class c
+    WHERE c.relname = t.table_name
+      AND c.relkind IN ('r', 'p')
+      AND c.relnamespace = (
+        SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = t.schema_name)
+    OFFSET 0) c
+  ON true)",
+      fmt::arg("tables", outbox_tables_sql(rule)),
+      fmt::arg("may_delete", polling.on_success == OnPublished::mark
+                                 ? ""
+                                 : " AND pg_catalog.has_table_privilege(c.oid, 'DELETE')"));
 }
 
 Result<TableListing> take_table_listing(const QueryResult& rows, const PollingConfig& polling) {

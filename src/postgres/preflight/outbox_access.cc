@@ -42,23 +42,36 @@ bool ends_partitions(const PipelineConfig& pipeline) {
 
 std::string manages_partitions_sql(const std::string& role) {
   return fmt::format(
-      "(pg_catalog.pg_has_role({}, c.relowner, 'USAGE') AND pg_catalog.has_schema_privilege("
-      "c.relowner, c.relnamespace, 'USAGE') AND pg_catalog.has_schema_privilege(c.relowner, "
-      "c.relnamespace, 'CREATE') AND NOT EXISTS (SELECT FROM pg_catalog.pg_class l WHERE l.oid = "
-      "ANY ({}) AND NOT pg_catalog.pg_has_role(c.relowner, l.relowner, 'USAGE')))",
-      role, table_tree_sql("c.oid"));
+      "(pg_catalog.pg_has_role({role}, c.relowner, 'USAGE') "
+      "AND pg_catalog.has_schema_privilege(c.relowner, c.relnamespace, 'USAGE') "
+      "AND pg_catalog.has_schema_privilege(c.relowner, c.relnamespace, 'CREATE') "
+      "AND NOT EXISTS ("
+      "SELECT FROM pg_catalog.pg_class l "
+      "WHERE l.oid = ANY ({tree}) "
+      "AND NOT pg_catalog.pg_has_role(c.relowner, l.relowner, 'USAGE')))",
+      fmt::arg("role", role), fmt::arg("tree", table_tree_sql("c.oid")));
 }
 
 std::string outbox_access_sql(const TableRule& rule, const CleanupConfig& cleanup) {
   return fmt::format(
-      "SELECT o.schema_name, o.table_name, o.listed, "
-      "pg_catalog.row_security_active(c.oid) AS hides_rows, EXISTS ({}) AS has_time, {} AS "
-      "by_time, EXISTS (SELECT FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = "
-      "a.atttypid WHERE a.attrelid = c.oid AND a.attname = 'processed_at' AND y.typcategory = 'D') "
-      "AS has_processed_time, CASE WHEN c.relkind = 'p' THEN {} END AS manages FROM ({}) o, {} c "
-      "WHERE c.relkind IN ('r', 'p') ORDER BY o.number, 1, 2",
-      time_attribute_sql(cleanup.time_column), ranged_by_time_sql(cleanup.time_column),
-      manages_partitions_sql("current_user"), outbox_tables_sql(rule), kClassOfOutboxTableSql);
+      R"(SELECT o.schema_name, o.table_name, o.listed,
+  pg_catalog.row_security_active(c.oid) AS hides_rows,
+  EXISTS ({time_attribute}) AS has_time,
+  {by_time} AS by_time,
+  EXISTS (
+    SELECT FROM pg_catalog.pg_attribute a
+    JOIN pg_catalog.pg_type y ON y.oid = a.atttypid
+    WHERE a.attrelid = c.oid
+      AND a.attname = 'processed_at'
+      AND y.typcategory = 'D') AS has_processed_time,
+  CASE WHEN c.relkind = 'p' THEN {manages} END AS manages
+FROM ({tables}) o, {class} c
+WHERE c.relkind IN ('r', 'p')
+ORDER BY o.number, 1, 2)",
+      fmt::arg("time_attribute", time_attribute_sql(cleanup.time_column)),
+      fmt::arg("by_time", ranged_by_time_sql(cleanup.time_column)),
+      fmt::arg("manages", manages_partitions_sql("current_user")),
+      fmt::arg("tables", outbox_tables_sql(rule)), fmt::arg("class", kClassOfOutboxTableSql));
 }
 
 std::vector<OutboxAccess> take_outbox_access(const QueryResult& rows) {

@@ -21,8 +21,13 @@ std::string outbox_tables_sql(const TableRule& rule);
 
 /// A FROM item that finds, by index, the pg_class row for a row `o` of outbox_tables_sql().
 inline constexpr char kClassOfOutboxTableSql[] =
-    "LATERAL (SELECT * FROM pg_catalog.pg_class WHERE relname = o.table_name AND relnamespace = "
-    "(SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = o.schema_name) OFFSET 0)";
+    "LATERAL ("
+    "SELECT * "
+    "FROM pg_catalog.pg_class "
+    "WHERE relname = o.table_name "
+    "AND relnamespace = ("
+    "SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = o.schema_name) "
+    "OFFSET 0)";
 
 /// Returns the tables configured by name, in order, then the pattern-matched ones sorted by name.
 std::vector<QualifiedName> take_outbox_tables(const QueryResult& rows);

@@ -9,32 +9,36 @@
 namespace outrider {
 
 std::string matching_members_sql(const TableRule& rule) {
-  return fmt::format(R"(WITH RECURSIVE member(oid) AS (
-  SELECT c.oid FROM ({}) o, {} c WHERE NOT o.listed
+  return fmt::format(
+      R"(WITH RECURSIVE member(oid) AS (
+  SELECT c.oid FROM ({tables}) o, {class} c WHERE NOT o.listed
   UNION SELECT child.oid FROM member m, LATERAL (
     SELECT c.oid FROM pg_catalog.pg_inherits JOIN pg_catalog.pg_class c ON c.oid = inhrelid
     WHERE inhparent = m.oid AND NOT c.relispartition OFFSET 0) child)
 SELECT oid FROM member)",
-                     outbox_tables_sql(rule), kClassOfOutboxTableSql);
+      fmt::arg("tables", outbox_tables_sql(rule)), fmt::arg("class", kClassOfOutboxTableSql));
 }
 
 // pg_depend stands in for pg_publication_namespace, which PostgreSQL 14 does not have.
 std::string lacks_table_sql(const std::string& publication) {
-  return fmt::format(R"(NOT p.puballtables AND NOT EXISTS (
+  return fmt::format(
+      R"(NOT p.puballtables AND NOT EXISTS (
     SELECT FROM pg_catalog.pg_publication_rel WHERE prrelid = c.oid AND prpubid = p.oid OFFSET 0)
   AND c.relnamespace NOT IN (SELECT s.refobjid FROM pg_catalog.pg_publication q
     JOIN pg_catalog.pg_depend d ON d.refclassid = q.tableoid AND d.refobjid = q.oid
     JOIN pg_catalog.pg_depend s ON s.classid = d.classid AND s.objid = d.objid
-    WHERE q.pubname = {} AND s.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass))",
-                     quote_literal(publication));
+    WHERE q.pubname = {name} AND s.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass))",
+      fmt::arg("name", quote_literal(publication)));
 }
 
 std::string unpublished_matches_sql(const TableRule& rule, const std::string& publication) {
-  return fmt::format(R"(SELECT c.oid FROM pg_catalog.pg_class c, pg_catalog.pg_publication p
-WHERE c.oid = ANY (ARRAY({})) AND c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
-  AND p.pubname = {} AND {})",
-                     matching_members_sql(rule), quote_literal(publication),
-                     lacks_table_sql(publication));
+  return fmt::format(
+      R"(SELECT c.oid FROM pg_catalog.pg_class c, pg_catalog.pg_publication p
+WHERE c.oid = ANY (ARRAY({members})) AND c.relkind IN ('r', 'p') AND c.relpersistence = 'p'
+  AND p.pubname = {publication} AND {lacks_table})",
+      fmt::arg("members", matching_members_sql(rule)),
+      fmt::arg("publication", quote_literal(publication)),
+      fmt::arg("lacks_table", lacks_table_sql(publication)));
 }
 
 // The block runs one DDL statement for all tables, so that event triggers fire only once. It

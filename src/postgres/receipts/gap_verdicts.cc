@@ -54,31 +54,46 @@ std::string deleted_rows_sql(const TableReceipts& table, const Gap& gap) {
   const Second from = second_of(gap.from);
   const auto nearest = [&](const char* comparison, const char* direction) {
     return fmt::format(
-        "(SELECT r.second, r.hashes FROM outrider.receipts r WHERE {} AND r.kind = 's' AND "
-        "r.second > {} AND r.second {} {} AND r.written_at < pg_catalog.now() - interval '1 "
-        "second' ORDER BY r.second {} LIMIT {})",
-        table.own_sql("r"), kUndated, comparison, from, direction, kEvidenceReceipts);
+        R"((SELECT r.second, r.hashes
+ FROM outrider.receipts r
+ WHERE {own}
+   AND r.kind = 's'
+   AND r.second > {undated}
+   AND r.second {comparison} {from}
+   AND r.written_at < pg_catalog.now() - interval '1 second'
+ ORDER BY r.second {direction}
+ LIMIT {limit}))",
+        fmt::arg("own", table.own_sql("r")), fmt::arg("undated", kUndated),
+        fmt::arg("comparison", comparison), fmt::arg("from", from),
+        fmt::arg("direction", direction), fmt::arg("limit", kEvidenceReceipts));
   };
   const std::string late =
       fmt::format("r.second >= {} AND r.written_at >= {}", from - kDay, instant_sql(gap.from));
   return fmt::format(
-      "WITH near AS MATERIALIZED ({before} UNION ALL {after}) "
-      "SELECT EXISTS (SELECT FROM near) AS has_receipts, EXISTS (SELECT pg_catalog.unnest(hashes) "
-      "FROM near WHERE second > coalesce((SELECT t.cleaned_second FROM outrider.receipt_tables t "
-      "WHERE {own}), {undated}) EXCEPT SELECT {hash} FROM {table} o WHERE {time} >= (SELECT "
-      "pg_catalog.to_timestamp(pg_catalog.min(second)) FROM near) AND {time} < (SELECT "
-      "pg_catalog.to_timestamp(pg_catalog.max(second) + 1) FROM near)) AS has_deleted, "
-      "{began_later} OR EXISTS ({earlier} EXCEPT {settled}) AS has_earlier",
+      R"(WITH near AS MATERIALIZED ({before} UNION ALL {after})
+SELECT EXISTS (SELECT FROM near) AS has_receipts,
+  EXISTS (
+    SELECT pg_catalog.unnest(hashes)
+    FROM near
+    WHERE second > coalesce(
+      (SELECT t.cleaned_second FROM outrider.receipt_tables t WHERE {own}), {undated})
+    EXCEPT
+    SELECT {hash}
+    FROM {table} o
+    WHERE {time} >= (SELECT pg_catalog.to_timestamp(pg_catalog.min(second)) FROM near)
+      AND {time} < (
+        SELECT pg_catalog.to_timestamp(pg_catalog.max(second) + 1) FROM near)) AS has_deleted,
+  {began_later} OR EXISTS ({earlier} EXCEPT {settled}) AS has_earlier)",
       fmt::arg("before", nearest("<", "DESC")), fmt::arg("after", nearest(">=", "ASC")),
       fmt::arg("own", table.own_sql("t")), fmt::arg("undated", kUndated),
       fmt::arg("hash", rows.hash_sql()), fmt::arg("table", table.outbox),
       fmt::arg("time", rows.time_sql()), fmt::arg("began_later", table.first_second > from),
       fmt::arg("earlier", table.hashes_sql(kEarlierKinds, late)),
-      fmt::arg("settled", table.hashes_sql(
-                              kSettledKinds,
-                              fmt::format("r.second = ANY (ARRAY(SELECT r.second FROM "
-                                          "outrider.receipts r WHERE {} AND r.kind = 'e' AND {}))",
-                                          table.own_sql("r"), late))));
+      fmt::arg("settled", table.hashes_sql(kSettledKinds, fmt::format(
+                                                              R"(r.second = ANY (ARRAY(
+  SELECT r.second FROM outrider.receipts r WHERE {own} AND r.kind = 'e' AND {late})))",
+                                                              fmt::arg("own", table.own_sql("r")),
+                                                              fmt::arg("late", late)))));
 }
 
 SourceNote gap_alarm(const Gap& gap, std::string message, std::string hint) {

@@ -38,9 +38,12 @@ std::string PendingPoints::take_passed_sql(Lsn position, const std::string& slot
   std::erase_if(changes_, [position](const auto& each) { return each.second.fence <= position; });
   find_first_fence();
   return fmt::format(
-      "UPDATE outrider.receipt_tables t SET definition = c.next FROM (VALUES {}) c (outbox, last, "
-      "next) WHERE t.slot = {} AND t.outbox = c.outbox AND t.definition = c.last AND {}",
-      join(values, ", "), quote_literal(slot + kPointSuffix), condition);
+      R"(UPDATE outrider.receipt_tables t
+SET definition = c.next
+FROM (VALUES {values}) c (outbox, last, next)
+WHERE t.slot = {slot} AND t.outbox = c.outbox AND t.definition = c.last AND {condition})",
+      fmt::arg("values", join(values, ", ")), fmt::arg("slot", quote_literal(slot + kPointSuffix)),
+      fmt::arg("condition", condition));
 }
 
 }  // namespace outrider

@@ -15,13 +15,18 @@ constexpr int kReceiptFormat = 1;
 std::string load_position_sql(const std::string& slot, bool registers) {
   const std::string insert = "INSERT INTO outrider.receipt_pipelines (slot) VALUES (" +
                              quote_literal(slot) + ") ON CONFLICT DO NOTHING; ";
-  return (registers ? insert : "") +
-         "SELECT format, selection, system_id, timeline, position, slot_kind, "
-         "writers && '{lost,replaced}' AS was_lost, 'replaced' = ANY (writers) AS was_replaced, "
-         "(SELECT pg_catalog.substring(note, '^gaps (.*)') FROM pg_catalog.unnest(writers) note "
-         "WHERE note LIKE 'gaps %') AS kept_gaps, " +
-         has_marker_sql(slot) +
-         " AS has_marker FROM outrider.receipt_pipelines WHERE slot = " + quote_literal(slot);
+  return fmt::format(
+      R"({insert}SELECT format, selection, system_id, timeline, position, slot_kind,
+  writers && '{{lost,replaced}}' AS was_lost,
+  'replaced' = ANY (writers) AS was_replaced,
+  (SELECT pg_catalog.substring(note, '^gaps (.*)')
+   FROM pg_catalog.unnest(writers) note
+   WHERE note LIKE 'gaps %') AS kept_gaps,
+  {has_marker} AS has_marker
+FROM outrider.receipt_pipelines
+WHERE slot = {slot})",
+      fmt::arg("insert", registers ? insert : ""), fmt::arg("has_marker", has_marker_sql(slot)),
+      fmt::arg("slot", quote_literal(slot)));
 }
 
 Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& rows,
@@ -51,14 +56,25 @@ Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& ro
 // a free slot that nobody has moved counts as held, as in PeerWatch.
 std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, bool anew) {
   return fmt::format(
-      "UPDATE outrider.receipt_tables SET table_oid = NULL WHERE slot = (SELECT slot FROM "
-      "outrider.receipt_pipelines WHERE slot = {slot} AND system_id <> {system}); "
-      "UPDATE outrider.receipt_pipelines SET writers = ARRAY[{writer}] || ARRAY(SELECT note FROM "
-      "pg_catalog.unnest(writers) note WHERE note IN ('lost', 'replaced') OR note LIKE 'gaps %'), "
-      "slot_kind = {kind}{reset} "
-      "WHERE slot = {slot} AND {server} AND (SELECT coalesce(active_pid = {pid}, "
-      "confirmed_flush_lsn = '{confirmed}') FROM pg_catalog.pg_replication_slots WHERE slot_name = "
-      "{slot}) RETURNING 1",
+      R"(UPDATE outrider.receipt_tables
+SET table_oid = NULL
+WHERE slot = (
+  SELECT slot
+  FROM outrider.receipt_pipelines
+  WHERE slot = {slot} AND system_id <> {system});
+UPDATE outrider.receipt_pipelines
+SET writers = ARRAY[{writer}] || ARRAY(
+    SELECT note
+    FROM pg_catalog.unnest(writers) note
+    WHERE note IN ('lost', 'replaced') OR note LIKE 'gaps %'),
+  slot_kind = {kind}{reset}
+WHERE slot = {slot}
+  AND {server}
+  AND (
+    SELECT coalesce(active_pid = {pid}, confirmed_flush_lsn = '{confirmed}')
+    FROM pg_catalog.pg_replication_slots
+    WHERE slot_name = {slot})
+RETURNING 1)",
       fmt::arg("confirmed", slot.plan.confirmed_flush_lsn.to_string()),
       fmt::arg("slot", quote_literal(slot.identity.slot)),
       fmt::arg("kind", slot_kind_sql(slot.identity.slot)),
@@ -70,32 +86,48 @@ std::string claim_position_sql(const OpenedSlot& slot, std::string_view writer, 
 // A write from a connection that was given up can arrive late, so the position only grows.
 std::string write_position_sql(const OpenedSlot& slot, std::string_view writer, Lsn position) {
   return fmt::format(
-      "UPDATE outrider.receipt_pipelines SET position = greatest('{0}', CASE WHEN system_id = {1} "
-      "AND timeline = {2} THEN position END), system_id = {1}, timeline = {2}, "
-      "writers = writers[1:1] WHERE slot = {3} AND writers[1] = {4} AND {5} RETURNING 1",
-      position.to_string(), quote_literal(slot.identity.system_id), slot.identity.timeline,
-      quote_literal(slot.identity.slot), quote_literal(writer), same_server_sql(slot));
+      R"(UPDATE outrider.receipt_pipelines
+SET position = greatest(
+    '{position}', CASE WHEN system_id = {system} AND timeline = {timeline} THEN position END),
+  system_id = {system},
+  timeline = {timeline},
+  writers = writers[1:1]
+WHERE slot = {slot} AND writers[1] = {writer} AND {server}
+RETURNING 1)",
+      fmt::arg("position", position.to_string()),
+      fmt::arg("system", quote_literal(slot.identity.system_id)),
+      fmt::arg("timeline", slot.identity.timeline),
+      fmt::arg("slot", quote_literal(slot.identity.slot)),
+      fmt::arg("writer", quote_literal(writer)), fmt::arg("server", same_server_sql(slot)));
 }
 
 std::string extend_position_sql(const SlotIdentity& stream, Lsn stored, Lsn position) {
   return fmt::format(
-      "UPDATE outrider.receipt_pipelines SET position = '{0}' WHERE slot = {1} AND system_id = {2} "
-      "AND timeline = {3} AND position BETWEEN '{4}' AND '{0}'",
-      position.to_string(), quote_literal(stream.slot), quote_literal(stream.system_id),
-      stream.timeline, stored.to_string());
+      R"(UPDATE outrider.receipt_pipelines
+SET position = '{position}'
+WHERE slot = {slot}
+  AND system_id = {system}
+  AND timeline = {timeline}
+  AND position BETWEEN '{stored}' AND '{position}')",
+      fmt::arg("position", position.to_string()), fmt::arg("slot", quote_literal(stream.slot)),
+      fmt::arg("system", quote_literal(stream.system_id)), fmt::arg("timeline", stream.timeline),
+      fmt::arg("stored", stored.to_string()));
 }
 
 std::string note_lost_slot_sql(const std::string& slot, Lsn position) {
   return fmt::format(
-      "UPDATE outrider.receipt_pipelines SET writers = '{{lost}}' WHERE slot = {} AND position = "
-      "'{}' AND 'replaced' <> ALL (writers)",
-      quote_literal(slot), position.to_string());
+      R"(UPDATE outrider.receipt_pipelines
+SET writers = '{{lost}}'
+WHERE slot = {slot} AND position = '{position}' AND 'replaced' <> ALL (writers))",
+      fmt::arg("slot", quote_literal(slot)), fmt::arg("position", position.to_string()));
 }
 
 std::string note_replaced_slot_sql(const std::string& slot) {
-  return "UPDATE outrider.receipt_pipelines SET writers = pg_catalog.array_replace(writers, "
-         "'lost', 'replaced') WHERE slot = " +
-         quote_literal(slot);
+  return fmt::format(
+      R"(UPDATE outrider.receipt_pipelines
+SET writers = pg_catalog.array_replace(writers, 'lost', 'replaced')
+WHERE slot = {slot})",
+      fmt::arg("slot", quote_literal(slot)));
 }
 
 std::string keep_gaps_sql(const std::string& slot, const std::string& gaps) {

@@ -66,19 +66,32 @@ std::string ReceiptBatch::with_sql(const std::string& slot, const std::string& s
   std::string sql;
   if (!tables_.empty()) {
     sql = fmt::format(
-        "sent AS (INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes) SELECT {}, "
-        "$1[number], CASE WHEN {} THEN 's' ELSE 'f' END::\"char\", "
-        "second, hashes FROM (SELECT number, {} AS second, "
-        "pg_catalog.array_agg({}) AS hashes FROM (SELECT pg_catalog.unnest($2) AS number, "
-        "pg_catalog.unnest($3) AS key, pg_catalog.unnest($4) AS at) o GROUP BY 1, 2) g), ",
-        quote_literal(slot), same_server, receipt_second_sql("at"), receipt_hash_sql("key", "at"));
+        R"(sent AS (
+  INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes)
+  SELECT {slot}, $1[number],
+    CASE WHEN {same_server} THEN 's' ELSE 'f' END::"char",
+    second, hashes
+  FROM (
+    SELECT number, {second} AS second, pg_catalog.array_agg({hash}) AS hashes
+    FROM (
+      SELECT pg_catalog.unnest($2) AS number,
+        pg_catalog.unnest($3) AS key,
+        pg_catalog.unnest($4) AS at) o
+    GROUP BY 1, 2) g), )",
+        fmt::arg("slot", quote_literal(slot)), fmt::arg("same_server", same_server),
+        fmt::arg("second", receipt_second_sql("at")),
+        fmt::arg("hash", receipt_hash_sql("key", "at")));
   }
   if (!uncovered_.empty()) {
     sql += fmt::format(
-        "uncovered AS (INSERT INTO outrider.receipt_tables AS t (slot, outbox) SELECT {}, "
-        "pg_catalog.unnest(ARRAY[{}]) ON CONFLICT (slot, outbox) DO UPDATE SET first_second = NULL "
-        "WHERE t.first_second IS NOT NULL), ",
-        quote_literal(slot), join(uncovered_, ", ", quote_literal));
+        R"(uncovered AS (
+  INSERT INTO outrider.receipt_tables AS t (slot, outbox)
+  SELECT {slot}, pg_catalog.unnest(ARRAY[{tables}])
+  ON CONFLICT (slot, outbox) DO UPDATE
+  SET first_second = NULL
+  WHERE t.first_second IS NOT NULL), )",
+        fmt::arg("slot", quote_literal(slot)),
+        fmt::arg("tables", join(uncovered_, ", ", quote_literal)));
   }
   return sql;
 }

@@ -84,16 +84,24 @@ std::string ReceiptDefinition::between_sql(Second from, Second until) const {
 
 std::string receipt_hash_sql(std::string_view key, std::string_view time) {
   return fmt::format(
-      "pg_catalog.hashtextextended({0} COLLATE \"C\", CASE WHEN pg_catalog.isfinite({1}) THEN "
-      "least(pg_catalog.date_part('epoch', {1}) * 1000000, 9e18)::bigint ELSE 0 END)",
-      key, time);
+      R"(pg_catalog.hashtextextended(
+  {key} COLLATE "C",
+  CASE
+    WHEN pg_catalog.isfinite({time})
+      THEN least(pg_catalog.date_part('epoch', {time}) * 1000000, 9e18)::bigint
+    ELSE 0
+  END))",
+      fmt::arg("key", key), fmt::arg("time", time));
 }
 
 std::string receipt_second_sql(std::string_view time) {
   return fmt::format(
-      "CASE WHEN pg_catalog.isfinite({0}) THEN pg_catalog.floor(pg_catalog.date_part('epoch', "
-      "{0}))::bigint ELSE {1} END",
-      time, kUndated);
+      R"(CASE
+  WHEN pg_catalog.isfinite({time})
+    THEN pg_catalog.floor(pg_catalog.date_part('epoch', {time}))::bigint
+  ELSE {undated}
+END)",
+      fmt::arg("time", time), fmt::arg("undated", kUndated));
 }
 
 std::string TableReceipts::own_sql(std::string_view alias) const {
@@ -103,16 +111,21 @@ std::string TableReceipts::own_sql(std::string_view alias) const {
 
 std::string TableReceipts::written_at_sql(std::string_view kinds) const {
   return fmt::format(
-      "(SELECT r.written_at FROM outrider.receipts r WHERE {} AND r.second = {} AND r.kind IN {} "
-      "AND (SELECT {}) = ANY (r.hashes) ORDER BY r.written_at LIMIT 1)",
-      own_sql("r"), definition.second_sql(), kinds, definition.hash_sql());
+      R"((SELECT r.written_at
+ FROM outrider.receipts r
+ WHERE {own} AND r.second = {second} AND r.kind IN {kinds} AND (SELECT {hash}) = ANY (r.hashes)
+ ORDER BY r.written_at
+ LIMIT 1))",
+      fmt::arg("own", own_sql("r")), fmt::arg("second", definition.second_sql()),
+      fmt::arg("kinds", kinds), fmt::arg("hash", definition.hash_sql()));
 }
 
 std::string TableReceipts::hashes_sql(std::string_view kinds, std::string_view seconds) const {
   return fmt::format(
-      "SELECT pg_catalog.unnest(r.hashes) AS hash FROM outrider.receipts r WHERE {} AND r.kind IN "
-      "{} AND {}",
-      own_sql("r"), kinds, seconds);
+      R"(SELECT pg_catalog.unnest(r.hashes) AS hash
+FROM outrider.receipts r
+WHERE {own} AND r.kind IN {kinds} AND {seconds})",
+      fmt::arg("own", own_sql("r")), fmt::arg("kinds", kinds), fmt::arg("seconds", seconds));
 }
 
 std::string TableReceipts::predates_sql() const {
@@ -128,18 +141,28 @@ std::string TableReceipts::unsent_sql() const {
 // A time in the far future can be rounded up to the next second, so that one's receipts count too.
 std::string TableReceipts::unsent_rows_sql(Second from, Second until) const {
   return fmt::format(
-      "SELECT u.second, u.hash FROM (SELECT {} AS second, {} AS hash FROM {} o WHERE {} AND {} AND "
-      "NOT {} OFFSET 0) u WHERE NOT EXISTS (SELECT FROM ({}) h WHERE h.hash = u.hash)",
-      definition.second_sql(), definition.hash_sql(), outbox, definition.between_sql(from, until),
-      definition.selected_sql(), predates_sql(),
-      hashes_sql(kAllKinds, fmt::format("r.second BETWEEN {} AND {}", from, until)));
+      R"(SELECT u.second, u.hash
+FROM (
+  SELECT {second} AS second, {hash} AS hash
+  FROM {table} o
+  WHERE {between} AND {selected} AND NOT {predates}
+  OFFSET 0) u
+WHERE NOT EXISTS (SELECT FROM ({receipted}) h WHERE h.hash = u.hash))",
+      fmt::arg("second", definition.second_sql()), fmt::arg("hash", definition.hash_sql()),
+      fmt::arg("table", outbox), fmt::arg("between", definition.between_sql(from, until)),
+      fmt::arg("selected", definition.selected_sql()), fmt::arg("predates", predates_sql()),
+      fmt::arg("receipted",
+               hashes_sql(kAllKinds, fmt::format("r.second BETWEEN {} AND {}", from, until))));
 }
 
 std::string TableReceipts::insert_sql(char kind, std::string_view rows) const {
   return fmt::format(
-      "INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes) SELECT {}, {}, '{}', "
-      "n.second, pg_catalog.array_agg(n.hash) FROM ({}) n GROUP BY n.second",
-      quote_literal(slot), quote_literal(outbox), kind, rows);
+      R"(INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes)
+SELECT {slot}, {outbox}, '{kind}', n.second, pg_catalog.array_agg(n.hash)
+FROM ({rows}) n
+GROUP BY n.second)",
+      fmt::arg("slot", quote_literal(slot)), fmt::arg("outbox", quote_literal(outbox)),
+      fmt::arg("kind", kind), fmt::arg("rows", rows));
 }
 
 }  // namespace outrider

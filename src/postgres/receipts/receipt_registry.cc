@@ -110,15 +110,18 @@ std::string first_points_sql(const std::string& slot, const std::vector<std::str
   if (values.empty()) return {};
   return fmt::format(
       R"(INSERT INTO outrider.receipt_tables (slot, outbox, definition)
-SELECT {}, n.outbox, coalesce(n.earlier::jsonb, {} || pg_catalog.jsonb_build_object(
+SELECT {slot}, n.outbox, coalesce(n.earlier::jsonb, {present} || pg_catalog.jsonb_build_object(
     'activity', n.activity, 'is_new', n.is_new, 'converted_at', 0))
   || pg_catalog.jsonb_strip_nulls(pg_catalog.jsonb_build_object(
-    'key_types', n.key_types, 'converted_at', CASE WHEN n.is_converted THEN {} END))
-FROM (VALUES {}) n (outbox, id, time_column, key_types, activity, is_new, is_converted, earlier)
+    'key_types', n.key_types, 'converted_at', CASE WHEN n.is_converted THEN {now} END))
+FROM (VALUES {values})
+  n (outbox, id, time_column, key_types, activity, is_new, is_converted, earlier)
 ON CONFLICT (slot, outbox) DO UPDATE SET definition = excluded.definition;
 )",
-      quote_literal(slot + kPointSuffix), present_point_sql("n.id", "n.time_column"),
-      receipt_second_sql("pg_catalog.now()"), join(values, ", "));
+      fmt::arg("slot", quote_literal(slot + kPointSuffix)),
+      fmt::arg("present", present_point_sql("n.id", "n.time_column")),
+      fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
+      fmt::arg("values", join(values, ", ")));
 }
 
 /// The first of the two that has a verified point, or null. Either may be null.
@@ -147,15 +150,26 @@ std::string align_table_sql(const std::string& slot, const CandidateTable& table
                           (former == nullptr || former->first_second);
   const Second first = former != nullptr ? former->first_second.value_or(kUndated) : kUndated;
   return fmt::format(
-      "INSERT INTO outrider.receipt_tables AS t (slot, outbox, table_oid, definition, "
-      "first_second, renamed_from) VALUES ({}, {}, {}, {}, {}, {}) ON CONFLICT (slot, outbox) DO "
-      "UPDATE SET table_oid = excluded.table_oid, definition = excluded.definition, first_second = "
-      "CASE WHEN (t.first_second, excluded.first_second) IS NOT NULL THEN greatest(t.first_second, "
-      "excluded.first_second) END, renamed_from = excluded.renamed_from, floor_second = NULL, "
-      "audit_after = NULL, absent_since = NULL;\n",
-      quote_literal(slot), quote_literal(quote_table_name(table.name)), table.oid, definition,
-      covers_all ? std::to_string(first) : "NULL",
-      former != nullptr ? quote_literal(former->outbox) : "NULL");
+      R"(INSERT INTO outrider.receipt_tables AS t (
+  slot, outbox, table_oid, definition, first_second, renamed_from)
+VALUES ({slot}, {outbox}, {oid}, {definition}, {first_second}, {former})
+ON CONFLICT (slot, outbox) DO UPDATE
+SET table_oid = excluded.table_oid,
+  definition = excluded.definition,
+  first_second = CASE
+    WHEN (t.first_second, excluded.first_second) IS NOT NULL
+      THEN greatest(t.first_second, excluded.first_second)
+  END,
+  renamed_from = excluded.renamed_from,
+  floor_second = NULL,
+  audit_after = NULL,
+  absent_since = NULL;
+)",
+      fmt::arg("slot", quote_literal(slot)),
+      fmt::arg("outbox", quote_literal(quote_table_name(table.name))), fmt::arg("oid", table.oid),
+      fmt::arg("definition", definition),
+      fmt::arg("first_second", covers_all ? std::to_string(first) : "NULL"),
+      fmt::arg("former", former != nullptr ? quote_literal(former->outbox) : "NULL"));
 }
 
 /// The receipts of a table that is gone stay for a day, since a migration may bring it back.
@@ -163,15 +177,20 @@ std::string align_absent_sql(const RegisteredTable& table, bool anew) {
   const std::string key = registry_key_sql(table.slot, table.outbox);
   if (table.is_absent && table.is_audit_due) {
     return fmt::format(
-        "DELETE FROM outrider.receipts WHERE {0}; DELETE FROM outrider.receipt_tables WHERE {1} "
-        "AND outbox = {2};\n",
-        key, with_points_sql(table.slot), quote_literal(table.outbox));
+        R"(DELETE FROM outrider.receipts WHERE {key};
+DELETE FROM outrider.receipt_tables WHERE {with_points} AND outbox = {outbox};
+)",
+        fmt::arg("key", key), fmt::arg("with_points", with_points_sql(table.slot)),
+        fmt::arg("outbox", quote_literal(table.outbox)));
   }
   if (table.is_absent && !anew) return {};
   return fmt::format(
-      "UPDATE outrider.receipt_tables SET absent_since = pg_catalog.now(), audit_after = "
-      "pg_catalog.now() + interval '1 day'{} WHERE {};\n",
-      anew ? ", definition = NULL, first_second = NULL" : "", key);
+      R"(UPDATE outrider.receipt_tables
+SET absent_since = pg_catalog.now(), audit_after = pg_catalog.now() + interval '1 day'{reset}
+WHERE {key};
+)",
+      fmt::arg("reset", anew ? ", definition = NULL, first_second = NULL" : ""),
+      fmt::arg("key", key));
 }
 
 }  // namespace
@@ -210,19 +229,23 @@ bool wants_receipts(const PipelineConfig& config) {
 
 std::string receipts_installed_sql(bool readable) {
   return fmt::format(
-      "(SELECT pg_catalog.count(*) = 3 FROM pg_catalog.pg_class WHERE relname IN ('receipts', "
-      "'receipt_tables', 'receipt_pipelines') AND relnamespace = (SELECT oid FROM "
-      "pg_catalog.pg_namespace WHERE nspname = 'outrider'){})",
-      readable ? " AND pg_catalog.has_schema_privilege(relnamespace, 'USAGE') AND "
-                 "pg_catalog.has_table_privilege(oid, 'SELECT')"
-               : "");
+      "(SELECT pg_catalog.count(*) = 3 "
+      "FROM pg_catalog.pg_class "
+      "WHERE relname IN ('receipts', 'receipt_tables', 'receipt_pipelines') "
+      "AND relnamespace = ("
+      "SELECT oid FROM pg_catalog.pg_namespace WHERE nspname = 'outrider'){readable})",
+      fmt::arg("readable", readable ? " AND pg_catalog.has_schema_privilege(relnamespace, 'USAGE') "
+                                      "AND pg_catalog.has_table_privilege(oid, 'SELECT')"
+                                    : ""));
 }
 
 // A publication's column list is read through JSON, because servers before 15 lack that column.
 std::string candidate_tables_sql(const PipelineConfig& config, const TableRule& rule) {
   constexpr std::string_view kActivity =
-      "c.relfilenode::bigint + pg_catalog.pg_stat_get_tuples_inserted(c.oid) + "
-      "pg_catalog.pg_stat_get_tuples_updated(c.oid) + pg_catalog.pg_stat_get_tuples_deleted(c.oid)";
+      R"(c.relfilenode::bigint
+  + pg_catalog.pg_stat_get_tuples_inserted(c.oid)
+  + pg_catalog.pg_stat_get_tuples_updated(c.oid)
+  + pg_catalog.pg_stat_get_tuples_deleted(c.oid))";
   return fmt::format(
       R"(SELECT o.schema_name, o.table_name, c.oid,
   pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE')
@@ -290,17 +313,26 @@ bool has_converted_key(const CandidateTable& table, const RegisteredTable& known
 // The slot is read after the statement's snapshot was taken, so it can be ahead of a position that
 // was updated since. The row's xmax, which is read after the slot, shows that.
 std::string registered_tables_sql(const std::string& slot) {
-  return "SELECT t.slot, t.outbox, t.table_oid, t.definition, t.first_second, t.floor_second, "
-         "t.renamed_from, (t.audit_after > pg_catalog.now()) IS NOT TRUE AS is_audit_due, "
-         "t.absent_since IS NOT NULL AS is_absent, p.position >= coalesce(s.confirmed_flush_lsn, "
-         "p.position) OR (SELECT q.xmax::text <> '0' FROM outrider.receipt_pipelines q WHERE "
-         "q.slot = s.slot_name) AS is_current, t.earlier_until > p.position AS awaits_earlier, "
-         "(pg_catalog.date_part('epoch', t.absent_since) * 1000000)::bigint AS absent_us, "
-         "v.definition AS point FROM outrider.receipt_tables t JOIN outrider.receipt_pipelines "
-         "p USING (slot) LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot "
-         "LEFT JOIN outrider.receipt_tables v ON v.outbox = t.outbox AND v.slot = " +
-         quote_literal(slot + kPointSuffix) +
-         (slot.empty() ? "" : " WHERE t.slot = " + quote_literal(slot)) + " ORDER BY 1, 2";
+  return fmt::format(
+      R"(SELECT t.slot, t.outbox, t.table_oid, t.definition, t.first_second,
+  t.floor_second, t.renamed_from,
+  (t.audit_after > pg_catalog.now()) IS NOT TRUE AS is_audit_due,
+  t.absent_since IS NOT NULL AS is_absent,
+  p.position >= coalesce(s.confirmed_flush_lsn, p.position)
+    OR (
+      SELECT q.xmax::text <> '0'
+      FROM outrider.receipt_pipelines q
+      WHERE q.slot = s.slot_name) AS is_current,
+  t.earlier_until > p.position AS awaits_earlier,
+  (pg_catalog.date_part('epoch', t.absent_since) * 1000000)::bigint AS absent_us,
+  v.definition AS point
+FROM outrider.receipt_tables t
+JOIN outrider.receipt_pipelines p USING (slot)
+LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = p.slot
+LEFT JOIN outrider.receipt_tables v ON v.outbox = t.outbox AND v.slot = {point_slot}{of_slot}
+ORDER BY 1, 2)",
+      fmt::arg("point_slot", quote_literal(slot + kPointSuffix)),
+      fmt::arg("of_slot", slot.empty() ? "" : " WHERE t.slot = " + quote_literal(slot)));
 }
 
 std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows) {
@@ -322,10 +354,15 @@ std::string register_pipeline_sql(const PipelineConfig& config,
                                   const std::vector<CandidateTable>& tables) {
   const std::string& slot = config.source.slot;
   std::string sql = fmt::format(
-      "INSERT INTO outrider.receipt_pipelines (slot, selection, slot_kind, position) VALUES ({0}, "
-      "{1}, {2}, "
-      "(SELECT confirmed_flush_lsn FROM pg_catalog.pg_replication_slots WHERE slot_name = {0}));\n",
-      quote_literal(slot), selection_digest(config.outbox), slot_kind_sql(slot));
+      R"(INSERT INTO outrider.receipt_pipelines (slot, selection, slot_kind, position)
+VALUES (
+  {slot}, {selection}, {kind},
+  (SELECT confirmed_flush_lsn
+   FROM pg_catalog.pg_replication_slots
+   WHERE slot_name = {slot}));
+)",
+      fmt::arg("slot", quote_literal(slot)), fmt::arg("selection", selection_digest(config.outbox)),
+      fmt::arg("kind", slot_kind_sql(slot)));
   sql += write_marker_sql(slot) + record_patterns_sql(config);
   sql += align_registry_sql(slot, tables, {}, true);
   for (const CandidateTable& table : tables) {
@@ -342,43 +379,62 @@ std::string has_marker_sql(const std::string& slot) {
 
 std::string write_marker_sql(const std::string& slot) {
   return fmt::format(
-      "INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes) SELECT {}, '', 'm', {}, "
-      "'{{}}' WHERE NOT {};\n",
-      quote_literal(slot), receipt_second_sql("pg_catalog.now()"), has_marker_sql(slot));
+      R"(INSERT INTO outrider.receipts (slot, outbox, kind, second, hashes)
+SELECT {slot}, '', 'm', {now}, '{{}}'
+WHERE NOT {has_marker};
+)",
+      fmt::arg("slot", quote_literal(slot)),
+      fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
+      fmt::arg("has_marker", has_marker_sql(slot)));
 }
 
 // Servers before 17 lack the column `failover`, so it is read through JSON.
 std::string slot_kind_sql(const std::string& slot) {
-  return "(SELECT plugin || CASE WHEN pg_catalog.to_jsonb(s) -> 'failover' = 'true' THEN "
-         "' failover' ELSE '' END FROM pg_catalog.pg_replication_slots s WHERE slot_name = " +
-         quote_literal(slot) + ")";
+  return fmt::format(
+      R"((SELECT plugin || CASE
+   WHEN pg_catalog.to_jsonb(s) -> 'failover' = 'true' THEN ' failover'
+   ELSE ''
+ END
+ FROM pg_catalog.pg_replication_slots s
+ WHERE slot_name = {slot}))",
+      fmt::arg("slot", quote_literal(slot)));
 }
 
 std::string restart_receipts_sql(const std::string& slot) {
   return fmt::format(
-      "UPDATE outrider.receipt_pipelines SET position = NULL, writers = pg_catalog.array_remove("
-      "pg_catalog.array_remove(writers, 'lost'), 'replaced') WHERE slot = {0};\n"
-      "UPDATE outrider.receipt_tables SET first_second = NULL WHERE slot = {0}",
-      quote_literal(slot));
+      R"(UPDATE outrider.receipt_pipelines
+SET position = NULL,
+  writers = pg_catalog.array_remove(pg_catalog.array_remove(writers, 'lost'), 'replaced')
+WHERE slot = {slot};
+UPDATE outrider.receipt_tables
+SET first_second = NULL
+WHERE slot = {slot})",
+      fmt::arg("slot", quote_literal(slot)));
 }
 
 std::string unregister_pipeline_sql(const std::string& slot) {
   return fmt::format(
-      "DELETE FROM outrider.receipt_pipelines WHERE slot = {0};\n"
-      "DELETE FROM outrider.receipt_tables WHERE {1};\n"
-      "DELETE FROM outrider.receipts WHERE slot = {0}",
-      quote_literal(slot), with_points_sql(slot));
+      R"(DELETE FROM outrider.receipt_pipelines WHERE slot = {slot};
+DELETE FROM outrider.receipt_tables WHERE {with_points};
+DELETE FROM outrider.receipts WHERE slot = {slot})",
+      fmt::arg("slot", quote_literal(slot)), fmt::arg("with_points", with_points_sql(slot)));
 }
 
 // Recording the rows themselves, and not only a time, tells them from later rows with any date.
 std::string begin_receipts_sql(const TableReceipts& table, Second keep_from, Second keep_until) {
   const ReceiptDefinition& rows = table.definition;
   const std::string unknown = fmt::format(
-      "SELECT {second} AS second, {hash} AS hash FROM {table} o WHERE {selected} AND {second} NOT "
-      "BETWEEN {keep_from} AND {keep_until} AND ({time} >= coalesce((SELECT at FROM start), "
-      "'-infinity') OR {time} IS NULL AND (SELECT at FROM start) IS NULL) EXCEPT SELECT r.second, "
-      "pg_catalog.unnest(r.hashes) FROM outrider.receipts r WHERE {own} AND r.second >= (SELECT "
-      "second FROM start)",
+      R"(SELECT {second} AS second, {hash} AS hash
+FROM {table} o
+WHERE {selected}
+  AND {second} NOT BETWEEN {keep_from} AND {keep_until}
+  AND (
+    {time} >= coalesce((SELECT at FROM start), '-infinity')
+    OR {time} IS NULL AND (SELECT at FROM start) IS NULL)
+EXCEPT
+SELECT r.second, pg_catalog.unnest(r.hashes)
+FROM outrider.receipts r
+WHERE {own} AND r.second >= (SELECT second FROM start))",
       fmt::arg("second", rows.second_sql()), fmt::arg("hash", rows.hash_sql()),
       fmt::arg("table", table.outbox), fmt::arg("selected", rows.selected_sql()),
       fmt::arg("keep_from", keep_from), fmt::arg("keep_until", keep_until),
@@ -388,13 +444,22 @@ std::string begin_receipts_sql(const TableReceipts& table, Second keep_from, Sec
           ? "NULL"
           : fmt::format("least({}, {}) + 1", keep_until, receipt_second_sql("pg_catalog.now()"));
   return fmt::format(
-      "WITH start AS MATERIALIZED (SELECT at, {second} AS second FROM (SELECT (SELECT "
-      "pg_catalog.date_trunc('second', {time}) FROM {table} o WHERE {time} <= pg_catalog.now() "
-      "AND {before_gap} "
-      "ORDER BY {time} DESC OFFSET {rows} LIMIT 1) AS at OFFSET 0) s),\nearlier AS ({insert})\n"
-      "UPDATE outrider.receipt_tables t SET first_second = (SELECT second FROM start), "
-      "floor_second = {floor}, earlier_until = CASE WHEN EXISTS (SELECT FROM {table}) THEN "
-      "({wal_end}) END WHERE {own} AND t.definition = {definition}",
+      R"(WITH start AS MATERIALIZED (
+  SELECT at, {second} AS second
+  FROM (
+    SELECT (
+      SELECT pg_catalog.date_trunc('second', {time})
+      FROM {table} o
+      WHERE {time} <= pg_catalog.now() AND {before_gap}
+      ORDER BY {time} DESC
+      OFFSET {rows} LIMIT 1) AS at
+    OFFSET 0) s),
+earlier AS ({insert})
+UPDATE outrider.receipt_tables t
+SET first_second = (SELECT second FROM start),
+  floor_second = {floor},
+  earlier_until = CASE WHEN EXISTS (SELECT FROM {table}) THEN ({wal_end}) END
+WHERE {own} AND t.definition = {definition})",
       fmt::arg("floor", floor), fmt::arg("wal_end", kLastRecordEndSql),
       fmt::arg("second", receipt_second_sql("at")), fmt::arg("time", rows.time_sql()),
       fmt::arg("table", table.outbox), fmt::arg("rows", kEarlierRowsMax),

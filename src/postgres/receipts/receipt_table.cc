@@ -271,10 +271,13 @@ Result<> ReceiptTable::write(Now now) {
         receipt_second_sql("pg_catalog.now()"), quote_literal(slot));
   }
   const std::string sql = fmt::format(
-      "WITH {}stored AS ({}) SELECT pg_catalog.txid_current()::text AS xid, "
-      "pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())::text AS oldest_xid "
-      "FROM stored",
-      with, position.is_valid() ? write_position_sql(*slot_, use_.writer, position) : "SELECT");
+      R"(WITH {steps}stored AS ({write_position})
+SELECT pg_catalog.txid_current()::text AS xid,
+  pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())::text AS oldest_xid
+FROM stored)",
+      fmt::arg("steps", with),
+      fmt::arg("write_position",
+               position.is_valid() ? write_position_sql(*slot_, use_.writer, position) : "SELECT"));
   return runner_.submit(sql, writing_.parameters(), now, runner_.timeout(),
                         [this, position, extended](const Answer& answer, Now) {
                           if (!answer.error) ended_.durable = std::max(ended_.durable, extended);

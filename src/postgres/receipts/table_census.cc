@@ -83,10 +83,18 @@ std::string TableCensus::lost_storage_sql() const {
 std::string TableCensus::backdated_sql() const {
   if (!after_gap_ || point_.xid == 0 || table_.first_second <= kUndated) return "false";
   return fmt::format(
-      "EXISTS (SELECT FROM {} o WHERE {} AND pg_catalog.age(o.xmin) BETWEEN 0 AND (SELECT ({} - "
-      "{})::bigint FROM pg_catalog.pg_current_snapshot() s) AND {} AND {} IS NULL)",
-      table_.outbox, table_.definition.between_sql(kUndated, table_.first_second), kNextXidSql,
-      point_.xid, table_.definition.selected_sql(), table_.written_at_sql(kAllKinds));
+      R"(EXISTS (
+  SELECT FROM {table} o
+  WHERE {is_earlier}
+    AND pg_catalog.age(o.xmin) BETWEEN 0 AND (
+      SELECT ({next_xid} - {point_xid})::bigint FROM pg_catalog.pg_current_snapshot() s)
+    AND {selected}
+    AND {written_at} IS NULL))",
+      fmt::arg("table", table_.outbox),
+      fmt::arg("is_earlier", table_.definition.between_sql(kUndated, table_.first_second)),
+      fmt::arg("next_xid", kNextXidSql), fmt::arg("point_xid", point_.xid),
+      fmt::arg("selected", table_.definition.selected_sql()),
+      fmt::arg("written_at", table_.written_at_sql(kAllKinds)));
 }
 
 std::string TableCensus::statement() const {

@@ -51,18 +51,23 @@ std::optional<OutboxConfig> selection_in_file(const CleanupConfig& cleanup,
 std::string record_patterns_sql(const PipelineConfig& config) {
   if (std::ranges::none_of(config.outbox.tables, is_table_pattern)) return {};
   return fmt::format(
-      "INSERT INTO outrider.receipt_tables (slot, outbox, definition) VALUES ({}, '', {}) ON "
-      "CONFLICT (slot, outbox) DO UPDATE SET definition = excluded.definition;\n",
-      quote_literal(config.source.slot + kPointSuffix),
-      quote_literal(encode_patterns(config.outbox)));
+      R"(INSERT INTO outrider.receipt_tables (slot, outbox, definition)
+VALUES ({slot}, '', {patterns})
+ON CONFLICT (slot, outbox) DO UPDATE
+SET definition = excluded.definition;
+)",
+      fmt::arg("slot", quote_literal(config.source.slot + kPointSuffix)),
+      fmt::arg("patterns", quote_literal(encode_patterns(config.outbox))));
 }
 
 std::string other_patterns_sql(const std::string& slot) {
   return fmt::format(
-      "SELECT p.slot, p.selection, t.definition FROM outrider.receipt_pipelines p LEFT JOIN "
-      "outrider.receipt_tables t ON t.slot = p.slot || {} AND t.outbox = '' WHERE p.slot <> {} "
-      "ORDER BY 1",
-      quote_literal(kPointSuffix), quote_literal(slot));
+      R"(SELECT p.slot, p.selection, t.definition
+FROM outrider.receipt_pipelines p
+LEFT JOIN outrider.receipt_tables t ON t.slot = p.slot || {point_suffix} AND t.outbox = ''
+WHERE p.slot <> {slot}
+ORDER BY 1)",
+      fmt::arg("point_suffix", quote_literal(kPointSuffix)), fmt::arg("slot", quote_literal(slot)));
 }
 
 std::vector<SelectedTables> take_other_patterns(const QueryResult& rows,

@@ -36,10 +36,14 @@ std::string TableSweep::statement() const {
       return confirm_sql();
     case Step::prune:
       return prune_sql(fmt::format(
-          "r.second >= {} AND r.second < {} AND NOT EXISTS (SELECT FROM (SELECT DISTINCT {} AS "
-          "second {}) s WHERE s.second = r.second)",
-          slice_.from, slice_.until, table.definition.second_sql(),
-          rows_until(std::min(slice_.until, prune_until_))));
+          R"(r.second >= {from}
+  AND r.second < {until}
+  AND NOT EXISTS (
+    SELECT FROM (SELECT DISTINCT {second} AS second {from_rows}) s
+    WHERE s.second = r.second))",
+          fmt::arg("from", slice_.from), fmt::arg("until", slice_.until),
+          fmt::arg("second", table.definition.second_sql()),
+          fmt::arg("from_rows", rows_until(std::min(slice_.until, prune_until_)))));
     case Step::close:
     case Step::done:
       break;
@@ -80,14 +84,26 @@ std::string TableSweep::survey_sql() const {
       rows.filter.empty() || !order_.has_time_index
           ? "NULL"
           : fmt::format(
-                "(SELECT {0} FROM {1} o WHERE {2} < pg_catalog.to_timestamp({3} + 1) ORDER BY {2} "
-                "DESC OFFSET 1 LIMIT 1)",
-                rows.second_sql(), table.outbox, rows.time_sql(), latest);
+                R"((SELECT {second}
+ FROM {table} o
+ WHERE {time} < pg_catalog.to_timestamp({latest} + 1)
+ ORDER BY {time} DESC
+ OFFSET 1 LIMIT 1))",
+                fmt::arg("second", rows.second_sql()), fmt::arg("table", table.outbox),
+                fmt::arg("time", rows.time_sql()), fmt::arg("latest", latest));
   return fmt::format(
-      "SELECT {now} AS now, (SELECT pg_catalog.min(r.second) FROM outrider.receipts r WHERE {own}) "
-      "AS oldest, pg_catalog.max(second) AS newest, pg_catalog.min(second) AS runner_up, {written} "
-      "AS written, {row} AS newest_row FROM (SELECT r.second, r.written_at FROM outrider.receipts "
-      "r WHERE {own} AND r.second <= {latest} ORDER BY r.second DESC LIMIT 2) newest",
+      R"(SELECT {now} AS now,
+  (SELECT pg_catalog.min(r.second) FROM outrider.receipts r WHERE {own}) AS oldest,
+  pg_catalog.max(second) AS newest,
+  pg_catalog.min(second) AS runner_up,
+  {written} AS written,
+  {row} AS newest_row
+FROM (
+  SELECT r.second, r.written_at
+  FROM outrider.receipts r
+  WHERE {own} AND r.second <= {latest}
+  ORDER BY r.second DESC
+  LIMIT 2) newest)",
       fmt::arg("now", now), fmt::arg("own", table.own_sql("r")), fmt::arg("latest", latest),
       fmt::arg("written", receipt_second_sql("pg_catalog.max(written_at)")),
       fmt::arg("row", newest_row));
@@ -122,14 +138,26 @@ TableSweep::Step TableSweep::on_survey(const QueryResult& rows) {
 // The running sum is read from the index, and stops at the first receipt that reaches the limit.
 std::string TableSweep::plan_sql() const {
   return fmt::format(
-      "SET LOCAL enable_sort = off; "
-      "SELECT until, (SELECT pg_catalog.sum(pg_catalog.cardinality(r.hashes)) FROM "
-      "outrider.receipts r WHERE {0} AND r.second >= {1} AND r.second < until) AS receipted FROM "
-      "(SELECT coalesce((SELECT second + 1 FROM (SELECT r.second, pg_catalog.sum("
-      "pg_catalog.cardinality(r.hashes)) OVER (ORDER BY r.second ROWS UNBOUNDED PRECEDING) AS sum "
-      "FROM outrider.receipts r WHERE {0} AND r.second >= {1}) s WHERE sum >= {2} LIMIT 1), {3}) "
-      "AS until OFFSET 0) slice",
-      order_.table.own_sql("r"), slice_.from, kSliceHashes, kEndOfTime);
+      R"(SET LOCAL enable_sort = off;
+SELECT until,
+  (SELECT pg_catalog.sum(pg_catalog.cardinality(r.hashes))
+   FROM outrider.receipts r
+   WHERE {own} AND r.second >= {from} AND r.second < until) AS receipted
+FROM (
+  SELECT coalesce(
+    (SELECT second + 1
+     FROM (
+       SELECT r.second,
+         pg_catalog.sum(pg_catalog.cardinality(r.hashes))
+           OVER (ORDER BY r.second ROWS UNBOUNDED PRECEDING) AS sum
+       FROM outrider.receipts r
+       WHERE {own} AND r.second >= {from}) s
+     WHERE sum >= {hashes}
+     LIMIT 1),
+    {end_of_time}) AS until
+  OFFSET 0) slice)",
+      fmt::arg("own", order_.table.own_sql("r")), fmt::arg("from", slice_.from),
+      fmt::arg("hashes", kSliceHashes), fmt::arg("end_of_time", kEndOfTime));
 }
 
 // Equal counts prove nothing, since a deleted row can balance a missed one. They only put the
@@ -148,11 +176,16 @@ TableSweep::Step TableSweep::on_plan(const QueryResult& rows) {
 // it.
 std::string TableSweep::search_sql() const {
   return fmt::format(
-      "SELECT pg_catalog.count(*) AS rows, pg_catalog.min(second) AS first, pg_catalog.max(second) "
-      "AS last, pg_catalog.string_agg(hash::text, ',') AS hashes, ({}) AS fence, {} AS unchanged "
-      "FROM ({} ORDER BY u.second LIMIT {}) s",
-      kLastRecordEndSql, order_.unchanged_sql,
-      order_.table.unsent_rows_sql(slice_.from, slice_.until), kSuspectsMax);
+      R"(SELECT pg_catalog.count(*) AS rows,
+  pg_catalog.min(second) AS first,
+  pg_catalog.max(second) AS last,
+  pg_catalog.string_agg(hash::text, ',') AS hashes,
+  ({fence}) AS fence,
+  {unchanged} AS unchanged
+FROM ({unsent} ORDER BY u.second LIMIT {limit}) s)",
+      fmt::arg("fence", kLastRecordEndSql), fmt::arg("unchanged", order_.unchanged_sql),
+      fmt::arg("unsent", order_.table.unsent_rows_sql(slice_.from, slice_.until)),
+      fmt::arg("limit", kSuspectsMax));
 }
 
 TableSweep::Step TableSweep::on_search(const QueryResult& rows) {
@@ -176,13 +209,20 @@ std::string TableSweep::confirm_sql() const {
       "SELECT * FROM unsent WHERE is_suspect AND second BETWEEN {} AND {}", span.first, span.last);
   if (order_.reported) accepted += " AND hash = ANY ('{" + *order_.reported + "}'::bigint[])";
   return fmt::format(
-      "WITH unsent AS MATERIALIZED (SELECT s.*, s.hash = ANY ('{{{hashes}}}'::bigint[]) AS "
-      "is_suspect FROM ({rows}) s WHERE {unchanged}), accepted AS ({accept} RETURNING 1) "
-      "SELECT pg_catalog.count(*) AS rows, pg_catalog.min(second) AS first, pg_catalog.max(second) "
-      "AS last, pg_catalog.string_agg(hash::text, ',') FILTER (WHERE is_suspect) AS hashes, EXISTS "
-      "(SELECT FROM accepted) AS has_accepted, {unchanged} AS unchanged, "
-      "(pg_catalog.date_part('epoch', pg_catalog.now()) * 1000000)::bigint AS now FROM unsent "
-      "WHERE is_suspect OR {others}",
+      R"(WITH unsent AS MATERIALIZED (
+  SELECT s.*, s.hash = ANY ('{{{hashes}}}'::bigint[]) AS is_suspect
+  FROM ({rows}) s
+  WHERE {unchanged}),
+accepted AS ({accept} RETURNING 1)
+SELECT pg_catalog.count(*) AS rows,
+  pg_catalog.min(second) AS first,
+  pg_catalog.max(second) AS last,
+  pg_catalog.string_agg(hash::text, ',') FILTER (WHERE is_suspect) AS hashes,
+  EXISTS (SELECT FROM accepted) AS has_accepted,
+  {unchanged} AS unchanged,
+  (pg_catalog.date_part('epoch', pg_catalog.now()) * 1000000)::bigint AS now
+FROM unsent
+WHERE is_suspect OR {others})",
       fmt::arg("hashes", suspects_.hashes), fmt::arg("unchanged", order_.unchanged_sql),
       fmt::arg("rows",
                table.unsent_rows_sql(std::max(slice_.from, suspects_.span.first - 1),
@@ -226,10 +266,16 @@ TableSweep::Step TableSweep::next_slice() {
 // repair.
 std::string TableSweep::prune_sql(const std::string& condition) const {
   return fmt::format(
-      "DELETE FROM outrider.receipts r WHERE {} AND r.second < {} AND r.second NOT BETWEEN {} AND "
-      "{} AND r.written_at < pg_catalog.now() - interval '1 minute' AND {} AND {}; ",
-      order_.table.own_sql("r"), prune_until_, order_.gap.first, order_.gap.last, condition,
-      order_.unchanged_sql);
+      R"(DELETE FROM outrider.receipts r
+WHERE {own}
+  AND r.second < {until}
+  AND r.second NOT BETWEEN {gap_first} AND {gap_last}
+  AND r.written_at < pg_catalog.now() - interval '1 minute'
+  AND {condition}
+  AND {unchanged}; )",
+      fmt::arg("own", order_.table.own_sql("r")), fmt::arg("until", prune_until_),
+      fmt::arg("gap_first", order_.gap.first), fmt::arg("gap_last", order_.gap.last),
+      fmt::arg("condition", condition), fmt::arg("unchanged", order_.unchanged_sql));
 }
 
 /// Deletes the receipts that are older than every row, which is cheap, and stores the floor.
@@ -238,10 +284,13 @@ std::string TableSweep::close_sql() const {
   std::string sql;
   if (order_.has_time_index && oldest_receipt_ < prune_until_ && !order_.keeps_receipts) {
     sql = prune_sql(fmt::format(
-        "r.second > {0} AND r.second < coalesce((SELECT {1} FROM {2} o WHERE {3} > '-infinity' "
-        "ORDER BY {3} LIMIT 1), {4})",
-        kUndated, table.definition.second_sql(), table.outbox, table.definition.time_sql(),
-        kEndOfTime));
+        R"(r.second > {undated}
+  AND r.second < coalesce(
+    (SELECT {second} FROM {table} o WHERE {time} > '-infinity' ORDER BY {time} LIMIT 1),
+    {end_of_time}))",
+        fmt::arg("undated", kUndated), fmt::arg("second", table.definition.second_sql()),
+        fmt::arg("table", table.outbox), fmt::arg("time", table.definition.time_sql()),
+        fmt::arg("end_of_time", kEndOfTime)));
   }
   const bool waits = order_.awaits_recovery && order_.floor > kUndated && has_recent_missing();
   Second floor = new_floor_;

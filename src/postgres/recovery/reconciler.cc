@@ -30,22 +30,36 @@ constexpr std::chrono::hours kSharedAuditRestMax{1};
 
 std::string inherit_receipts_sql(const TableReceipts& table, const std::string& former) {
   return fmt::format(
-      "INSERT INTO outrider.receipts (slot, outbox, second, written_at, kind, hashes) SELECT slot, "
-      "{0}, second, written_at, kind, hashes FROM outrider.receipts WHERE slot = {1} AND outbox = "
-      "{2} ON CONFLICT DO NOTHING; UPDATE outrider.receipt_tables t SET renamed_from = NULL, "
-      "cleaned_second = (SELECT pg_catalog.max(cleaned_second) FROM outrider.receipt_tables WHERE "
-      "slot = {1} AND outbox IN ({0}, {2})) WHERE {3}",
-      quote_literal(table.outbox), quote_literal(table.slot), quote_literal(former),
-      table.own_sql("t"));
+      R"(INSERT INTO outrider.receipts (slot, outbox, second, written_at, kind, hashes)
+SELECT slot, {outbox}, second, written_at, kind, hashes
+FROM outrider.receipts
+WHERE slot = {slot} AND outbox = {former}
+ON CONFLICT DO NOTHING;
+UPDATE outrider.receipt_tables t
+SET renamed_from = NULL,
+  cleaned_second = (
+    SELECT pg_catalog.max(cleaned_second)
+    FROM outrider.receipt_tables
+    WHERE slot = {slot} AND outbox IN ({outbox}, {former}))
+WHERE {own})",
+      fmt::arg("outbox", quote_literal(table.outbox)), fmt::arg("slot", quote_literal(table.slot)),
+      fmt::arg("former", quote_literal(former)), fmt::arg("own", table.own_sql("t")));
 }
 
 std::string unchanged_table_sql(const TableReceipts& table, const OpenedSlot& slot) {
   return fmt::format(
-      "EXISTS (SELECT FROM outrider.receipt_tables t WHERE {} AND t.definition = {} AND "
-      "t.first_second = {} AND t.renamed_from IS NULL AND t.table_oid = {}::pg_catalog.regclass "
-      "AND {})",
-      table.own_sql("t"), quote_literal(table.definition.encode()), table.first_second,
-      quote_literal(table.outbox), same_server_sql(slot));
+      R"(EXISTS (
+  SELECT FROM outrider.receipt_tables t
+  WHERE {own}
+    AND t.definition = {definition}
+    AND t.first_second = {first_second}
+    AND t.renamed_from IS NULL
+    AND t.table_oid = {outbox}::pg_catalog.regclass
+    AND {server}))",
+      fmt::arg("own", table.own_sql("t")),
+      fmt::arg("definition", quote_literal(table.definition.encode())),
+      fmt::arg("first_second", table.first_second), fmt::arg("outbox", quote_literal(table.outbox)),
+      fmt::arg("server", same_server_sql(slot)));
 }
 
 std::string missing_condition_sql(const TableReceipts& table, const MissingRows& missing) {
@@ -170,9 +184,12 @@ Result<> Reconciler::advance(Now now) {
     round_->wal_end = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
     verdicts_.begin_round(rows.number(0, "oldest").value_or(0), rows.number(0, "next").value_or(0));
   };
-  return send(fmt::format("SELECT pg_catalog.pg_snapshot_xmin(s) AS oldest, {} AS next, ({}) AS "
-                          "lsn FROM pg_catalog.pg_current_snapshot() s",
-                          kNextXidSql, kLastRecordEndSql),
+  return send(fmt::format(
+                  R"(SELECT pg_catalog.pg_snapshot_xmin(s) AS oldest,
+  {next_xid} AS next,
+  ({record_end}) AS lsn
+FROM pg_catalog.pg_current_snapshot() s)",
+                  fmt::arg("next_xid", kNextXidSql), fmt::arg("record_end", kLastRecordEndSql)),
               now, on_rows);
 }
 
@@ -370,9 +387,11 @@ Result<> Reconciler::end_sweep(Now now) {
       now.mono + std::max(rest, std::min<Duration>(rest * tables, kSharedAuditRestMax));
   state.audited_activity = seen_activity_.value_or(0);
   if (rest < kStoredAuditRestMin) return {};
-  return send(fmt::format("UPDATE outrider.receipt_tables t SET audit_after = pg_catalog.now() + "
-                          "{:.0f} * interval '1 second' WHERE {}",
-                          to_seconds(rest), order.table.own_sql("t")),
+  return send(fmt::format(
+                  R"(UPDATE outrider.receipt_tables t
+SET audit_after = pg_catalog.now() + {seconds:.0f} * interval '1 second'
+WHERE {own})",
+                  fmt::arg("seconds", to_seconds(rest)), fmt::arg("own", order.table.own_sql("t"))),
               now, [](const QueryResult&, Now) {});
 }
 

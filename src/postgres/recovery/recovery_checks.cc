@@ -22,12 +22,15 @@ constexpr std::chrono::seconds kWriterPatience{1};
 /// audit after a gap reports the rows below them.
 std::string fix_floors_sql(const std::string& slot, const RecoveryProgress& progress) {
   const bool has_gap = progress.gap_from.is_valid();
-  return write_carried_receipts_sql(slot, progress) +
-         fmt::format(
-             "UPDATE outrider.receipt_tables t SET floor_second = {}{} WHERE slot = {} RETURNING "
-             "outbox, floor_second",
-             floor_sql(), has_gap ? ", audit_after = absent_since + interval '1 day'" : "",
-             quote_literal(slot));
+  return fmt::format(
+      R"({carried}UPDATE outrider.receipt_tables t
+SET floor_second = {floor}{audit}
+WHERE slot = {slot}
+RETURNING outbox, floor_second)",
+      fmt::arg("carried", write_carried_receipts_sql(slot, progress)),
+      fmt::arg("floor", floor_sql()),
+      fmt::arg("audit", has_gap ? ", audit_after = absent_since + interval '1 day'" : ""),
+      fmt::arg("slot", quote_literal(slot)));
 }
 
 }  // namespace

@@ -41,10 +41,14 @@ std::string recoverable_sql(const TableReceipts& table, Second floor) {
   const ReceiptDefinition& rows = table.definition;
   const Second from = std::max({floor, table.first_second, kUndated + 1});
   return fmt::format(
-      "{} AND {} AND NOT EXISTS (SELECT FROM ({}) outrider_receipt WHERE outrider_receipt.hash = "
-      "{})",
-      rows.between_sql(from, kEndOfTime), rows.selected_sql(),
-      table.hashes_sql(kAllKinds, fmt::format("r.second >= {}", from)), rows.hash_sql());
+      R"({between}
+  AND {selected}
+  AND NOT EXISTS (
+    SELECT FROM ({receipted}) outrider_receipt WHERE outrider_receipt.hash = {hash}))",
+      fmt::arg("between", rows.between_sql(from, kEndOfTime)),
+      fmt::arg("selected", rows.selected_sql()),
+      fmt::arg("receipted", table.hashes_sql(kAllKinds, fmt::format("r.second >= {}", from))),
+      fmt::arg("hash", rows.hash_sql()));
 }
 
 std::string receipt_entry_sql(const ReceiptDefinition& definition) {
@@ -55,9 +59,11 @@ std::string receipt_entry_sql(const ReceiptDefinition& definition) {
 std::string write_carried_receipts_sql(const std::string& slot, const RecoveryProgress& progress) {
   if (progress.receipts.empty()) return {};
   const std::string rows = fmt::format(
-      "SELECT pg_catalog.split_part(entry, ':', 1)::bigint AS second, pg_catalog.split_part(entry, "
-      "':', 2)::bigint AS hash FROM pg_catalog.string_to_table({}, ',') entry WHERE entry <> ''",
-      quote_literal(progress.receipts));
+      R"(SELECT pg_catalog.split_part(entry, ':', 1)::bigint AS second,
+  pg_catalog.split_part(entry, ':', 2)::bigint AS hash
+FROM pg_catalog.string_to_table({receipts}, ',') entry
+WHERE entry <> '')",
+      fmt::arg("receipts", quote_literal(progress.receipts)));
   return TableReceipts{slot, progress.table, {}}.insert_sql('f', rows) + "; ";
 }
 
@@ -65,12 +71,20 @@ std::string write_carried_receipts_sql(const std::string& slot, const RecoveryPr
 std::string open_writers_sql(const std::vector<TableReceipts>& tables) {
   const auto name = [](const TableReceipts& table) { return quote_literal(table.outbox); };
   return fmt::format(
-      "SELECT DISTINCT l.virtualtransaction AS id, l.pid, a.application_name AS application FROM "
-      "pg_catalog.pg_locks l LEFT JOIN pg_catalog.pg_stat_activity a USING (pid) WHERE l.mode = "
-      "'RowExclusiveLock' AND l.granted AND l.database = (SELECT oid FROM pg_catalog.pg_database "
-      "WHERE datname = pg_catalog.current_database()) AND l.relation IN (SELECT "
-      "pg_catalog.unnest({}) FROM pg_catalog.unnest(ARRAY[{}]::text[]) outbox)",
-      table_tree_sql("pg_catalog.to_regclass(outbox)::pg_catalog.oid"), join(tables, ", ", name));
+      R"(SELECT DISTINCT l.virtualtransaction AS id,
+  l.pid,
+  a.application_name AS application
+FROM pg_catalog.pg_locks l
+LEFT JOIN pg_catalog.pg_stat_activity a USING (pid)
+WHERE l.mode = 'RowExclusiveLock'
+  AND l.granted
+  AND l.database = (
+    SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())
+  AND l.relation IN (
+    SELECT pg_catalog.unnest({tree})
+    FROM pg_catalog.unnest(ARRAY[{names}]::text[]) outbox))",
+      fmt::arg("tree", table_tree_sql("pg_catalog.to_regclass(outbox)::pg_catalog.oid")),
+      fmt::arg("names", join(tables, ", ", name)));
 }
 
 }  // namespace outrider

@@ -108,10 +108,14 @@ Result<> SlotReplacer::on_identity(const QueryResult& rows, Now now) {
 Result<> SlotReplacer::on_slot(const QueryResult& rows, Now now) {
   take_slot(rows, server_.facts);
   const std::string sql = fmt::format(
-      "SELECT pg_catalog.pg_is_in_recovery() AS in_recovery, setting AS keep_mb, EXISTS ({}) AS "
-      "has_publication, {} AS has_receipts FROM pg_catalog.pg_settings WHERE name = "
-      "'max_slot_wal_keep_size'",
-      publication_statement(source_.publication), receipts_usable_sql());
+      R"(SELECT pg_catalog.pg_is_in_recovery() AS in_recovery,
+  setting AS keep_mb,
+  EXISTS ({publication}) AS has_publication,
+  {has_receipts} AS has_receipts
+FROM pg_catalog.pg_settings
+WHERE name = 'max_slot_wal_keep_size')",
+      fmt::arg("publication", publication_statement(source_.publication)),
+      fmt::arg("has_receipts", receipts_usable_sql()));
   return send(sql, &SlotReplacer::on_settings, now);
 }
 

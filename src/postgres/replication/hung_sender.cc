@@ -17,9 +17,11 @@ void HungSender::observe(std::int64_t pid, std::string_view wait_event, MonoTime
 
 std::string end_hung_sender_sql(const std::string& slot) {
   return fmt::format(
-      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity JOIN pg_replication_slots ON pid = "
-      "active_pid WHERE slot_name = {} AND wait_event = '{}'",
-      quote_literal(slot), kBlockingWrite);
+      R"(SELECT pg_terminate_backend(pid)
+FROM pg_stat_activity
+JOIN pg_replication_slots ON pid = active_pid
+WHERE slot_name = {slot} AND wait_event = '{wait_event}')",
+      fmt::arg("slot", quote_literal(slot)), fmt::arg("wait_event", kBlockingWrite));
 }
 
 Error hung_sender_error(std::int64_t pid, std::string hint) {

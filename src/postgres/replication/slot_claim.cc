@@ -1,5 +1,7 @@
 #include "postgres/replication/slot_claim.h"
 
+#include <fmt/format.h>
+
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 
@@ -25,12 +27,12 @@ void SlotClaim::take(Now now) {
     return {};
   };
   release_on_error(runner_.open(now, [this, on_answer](Now at) {
-    return runner_.submit(
-        "BEGIN ISOLATION LEVEL READ COMMITTED; "
-        "SET LOCAL idle_in_transaction_session_timeout = '30s'; "
-        "SELECT pg_catalog.pg_advisory_xact_lock(" +
-            claim_key_sql(slot_) + ")",
-        at, SqlRunner::Timeout(0), on_answer);
+    return runner_.submit(fmt::format(
+                              R"(BEGIN ISOLATION LEVEL READ COMMITTED;
+SET LOCAL idle_in_transaction_session_timeout = '30s';
+SELECT pg_catalog.pg_advisory_xact_lock({key}))",
+                              fmt::arg("key", claim_key_sql(slot_))),
+                          at, SqlRunner::Timeout(0), on_answer);
   }));
 }
 

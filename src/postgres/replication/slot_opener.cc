@@ -33,16 +33,19 @@ constexpr milliseconds kNoteInterval{60'000};
 constexpr milliseconds kLeavingPollInterval{20};
 
 std::string slot_recheck_sql(const std::string& slot) {
-  return "SELECT pg_catalog.current_setting('synchronous_standby_names') AS names, "
-         "s.confirmed_flush_lsn AS confirmed, s.restart_lsn AS restart, "
-         "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000)::bigint AS clock, "
-         "pg_catalog.pg_postmaster_start_time() AS started, "
-         "(SELECT t.total_txns > 0 FROM pg_catalog.pg_stat_replication_slots t"
-         " WHERE t.slot_name = s.slot_name) AS decoded, " +
-         receipts_usable_sql() +
-         " AS has_receipts "
-         "FROM (SELECT 1) AS one LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = " +
-         quote_literal(slot);
+  return fmt::format(
+      R"(SELECT pg_catalog.current_setting('synchronous_standby_names') AS names,
+  s.confirmed_flush_lsn AS confirmed,
+  s.restart_lsn AS restart,
+  (EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000)::bigint AS clock,
+  pg_catalog.pg_postmaster_start_time() AS started,
+  (SELECT t.total_txns > 0
+   FROM pg_catalog.pg_stat_replication_slots t
+   WHERE t.slot_name = s.slot_name) AS decoded,
+  {has_receipts} AS has_receipts
+FROM (SELECT 1) AS one
+LEFT JOIN pg_catalog.pg_replication_slots s ON s.slot_name = {slot})",
+      fmt::arg("has_receipts", receipts_usable_sql()), fmt::arg("slot", quote_literal(slot)));
 }
 
 void ask_for_streaming(StartPlan& plan) {

@@ -41,9 +41,11 @@ std::string WalOnlyRisk::words() const {
 
 std::string WalOnlyWatch::ask() {
   std::string columns = fmt::format(
-      ", {} AS standbys, pg_catalog.to_jsonb(s) ->> 'failover' AS is_failover, "
-      "pg_catalog.pg_size_bytes(pg_catalog.current_setting('max_slot_wal_keep_size')) AS keep",
-      kStandbyCountSql);
+      R"(,
+  {standbys} AS standbys,
+  pg_catalog.to_jsonb(s) ->> 'failover' AS is_failover,
+  pg_catalog.pg_size_bytes(pg_catalog.current_setting('max_slot_wal_keep_size')) AS keep)",
+      fmt::arg("standbys", kStandbyCountSql));
   const std::optional<CatalogFacts>& facts = catalog_.facts();
   if (!facts) {
     tables_.clear();
@@ -59,12 +61,14 @@ std::string WalOnlyWatch::ask() {
     const std::string members = join(
         table.members, ",", [](const CatalogMember& member) { return std::to_string(member.oid); });
     columns += fmt::format(
-        ", (SELECT pg_catalog.concat_ws(',', "
-        "pg_catalog.sum(pg_catalog.pg_stat_get_tuples_inserted(member)), "
-        "pg_catalog.sum(pg_catalog.pg_stat_get_tuples_deleted(member)), "
-        "pg_catalog.sum(pg_catalog.pg_stat_get_live_tuples(member))) FROM "
-        "pg_catalog.unnest('{{{}}}'::pg_catalog.oid[]) member) AS rows_{}",
-        members.empty() ? table.oid : members, table.oid);
+        R"(,
+  (SELECT pg_catalog.concat_ws(
+     ',',
+     pg_catalog.sum(pg_catalog.pg_stat_get_tuples_inserted(member)),
+     pg_catalog.sum(pg_catalog.pg_stat_get_tuples_deleted(member)),
+     pg_catalog.sum(pg_catalog.pg_stat_get_live_tuples(member)))
+   FROM pg_catalog.unnest('{{{members}}}'::pg_catalog.oid[]) member) AS rows_{oid})",
+        fmt::arg("members", members.empty() ? table.oid : members), fmt::arg("oid", table.oid));
   }
   tables_ = std::move(asked);
   return columns;

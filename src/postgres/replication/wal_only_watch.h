@@ -19,11 +19,14 @@ class CatalogWatch;
 /// Counts physical slots, and the WAL senders of standbys without one. Every role may run it.
 /// pg_conflict_detection is a slot of PostgreSQL 19 itself.
 inline constexpr char kStandbyCountSql[] =
-    "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_replication_slots WHERE slot_type = 'physical' "
-    "AND slot_name <> 'pg_conflict_detection') + (SELECT pg_catalog.count(*) FROM "
-    "pg_catalog.pg_stat_replication r JOIN pg_catalog.pg_stat_activity a USING (pid) WHERE a.datid "
-    "IS NULL AND NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE active_pid = "
-    "r.pid))";
+    R"((SELECT pg_catalog.count(*)
+ FROM pg_catalog.pg_replication_slots
+ WHERE slot_type = 'physical' AND slot_name <> 'pg_conflict_detection') +
+  (SELECT pg_catalog.count(*)
+   FROM pg_catalog.pg_stat_replication r
+   JOIN pg_catalog.pg_stat_activity a USING (pid)
+   WHERE a.datid IS NULL
+     AND NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE active_pid = r.pid)))";
 
 /// What stands between a pipeline's events and their loss, if no row keeps them.
 struct WalOnlyRisk {

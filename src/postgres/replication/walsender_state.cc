@@ -26,16 +26,23 @@ WalsenderActivity activity_of(bool exists, const std::string& wait_event,
 // Received WAL that ends at the edge of a page may end within a record, which nobody can replay.
 std::string WalsenderState::columns_sql(int pid) {
   return fmt::format(
-      "(SELECT pg_catalog.concat(wait_event_type, ':', wait_event, ':', CASE wait_event_type WHEN "
-      "'Lock' THEN pg_catalog.array_to_string(pg_catalog.pg_blocking_pids(pid), ', ') END) FROM "
-      "pg_catalog.pg_stat_get_activity({0})) AS wait, "
-      "pg_catalog.current_setting('synchronized_standby_slots', true) AS awaited_standbys, "
-      "CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN NULL "
-      "WHEN {1} > {2} AND pg_catalog.pg_is_wal_replay_paused() THEN 'paused' "
-      "WHEN {1} > {2} AND ({1} - '0/0') % pg_catalog.current_setting('wal_block_size')::integer "
-      "> 0 THEN 'behind' "
-      "WHEN (pg_catalog.pg_stat_get_wal_receiver()).pid IS NULL THEN 'disconnected' END AS replay",
-      pid, "pg_catalog.pg_last_wal_receive_lsn()", "pg_catalog.pg_last_wal_replay_lsn()");
+      R"((SELECT pg_catalog.concat(
+     wait_event_type, ':', wait_event, ':',
+     CASE wait_event_type
+       WHEN 'Lock' THEN pg_catalog.array_to_string(pg_catalog.pg_blocking_pids(pid), ', ')
+     END)
+   FROM pg_catalog.pg_stat_get_activity({pid})) AS wait,
+  pg_catalog.current_setting('synchronized_standby_slots', true) AS awaited_standbys,
+  CASE
+    WHEN NOT pg_catalog.pg_is_in_recovery() THEN NULL
+    WHEN {received} > {replayed} AND pg_catalog.pg_is_wal_replay_paused() THEN 'paused'
+    WHEN {received} > {replayed}
+        AND ({received} - '0/0') % pg_catalog.current_setting('wal_block_size')::integer > 0
+      THEN 'behind'
+    WHEN (pg_catalog.pg_stat_get_wal_receiver()).pid IS NULL THEN 'disconnected'
+  END AS replay)",
+      fmt::arg("pid", pid), fmt::arg("received", "pg_catalog.pg_last_wal_receive_lsn()"),
+      fmt::arg("replayed", "pg_catalog.pg_last_wal_replay_lsn()"));
 }
 
 WalsenderState WalsenderState::read(const QueryResult& rows) {

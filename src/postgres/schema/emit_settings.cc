@@ -67,13 +67,16 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
     return fmt::format("({}, {})", quote_literal(name.schema), quote_literal(name.table));
   });
   const std::string sql = fmt::format(
-      "SELECT settings -> 'delete_at_once' = 'true' AS deletes, "
-      "settings -> 'reserved_columns' ? {0} AS protects, "
-      "settings -> 'waiting_marks' @> {1} AND settings -> 'waiting_marks' <@ {1} AS knows_marks "
-      "{2} AND EXISTS (SELECT FROM (VALUES {3}) "
-      "o(s, t) WHERE pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', s, t)) > 0)",
-      quote_literal(mark), quote_literal(waiting_emit_marks(pipeline.source)), kFromEmitFunctions,
-      tables);
+      R"(SELECT settings -> 'delete_at_once' = 'true' AS deletes,
+  settings -> 'reserved_columns' ? {mark} AS protects,
+  settings -> 'waiting_marks' @> {marks} AND settings -> 'waiting_marks' <@ {marks} AS knows_marks
+{from_functions}
+  AND EXISTS (
+    SELECT FROM (VALUES {tables}) o(s, t)
+    WHERE pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', s, t)) > 0))",
+      fmt::arg("mark", quote_literal(mark)),
+      fmt::arg("marks", quote_literal(waiting_emit_marks(pipeline.source))),
+      fmt::arg("from_functions", kFromEmitFunctions), fmt::arg("tables", tables));
   OUTRIDER_TRY(const QueryResult functions, session.query(sql));
   for (std::size_t i = 0; i < functions.rows.size(); ++i) {
     installed.deletes |= functions.text(i, "deletes") == "t";
@@ -103,14 +106,22 @@ Result<> warn_of_required_headers(SqlSession& session, const QualifiedName& tabl
   const ColumnMapping columns = emit_columns(outbox);
   const std::vector<std::string> mapped = {columns.id, columns.event_type, columns.aggregate_id,
                                            columns.aggregate_type, columns.payload};
+  // A BEFORE INSERT trigger for each row may fill any column.
   const std::string sql = fmt::format(
-      "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = pg_catalog.to_regclass({}) "
-      "AND attnum > 0 AND attnotnull AND NOT atthasdef AND attidentity = '' AND attname NOT IN "
-      "({}) AND attname !~* '^(id|(event_?)?type|aggregate_?(id|type)|payload)$' AND NOT EXISTS "
-      "(SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = attrelid AND tgtype & 7 = 7) "
-      "ORDER BY attnum",  // A BEFORE INSERT trigger for each row may fill any column.
-      quote_literal(quote_table_name(table)),
-      join(mapped, ", ", [](const std::string& name) { return quote_literal(name); }));
+      R"(SELECT attname
+FROM pg_catalog.pg_attribute
+WHERE attrelid = pg_catalog.to_regclass({table})
+  AND attnum > 0
+  AND attnotnull
+  AND NOT atthasdef
+  AND attidentity = ''
+  AND attname NOT IN ({mapped})
+  AND attname !~* '^(id|(event_?)?type|aggregate_?(id|type)|payload)$'
+  AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = attrelid AND tgtype & 7 = 7)
+ORDER BY attnum)",
+      fmt::arg("table", quote_literal(quote_table_name(table))),
+      fmt::arg("mapped",
+               join(mapped, ", ", [](const std::string& name) { return quote_literal(name); })));
   OUTRIDER_TRY(const QueryResult required, session.query(sql));
   for (std::size_t i = 0; i < required.rows.size(); ++i) {
     warnings.push_back(
@@ -128,10 +139,12 @@ Result<> warn_of_other_payload_type(SqlSession& session, const QualifiedName& ta
                                     const OutboxConfig& outbox, const std::string& wanted,
                                     std::vector<Error>& warnings) {
   const std::string sql = fmt::format(
-      "SELECT atttypid::pg_catalog.regtype AS type FROM pg_catalog.pg_attribute WHERE attrelid = "
-      "pg_catalog.to_regclass({}) AND attname = {}",
-      quote_literal(quote_table_name(table)),
-      quote_literal(outbox.columns.payload.empty() ? "payload" : outbox.columns.payload));
+      R"(SELECT atttypid::pg_catalog.regtype AS type
+FROM pg_catalog.pg_attribute
+WHERE attrelid = pg_catalog.to_regclass({table}) AND attname = {column})",
+      fmt::arg("table", quote_literal(quote_table_name(table))),
+      fmt::arg("column",
+               quote_literal(outbox.columns.payload.empty() ? "payload" : outbox.columns.payload)));
   OUTRIDER_TRY(const QueryResult found, session.query(sql));
   if (found.rows.empty() || found.text(0, "type") == wanted) return {};
   warnings.push_back(

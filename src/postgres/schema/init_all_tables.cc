@@ -14,9 +14,9 @@ namespace {
 // If updates or deletes were published, tables without a replica identity would refuse them.
 std::string create_all_tables_sql(const SourceConfig& source) {
   return fmt::format(
-      "CREATE PUBLICATION {} FOR ALL TABLES WITH (publish = 'insert', "
-      "publish_via_partition_root = true)",
-      quote_identifier(source.publication));
+      "CREATE PUBLICATION {publication} FOR ALL TABLES "
+      "WITH (publish = 'insert', publish_via_partition_root = true)",
+      fmt::arg("publication", quote_identifier(source.publication)));
 }
 
 Error name_is_taken(const SourceConfig& source) {
@@ -73,11 +73,17 @@ InitStatement all_tables_statement(const SourceConfig& source) {
   return {InitPart::all_tables,
           fmt::format("publication {}: inserts into all tables (read by pgoutput)",
                       quote_identifier(source.publication)),
-          do_block(fmt::format("  IF NOT EXISTS ({}) THEN\n    {};\n  ELSIF NOT EXISTS ({}) THEN\n"
-                               "    RAISE duplicate_object USING MESSAGE = {},\n      HINT = {};\n"
-                               "  END IF;\n",
-                               named, create_all_tables_sql(source), present,
-                               quote_literal(taken.message), quote_literal(taken.hint))),
+          do_block(fmt::format(
+              R"(  IF NOT EXISTS ({named}) THEN
+    {create};
+  ELSIF NOT EXISTS ({present}) THEN
+    RAISE duplicate_object USING MESSAGE = {message},
+      HINT = {hint};
+  END IF;
+)",
+              fmt::arg("named", named), fmt::arg("create", create_all_tables_sql(source)),
+              fmt::arg("present", present), fmt::arg("message", quote_literal(taken.message)),
+              fmt::arg("hint", quote_literal(taken.hint)))),
           present};
 }
 

@@ -16,9 +16,11 @@ namespace {
 /// first checks that the role exists, since the privilege functions fail otherwise.
 std::string holds_for_role(const std::string& role, const std::string& condition) {
   return fmt::format(
-      "SELECT 1 WHERE CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_roles WHERE "
-      "rolname = {}) THEN {} END",
-      quote_literal(role), condition);
+      "SELECT 1 "
+      "WHERE CASE "
+      "WHEN EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = {role}) THEN {condition} "
+      "END",
+      fmt::arg("role", quote_literal(role)), fmt::arg("condition", condition));
 }
 
 /// Returns FROM and WHERE clauses that select the pg_class row `c` of each outbox table.
@@ -44,10 +46,12 @@ InitStatement grant_on_table(InitPart part, const QualifiedName& table, const st
       fmt::format("GRANT USAGE ON SCHEMA {} TO {}", quote_identifier(table.schema), grantee);
   if (table.schema == "public") {
     // Grant USAGE on `public` only if it is missing: the table's owner may be unable to grant it.
-    usage =
-        do_block(fmt::format("  IF NOT pg_catalog.has_schema_privilege({}, 'public', 'USAGE') "
-                             "THEN\n    {};\n  END IF;\n",
-                             quote_literal(role), usage));
+    usage = do_block(fmt::format(
+        R"(  IF NOT pg_catalog.has_schema_privilege({role}, 'public', 'USAGE') THEN
+    {grant};
+  END IF;
+)",
+        fmt::arg("role", quote_literal(role)), fmt::arg("grant", usage)));
   }
   const std::string granted =
       fmt::format("EXISTS ({} AND pg_catalog.has_schema_privilege({}, n.oid, 'USAGE') AND {})",
@@ -73,11 +77,16 @@ InitStatement grant_on_matches(InitPart part, const TableRule& rule, const std::
   // Lock the tables first. GRANT locks nothing, so a concurrent DROP would fail at the changed
   // catalog row, or deadlock with init. The lock makes the DROP wait, and holds up no writer.
   const std::string statements = fmt::format(
-      "SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') || ' IN ACCESS "
-      "SHARE MODE; ' || coalesce('GRANT USAGE ON SCHEMA ' || pg_catalog.string_agg(DISTINCT "
-      "pg_catalog.quote_ident(o.schema_name), ', ') FILTER (WHERE NOT {}) || {}, '') || 'GRANT {} "
-      "ON ' || pg_catalog.string_agg(c.oid::pg_catalog.regclass::text, ', ') {}",
-      uses_schema, quote_literal(to + "; "), list, closed);
+      "SELECT pg_catalog.string_agg('ONLY ' || c.oid::pg_catalog.regclass, ', ') "
+      "|| ' IN ACCESS SHARE MODE; ' "
+      "|| coalesce('GRANT USAGE ON SCHEMA ' "
+      "|| pg_catalog.string_agg(DISTINCT pg_catalog.quote_ident(o.schema_name), ', ') "
+      "FILTER (WHERE NOT {uses_schema}) || {to_role}, '') "
+      "|| 'GRANT {privileges} ON ' "
+      "|| pg_catalog.string_agg(c.oid::pg_catalog.regclass::text, ', ') "
+      "{from_closed}",
+      fmt::arg("uses_schema", uses_schema), fmt::arg("to_role", quote_literal(to + "; ")),
+      fmt::arg("privileges", list), fmt::arg("from_closed", closed));
   return {part,
           fmt::format("role {} has {} on the tables that match a pattern", quote_identifier(role),
                       list),

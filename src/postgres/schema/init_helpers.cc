@@ -25,11 +25,16 @@ InitStatement script_statement(std::string_view file, std::string purpose, PsqlV
   InitStatement statement{InitPart::functions, std::move(purpose), {}, {}};
   statement.variables = variables;
   statement.installed = fmt::format(
-      "{0} UNION ALL {1} AND c.oid IN (SELECT tgrelid FROM pg_catalog.pg_trigger WHERE tgname = "
-      "'{2}') UNION ALL SELECT 1 FROM pg_catalog.pg_proc WHERE proname = '{2}' AND pronamespace = "
-      "pg_catalog.to_regnamespace('outrider')",
-      relation_present("outrider", object),
-      relation_present(variables["schema"], variables["table"]), object);
+      "{view} "
+      "UNION ALL {table} "
+      "AND c.oid IN (SELECT tgrelid FROM pg_catalog.pg_trigger WHERE tgname = '{name}') "
+      "UNION ALL "
+      "SELECT 1 "
+      "FROM pg_catalog.pg_proc "
+      "WHERE proname = '{name}' AND pronamespace = pg_catalog.to_regnamespace('outrider')",
+      fmt::arg("view", relation_present("outrider", object)),
+      fmt::arg("table", relation_present(variables["schema"], variables["table"])),
+      fmt::arg("name", object));
   statement.script = sql_file_text(file);
   statement.tables = tables_created_by(statement.script);
   return statement;
@@ -92,21 +97,31 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
   }
   // The other overloads only call this one, and outlive it.
   statement.installed =
-      "SELECT 1 FROM pg_catalog.pg_proc WHERE proname = 'emit' AND pronamespace = "
-      "pg_catalog.to_regnamespace('outrider') AND pg_catalog.oidvectortypes(proargtypes) = 'text, "
-      "text, jsonb, jsonb, text, uuid'";
+      "SELECT 1 "
+      "FROM pg_catalog.pg_proc "
+      "WHERE proname = 'emit' "
+      "AND pronamespace = pg_catalog.to_regnamespace('outrider') "
+      "AND pg_catalog.oidvectortypes(proargtypes) = "
+      "'text, text, jsonb, jsonb, text, uuid'";
   return statement;
 }
 
 InitStatement uuidv7_default(const QualifiedName& table, const std::string& id_column) {
   const std::string name = quote_table_name(table);
-  const std::string block =
-      "BEGIN IF EXISTS (SELECT FROM pg_catalog.pg_attrdef JOIN pg_catalog.pg_attribute ON attrelid "
-      "= adrelid AND attnum = adnum WHERE adrelid = pg_catalog.to_regclass(" +
-      quote_literal(name) + ") AND attname = " + quote_literal(id_column) +
-      " AND pg_catalog.pg_get_expr(adbin, adrelid) = 'gen_random_uuid()') THEN ALTER TABLE " +
-      name + " ALTER COLUMN " + quote_identifier(id_column) +
-      " SET DEFAULT outrider.uuidv7(); END IF; END";
+  const std::string block = fmt::format(
+      "BEGIN "
+      "IF EXISTS (SELECT FROM pg_catalog.pg_attrdef "
+      "JOIN pg_catalog.pg_attribute ON attrelid = adrelid AND attnum = adnum "
+      "WHERE adrelid = pg_catalog.to_regclass({table_literal}) "
+      "AND attname = {column_literal} "
+      "AND pg_catalog.pg_get_expr(adbin, adrelid) = 'gen_random_uuid()') "
+      "THEN "
+      "ALTER TABLE {table} ALTER COLUMN {column} SET DEFAULT outrider.uuidv7(); "
+      "END IF; "
+      "END",
+      fmt::arg("table_literal", quote_literal(name)),
+      fmt::arg("column_literal", quote_literal(id_column)), fmt::arg("table", name),
+      fmt::arg("column", quote_identifier(id_column)));
   return {InitPart::table,
           "ids of " + name + " from outrider.uuidv7(), if they are from gen_random_uuid()",
           "DO " + quote_literal(block),
@@ -120,12 +135,15 @@ void add_app_grants(const PipelineConfig& pipeline, const TableRule& rule,
     add_insert_grants(rule, options, statements);
   }
   if (emits || options.wants("messages", needs_message_functions(pipeline))) {
-    statements.push_back(
-        {InitPart::app_grant, "the application may call the functions that send events",
-         "GRANT USAGE ON SCHEMA outrider TO " + quote_identifier(options.app_role),
-         "SELECT 1 FROM pg_catalog.pg_roles r WHERE rolname = " + quote_literal(options.app_role) +
-             " AND pg_catalog.has_schema_privilege(r.oid, "
-             "pg_catalog.to_regnamespace('outrider'), 'USAGE')"});
+    statements.push_back({InitPart::app_grant,
+                          "the application may call the functions that send events",
+                          "GRANT USAGE ON SCHEMA outrider TO " + quote_identifier(options.app_role),
+                          fmt::format("SELECT 1 "
+                                      "FROM pg_catalog.pg_roles r "
+                                      "WHERE rolname = {role} "
+                                      "AND pg_catalog.has_schema_privilege("
+                                      "r.oid, pg_catalog.to_regnamespace('outrider'), 'USAGE')",
+                                      fmt::arg("role", quote_literal(options.app_role)))});
   }
 }
 

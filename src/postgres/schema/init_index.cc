@@ -23,12 +23,21 @@ std::string regclass_of(const QualifiedName& table) {
 std::string free_index_name(const QualifiedName& table, const std::string& name,
                             std::string_view reusable) {
   return fmt::format(
-      "(SELECT candidate FROM generate_series(1, 999) k, concat({}, nullif(k, 1)) candidate "
-      "WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_class c WHERE relname = candidate::name AND "
-      "relnamespace = to_regnamespace({}) AND c.oid NOT IN (SELECT indexrelid FROM "
-      "pg_catalog.pg_index WHERE indrelid = {} AND {})) ORDER BY k LIMIT 1)",
-      quote_literal(name), quote_literal(quote_identifier(table.schema)), regclass_of(table),
-      reusable);
+      "(SELECT candidate "
+      "FROM generate_series(1, 999) k, concat({name}, nullif(k, 1)) candidate "
+      "WHERE NOT EXISTS ("
+      "SELECT FROM pg_catalog.pg_class c "
+      "WHERE relname = candidate::name "
+      "AND relnamespace = to_regnamespace({schema}) "
+      "AND c.oid NOT IN ("
+      "SELECT indexrelid "
+      "FROM pg_catalog.pg_index "
+      "WHERE indrelid = {table} AND {reusable})) "
+      "ORDER BY k "
+      "LIMIT 1)",
+      fmt::arg("name", quote_literal(name)),
+      fmt::arg("schema", quote_literal(quote_identifier(table.schema))),
+      fmt::arg("table", regclass_of(table)), fmt::arg("reusable", reusable));
 }
 
 /// `name` and `definition` are expressions.
@@ -65,11 +74,15 @@ Result<QueryResult> run_without_timeout(SqlSession& session, const std::string& 
 InitStatement index_of_new_table(const QualifiedName& table, const std::string& name,
                                  const std::string& definition) {
   const std::string chosen = free_index_name(table, name, "indisvalid");
-  InitStatement statement = index_statement(
-      table, name, create_index_plpgsql(table, chosen, definition),
-      fmt::format("{} AND c.oid IN (SELECT indexrelid FROM pg_catalog.pg_index WHERE indisvalid "
-                  "AND indrelid = {})",
-                  relation_present(table.schema, name), regclass_of(table)));
+  InitStatement statement =
+      index_statement(table, name, create_index_plpgsql(table, chosen, definition),
+                      fmt::format("{present} "
+                                  "AND c.oid IN ("
+                                  "SELECT indexrelid "
+                                  "FROM pg_catalog.pg_index "
+                                  "WHERE indisvalid AND indrelid = {table})",
+                                  fmt::arg("present", relation_present(table.schema, name)),
+                                  fmt::arg("table", regclass_of(table))));
   statement.new_table = table;
   return statement;
 }
@@ -81,11 +94,15 @@ InitStatement index_of_existing_table(const QualifiedName& table, const std::str
       fmt::format("outrider: left for outrider init --apply: CREATE INDEX CONCURRENTLY {} ON {} {}",
                   quote_identifier(name), target, definition);
   const std::string if_empty = fmt::format(
-      "  IF (SELECT sum(pg_relation_size(part)) FROM unnest({}) part) > 0 THEN\n"
-      "    RAISE WARNING USING MESSAGE = {};\n    RETURN;\n  END IF;\n{}",
-      table_tree_sql(regclass_of(table)), quote_literal(postponed),
-      create_index_plpgsql(table, free_index_name(table, name, "false"),
-                           quote_literal(definition)));
+      R"(  IF (SELECT sum(pg_relation_size(part)) FROM unnest({tree}) part) > 0 THEN
+    RAISE WARNING USING MESSAGE = {message};
+    RETURN;
+  END IF;
+{create})",
+      fmt::arg("tree", table_tree_sql(regclass_of(table))),
+      fmt::arg("message", quote_literal(postponed)),
+      fmt::arg("create", create_index_plpgsql(table, free_index_name(table, name, "false"),
+                                              quote_literal(definition))));
   InitStatement statement = index_statement(table, name, if_empty, present);
   statement.alone = true;
   statement.installed = relation_present(table.schema, name);

@@ -191,9 +191,11 @@ Result<> begin_registered_receipts(SqlSession& session, const PipelineConfig& pi
   if (writes.rows.empty() || !std::ranges::all_of(tables, &CandidateTable::is_readable)) return {};
   return session.change_schema([&]() -> Result<> {
     OUTRIDER_TRY(const QueryResult bare,
-                 session.query("DELETE FROM outrider.receipt_pipelines WHERE position IS NULL AND "
-                               "writers = '{}' AND slot = " +
-                               quote_literal(pipeline.source.slot) + " RETURNING slot"));
+                 session.query(fmt::format(
+                     R"(DELETE FROM outrider.receipt_pipelines
+WHERE position IS NULL AND writers = '{{}}' AND slot = {slot}
+RETURNING slot)",
+                     fmt::arg("slot", quote_literal(pipeline.source.slot)))));
     if (!bare.rows.empty()) OUTRIDER_TRY(session.query(register_pipeline_sql(pipeline, tables)));
     return {};
   });

@@ -17,11 +17,16 @@ constexpr int kSchemaPublicationsSince = 150'000;
 constexpr std::size_t kIdentifierBytesMax = 63;
 
 constexpr char kDatabaseOwnerSql[] =
-    "SELECT d.datname, pg_get_userbyid(d.datdba) AS owner, "
-    "pg_has_role(d.datdba, current_user, 'USAGE') OR EXISTS (SELECT FROM pg_roles r WHERE "
-    "r.rolname = 'pg_read_all_data' AND pg_has_role(d.datdba, r.oid, 'USAGE')) AS reads_new, "
-    "EXISTS (SELECT FROM pg_event_trigger WHERE starts_with(evtname, 'outrider_ddl')) AS trigger "
-    "FROM pg_database d WHERE d.datname = current_database()";
+    R"(SELECT d.datname,
+  pg_get_userbyid(d.datdba) AS owner,
+  pg_has_role(d.datdba, current_user, 'USAGE')
+    OR EXISTS (
+      SELECT FROM pg_roles r
+      WHERE r.rolname = 'pg_read_all_data'
+        AND pg_has_role(d.datdba, r.oid, 'USAGE')) AS reads_new,
+  EXISTS (SELECT FROM pg_event_trigger WHERE starts_with(evtname, 'outrider_ddl')) AS trigger
+FROM pg_database d
+WHERE d.datname = current_database())";
 
 /// A publication's settings. A publication FOR TABLES IN SCHEMA has one such entry per schema.
 struct PublicationRule {
@@ -58,12 +63,21 @@ std::string publication_rules_sql(int version_num, const SourceConfig& source) {
                             ? "pg_publication_namespace"
                             : "(SELECT 0::oid AS pnpubid, 0::oid AS pnnspid)";
   return fmt::format(
-      "SELECT p.oid, p.pubname, n.nspname, p.puballtables, p.pubupdate, p.pubdelete, "
-      "(to_jsonb(p) ->> 'pubviaroot')::boolean AS via_root, p.pubname <> {} OR EXISTS (SELECT FROM "
-      "pg_replication_slots WHERE database = current_database() AND plugin = 'pgoutput' AND NOT "
-      "temporary AND slot_name <> {}) AS shared FROM pg_publication p LEFT JOIN {} s ON s.pnpubid "
-      "= p.oid LEFT JOIN pg_namespace n ON n.oid = s.pnnspid ORDER BY p.pubname",
-      quote_literal(source.publication), quote_literal(source.slot), schemas);
+      R"(SELECT p.oid, p.pubname, n.nspname, p.puballtables, p.pubupdate, p.pubdelete,
+  (to_jsonb(p) ->> 'pubviaroot')::boolean AS via_root,
+  p.pubname <> {publication}
+    OR EXISTS (
+      SELECT FROM pg_replication_slots
+      WHERE database = current_database()
+        AND plugin = 'pgoutput'
+        AND NOT temporary
+        AND slot_name <> {slot}) AS shared
+FROM pg_publication p
+LEFT JOIN {schemas} s ON s.pnpubid = p.oid
+LEFT JOIN pg_namespace n ON n.oid = s.pnnspid
+ORDER BY p.pubname)",
+      fmt::arg("publication", quote_literal(source.publication)),
+      fmt::arg("slot", quote_literal(source.slot)), fmt::arg("schemas", schemas));
 }
 
 std::string own_relations_sql(const std::vector<QualifiedName>& outboxes) {
@@ -72,28 +86,61 @@ std::string own_relations_sql(const std::vector<QualifiedName>& outboxes) {
     names += fmt::format(", ({}, {})", quote_literal(table.schema), quote_literal(table.table));
   }
   return fmt::format(
-      "WITH RECURSIVE tables(relid, root) AS (SELECT c.oid, c.oid FROM pg_class c JOIN "
-      "pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'S') AND (n.nspname "
-      "IN ('outrider', 'outrider_ddl') OR (n.nspname::text, c.relname::text) IN (VALUES {})) "
-      "UNION SELECT i.inhrelid, t.root FROM pg_inherits i JOIN tables t ON i.inhparent = t.relid), "
-      "ours AS (TABLE tables UNION SELECT d.objid, d.objid FROM tables t JOIN pg_depend d ON "
-      "d.refclassid = 'pg_class'::regclass AND d.refobjid = t.relid AND d.classid = d.refclassid "
-      "JOIN pg_class s ON s.oid = d.objid AND s.relkind = 'S') "
-      "SELECT n.nspname, c.relname, c.relkind, c.relispartition, c.relpersistence, "
-      "(SELECT rn.nspname FROM pg_class r JOIN pg_namespace rn ON rn.oid = r.relnamespace WHERE "
-      "r.oid = t.top) AS root_schema, concat_ws(', ', (SELECT string_agg(quote_ident(attname) || "
-      "' ' || format_type(atttypid, atttypmod), ', ' ORDER BY attnum) FROM pg_attribute WHERE "
-      "attrelid = c.oid AND attnum > 0 AND NOT attisdropped), (SELECT pg_get_constraintdef(k.oid) "
-      "FROM pg_constraint k WHERE k.conrelid = c.oid AND k.contype = 'p')) AS columns, "
-      "c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index x WHERE x.indrelid = c.oid AND "
-      "x.indimmediate AND CASE c.relreplident WHEN 'd' THEN x.indisprimary WHEN 'i' THEN "
-      "x.indisreplident END) AS has_identity, (SELECT string_agg(' ' || prpubid || ' ', '') FROM "
-      "pg_publication_rel WHERE prrelid IN (c.oid, t.top)) AS listed_in, "
-      "has_schema_privilege(d.datdba, n.oid, 'USAGE') AND has_table_privilege(d.datdba, c.oid, "
-      "'SELECT') AS readable FROM ours o JOIN pg_class c ON c.oid = o.relid JOIN pg_namespace n "
-      "ON n.oid = c.relnamespace JOIN pg_database d ON d.datname = current_database(), LATERAL "
-      "(SELECT CASE WHEN c.relispartition THEN o.root ELSE c.oid END) t(top) ORDER BY 1, 2",
-      names);
+      R"(WITH RECURSIVE tables(relid, root) AS (
+  SELECT c.oid, c.oid
+  FROM pg_class c
+  JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE c.relkind IN ('r', 'p', 'S')
+    AND (
+      n.nspname IN ('outrider', 'outrider_ddl')
+      OR (n.nspname::text, c.relname::text) IN (VALUES {names}))
+  UNION
+  SELECT i.inhrelid, t.root
+  FROM pg_inherits i
+  JOIN tables t ON i.inhparent = t.relid),
+ours AS (
+  TABLE tables
+  UNION
+  SELECT d.objid, d.objid
+  FROM tables t
+  JOIN pg_depend d
+    ON d.refclassid = 'pg_class'::regclass AND d.refobjid = t.relid AND d.classid = d.refclassid
+  JOIN pg_class s ON s.oid = d.objid AND s.relkind = 'S')
+SELECT n.nspname, c.relname, c.relkind, c.relispartition, c.relpersistence,
+  (SELECT rn.nspname
+   FROM pg_class r
+   JOIN pg_namespace rn ON rn.oid = r.relnamespace
+   WHERE r.oid = t.top) AS root_schema,
+  concat_ws(
+    ', ',
+    (SELECT string_agg(
+       quote_ident(attname) || ' ' || format_type(atttypid, atttypmod), ', ' ORDER BY attnum)
+     FROM pg_attribute
+     WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
+    (SELECT pg_get_constraintdef(k.oid)
+     FROM pg_constraint k
+     WHERE k.conrelid = c.oid AND k.contype = 'p')) AS columns,
+  c.relreplident = 'f'
+    OR EXISTS (
+      SELECT FROM pg_index x
+      WHERE x.indrelid = c.oid
+        AND x.indimmediate
+        AND CASE c.relreplident
+          WHEN 'd' THEN x.indisprimary
+          WHEN 'i' THEN x.indisreplident
+        END) AS has_identity,
+  (SELECT string_agg(' ' || prpubid || ' ', '')
+   FROM pg_publication_rel
+   WHERE prrelid IN (c.oid, t.top)) AS listed_in,
+  has_schema_privilege(d.datdba, n.oid, 'USAGE')
+    AND has_table_privilege(d.datdba, c.oid, 'SELECT') AS readable
+FROM ours o
+JOIN pg_class c ON c.oid = o.relid
+JOIN pg_namespace n ON n.oid = c.relnamespace
+JOIN pg_database d ON d.datname = current_database(),
+  LATERAL (SELECT CASE WHEN c.relispartition THEN o.root ELSE c.oid END) t(top)
+ORDER BY 1, 2)",
+      fmt::arg("names", names));
 }
 
 std::vector<PublicationRule> take_publication_rules(const QueryResult& rows) {

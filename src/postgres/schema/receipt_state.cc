@@ -36,10 +36,11 @@ Result<ReceiptState> read_receipt_state(const RunStatement& query, const std::st
   state.is_readable = rows.text(0, "readable") == "t";
   state.is_writable = rows.text(0, "writable") == "t";
   if (!state.is_readable) return state;
-  OUTRIDER_TRY(rows, query(fmt::format("SELECT pg_catalog.bool_or(slot = {0}) AS own, "
-                                       "pg_catalog.bool_or(slot <> {0}) AS others FROM "
-                                       "outrider.receipt_pipelines",
-                                       quote_literal(slot))));
+  OUTRIDER_TRY(rows, query(fmt::format(
+                         R"(SELECT pg_catalog.bool_or(slot = {slot}) AS own,
+  pg_catalog.bool_or(slot <> {slot}) AS others
+FROM outrider.receipt_pipelines)",
+                         fmt::arg("slot", quote_literal(slot)))));
   state.is_registered = rows.text(0, "own") == "t";
   state.has_other_pipelines = rows.text(0, "others") == "t";
   if (!state.is_registered) return state;
@@ -57,11 +58,14 @@ std::string writes_receipts_sql(const std::string& role) {
     return fmt::format("pg_catalog.has_table_privilege({}, c.oid, '{}')", role, privilege);
   });
   return fmt::format(
-      "(SELECT pg_catalog.count(*) = 3 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
-      "ON n.oid = c.relnamespace WHERE n.nspname = 'outrider' AND c.relname IN "
-      "('receipt_pipelines', 'receipt_tables', 'receipts') AND "
-      "pg_catalog.has_schema_privilege({}, n.oid, 'USAGE') AND {})",
-      role, holds);
+      "(SELECT pg_catalog.count(*) = 3 "
+      "FROM pg_catalog.pg_class c "
+      "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
+      "WHERE n.nspname = 'outrider' "
+      "AND c.relname IN ('receipt_pipelines', 'receipt_tables', 'receipts') "
+      "AND pg_catalog.has_schema_privilege({role}, n.oid, 'USAGE') "
+      "AND {holds})",
+      fmt::arg("role", role), fmt::arg("holds", holds));
 }
 
 std::string receipt_grants_sql(const std::string& role) {
@@ -73,24 +77,32 @@ std::string receipt_grants_sql(const std::string& role) {
 // A publication of a schema is found through pg_depend, because PostgreSQL 14 lacks its catalog.
 // The pipeline's own publication can have a subscriber only if there is another pgoutput slot.
 std::string receipt_carriers_sql(const SourceConfig& source) {
-  return fmt::format(R"(SELECT p.pubname FROM pg_catalog.pg_publication p
+  return fmt::format(
+      R"(SELECT p.pubname FROM pg_catalog.pg_publication p
   WHERE (p.puballtables OR EXISTS (
       SELECT FROM pg_catalog.pg_depend a JOIN pg_catalog.pg_depend b USING (classid, objid)
       JOIN pg_catalog.pg_namespace n ON n.tableoid = b.refclassid AND n.oid = b.refobjid
       WHERE a.refclassid = p.tableoid AND a.refobjid = p.oid AND n.nspname = 'outrider'))
-    AND (p.pubname <> {} OR EXISTS (
+    AND (p.pubname <> {publication} OR EXISTS (
       SELECT FROM pg_catalog.pg_replication_slots WHERE database = pg_catalog.current_database()
-      AND plugin = 'pgoutput' AND NOT temporary AND slot_name <> {})))",
-                     quote_literal(source.publication), quote_literal(source.slot));
+      AND plugin = 'pgoutput' AND NOT temporary AND slot_name <> {slot})))",
+      fmt::arg("publication", quote_literal(source.publication)),
+      fmt::arg("slot", quote_literal(source.slot)));
 }
 
 std::string row_receipt_sql(const TableReceipts& table, const std::string& otherwise) {
   return fmt::format(
-      "CASE WHEN ({}) IS NOT NULL THEN '{}' WHEN ({}) IS NOT NULL THEN '{}' WHEN ({}) OR ({}) IS "
-      "NOT NULL THEN '{}' ELSE {} END",
-      table.written_at_sql(kSentKinds), row_receipt::kSent, table.written_at_sql(kSettledKinds),
-      row_receipt::kAccepted, table.predates_sql(), table.written_at_sql(kEarlierKinds),
-      row_receipt::kEarlier, otherwise);
+      R"(CASE
+  WHEN ({sent_at}) IS NOT NULL THEN '{sent}'
+  WHEN ({settled_at}) IS NOT NULL THEN '{accepted}'
+  WHEN ({predates}) OR ({earlier_at}) IS NOT NULL THEN '{earlier}'
+  ELSE {otherwise}
+END)",
+      fmt::arg("sent_at", table.written_at_sql(kSentKinds)), fmt::arg("sent", row_receipt::kSent),
+      fmt::arg("settled_at", table.written_at_sql(kSettledKinds)),
+      fmt::arg("accepted", row_receipt::kAccepted), fmt::arg("predates", table.predates_sql()),
+      fmt::arg("earlier_at", table.written_at_sql(kEarlierKinds)),
+      fmt::arg("earlier", row_receipt::kEarlier), fmt::arg("otherwise", otherwise));
 }
 
 std::string of_unaliased_row_sql(const ReceiptDefinition& definition, const std::string& about_o) {

@@ -12,9 +12,11 @@ namespace outrider {
 
 std::string table_matches_sql(const TableRule& rule) {
   return fmt::format(
-      "SELECT o.schema_name, o.table_name, c.oid AS match_oid FROM ({}) o, {} c WHERE NOT o.listed "
-      "ORDER BY c.oid",
-      outbox_tables_sql(rule), kClassOfOutboxTableSql);
+      R"(SELECT o.schema_name, o.table_name, c.oid AS match_oid
+FROM ({tables}) o, {class} c
+WHERE NOT o.listed
+ORDER BY c.oid)",
+      fmt::arg("tables", outbox_tables_sql(rule)), fmt::arg("class", kClassOfOutboxTableSql));
 }
 
 std::vector<TableMatch> take_table_matches(const QueryResult& rows) {

@@ -27,11 +27,16 @@ const char* address_sql(const PagedTable& table) {
 
 std::string list_by_key_sql(const PagedTable& table, const PageRange& range) {
   return fmt::format(
-      "SELECT pg_catalog.string_agg({}, '') FILTER (WHERE number <= {}), pg_catalog.count(*) AS "
-      "count, NULL AS highest FROM (SELECT tableoid, ctid, pg_catalog.row_number() OVER (ORDER BY "
-      "{}, {} ROWS CURRENT ROW) AS number{}) listed",
-      address_sql(table), SortedRows::kListRowsMax, table.sort, join(order_columns(table), ", "),
-      rows_sql(table, range));
+      R"(SELECT pg_catalog.string_agg({address}, '') FILTER (WHERE number <= {numbers}),
+  pg_catalog.count(*) AS count,
+  NULL AS highest
+FROM (
+  SELECT tableoid, ctid,
+    pg_catalog.row_number() OVER (ORDER BY {sort}, {key} ROWS CURRENT ROW) AS number{rows}
+) listed)",
+      fmt::arg("address", address_sql(table)), fmt::arg("numbers", SortedRows::kListRowsMax),
+      fmt::arg("sort", table.sort), fmt::arg("key", join(order_columns(table), ", ")),
+      fmt::arg("rows", rows_sql(table, range)));
 }
 
 // Another session's UPDATE or DELETE overwrites the cmin of a row that this snapshot still sees. So
@@ -44,17 +49,24 @@ std::string list_by_command_sql(const PagedTable& table, const PageRange& range)
     return "pg_catalog.quote_literal(" + value + ")";
   };
   return fmt::format(
-      "WITH ranked AS MATERIALIZED (SELECT tableoid, ctid, xmin::text::bigint AS writer, "
-      "cmin::text::bigint AS command, pg_catalog.rank() OVER (ORDER BY {sort} ROWS CURRENT ROW) AS "
-      "rank, pg_catalog.row_number() OVER (ORDER BY {sort}, {key} ROWS CURRENT ROW) AS number{rows}"
-      "), listed AS NOT MATERIALIZED (SELECT * FROM ranked WHERE rank <= {ranks} AND number <= "
-      "{numbers}), last AS (SELECT * FROM listed ORDER BY number DESC LIMIT 1) "
-      "SELECT pg_catalog.string_agg(address, '' ORDER BY place), (SELECT pg_catalog.count(*) FROM "
-      "ranked) AS count, (SELECT pg_catalog.concat_ws(', ', {values}) FROM {table} WHERE tableoid "
-      "= (SELECT tableoid FROM last) AND ctid = (SELECT ctid FROM last)) AS highest FROM (SELECT "
-      "pg_catalog.unnest(ARRAY(SELECT {address} FROM listed ORDER BY rank, writer, command, ctid)) "
-      "AS address, pg_catalog.unnest(ARRAY(SELECT number FROM listed ORDER BY rank, writer, "
-      "number)) AS place) arranged",
+      R"(WITH ranked AS MATERIALIZED (
+  SELECT tableoid, ctid,
+    xmin::text::bigint AS writer,
+    cmin::text::bigint AS command,
+    pg_catalog.rank() OVER (ORDER BY {sort} ROWS CURRENT ROW) AS rank,
+    pg_catalog.row_number() OVER (ORDER BY {sort}, {key} ROWS CURRENT ROW) AS number{rows}),
+listed AS NOT MATERIALIZED (SELECT * FROM ranked WHERE rank <= {ranks} AND number <= {numbers}),
+last AS (SELECT * FROM listed ORDER BY number DESC LIMIT 1)
+SELECT pg_catalog.string_agg(address, '' ORDER BY place),
+  (SELECT pg_catalog.count(*) FROM ranked) AS count,
+  (SELECT pg_catalog.concat_ws(', ', {values})
+   FROM {table}
+   WHERE tableoid = (SELECT tableoid FROM last) AND ctid = (SELECT ctid FROM last)) AS highest
+FROM (
+  SELECT pg_catalog.unnest(ARRAY(
+      SELECT {address} FROM listed ORDER BY rank, writer, command, ctid)) AS address,
+    pg_catalog.unnest(ARRAY(
+      SELECT number FROM listed ORDER BY rank, writer, number)) AS place) arranged)",
       fmt::arg("sort", table.sort), fmt::arg("key", join(key, ", ")),
       fmt::arg("rows", rows_sql(table, range)), fmt::arg("numbers", SortedRows::kListRowsMax),
       fmt::arg("ranks", SortedRows::kListRowsMax - kTiedRowsMax),

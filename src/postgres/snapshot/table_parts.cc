@@ -6,22 +6,35 @@ namespace outrider {
 
 std::string part_oid_sql() {
   return fmt::format(
-      "CASE WHEN c.relkind = 'r' THEN c.oid WHEN NOT EXISTS ({0}) THEN l.oid ELSE coalesce((SELECT "
-      "a.relid::pg_catalog.oid FROM pg_catalog.pg_partition_ancestors(l.oid) WITH ORDINALITY "
-      "a(relid, height) WHERE a.relid::pg_catalog.oid = ANY (ARRAY({0})) ORDER BY a.height DESC "
-      "LIMIT 1), l.oid) END",
-      "SELECT partrelid FROM pg_catalog.pg_partitioned_table WHERE partstrat = 'h'");
+      R"(CASE
+  WHEN c.relkind = 'r' THEN c.oid
+  WHEN NOT EXISTS ({hashed}) THEN l.oid
+  ELSE coalesce(
+    (SELECT a.relid::pg_catalog.oid
+     FROM pg_catalog.pg_partition_ancestors(l.oid) WITH ORDINALITY a(relid, height)
+     WHERE a.relid::pg_catalog.oid = ANY (ARRAY({hashed}))
+     ORDER BY a.height DESC
+     LIMIT 1),
+    l.oid)
+END)",
+      fmt::arg("hashed",
+               "SELECT partrelid FROM pg_catalog.pg_partitioned_table WHERE partstrat = 'h'"));
 }
 
 // The partition constraint only serves pruning, so it is replaced by `true` if it names a type or
 // function in a schema that the role may not use.
 std::string part_bounds_sql(std::string_view part_oid) {
   return fmt::format(
-      "SELECT coalesce((SELECT b FROM pg_catalog.pg_get_partition_constraintdef({}) b WHERE "
-      "pg_catalog.strpos(b, '.') = 0 OR NOT EXISTS (SELECT FROM pg_catalog.pg_namespace n WHERE "
-      "pg_catalog.strpos(b, pg_catalog.quote_ident(n.nspname) || '.') > 0 AND NOT "
-      "pg_catalog.has_schema_privilege(n.oid, 'USAGE'))), 'true') AS bounds",
-      part_oid);
+      R"(SELECT coalesce(
+  (SELECT b
+   FROM pg_catalog.pg_get_partition_constraintdef({part}) b
+   WHERE pg_catalog.strpos(b, '.') = 0
+     OR NOT EXISTS (
+       SELECT FROM pg_catalog.pg_namespace n
+       WHERE pg_catalog.strpos(b, pg_catalog.quote_ident(n.nspname) || '.') > 0
+         AND NOT pg_catalog.has_schema_privilege(n.oid, 'USAGE'))),
+  'true') AS bounds)",
+      fmt::arg("part", part_oid));
 }
 
 std::string page_count_sql(std::string_view oid) {

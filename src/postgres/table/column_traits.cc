@@ -11,11 +11,16 @@ namespace outrider {
 
 std::string column_default_sql(std::string_view attribute) {
   return fmt::format(
-      "CASE WHEN {0}.attgenerated <> '' THEN 'GENERATED' ELSE coalesce((SELECT "
-      "pg_catalog.pg_get_expr(adbin, 0) FROM pg_catalog.pg_attrdef WHERE adrelid = {0}.attrelid "
-      "AND adnum = {0}.attnum), (SELECT typdefault FROM pg_catalog.pg_type WHERE oid = "
-      "{0}.atttypid), 'NULL') END",
-      attribute);
+      "CASE "
+      "WHEN {attribute}.attgenerated <> '' THEN 'GENERATED' "
+      "ELSE coalesce("
+      "(SELECT pg_catalog.pg_get_expr(adbin, 0) "
+      "FROM pg_catalog.pg_attrdef "
+      "WHERE adrelid = {attribute}.attrelid AND adnum = {attribute}.attnum), "
+      "(SELECT typdefault FROM pg_catalog.pg_type WHERE oid = {attribute}.atttypid), "
+      "'NULL') "
+      "END",
+      fmt::arg("attribute", attribute));
 }
 
 // A column may own its sequence, or only name it in its default, as a copy of a table does. The
@@ -23,18 +28,34 @@ std::string column_default_sql(std::string_view attribute) {
 // step means that writers take ids in blocks, unless they cannot write the column.
 std::string sequence_cache_sql(std::string_view attribute) {
   return fmt::format(
-      R"(CASE WHEN {0}.attidentity <> '' OR {0}.atthasdef THEN (
-  SELECT pg_catalog.max((SELECT seqcache FROM pg_catalog.pg_sequence
-    WHERE seqrelid = used.oid AND (used.is_owned OR seqcache = 1)
-      AND (seqincrement = 1 OR seqincrement > 0 AND {0}.attidentity = 'a')))
-  FROM (SELECT objid, true FROM pg_catalog.pg_depend
-      WHERE refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass AND classid = refclassid
-        AND refobjid = {0}.attrelid AND refobjsubid = {0}.attnum
-    UNION ALL SELECT refobjid, false FROM pg_catalog.pg_depend
-      WHERE classid = 'pg_catalog.pg_attrdef'::pg_catalog.regclass AND {1} LIKE 'nextval(%'
-        AND objid = (SELECT oid FROM pg_catalog.pg_attrdef
-          WHERE adrelid = {0}.attrelid AND adnum = {0}.attnum)) used(oid, is_owned)) END)",
-      attribute, column_default_sql(attribute));
+      R"(CASE
+  WHEN {attribute}.attidentity <> '' OR {attribute}.atthasdef
+    THEN (
+      SELECT pg_catalog.max((
+        SELECT seqcache
+        FROM pg_catalog.pg_sequence
+        WHERE seqrelid = used.oid
+          AND (used.is_owned OR seqcache = 1)
+          AND (seqincrement = 1 OR seqincrement > 0 AND {attribute}.attidentity = 'a')))
+      FROM (
+        SELECT objid, true
+        FROM pg_catalog.pg_depend
+        WHERE refclassid = 'pg_catalog.pg_class'::pg_catalog.regclass
+          AND classid = refclassid
+          AND refobjid = {attribute}.attrelid
+          AND refobjsubid = {attribute}.attnum
+        UNION ALL
+        SELECT refobjid, false
+        FROM pg_catalog.pg_depend
+        WHERE classid = 'pg_catalog.pg_attrdef'::pg_catalog.regclass
+          AND {default} LIKE 'nextval(%'
+          AND objid = (
+            SELECT oid
+            FROM pg_catalog.pg_attrdef
+            WHERE adrelid = {attribute}.attrelid
+              AND adnum = {attribute}.attnum)) used(oid, is_owned))
+END)",
+      fmt::arg("attribute", attribute), fmt::arg("default", column_default_sql(attribute)));
 }
 
 std::optional<std::string> ColumnTraits::constant_default() const {

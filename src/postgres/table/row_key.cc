@@ -10,7 +10,8 @@ namespace outrider {
 // index. Key types must be built in or enums: with search_path set to pg_catalog, the operators of
 // other types would not be found, so comparisons would disagree with the sort order.
 std::string row_key_sql() {
-  return fmt::format(R"(
+  return fmt::format(
+      R"(
 SELECT k.columns, i.indrelid = c.oid AND (c.relkind = 'p' OR NOT c.relhassubclass OR NOT EXISTS (
   SELECT FROM pg_catalog.pg_inherits WHERE inhparent = c.oid)) AS covers_all
 FROM pg_catalog.pg_index i, LATERAL (
@@ -25,10 +26,10 @@ FROM pg_catalog.pg_index i, LATERAL (
   WHERE n.position <= i.indnkeyatts) k
 WHERE i.indrelid = ANY (CASE WHEN c.relkind = 'p' AND NOT EXISTS (
     SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid AND indisprimary AND indisvalid)
-  THEN {} ELSE ARRAY[c.oid] END)
+  THEN {tree} ELSE ARRAY[c.oid] END)
   AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL AND k.orders
 ORDER BY i.indrelid = c.oid DESC, i.indisprimary DESC, i.indexrelid LIMIT 1)",
-                     table_tree_sql("c.oid"));
+      fmt::arg("tree", table_tree_sql("c.oid")));
 }
 
 }  // namespace outrider

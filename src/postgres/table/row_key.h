@@ -12,7 +12,9 @@ std::string row_key_sql();
 /// A subquery for the numbers of the primary key's `columns`. Receipts take no other key, since
 /// their stored hashes must not change with an index.
 inline constexpr char kPrimaryKeySql[] =
-    "SELECT conkey AS columns FROM pg_catalog.pg_constraint WHERE conrelid = c.oid AND contype = "
-    "'p' OFFSET 0";
+    R"(SELECT conkey AS columns
+FROM pg_catalog.pg_constraint
+WHERE conrelid = c.oid AND contype = 'p'
+OFFSET 0)";
 
 }  // namespace outrider

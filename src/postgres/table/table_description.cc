@@ -40,16 +40,24 @@ const ColumnTraits* TableDescription::order(std::string_view preferred,
 
 std::string time_attribute_sql(const std::string& named) {
   return fmt::format(
-      "SELECT attnum FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attname = {} AND "
-      "atttypid IN ({}, {})",
-      quote_literal(named), kTimestampOid, kTimestamptzOid);
+      "SELECT attnum "
+      "FROM pg_catalog.pg_attribute "
+      "WHERE attrelid = c.oid "
+      "AND attname = {name} "
+      "AND atttypid IN ({timestamp}, {timestamptz})",
+      fmt::arg("name", quote_literal(named)), fmt::arg("timestamp", kTimestampOid),
+      fmt::arg("timestamptz", kTimestamptzOid));
 }
 
 std::string ranged_by_time_sql(const std::string& named) {
   return fmt::format(
-      "EXISTS (SELECT FROM pg_catalog.pg_partitioned_table p WHERE p.partrelid = c.oid AND "
-      "p.partstrat = 'r' AND p.partnatts = 1 AND p.partattrs[0] = ({}))",
-      time_attribute_sql(named));
+      "EXISTS ("
+      "SELECT FROM pg_catalog.pg_partitioned_table p "
+      "WHERE p.partrelid = c.oid "
+      "AND p.partstrat = 'r' "
+      "AND p.partnatts = 1 "
+      "AND p.partattrs[0] = ({time_attribute}))",
+      fmt::arg("time_attribute", time_attribute_sql(named)));
 }
 
 Error no_time_column(const std::string& table, const std::string& named) {

@@ -11,17 +11,23 @@ namespace outrider {
 // from the indexes of other tables.
 std::string usable_indexes_sql(std::string_view oid) {
   return fmt::format(
-      "(SELECT * FROM pg_catalog.pg_index WHERE indrelid = {} AND indisvalid AND "
-      "pg_catalog.pg_indexam_has_property((SELECT relam FROM pg_catalog.pg_class WHERE oid = "
-      "indexrelid), 'can_order') OFFSET 0) i",
-      oid);
+      "(SELECT * "
+      "FROM pg_catalog.pg_index "
+      "WHERE indrelid = {table} "
+      "AND indisvalid "
+      "AND pg_catalog.pg_indexam_has_property("
+      "(SELECT relam FROM pg_catalog.pg_class WHERE oid = indexrelid), 'can_order') "
+      "OFFSET 0) i",
+      fmt::arg("table", oid));
 }
 
 std::string index_begins_with_sql(const std::string& column) {
   return fmt::format(
-      "(i.indkey[0], i.indcollation[0]) = (SELECT attnum, attcollation FROM "
-      "pg_catalog.pg_attribute WHERE attrelid = i.indrelid AND attname = {})",
-      quote_literal(column));
+      "(i.indkey[0], i.indcollation[0]) = ("
+      "SELECT attnum, attcollation "
+      "FROM pg_catalog.pg_attribute "
+      "WHERE attrelid = i.indrelid AND attname = {column})",
+      fmt::arg("column", quote_literal(column)));
 }
 
 // PostgreSQL cannot build the index of a partitioned table concurrently.

@@ -51,20 +51,33 @@ std::string reason_sql(const PipelineConfig& config, const std::vector<ColumnTra
                        book.is_event("o."));
   }
   return fmt::format(
-      "CASE WHEN EXISTS (SELECT FROM pg_replication_slots s WHERE slot_name = {} AND wal_status <> "
-      "'lost' AND (age(o.xmin) > age(catalog_xmin) OR confirmed_flush_lsn >= ({}))) THEN 'passed' "
-      "ELSE 'unconfirmed' END",
-      quote_literal(config.source.slot), kLastRecordEndSql);
+      R"(CASE
+  WHEN EXISTS (
+      SELECT FROM pg_replication_slots s
+      WHERE slot_name = {slot}
+        AND wal_status <> 'lost'
+        AND (age(o.xmin) > age(catalog_xmin) OR confirmed_flush_lsn >= ({record_end})))
+    THEN 'passed'
+  ELSE 'unconfirmed'
+END)",
+      fmt::arg("slot", quote_literal(config.source.slot)),
+      fmt::arg("record_end", kLastRecordEndSql));
 }
 
 /// Refines that reason by the row's receipts. A row without one is missing only if the statement's
 /// snapshot has all receipts up to the slot's position.
 std::string receipt_reason_sql(const TableReceipts& receipts, const std::string& by_slot) {
   const std::string missing = fmt::format(
-      "CASE WHEN {} = 'passed' AND EXISTS (SELECT FROM outrider.receipt_pipelines p JOIN "
-      "pg_replication_slots s ON s.slot_name = p.slot WHERE p.slot = {} AND p.position >= "
-      "s.confirmed_flush_lsn) THEN 'missing' ELSE 'unconfirmed' END",
-      by_slot, quote_literal(receipts.slot));
+      R"(CASE
+  WHEN {by_slot} = 'passed'
+      AND EXISTS (
+        SELECT FROM outrider.receipt_pipelines p
+        JOIN pg_replication_slots s ON s.slot_name = p.slot
+        WHERE p.slot = {slot} AND p.position >= s.confirmed_flush_lsn)
+    THEN 'missing'
+  ELSE 'unconfirmed'
+END)",
+      fmt::arg("by_slot", by_slot), fmt::arg("slot", quote_literal(receipts.slot)));
   return fmt::format("coalesce(nullif({}, '{}'), {})", row_receipt_sql(receipts, missing),
                      row_receipt::kEarlier, by_slot);
 }
@@ -91,15 +104,25 @@ std::string key_rows_sql(const PipelineConfig& config, const QualifiedName& tabl
                          reason);
   }
   return fmt::format(
-      "SELECT {} AS id, {} AS type, {} AS reason, to_char({}::timestamptz, "
-      "'YYYY-MM-DD\"T\"HH24:MI:SS.MS\"Z\"') AS time FROM {} o WHERE {} AND {} = $1 "
-      "ORDER BY {}age(o.xmin), o.ctid DESC LIMIT {}",
-      spelled_sql(columns, layout, layout.id),
-      type && layout.event_type ? spelled_sql(columns, layout, *layout.event_type) : "''", reason,
-      time != nullptr && time->type == kTimestamptzOid ? "o." + quote_always(time->name) : "NULL",
-      quote_table_name(table),
-      searched < traits.size() ? indexed_sql(traits[searched], key) : "true",
-      spelled_sql(columns, layout, searched), order, FoundEvents::kShownMax + 1);
+      R"(SELECT {id} AS id,
+  {type} AS type,
+  {reason} AS reason,
+  to_char({time}::timestamptz, 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') AS time
+FROM {table} o
+WHERE {indexed} AND {key} = $1
+ORDER BY {order}age(o.xmin), o.ctid DESC
+LIMIT {limit})",
+      fmt::arg("id", spelled_sql(columns, layout, layout.id)),
+      fmt::arg("type",
+               type && layout.event_type ? spelled_sql(columns, layout, *layout.event_type) : "''"),
+      fmt::arg("reason", reason),
+      fmt::arg("time", time != nullptr && time->type == kTimestamptzOid
+                           ? "o." + quote_always(time->name)
+                           : "NULL"),
+      fmt::arg("table", quote_table_name(table)),
+      fmt::arg("indexed", searched < traits.size() ? indexed_sql(traits[searched], key) : "true"),
+      fmt::arg("key", spelled_sql(columns, layout, searched)), fmt::arg("order", order),
+      fmt::arg("limit", FoundEvents::kShownMax + 1));
 }
 
 }  // namespace
@@ -157,9 +180,13 @@ Result<> KeyRows::next_table(Now now) {
   done_ = tables_.empty();
   if (done_) return {};
   const std::string sql = fmt::format(
-      "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL row_security = off; SET LOCAL "
-      "max_parallel_workers_per_gather = 0; SET LOCAL statement_timeout = {}; {}",
-      time_left(now).count(), polled_table_sql(tables_.back()));
+      R"(BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY;
+SET LOCAL row_security = off;
+SET LOCAL max_parallel_workers_per_gather = 0;
+SET LOCAL statement_timeout = {timeout_ms};
+{describe})",
+      fmt::arg("timeout_ms", time_left(now).count()),
+      fmt::arg("describe", polled_table_sql(tables_.back())));
   return runner_.submit(sql, now, time_left(now) + kCancelWait, then(&KeyRows::search_table));
 }
 

@@ -63,7 +63,7 @@ def _verify(rig, rows, neighbour):
     wanted = rig.rows(f"created_at >= to_timestamp({since})")
     rig.reset()
     summary = Verification(rig.relay, EXIT_OK, "--since", f"@{since}", timeout_s=1_200).summary
-    of_verify = "query ~ 'AS size FROM|AS rows FROM public'"
+    of_verify = r"query ~ 'AS size\sFROM|AS rows\sFROM public'"
     touched, longest_ms = rig.touched(of_verify), rig.total("max_exec_time", of_verify)
     say(
         f"verify --since: {wanted:,} of {rows:,} rows, {touched:,} buffers, {touched / pages:.2f} "

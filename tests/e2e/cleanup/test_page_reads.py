@@ -254,6 +254,6 @@ def test_verify_since_reads_at_most_twice_the_table(counted, layout):
     ((since,),) = r.sql("SELECT extract(epoch FROM now() - interval '2 hours')::bigint")
     r.reset()
     summary = Verification(r.relay, EXIT_INCOMPLETE, "--since", f"@{since}").summary
-    touched = r.touched("query LIKE '%FROM public.outbox %'")
+    touched = r.touched(r"query ~ 'FROM public\.outbox\s'")
     assert summary["rows"] == r.rows(f"created_at >= to_timestamp({since})") > 1_000
     assert 0 < touched <= 2 * r.pages()

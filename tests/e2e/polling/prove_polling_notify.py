@@ -77,7 +77,7 @@ def _idle(r, seconds):
     time.sleep(1)
     before = len(r.cluster.log_text())
     sleep_with_progress(seconds, "idle")
-    asked = re.findall(r"^\[outrider_polling\] LOG:  statement: (.*)",
+    asked = re.findall(r"^\[outrider_polling\] LOG:  statement: (.*(?:\n\t.*)*)",
                        r.cluster.log_text()[before:], flags=re.M)
     say(f"idle for {seconds} s: {len(asked)} statements")
     snapshot_checks = sum("outrider.passed" in statement for statement in asked)

@@ -23,7 +23,7 @@ COLUMNS = """(
 _OF_ROLE = f"""FROM pg_stat_statements WHERE userid = '{ROLE}'::regrole
   AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database())"""
 #: The clean-up calls the table that it reads "o".
-_READS_ROWS = r"query ~ 'FROM (ONLY )?public\.\w+ o '"
+_READS_ROWS = r"query ~ 'FROM (ONLY )?public\.\w+ o\s'"
 _BEGINS_A_ROUND = "query LIKE '%AS may_delete%'"
 
 

@@ -15,14 +15,22 @@ namespace outrider {
 namespace {
 
 constexpr char kRegisteredRulesSql[] =
-    "SELECT r.key AS slot, r.value ->> 'publication' AS publication, r.value ->> 'pattern' AS "
-    "pattern, s.key AS schema_name, t AS table_name FROM "
-    "pg_catalog.jsonb_each(outrider_ddl.rules()) r LEFT JOIN (pg_catalog.jsonb_each(r.value -> "
-    "'tables') s CROSS JOIN pg_catalog.jsonb_array_elements_text(s.value) t) ON true ORDER BY 1";
+    R"(SELECT r.key AS slot,
+  r.value ->> 'publication' AS publication,
+  r.value ->> 'pattern' AS pattern,
+  s.key AS schema_name,
+  t AS table_name
+FROM pg_catalog.jsonb_each(outrider_ddl.rules()) r
+LEFT JOIN (
+    pg_catalog.jsonb_each(r.value -> 'tables') s
+    CROSS JOIN pg_catalog.jsonb_array_elements_text(s.value) t)
+  ON true
+ORDER BY 1)";
 
 constexpr char kFirstVersionRulesSql[] =
-    "SELECT slot, publication, '' AS pattern, schema_name, table_name FROM outrider_ddl.watched "
-    "ORDER BY 1, 2";
+    R"(SELECT slot, publication, '' AS pattern, schema_name, table_name
+FROM outrider_ddl.watched
+ORDER BY 1, 2)";
 
 ConninfoParameters known_parameters(const SecretText& dsn) {
   return parameters_without_passwords(dsn).value_or(ConninfoParameters());

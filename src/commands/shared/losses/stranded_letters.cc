@@ -24,10 +24,12 @@ Result<StrandedLetters> StrandedLetters::find(SqlSession& source, const Pipeline
     found.session_ = found.own_session_.get();
     found.condition_ += " AND system_id = " + quote_literal(former);
   }
-  const Result<QueryResult> rows = found.session_->query(
-      "SELECT pg_catalog.count(*) AS letters, pg_catalog.count(DISTINCT parked_key) AS keys FROM "
-      "outrider.dead_letters WHERE " +
-      found.condition_);
+  const Result<QueryResult> rows = found.session_->query(fmt::format(
+      R"(SELECT pg_catalog.count(*) AS letters,
+  pg_catalog.count(DISTINCT parked_key) AS keys
+FROM outrider.dead_letters
+WHERE {condition})",
+      fmt::arg("condition", found.condition_)));
   if (!rows && rows.error().code == "42P01") return found;
   if (!rows) return fail(prefixed("cannot read the dead letters: ", rows.error()));
   found.letters_ = rows->number(0, "letters").value_or(0);
@@ -43,12 +45,20 @@ Result<> StrandedLetters::move(const ResumePoint& committed) const {
       quote_literal(committed.retried_row.commit_lsn.to_string()) + "::pg_lsn",
       std::to_string(committed.retried_row.index));
   OUTRIDER_TRY(session_->query(fmt::format(
-      "WITH former AS (DELETE FROM outrider.dead_letters d WHERE {} RETURNING d AS letter, number) "
-      "INSERT INTO outrider.dead_letters OVERRIDING SYSTEM VALUE SELECT moved.* FROM "
-      "former f, pg_catalog.jsonb_populate_record(f.letter, pg_catalog.jsonb_build_object("
-      "'system_id', {}, 'commit_lsn', '0/1', 'index_in_transaction', f.number)) moved WHERE "
-      "f.number NOT IN ({})",
-      condition_, system_id_, delivered)));
+      R"(WITH former AS (
+  DELETE FROM outrider.dead_letters d
+  WHERE {condition}
+  RETURNING d AS letter, number)
+INSERT INTO outrider.dead_letters OVERRIDING SYSTEM VALUE
+SELECT moved.*
+FROM former f,
+  pg_catalog.jsonb_populate_record(
+    f.letter,
+    pg_catalog.jsonb_build_object(
+      'system_id', {system}, 'commit_lsn', '0/1', 'index_in_transaction', f.number)) moved
+WHERE f.number NOT IN ({delivered}))",
+      fmt::arg("condition", condition_), fmt::arg("system", system_id_),
+      fmt::arg("delivered", delivered))));
   return {};
 }
 

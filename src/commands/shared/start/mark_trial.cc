@@ -81,9 +81,12 @@ Trial try_rule(SqlSession& session, const PolledTable& table, const std::string&
   }
   const auto ask = [&](const std::string& rows) {
     return session.query(fmt::format(
-        "SET TRANSACTION READ ONLY; SET LOCAL search_path TO DEFAULT; SET LOCAL statement_timeout "
-        "= '5s'; SELECT pg_catalog.bool_or(({}) IS FALSE) AS refused FROM (SELECT {}) marked",
-        passes, rows));
+        R"(SET TRANSACTION READ ONLY;
+SET LOCAL search_path TO DEFAULT;
+SET LOCAL statement_timeout = '5s';
+SELECT pg_catalog.bool_or(({passes}) IS FALSE) AS refused
+FROM (SELECT {rows}) marked)",
+        fmt::arg("passes", passes), fmt::arg("rows", rows)));
   };
   Result<QueryResult> answer =
       ask(fmt::format("{} FROM {} WHERE {} LIMIT {}", join(real, ", "),
@@ -96,11 +99,11 @@ Trial try_rule(SqlSession& session, const PolledTable& table, const std::string&
 }
 
 Result<std::vector<Error>> find_obstacles_to_delete(SqlSession& session, const PolledTable& table) {
-  OUTRIDER_TRY(const QueryResult keys,
-               session.query(fmt::format(
-                   "SELECT conname, conrelid::regclass AS owner FROM pg_constraint WHERE confrelid "
-                   "= {} AND confdeltype IN ('a', 'r') AND conparentid = 0",
-                   table.oid_sql())));
+  OUTRIDER_TRY(const QueryResult keys, session.query(fmt::format(
+                                           R"(SELECT conname, conrelid::regclass AS owner
+FROM pg_constraint
+WHERE confrelid = {table} AND confdeltype IN ('a', 'r') AND conparentid = 0)",
+                                           fmt::arg("table", table.oid_sql()))));
   std::vector<Error> warnings;
   for (std::size_t row = 0; row < keys.rows.size(); ++row) {
     warnings.push_back({ErrorKind::configuration,

@@ -15,14 +15,14 @@ namespace {
 /// Gives the first scan in a JSON plan that reads all of the table, or of a partition or child.
 std::string wide_scan_sql(const PolledTable& table, const std::string& plan) {
   return fmt::format(
-      R"sql(SELECT n.nspname, c.relname, coalesce(x.relname, 'a sequential scan') AS method
-FROM jsonb_path_query({}, 'strict $.** ? (exists(@."Relation Name"))') scan
+      R"(SELECT n.nspname, c.relname, coalesce(x.relname, 'a sequential scan') AS method
+FROM jsonb_path_query({plan}, 'strict $.** ? (exists(@."Relation Name"))') scan
 JOIN pg_namespace n ON n.nspname = scan ->> 'Schema'
 JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = scan ->> 'Relation Name'
 LEFT JOIN pg_class x ON x.relnamespace = n.oid AND x.relname = scan ->> 'Index Name'
-WHERE c.oid = ANY ({}) AND (scan ->> 'Node Type' = 'Seq Scan' OR NOT scan ? 'Index Cond'
-  AND (SELECT indpred IS NULL FROM pg_index WHERE indexrelid = x.oid)) LIMIT 1)sql",
-      quote_literal(plan), table_tree_sql(table.oid_sql()));
+WHERE c.oid = ANY ({tree}) AND (scan ->> 'Node Type' = 'Seq Scan' OR NOT scan ? 'Index Cond'
+  AND (SELECT indpred IS NULL FROM pg_index WHERE indexrelid = x.oid)) LIMIT 1)",
+      fmt::arg("plan", quote_literal(plan)), fmt::arg("tree", table_tree_sql(table.oid_sql())));
 }
 
 // The table's own indexes and those of its partitions are known to be there, but a child inherits

@@ -25,8 +25,8 @@ struct ReceiptServer {
     if (statement.has("AS has_time_index")) return fake_candidates();
     if (statement.has("AS is_audit_due")) return fake_registry();
     if (has_other_writer) return {};
-    has_receipt |= statement.has("sent AS (INSERT");
-    has_position |= statement.has("position = greatest('0/20'");
+    has_receipt |= statement.has("sent AS (\n  INSERT");
+    has_position |= statement.has("position = greatest(\n    '0/20'");
     return rows_answer({"xid", "oldest_xid"}, {{"5", "5"}});
   }
 };
