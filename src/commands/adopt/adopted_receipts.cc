@@ -39,7 +39,7 @@ Result<std::string> read_position(SqlSession& session, const PipelineConfig& pip
   OUTRIDER_TRY(
       const std::optional<StoredReceipts> stored,
       take_stored_receipts(rows, {found.system_id, "", ""}, selection_digest(pipeline.outbox)));
-  if (!stored || found.system_id.empty() || rows.text(0, "has_marker") != "t") {
+  if (!stored || found.system_id.empty() || !rows.is_true(0, "has_marker")) {
     return "they did not come along";
   }
   found.position = stored->position;

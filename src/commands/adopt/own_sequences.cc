@@ -42,9 +42,9 @@ Result<OwnSequences> find_own_sequences(SqlSession& session,
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     OwnSequence sequence{rows.text(row, "name"), rows.text(row, "owner"),
                          quote_always(rows.text(row, "attname")), ""};
-    if (rows.text(row, "is_readable") != "t") {
+    if (!rows.is_true(row, "is_readable")) {
       found.has_unchecked = true;
-      if (rows.text(row, "is_subscribed") != "t") continue;
+      if (!rows.is_true(row, "is_subscribed")) continue;
       return fail(ErrorKind::configuration,
                   sequence.table + " came by logical replication, and this role may not advance " +
                       sequence.name + "; nothing was changed",

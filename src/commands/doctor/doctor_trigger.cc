@@ -12,7 +12,7 @@ namespace {
 // The trigger's functions are not handed to a superuser as they are, since their present owner may
 // have changed them.
 Fix trigger_rights_fix(const QueryResult& state) {
-  if (state.text(0, "lacks_superuser") == "t") {
+  if (state.is_true(0, "lacks_superuser")) {
     return {FixKind::sql, "DROP SCHEMA outrider_ddl CASCADE",
             "then run outrider init --apply as a superuser for each pipeline of this database, and "
             "change no outbox table in between"};
@@ -48,7 +48,7 @@ std::optional<Outcome> trigger_fault(const DoctorInput& in) {
   if (const std::string disabled = state.text(0, "disabled"); !disabled.empty()) {
     return fault(disabled + " is disabled, or enabled only for replicas", install_trigger());
   }
-  if (state.text(0, "switched_off") == "t") {
+  if (state.is_true(0, "switched_off")) {
     return fault("the setting event_triggers is off",
                  {FixKind::sql,
                   fmt::format("ALTER DATABASE {} SET event_triggers = on",
@@ -61,7 +61,7 @@ std::optional<Outcome> trigger_fault(const DoctorInput& in) {
                              state.text(0, "owner"), roles),
                  trigger_rights_fix(state));
   }
-  if (state.text(0, "outdated") != "t" || !in.more.records_ddl) return std::nullopt;
+  if (!state.is_true(0, "outdated") || !in.more.records_ddl) return std::nullopt;
   return Outcome{Verdict::warn, "the event trigger's functions are not those of this release",
                  install_trigger()};
 }

@@ -60,7 +60,7 @@ void read_deleted_rows(SqlSession& session, DoctorInput& in) {
     const Result<QueryResult> rows =
         session.query("SET LOCAL statement_timeout = '2s'; " + newest_rows_sql(*receipts));
     if (rows && !rows->rows.empty() && rows->value(0, "is_gone")) {
-      in.recovery.deletes_sent_rows[receipts->outbox] = rows->text(0, "is_gone") == "t";
+      in.recovery.deletes_sent_rows[receipts->outbox] = rows->is_true(0, "is_gone");
     }
   }
 }

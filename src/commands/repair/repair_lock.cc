@@ -44,7 +44,7 @@ Result<> await_repair_lock(SqlSession& session, const std::string& slot, bool ke
                   keeps ? "" : "xact_", kRepairLockClass, key);
   for (const MonoTime end = activity.now().mono + patience;;) {
     OUTRIDER_TRY(const QueryResult taken, session.query(take));
-    if (taken.text(0, "is_free") == "t") return {};
+    if (taken.is_true(0, "is_free")) return {};
     OUTRIDER_TRY(const QueryResult holder, session.query(lock_holder_sql(key)));
     if (!holder.rows.empty() && activity.now().mono >= end) {
       return fail(other_repair_error(slot, holder));

@@ -68,7 +68,7 @@ WHERE p.pubname = {publication})",
                 "run the command again");
   }
   return PublicationState{rows.text(0, "version"), rows.text(0, "comment"),
-                          rows.text(0, "may_comment") == "t", rows.text(0, "passed") == "t"};
+                          rows.is_true(0, "may_comment"), rows.is_true(0, "passed")};
 }
 
 /// Returns the sessions whose locks would block a SHARE lock on the outbox, keyed by virtual

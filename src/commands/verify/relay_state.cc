@@ -65,8 +65,8 @@ WHERE database = current_database()
   for (;;) {
     OUTRIDER_TRY(const QueryResult slot, database_.query(sql));
     if (slot.rows.empty()) return RelayProgress{State::no_slot};
-    if (slot.text(0, "caught_up") == "t") return RelayProgress{State::caught_up};
-    if (slot.text(0, "active") != "t" || activity_.now().mono >= deadline) {
+    if (slot.is_true(0, "caught_up")) return RelayProgress{State::caught_up};
+    if (!slot.is_true(0, "active") || activity_.now().mono >= deadline) {
       // PostgreSQL advances the slot's catalog_xmin past a transaction only after the relay has
       // confirmed its commit, so only rows from catalog_xmin on can still be unsent.
       const std::optional<std::int64_t> xid = slot.number(0, "catalog_xmin");
@@ -150,7 +150,7 @@ Result<> RelayState::read_dead_letters(const LetterVisitor& visit) {
 Result<> RelayState::read_letter_table(Database& database, const LetterVisitor& visit) {
   OUTRIDER_TRY(const QueryResult table, database.query(kLetterTableSql));
   if (table.rows.empty()) return {};
-  if (table.text(0, "readable") != "t") {
+  if (!table.is_true(0, "readable")) {
     if (!needs_dead_letter_table(config_)) return {};
     return fail(ErrorKind::configuration, "this role may not read outrider.dead_letters",
                 "grant it USAGE on schema outrider and SELECT on that table");

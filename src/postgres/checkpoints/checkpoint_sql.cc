@@ -87,7 +87,7 @@ std::string checkpoint_facts_sql() {
 }
 
 CheckpointTableFacts take_checkpoint_facts(const QueryResult& rows) {
-  const auto is = [&rows](const char* column) { return rows.text(0, column) == "t"; };
+  const auto is = [&rows](const char* column) { return rows.is_true(0, column); };
   return {rows.text(0, "database"), rows.text(0, "role"), is("standby"),
           is("read_only"),          is("has_schema"),     is("has_table"),
           is("may_create"),         is("may_use"),        !is("unlogged")};

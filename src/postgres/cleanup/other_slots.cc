@@ -75,7 +75,7 @@ void OtherSlots::take(const QueryResult& rows) {
       slot->fault = rows.text(row, "wal_status") == "lost" ? "was invalidated" : nullptr;
       slot->confirmed = Lsn::parse(rows.text(row, "confirmed_flush_lsn")).value_or(Lsn());
       slot->notice = take_notice(rows.text(row, "notice"));
-    } else if (name != config_.source.slot && rows.text(row, "temporary") != "t") {
+    } else if (name != config_.source.slot && !rows.is_true(row, "temporary")) {
       unnamed_.push_back(name);
     }
   }

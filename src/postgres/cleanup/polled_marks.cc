@@ -65,12 +65,12 @@ std::string polled_marks_sql(const MarkConfig& marks, bool polls) {
 
 std::optional<PolledMarks> take_polled_marks(const MarkConfig& marks, const QueryResult& rows,
                                              std::size_t row) {
-  if (rows.text(row, "has_processed") != "t") return std::nullopt;
+  if (!rows.is_true(row, "has_processed")) return std::nullopt;
   const std::string value = "o." + quote_identifier(mark_column(marks));
   PolledMarks found{mark_column(marks), is_real_time_sql(value), starts_unsent_sql(marks), value};
   if (!marks.is_named()) return found;
-  const bool has_time = rows.text(row, "has_sent_time") == "t";
-  found.counts_attempts = rows.text(row, "has_attempts") == "t";
+  const bool has_time = rows.is_true(row, "has_sent_time");
+  found.counts_attempts = rows.is_true(row, "has_attempts");
   found.sent_at = has_time ? "o." + quote_identifier(marks.sent_column) : "";
   if (!marks.status_column.empty()) {
     found.is_sent = fmt::format("({}::text = {}) IS TRUE", value, quote_literal(marks.sent_value));

@@ -57,7 +57,7 @@ std::string lock_holder_text(const QueryResult& rows, std::size_t row) {
     const std::string value = rows.text(row, column);
     if (!value.empty()) facts.push_back(fmt::format(form, value));
   };
-  if (rows.text(row, "autovacuum") == "t") facts.emplace_back("autovacuum");
+  if (rows.is_true(row, "autovacuum")) facts.emplace_back("autovacuum");
   add("role", "role {}");
   add("application_name", "application \"{}\"");
   add("backend_xid", "transaction {}");
@@ -143,7 +143,7 @@ void LockWatch::take(const QueryResult& rows) {
   std::vector<std::string> holders;
   std::string which;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    wait.autovacuum = wait.autovacuum || rows.text(row, "autovacuum") == "t";
+    wait.autovacuum = wait.autovacuum || rows.is_true(row, "autovacuum");
     if (row >= kBlockersNamedMax) continue;
     holders.push_back(lock_holder_text(rows, row));
     which += fmt::format("{}/{} ", rows.text(row, "pid"), rows.text(row, "backend_xid"));

@@ -22,6 +22,14 @@ std::string QueryResult::text(std::size_t row, std::string_view name) const {
   return value(row, name).value_or(std::string());
 }
 
+bool QueryResult::is_true(std::size_t row, std::string_view name) const {
+  return value(row, name) == "t";
+}
+
+bool QueryResult::is_false(std::size_t row, std::string_view name) const {
+  return value(row, name) == "f";
+}
+
 char QueryResult::letter(std::size_t row, std::string_view name) const {
   const std::string code = text(row, name);
   return code.empty() ? '\0' : code.front();

@@ -22,6 +22,9 @@ struct QueryResult {
   const std::optional<std::string>& value(std::size_t row, std::string_view name) const;
   /// As `value`, with NULL as empty text.
   std::string text(std::size_t row, std::string_view name) const;
+  /// As SQL's IS TRUE and IS FALSE for a boolean column: NULL is neither.
+  bool is_true(std::size_t row, std::string_view name) const;
+  bool is_false(std::size_t row, std::string_view name) const;
   /// The first character of a code such as relkind; zero for NULL.
   char letter(std::size_t row, std::string_view name) const;
   /// Nothing for NULL, or for a text that is not wholly an integer.

@@ -38,7 +38,7 @@ std::string ShutdownWatch::ask() const {
 
 void ShutdownWatch::take(const Answer& answer, Now asked) {
   if (answer.error && answer.error->sqlstate == "42501") may_ask_ = false;
-  if (answer.error || answer.rows.rows.empty() || answer.rows.text(0, "only_relays") != "t") {
+  if (answer.error || answer.rows.rows.empty() || !answer.rows.is_true(0, "only_relays")) {
     next_probe_.reset();
   } else if (!next_probe_) {
     next_probe_ = asked.mono + kShutdownProbeInterval;

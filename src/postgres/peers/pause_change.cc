@@ -65,7 +65,7 @@ Result<> PauseChange::take(const Answer& answer, Now now) {
   if (answer.error) return fail(classify_server_error("the server refused", *answer.error));
   const QueryResult& rows = answer.rows;
   if (step_ == Step::probe) {
-    step_ = rows.text(0, "usable") == "t" ? Step::write : Step::done;
+    step_ = rows.is_true(0, "usable") ? Step::write : Step::done;
     if (step_ == Step::write || !pauses_) return {};
     return fail(ErrorKind::configuration,
                 "the table outrider.pauses does not exist, or the relay's role cannot write it",
@@ -79,7 +79,7 @@ Result<> PauseChange::take(const Answer& answer, Now now) {
   if (rows.rows.empty()) {
     return fail(transient("somebody has resumed it meanwhile", "run the command again"));
   }
-  if (rows.text(0, "obeyed") == "t") step_ = Step::done;
+  if (rows.is_true(0, "obeyed")) step_ = Step::done;
   next_question_ = now.mono + kHolderPollInterval;
   return {};
 }

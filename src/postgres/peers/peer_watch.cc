@@ -64,11 +64,11 @@ void PeerWatch::take(const Answer& answer) {
     return;
   }
   const QueryResult& rows = answer.rows;
-  session_.standby_is_able = rows.text(0, "standby_is_able") == "t";
+  session_.standby_is_able = rows.is_true(0, "standby_is_able");
   if (reads_tables_) {
     take_tables(rows);
   } else {
-    reads_tables_ = has_tables_ = rows.text(0, "has_tables") == "t";
+    reads_tables_ = has_tables_ = rows.is_true(0, "has_tables");
     if (has_tables_) return;
     paused_at_.reset();
     session_.shown.reset();
@@ -87,7 +87,7 @@ void PeerWatch::take_tables(const QueryResult& rows) {
   link_.active_gaps.reset();
   if (const std::optional<std::string>& text = rows.value(0, "gaps")) {
     GapBook& gaps = link_.active_gaps.emplace();
-    gaps.set_reconciled(rows.text(0, "has_receipts") == "t");
+    gaps.set_reconciled(rows.is_true(0, "has_receipts"));
     gaps.adopt(*text);
   }
 }

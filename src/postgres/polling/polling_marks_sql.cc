@@ -185,7 +185,7 @@ std::string locate_table_sql(const std::string& oid) {
 MarksProgress marks_progress(const QueryResult& rows) {
   if (rows.columns.empty() || rows.columns.front() == "marked") return MarksProgress::failed;
   if (rows.columns.front() != "in_place") return MarksProgress::committed;
-  return rows.text(0, "in_place") == "t" ? MarksProgress::failed : MarksProgress::renamed;
+  return rows.is_true(0, "in_place") ? MarksProgress::failed : MarksProgress::renamed;
 }
 
 }  // namespace outrider

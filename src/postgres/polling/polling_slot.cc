@@ -29,11 +29,11 @@ WHERE s.slot_name = {slot} AND s.database = pg_catalog.current_database())",
 
 PollingSlot take_polling_slot(const QueryResult& rows) {
   if (rows.rows.empty()) return PollingSlot::none;
-  if (rows.text(0, "plugin") == "pgoutput" && rows.text(0, "published") == "f") {
+  if (rows.text(0, "plugin") == "pgoutput" && rows.is_false(0, "published")) {
     return PollingSlot::foreign;
   }
-  if (rows.text(0, "active") != "t") return PollingSlot::unread;
-  return rows.text(0, "all_in_ours") == "f" ? PollingSlot::unclear : PollingSlot::relayed;
+  if (!rows.is_true(0, "active")) return PollingSlot::unread;
+  return rows.is_false(0, "all_in_ours") ? PollingSlot::unclear : PollingSlot::relayed;
 }
 
 std::optional<Error> polling_slot_trouble(PollingSlot slot, const SourceConfig& source) {

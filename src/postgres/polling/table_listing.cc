@@ -39,7 +39,7 @@ std::optional<Error> judge_listed(const QueryResult& rows, std::size_t row,
           "take it out of outbox.tables, or name it in outbox.exclude_tables");
     }
   }
-  if (rows.text(row, "granted") != "t") {
+  if (!rows.is_true(row, "granted")) {
     const bool marks = polling.on_success == OnPublished::mark;
     return grant_hint(marks ? "SELECT, UPDATE" : "SELECT, UPDATE, DELETE", table.name,
                       rows.text(row, "role"))
@@ -92,7 +92,7 @@ LEFT JOIN LATERAL (
 }
 
 Result<TableListing> take_table_listing(const QueryResult& rows, const PollingConfig& polling) {
-  if (rows.text(0, "recovery") == "t") return fail(standby_error());
+  if (rows.is_true(0, "recovery")) return fail(standby_error());
   TableListing listing{static_cast<int>(rows.number(0, "pid").value_or(0)), {}};
   std::map<std::string, QualifiedName, std::less<>> by_oid;
   for (std::size_t row = 0; row < rows.rows.size() && rows.value(row, "table_name"); ++row) {

@@ -77,7 +77,7 @@ ORDER BY o.number, 1, 2)",
 std::vector<OutboxAccess> take_outbox_access(const QueryResult& rows) {
   std::vector<OutboxAccess> tables;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    const auto holds = [&](const char* column) { return rows.text(row, column) == "t"; };
+    const auto holds = [&](const char* column) { return rows.is_true(row, column); };
     tables.push_back({.name = {rows.text(row, "schema_name"), rows.text(row, "table_name")},
                       .is_listed = holds("listed"),
                       .hides_rows = holds("hides_rows"),

@@ -54,7 +54,7 @@ std::vector<QualifiedName> take_outbox_tables(const QueryResult& rows) {
   std::vector<QualifiedName> tables;
   std::ptrdiff_t listed = 0;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    const bool is_listed = rows.text(row, "listed") == "t";
+    const bool is_listed = rows.is_true(row, "listed");
     tables.insert(is_listed ? tables.begin() + listed++ : tables.end(),
                   {rows.text(row, "schema_name"), rows.text(row, "table_name")});
   }

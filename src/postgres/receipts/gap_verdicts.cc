@@ -253,7 +253,7 @@ void GapVerdicts::take_evidence(const std::string& table, std::int64_t number,
     if (auto gap = missing_in(table)) take_repair(*gap, rows.number(0, "repaired").value_or(0));
     return;
   }
-  const auto is = [&rows](const char* column) { return rows.text(0, column) == "t"; };
+  const auto is = [&rows](const char* column) { return rows.is_true(0, column); };
   if (std::optional<Gap> gap = find(number); gap && is("has_deleted")) {
     gap->rows_may_be_gone = true;
     book_.update(*gap);

@@ -37,8 +37,8 @@ struct LostSlot {
     LostSlot slot{rows.text(0, "system_id"), rows.text(0, "slot_kind"),
                   static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0)),
                   Lsn::parse(rows.text(0, "position")).value_or(Lsn())};
-    if (rows.text(0, "was_lost") == "t") slot.note = Note::lost;
-    if (rows.text(0, "was_replaced") == "t") slot.note = Note::replaced;
+    if (rows.is_true(0, "was_lost")) slot.note = Note::lost;
+    if (rows.is_true(0, "was_replaced")) slot.note = Note::replaced;
     return slot;
   }
 

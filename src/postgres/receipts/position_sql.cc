@@ -43,7 +43,7 @@ Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& ro
   stored.is_interrupted = !rows.value(0, "position");
   if (rows.value(0, "system_id").value_or(identity.system_id) == identity.system_id) {
     stored.position = Lsn::parse(rows.text(0, "position")).value_or(Lsn());
-    stored.slot_was_lost = rows.text(0, "was_lost") == "t";
+    stored.slot_was_lost = rows.is_true(0, "was_lost");
   }
   stored.predates_promotion =
       rows.number(0, "timeline").value_or(identity.timeline) != identity.timeline;

@@ -285,9 +285,9 @@ std::vector<CandidateTable> take_candidate_tables(const QueryResult& rows,
     CandidateTable& table = tables.emplace_back();
     table.name = {rows.text(row, "schema_name"), rows.text(row, "table_name")};
     table.oid = rows.text(row, "oid");
-    table.is_readable = rows.text(row, "is_readable") == "t";
-    table.has_time_index = rows.text(row, "has_time_index") == "t";
-    table.is_sortable = rows.text(row, "is_sortable") == "t";
+    table.is_readable = rows.is_true(row, "is_readable");
+    table.has_time_index = rows.is_true(row, "has_time_index");
+    table.is_sortable = rows.is_true(row, "is_sortable");
     table.activity = rows.text(row, "activity");
     const JsonDom columns = JsonDom::parse(rows.text(row, "columns")).value_or(JsonDom());
     if (auto defined = define_receipts(quote_table_name(table.name), columns, config)) {
@@ -338,7 +338,7 @@ ORDER BY 1, 2)",
 std::vector<RegisteredTable> take_registered_tables(const QueryResult& rows) {
   std::vector<RegisteredTable> tables;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    const auto is = [&](const char* column) { return rows.text(row, column) == "t"; };
+    const auto is = [&](const char* column) { return rows.is_true(row, column); };
     tables.push_back(
         {rows.text(row, "slot"), rows.text(row, "outbox"), rows.text(row, "table_oid"),
          ReceiptDefinition::decode(rows.text(row, "definition")), rows.number(row, "first_second"),

@@ -158,7 +158,7 @@ Result<> ReceiptTable::advance(Now now) {
   if (use_.step == Step::probe) {
     const auto on_rows = [this](const QueryResult& rows) {
       use_.step = Step::load;
-      return rows.text(0, "usable") == "t" ? Result<>() : go_without();
+      return rows.is_true(0, "usable") ? Result<>() : go_without();
     };
     return send("SELECT " + receipts_usable_sql() + " AS usable", on_rows, now);
   }
@@ -200,7 +200,7 @@ Result<> ReceiptTable::on_loaded(const QueryResult& rows) {
   }
   // Rows whose receipts were lost may be reported, but must not be sent again.
   use_.anew =
-      config_.delivery.on_missed_rows == OnMissedRows::send && rows.text(0, "has_marker") != "t";
+      config_.delivery.on_missed_rows == OnMissedRows::send && !rows.is_true(0, "has_marker");
   use_.step = slot_ != nullptr ? Step::loaded : Step::list;
   if (slot_ == nullptr) directory_.begin_refresh(TableDirectory::Refresh::read_only);
   return {};

@@ -120,11 +120,11 @@ SELECT {present} || pg_catalog.jsonb_build_object(
 void TableCensus::take(const QueryResult& rows) {
   present_ = VerifiedPoint::decode(rows.text(0, "present")).value_or(VerifiedPoint());
   fence_ = Lsn::parse(rows.text(0, "fence")).value_or(Lsn::max());
-  has_marker_ = rows.text(0, "has_marker") == "t";
-  has_survivors_ = rows.text(0, "has_survivors") == "t";
+  has_marker_ = rows.is_true(0, "has_marker");
+  has_survivors_ = rows.is_true(0, "has_survivors");
   if (present_.catalog == point_.catalog) {
     lost_storage_ = rows.text(0, "lost_storage");
-    has_backdated_ = rows.text(0, "has_backdated") == "t";
+    has_backdated_ = rows.is_true(0, "has_backdated");
   }
   // Rows that left with their storage say nothing about the application.
   for (auto& [second, gone] : present_.gone) {

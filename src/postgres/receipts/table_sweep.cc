@@ -189,7 +189,7 @@ FROM ({unsent} ORDER BY u.second LIMIT {limit}) s)",
 }
 
 TableSweep::Step TableSweep::on_search(const QueryResult& rows) {
-  is_valid_ = rows.text(0, "unchanged") == "t";
+  is_valid_ = rows.is_true(0, "unchanged");
   if (!is_valid_) return Step::done;
   const std::int64_t count = rows.number(0, "rows").value_or(0);
   if (count == 0) return end_slice();
@@ -231,9 +231,9 @@ WHERE is_suspect OR {others})",
 }
 
 TableSweep::Step TableSweep::on_confirm(const QueryResult& rows) {
-  is_valid_ = rows.text(0, "unchanged") == "t";
+  is_valid_ = rows.is_true(0, "unchanged");
   if (!is_valid_) return Step::done;
-  if (rows.text(0, "has_accepted") == "t") return Step::search;
+  if (rows.is_true(0, "has_accepted")) return Step::search;
   const std::optional<std::string>& hashes = rows.value(0, "hashes");
   if (!hashes) {
     // All were in flight. Rows that were written since the sweep began are left to the next one.

@@ -67,7 +67,7 @@ std::string RecoveryForecast::take_position(const QueryResult& rows) {
   if (!stored) return "the pipeline has no receipts on this server";
   stored_ = *stored;
   const std::uint32_t selection = selection_digest(config_.outbox);
-  begins_anew_ = rows.text(0, "has_marker") != "t" ||
+  begins_anew_ = !rows.is_true(0, "has_marker") ||
                  rows.number(0, "selection").value_or(selection) != selection;
   return config_.outbox.messages.prefixes.empty() ? "" : kMessagesLeaveNoRows;
 }

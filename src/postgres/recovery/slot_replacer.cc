@@ -120,10 +120,10 @@ WHERE name = 'max_slot_wal_keep_size')",
 }
 
 Result<> SlotReplacer::on_settings(const QueryResult& rows, Now now) {
-  server_.facts.in_recovery = rows.text(0, "in_recovery") == "t";
+  server_.facts.in_recovery = rows.is_true(0, "in_recovery");
   server_.facts.max_slot_wal_keep_mb = rows.number(0, "keep_mb").value_or(-1);
-  server_.has_publication = rows.text(0, "has_publication") == "t";
-  if (!wants_receipts_ || rows.text(0, "has_receipts") != "t") return take_next_step(now);
+  server_.has_publication = rows.is_true(0, "has_publication");
+  if (!wants_receipts_ || !rows.is_true(0, "has_receipts")) return take_next_step(now);
   return send(load_position_sql(source_.slot, false), &SlotReplacer::on_receipts, now);
 }
 

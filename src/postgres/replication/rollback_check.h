@@ -28,7 +28,7 @@ class RollbackCheck {
   /// are those whose rows were streamed.
   std::optional<std::string> sql(const StreamedTransactions::Trace& trace,
                                  const std::vector<std::uint32_t>& subtransactions) const;
-  static bool passed(const QueryResult& answer) { return answer.text(0, "sound") == "t"; }
+  static bool passed(const QueryResult& answer) { return answer.is_true(0, "sound"); }
 
  private:
   std::string outbox_changed_sql_;

@@ -286,11 +286,11 @@ Result<> SlotOpener::poll_holder(Now now) {
 // Once the slot is free, dropped or being created anew, the preflight checks run again, since a
 // standby relay may have waited for days and their results may be stale.
 Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
-  if (rows.rows.empty() || rows.text(0, "active") != "t" || rows.text(0, "unfinished") == "t") {
+  if (rows.rows.empty() || !rows.is_true(0, "active") || rows.is_true(0, "unfinished")) {
     holder_ = {};
     return slot_.waited ? on_slot_free(now) : begin_preflight(now);
   }
-  if (source_.evict_holder_after_ms != 0 && rows.text(0, "evicted") == "t") {
+  if (source_.evict_holder_after_ms != 0 && rows.is_true(0, "evicted")) {
     settings_.note({LogLevel::warn,
                     "ended the server process that held the slot, because its client had been "
                     "silent for too long",
@@ -353,7 +353,7 @@ void SlotOpener::name_holder(const QueryResult& rows, Now now) {
 // A standby leaves the slot to a holder that only reconnects. If it may not ask, it takes over.
 Result<> SlotOpener::on_slot_free(Now now) {
   const auto on_answer = [this](const Answer& answer, Now at) -> Result<> {
-    if (answer.error || answer.rows.text(0, "claimed") != "t") return begin_preflight(at);
+    if (answer.error || !answer.rows.is_true(0, "claimed")) return begin_preflight(at);
     wait_for_slot(at, "");
     return {};
   };
@@ -661,8 +661,8 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
       WallTime(std::chrono::microseconds(rows.number(0, "clock").value_or(0))) - now.wall;
   slot_.restart_lsn = Lsn::parse(rows.text(0, "restart")).value_or(Lsn());
   slot_.server_started = rows.text(0, "started");
-  slot_.decoded = rows.text(0, "decoded") == "t";
-  slot_.has_receipts = rows.text(0, "has_receipts") == "t";
+  slot_.decoded = rows.is_true(0, "decoded");
+  slot_.has_receipts = rows.is_true(0, "has_receipts");
   slot_.start_lsn =
       std::max(std::min(resume_from_.value_or(Lsn()), replay_from_), plan.confirmed_flush_lsn);
   // A dry run does not stream in-progress transactions: that can require a reconnect, which would

@@ -79,10 +79,10 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
       fmt::arg("from_functions", kFromEmitFunctions), fmt::arg("tables", tables));
   OUTRIDER_TRY(const QueryResult functions, session.query(sql));
   for (std::size_t i = 0; i < functions.rows.size(); ++i) {
-    installed.deletes |= functions.text(i, "deletes") == "t";
-    const bool protects = functions.text(i, "protects") == "t";
+    installed.deletes |= functions.is_true(i, "deletes");
+    const bool protects = functions.is_true(i, "protects");
     const bool marks_differ =
-        functions.text(i, "knows_marks") != "t" && !pipeline.source.polling.status_column.empty();
+        !functions.is_true(i, "knows_marks") && !pipeline.source.polling.status_column.empty();
     if (mark.empty() || (protects && !marks_differ)) continue;
     installed.mark_fault = Error{
         ErrorKind::configuration,

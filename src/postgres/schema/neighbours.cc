@@ -146,7 +146,7 @@ ORDER BY 1, 2)",
 std::vector<PublicationRule> take_publication_rules(const QueryResult& rows) {
   std::vector<PublicationRule> rules;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    const auto is = [&](const char* column) { return rows.text(row, column) == "t"; };
+    const auto is = [&](const char* column) { return rows.is_true(row, column); };
     rules.push_back({rows.text(row, "oid"), rows.text(row, "pubname"), rows.text(row, "nspname"),
                      is("puballtables"), is("via_root"), is("pubupdate"), is("pubdelete"),
                      is("shared")});
@@ -159,9 +159,9 @@ OwnRelation take_own_relation(const QueryResult& rows, std::size_t row) {
           rows.text(row, "root_schema"),
           rows.text(row, "columns"),
           rows.letter(row, "relkind"),
-          rows.text(row, "relispartition") == "t",
+          rows.is_true(row, "relispartition"),
           rows.letter(row, "relpersistence") == 'p',
-          rows.text(row, "has_identity") == "t",
+          rows.is_true(row, "has_identity"),
           rows.text(row, "listed_in")};
 }
 
@@ -255,7 +255,7 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
   Neighbours out;
   out.database = database.text(0, "datname");
   out.owner = database.text(0, "owner");
-  out.has_event_trigger = database.text(0, "trigger") == "t";
+  out.has_event_trigger = database.is_true(0, "trigger");
   OUTRIDER_TRY(QueryResult rows, query(publication_rules_sql(version_num, pipeline.source)));
   const std::vector<PublicationRule> rules = take_publication_rules(rows);
   OUTRIDER_TRY(rows, query(own_relations_sql(outboxes)));
@@ -264,14 +264,14 @@ Result<Neighbours> survey_neighbours(const RunStatement& query, int version_num,
     const OwnRelation relation = take_own_relation(rows, row);
     if (!seen.insert(relation.name).second) continue;
     note_publications(relation, rules, pipeline, out);
-    if (rows.text(row, "readable") == "t") continue;
+    if (rows.is_true(row, "readable")) continue;
     out.unreadable.push_back(relation.name);
     out.unreadable_partitions = out.unreadable_partitions || relation.kind == 'p';
   }
   for (const InitStatement& statement : planned) {
     // The event trigger's tables cannot break a pg_dump, since every role may read them.
     const bool readable =
-        database.text(0, "reads_new") == "t" || statement.part == InitPart::event_trigger;
+        database.is_true(0, "reads_new") || statement.part == InitPart::event_trigger;
     for (const NewTable& table : statement.tables) {
       if (!seen.insert(table.name).second) continue;
       note_publications(

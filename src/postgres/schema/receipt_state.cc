@@ -32,17 +32,17 @@ Result<ReceiptState> read_receipt_state(const RunStatement& query, const std::st
                query(fmt::format("SELECT {} AS installed, {} AS readable, {} AS writable",
                                  receipts_installed_sql(), receipts_installed_sql(true),
                                  writes_receipts_sql("current_user"))));
-  state.is_installed = rows.text(0, "installed") == "t";
-  state.is_readable = rows.text(0, "readable") == "t";
-  state.is_writable = rows.text(0, "writable") == "t";
+  state.is_installed = rows.is_true(0, "installed");
+  state.is_readable = rows.is_true(0, "readable");
+  state.is_writable = rows.is_true(0, "writable");
   if (!state.is_readable) return state;
   OUTRIDER_TRY(rows, query(fmt::format(
                          R"(SELECT pg_catalog.bool_or(slot = {slot}) AS own,
   pg_catalog.bool_or(slot <> {slot}) AS others
 FROM outrider.receipt_pipelines)",
                          fmt::arg("slot", quote_literal(slot)))));
-  state.is_registered = rows.text(0, "own") == "t";
-  state.has_other_pipelines = rows.text(0, "others") == "t";
+  state.is_registered = rows.is_true(0, "own");
+  state.has_other_pipelines = rows.is_true(0, "others");
   if (!state.is_registered) return state;
   for (int look = 0; look < kLooksAtRegistry; ++look) {
     OUTRIDER_TRY(rows, query(registered_tables_sql(slot)));

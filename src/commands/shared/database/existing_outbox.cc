@@ -166,7 +166,7 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
       warnings.push_back(maybe_sent_warning(name));
       continue;
     }
-    const bool has_more = rows.text(0, "has_more") == "t";
+    const bool has_more = rows.is_true(0, "has_more");
     if (snapshots && !facts.slot) {
       if (!marked) continue;
       warn(warnings,

@@ -58,7 +58,7 @@ Result<std::vector<SlotRegistration>> read_registrations(SqlSession& session) {
                    "SELECT pg_catalog.to_regproc('outrider_ddl.rules') IS NOT NULL AS has_rules {}",
                    kEventTriggerRow)));
   if (rows.rows.empty()) return all;
-  const bool has_rules = rows.text(0, "has_rules") == "t";
+  const bool has_rules = rows.is_true(0, "has_rules");
   OUTRIDER_TRY(rows, session.query(has_rules ? kRegisteredRulesSql : kFirstVersionRulesSql));
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const std::string slot = rows.text(row, "slot");
@@ -96,7 +96,7 @@ Result<SlotOwner> find_slot_owner(SqlSession& session, const PipelineConfig& pip
     return SlotOwner{Kind::another, "outrider init has prepared it for other tables"};
   }
   OUTRIDER_TRY(const QueryResult slot, session.query(polling_slot_sql(rule, source)));
-  if (slot.rows.empty() || slot.text(0, "all_in_ours") == "t") return SlotOwner{};
+  if (slot.rows.empty() || slot.is_true(0, "all_in_ours")) return SlotOwner{};
   return SlotOwner{slot.text(0, "plugin") == "pgoutput" ? Kind::another : Kind::unknown,
                    "it may belong to another pipeline, since publication \"" + source.publication +
                        "\" does not show that it is read for this pipeline's tables"};

@@ -100,7 +100,7 @@ Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
     return {};
   }
   damage.receipts_position = stored->position;
-  damage.receipts_were_deleted = rows.text(0, "has_marker") != "t";
+  damage.receipts_were_deleted = !rows.is_true(0, "has_marker");
   damage.doubt = damage.receipts_were_deleted ? "the receipts were deleted" : "";
   if (damage.receipts_were_deleted) return {};
   OUTRIDER_TRY(examine_receipted_tables(session, pipeline, state, damage));

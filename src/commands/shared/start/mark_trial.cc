@@ -94,7 +94,7 @@ FROM (SELECT {rows}) marked)",
   const bool is_made_up = answer && !answer->value(0, "refused") && can_make_up;
   if (is_made_up) answer = ask(join(made_up, ", "));
   if (!answer) return answer.error().code == kCheckViolated ? Trial::refused : Trial::doubtful;
-  if (answer->text(0, "refused") != "t") return Trial::passed;
+  if (!answer->is_true(0, "refused")) return Trial::passed;
   return is_made_up && !only_marks ? Trial::doubtful : Trial::refused;
 }
 
@@ -136,7 +136,7 @@ Result<std::vector<Error>> try_marks(SqlSession& session, const PolledTable& tab
                                  JsonDom::parse(rules.text(row, "types")).value_or(JsonDom()));
     if (trial == Trial::passed) continue;
     // A trigger may set what the rule misses.
-    const bool is_certain = trial == Trial::refused && rules.text(row, "has_trigger") != "t";
+    const bool is_certain = trial == Trial::refused && !rules.is_true(row, "has_trigger");
     const Error found{
         ErrorKind::configuration,
         fmt::format("{} of {} {} the mark of a sent row ({}); no event would be lost, but the "
