@@ -141,7 +141,7 @@ outrider_mutant(relay_that_never_answers src/core/relay/relay.cc
     (confirmable() > tenure_->confirmer.confirmed() && tenure_->confirmer.due(confirmable(), now.mono)))")
 outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/core/relay/publisher.cc
   "  tracker_.producer_lost()" "  tracker_.link_lost()")
-outrider_mutant(relay_that_confirms_past_the_witness src/core/relay/recovery.cc
+outrider_mutant(relay_that_confirms_past_the_witness src/core/relay/stream_handshake.cc
   "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
 outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/core/relay/publisher.cc
@@ -195,9 +195,9 @@ outrider_mutant(retry_that_removes_letters_that_are_not_delivered
   src/core/relay/dead_letter_retry.cc
   "!batch_.is_delivered(index)" "!batch_.is_delivered(0)")
 outrider_mutant(relay_without_a_breaker src/core/relay/publisher.cc "policy_.dead_lettered();" "")
-outrider_mutant(relay_that_confirms_an_unchecked_position src/core/relay/recovery.cc
+outrider_mutant(relay_that_confirms_an_unchecked_position src/core/relay/stream_handshake.cc
   "{durable, history_.verified(), " "{durable, ")
-outrider_mutant(relay_that_reconnects_behind_its_last_commit src/core/relay/recovery.cc
+outrider_mutant(relay_that_reconnects_behind_its_last_commit src/core/relay/stream_handshake.cc
   "slot_->replay_from(receipts_.in_use() ? Lsn() : history_.replay_from());" "")
 outrider_mutant(history_that_knows_a_commit_by_its_position_alone src/core/relay/wal_history.cc
   "!matches(marks_[expected_], open_)" "false")
@@ -208,17 +208,17 @@ outrider_mutant(receipts_that_the_clean_up_ignores src/postgres/cleanup/removal_
   "return sql_and(none_owes, " "return sql_and(\"true\", ")
 outrider_mutant(receipts_for_an_unverified_replay src/core/relay/receipt_ledger.cc
   "history_.has_verified(entry.commit_lsn)" "true")
-outrider_mutant(receipts_that_the_slot_overtakes src/core/relay/recovery.cc
+outrider_mutant(receipts_that_the_slot_overtakes src/core/relay/stream_handshake.cc
   ", receipts_.durable()})" "})")
 outrider_mutant(receipts_that_leave_the_margin src/core/relay/slot_judge.cc
   "if (stored && exact)" "if (false)")
 
-outrider_mutant(pair_that_infers_a_hand_over_from_the_slot src/core/relay/recovery.cc
+outrider_mutant(pair_that_infers_a_hand_over_from_the_slot src/core/relay/stream_handshake.cc
   "tenure_ > 0 && checkpoints.superseded_tenure() >= tenure_"
   "!joined_ && start_.slot_confirmed_lsn > position()")
 outrider_mutant(pair_that_believes_a_late_checkpoint src/sinks/kafka/checkpoints/tenure_search.cc
   "other.tenure > latest.tenure" "false")
-outrider_mutant(pair_that_streams_before_it_has_read_the_pause src/core/relay/recovery.cc
+outrider_mutant(pair_that_streams_before_it_has_read_the_pause src/core/relay/stream_handshake.cc
   "return ports_.peers->hold_is_checked();" "return true;")
 outrider_mutant(pair_that_forgets_a_discard src/core/relay/known_letters.cc
   "ahead.with_discarded = true;" "")

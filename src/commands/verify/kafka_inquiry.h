@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "commands/verify/repair.h"
+#include "commands/verify/resender.h"
 #include "commands/verify/topic_check.h"
 
 namespace outrider {

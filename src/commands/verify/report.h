@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "base/exit_code.h"
-#include "commands/verify/repair.h"
+#include "commands/verify/resender.h"
 #include "commands/verify/verdict.h"
 
 namespace outrider::verify {

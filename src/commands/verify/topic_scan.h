@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "commands/verify/kafka_client.h"
+#include "commands/verify/kafka_reader.h"
 #include "core/model/kafka_record.h"
 
 namespace outrider::verify {

@@ -23,9 +23,9 @@
 #include "core/relay/known_letters.h"
 #include "core/relay/open_transaction.h"
 #include "core/relay/poison_isolator.h"
-#include "core/relay/recovery.h"
 #include "core/relay/refusals.h"
 #include "core/relay/relay_parts.h"
+#include "core/relay/stream_handshake.h"
 #include "core/relay/traffic.h"
 
 namespace outrider {

@@ -8,8 +8,8 @@
 #include <chrono>
 #include <optional>
 
-#include "core/relay/recovery.h"
 #include "core/relay/relay_parts.h"
+#include "core/relay/stream_handshake.h"
 
 namespace outrider {
 

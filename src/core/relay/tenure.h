@@ -9,7 +9,7 @@
 #include "core/relay/ack_tracker.h"
 #include "core/relay/confirmer.h"
 #include "core/relay/publisher.h"
-#include "core/relay/recovery.h"
+#include "core/relay/stream_handshake.h"
 #include "core/relay/transaction_handler.h"
 
 namespace outrider {

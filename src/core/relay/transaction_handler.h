@@ -8,8 +8,8 @@
 #include "core/relay/ack_tracker.h"
 #include "core/relay/open_transaction.h"
 #include "core/relay/publisher.h"
-#include "core/relay/recovery.h"
 #include "core/relay/relay_parts.h"
+#include "core/relay/stream_handshake.h"
 #include "core/relay/traffic.h"
 
 namespace outrider {

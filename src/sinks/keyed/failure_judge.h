@@ -15,7 +15,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "sinks/keyed/lane_queues.h"
+#include "sinks/keyed/group_queues.h"
 
 namespace outrider {
 

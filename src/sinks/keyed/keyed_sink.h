@@ -25,8 +25,8 @@
 #include "core/ports/sink.h"
 #include "sinks/keyed/failure_judge.h"
 #include "sinks/keyed/first_start.h"
+#include "sinks/keyed/group_queues.h"
 #include "sinks/keyed/identity.h"
-#include "sinks/keyed/lane_queues.h"
 #include "sinks/keyed/retry_schedule.h"
 #include "sinks/keyed/transport.h"
 

@@ -20,7 +20,7 @@
 #include <string_view>
 #include <utility>
 
-#include "sinks/keyed/lane_queues.h"
+#include "sinks/keyed/group_queues.h"
 
 namespace outrider {
 

@@ -77,7 +77,7 @@ outrider_wrong_build(position_outside_the_transaction src/sinks/kafka/transactio
   "  if (phase_ == Phase::idle) return !reserve_due(now);")
 
 # The server is told what is flushed, whether that is written down in Kafka or not.
-outrider_wrong_build(slot_past_the_position src/core/relay/recovery.cc
+outrider_wrong_build(slot_past_the_position src/core/relay/stream_handshake.cc
   "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
 # Several requests are under way, and one that fails does not stop those behind it.

@@ -1,4 +1,4 @@
-#include "sinks/keyed/lane_queues.h"
+#include "sinks/keyed/group_queues.h"
 
 #include <algorithm>
 #include <functional>

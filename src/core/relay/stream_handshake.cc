@@ -1,4 +1,4 @@
-#include "core/relay/recovery.h"
+#include "core/relay/stream_handshake.h"
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-#include "commands/verify/repair.h"
+#include "commands/verify/resender.h"
 
 #include <fmt/format.h>
 

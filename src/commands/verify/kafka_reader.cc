@@ -1,4 +1,4 @@
-#include "commands/verify/kafka_client.h"
+#include "commands/verify/kafka_reader.h"
 
 #include <algorithm>
 #include <utility>
