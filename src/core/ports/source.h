@@ -36,9 +36,9 @@ struct StandbyStatus {
 };
 
 /// The operations for validating a replication slot against a checkpoint, and for creating it.
-class SlotRecovery {
+class SlotHandshake {
  public:
-  virtual ~SlotRecovery() = default;
+  virtual ~SlotHandshake() = default;
 
   /// Makes the next open() stream from the earlier position `lsn`, if the slot has not passed it.
   /// This lets the relay reread a commit that it has already published, to verify that the server
@@ -171,7 +171,7 @@ class ChangeSource : public Pollable {
   virtual const SlotIdentity& identity() const = 0;
   /// Returns the interface for slot recovery, or null if the source has no slot. The result never
   /// changes.
-  virtual SlotRecovery* recovery() { return nullptr; }
+  virtual SlotHandshake* handshake() { return nullptr; }
 };
 
 }  // namespace outrider

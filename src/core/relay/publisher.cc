@@ -80,7 +80,7 @@ std::uint32_t in_flight_size(const Record& record) {
 }
 
 Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTracker& tracker,
-                     const Recovery& recovery, RelayCounters& counters, Traffic& traffic)
+                     const StreamHandshake& handshake, RelayCounters& counters, Traffic& traffic)
     : ports_(ports),
       transactions_(ports.sink.transactional()),
       answers_(ports.sink.refusals()),
@@ -88,7 +88,7 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
       sink_kind_(options.slot.sink),
       limits_only_streaks_(options.limits_only_streaks),
       tracker_(tracker),
-      recovery_(recovery),
+      handshake_(handshake),
       counters_(counters),
       traffic_(traffic),
       policy_(options.dead_letters, options.random_seed),
@@ -219,8 +219,8 @@ void Publisher::mark(const ResumePoint& point, bool whole, Now now) {
   }
   producer_.marked = point;
   producer_.has_unmarked_records = false;
-  ResumePoint written = recovery_.written(point);
-  written.history = recovery_.mark_of(written);
+  ResumePoint written = handshake_.written(point);
+  written.history = handshake_.mark_of(written);
   // Snapshot rows belong to no transaction, so the sink may commit after any of them.
   transactions_->mark(written, whole || !written.snapshot.empty(), now);
 }
@@ -451,9 +451,9 @@ void Publisher::count_letter(const DeadLetter& letter, std::uint64_t sequence, c
 /// and may lie before earlier letters. So its letter is placed just before the stream, by the time
 /// of the recovery's snapshot, the row's page and its index there.
 Result<ProduceStatus> Publisher::write_letter(DeadLetter letter, std::uint64_t sequence, Now now) {
-  if (recovery_.recovers_rows()) {
+  if (handshake_.recovers_rows()) {
     constexpr std::uint64_t kPlacesPerPage = 1'024;
-    const Lsn stream = recovery_.position();
+    const Lsn stream = handshake_.position();
     const auto page = static_cast<std::uint64_t>(letter.commit_time.time_since_epoch().count()) -
                       bytes_between(letter.row.commit_lsn, stream);
     letter.row = {Lsn::from_wire(stream.to_wire() - 1), page * kPlacesPerPage + letter.row.index};
@@ -690,18 +690,18 @@ void Publisher::restart_sink(Now now) {
   if (ports_.journal != nullptr) ports_.journal->producer_lost();
 }
 
-void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
+void Publisher::stream_joined(const StreamHandshake::Joined& joined, Now now) {
   if (ports_.journal != nullptr) {
     const auto awaits = [this](std::uint64_t sequence) { return tracker_.awaits(sequence); };
     ports_.journal->rejoined(awaits, joined.settled > 0, now.wall);
-    if (joined.first && recovery_.start().after_standby) ports_.journal->took_over(now.wall);
+    if (joined.first && handshake_.start().after_standby) ports_.journal->took_over(now.wall);
   }
   producer_.marked = joined.resumed.value_or(producer_.marked);
   counters_.acknowledged += joined.settled;
   if (ports_.letter_writer == nullptr) {
     return;
   }
-  const StreamStart& start = recovery_.start();
+  const StreamStart& start = handshake_.start();
   const Lsn end = start.server_wal_end;
   // After a start, a takeover or a reconnect that rereads rows as new, some rows may already have a
   // dead letter. Load the stored dead letters so that those rows can be skipped.
@@ -718,7 +718,7 @@ void Publisher::stream_joined(const Recovery::Joined& joined, Now now) {
     const bool ahead = end.is_valid() && parked.first.commit_lsn >= end;
     // Recovered rows are later than the letters before the gap, although their LSNs may be lower.
     const bool before_gap =
-        recovery_.recovers_rows() && parked.first.commit_lsn < recovery_.position();
+        handshake_.recovers_rows() && parked.first.commit_lsn < handshake_.position();
     policy_.restore_parked(parked.key, ahead || before_gap ? RowPlace{} : parked.first);
   }
 }
@@ -774,8 +774,8 @@ bool Publisher::has_letter(const OutgoingRow& row) const {
 /// overtake rows replayed after a sink restart, unless a blocked row may be waiting for the retry.
 bool Publisher::retry_may_begin() const {
   const bool rewound = tracker_.lost_records() > 0 && !holdup_.row_waits();
-  return recovery_.ready() && ports_.checkpoints.is_signed() && !rewound &&
-         recovery_.vouches_for_flushed() && known_letters_.passed(tracker_.flushed_lsn());
+  return handshake_.ready() && ports_.checkpoints.is_signed() && !rewound &&
+         handshake_.vouches_for_flushed() && known_letters_.passed(tracker_.flushed_lsn());
 }
 
 /// True if a dead-letter retry must wait for the open PostgreSQL transaction to end, as
@@ -925,8 +925,8 @@ void Publisher::mark_retry(Now now) {
   ResumePoint point = producer_.marked;
   point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
   retry_.name_batch(point);
-  point.history = recovery_.mark_of(point);
-  transactions_->mark(recovery_.written(point), true, now);
+  point.history = handshake_.mark_of(point);
+  transactions_->mark(handshake_.written(point), true, now);
 }
 
 std::optional<MonoTime> Publisher::retry_deadline(Now now) const {

@@ -54,7 +54,7 @@ enum class SkipState : std::uint8_t {
 class Publisher {
  public:
   Publisher(const RelayOptions& options, const RelayPorts& ports, AckTracker& tracker,
-            const Recovery& recovery, RelayCounters& counters, Traffic& traffic);
+            const StreamHandshake& handshake, RelayCounters& counters, Traffic& traffic);
 
   /// Sends the row or dead-letters it. Returns false if the row must wait and be passed in again.
   Result<bool> publish(const OutgoingRow& row, Now now);
@@ -88,7 +88,7 @@ class Publisher {
 
   /// Loads the parked (blocked) keys when a stream starts, and the stored dead letters of rows that
   /// will be replayed, so that those rows can be skipped.
-  void stream_joined(const Recovery::Joined& joined, Now now);
+  void stream_joined(const StreamHandshake::Joined& joined, Now now);
   /// Collects the dead-letter store's acknowledgements. Called after each drive() of the store.
   void poll_store(Now now);
   std::size_t parked_keys() const { return policy_.parked_keys(); }
@@ -177,7 +177,7 @@ class Publisher {
   const SinkKind sink_kind_;
   const bool limits_only_streaks_;
   AckTracker& tracker_;
-  const Recovery& recovery_;
+  const StreamHandshake& handshake_;
   RelayCounters& counters_;
   Traffic& traffic_;
 

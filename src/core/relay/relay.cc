@@ -107,14 +107,14 @@ void Relay::turn(Now now) {
   if (auto answered = tenure_->publisher.answer_refusals(now); !answered) {
     stop_with(on_side(ErrorSide::dead_letters, std::move(answered).error()), now);
   }
-  tenure_->recovery.gap().drive(now);
+  tenure_->handshake.gap().drive(now);
   drive_source(now);
   serve_peers(now);
   advance_session(now);
   note_what_works(now);
   serve_retry(now);
   pull_changes(now);
-  tenure_->recovery.save_receipts(SaveMode::lazy);
+  tenure_->handshake.save_receipts(SaveMode::lazy);
   serve_recovery(now);
   serve_replacement(now);
   advance_stop(now);
@@ -151,7 +151,7 @@ Trouble Relay::trouble() const {
     return transient("paused by an operator (run outrider resume to continue)");
   }
   if (const Trouble letters = place_ != nullptr ? place_->trouble() : Trouble();
-      letters && tenure_->recovery.link_up()) {
+      letters && tenure_->handshake.link_up()) {
     return on_side(ErrorSide::dead_letters, *letters);
   }
   // The rows of a standby are relayed by the process that holds the slot.
@@ -171,7 +171,7 @@ void Relay::enter(Phase phase) {
 }
 
 void Relay::stop_with(Error error, Now now) {
-  tenure_->recovery.add_gap_time(error);
+  tenure_->handshake.add_gap_time(error);
   if (!shutdown_.error()) {
     observer_.on_stop_reason(error);
   }
@@ -239,7 +239,7 @@ void Relay::serve_place(Now now) {
   }
   // After an error the slot may be gone, and a letter in memory its event's only copy.
   const bool rescues = shutdown_.error() && shutdown_.drains();
-  place_->set_storing((tenure_->recovery.ready() && checkpoints_.is_signed()) || rescues);
+  place_->set_storing((tenure_->handshake.ready() && checkpoints_.is_signed()) || rescues);
   // After an error the store backs off by itself.
   if (auto driven = place_->drive(now);
       !driven && rule_.decide(driven.error(), Side::dead_letters) != Action::retry) {
@@ -275,15 +275,15 @@ void Relay::settle(Now now) {
     observer_.on_transaction_acked(finished->commit_time, finished->records, now);
     tenure_->events_end = tenure_->tracker.flushed_lsn();
     tenure_->publisher.forget_flushed();
-    tenure_->recovery.receipts().count_flushed(finished->records);
+    tenure_->handshake.receipts().count_flushed(finished->records);
   }
   if (since != MonoTime{}) {
     observer_.on_group_acked(since, transactions, now);
   }
-  tenure_->recovery.forget_flushed();
+  tenure_->handshake.forget_flushed();
   if (tenure_->tracker.flushed_lsn() > tenure_->confirmer.confirmed() &&
-      tenure_->recovery.ready()) {
-    tenure_->recovery.save(SaveMode::lazy, now);
+      tenure_->handshake.ready()) {
+    tenure_->handshake.save(SaveMode::lazy, now);
   }
 }
 
@@ -300,19 +300,19 @@ void Relay::drive_source(Now now) {
     if (phase_ == Phase::backing_off) {
       enter(Phase::starting);
     }
-    tenure_->recovery.reconnect(now);
+    tenure_->handshake.reconnect(now);
   }
   if (source_.state() == SourceState::closed) {
     return;
   }
   Result<> driven = source_.drive(now);
   if (!driven) {
-    tenure_->recovery.source_failed(driven.error(), now);
+    tenure_->handshake.source_failed(driven.error(), now);
   } else if (source_.state() == SourceState::asking) {
-    if (!replacement_.pending()) driven = tenure_->recovery.create_slot(now);
+    if (!replacement_.pending()) driven = tenure_->handshake.create_slot(now);
   } else {
-    if (source_.state() == SourceState::waiting) tenure_->recovery.stood_by();
-    tenure_->recovery.note_catalog(now);
+    if (source_.state() == SourceState::waiting) tenure_->handshake.stood_by();
+    tenure_->handshake.note_catalog(now);
   }
   if (!driven) {
     lose_source(std::move(driven).error(), now);
@@ -323,32 +323,33 @@ void Relay::handle_start(const StreamStart& start, Now now) {
   tenure_->confirmer.stream_started(start, source_.traits().replays, now.mono);
   // Each stream loads the checkpoint, for which a transactional sink needs a new producer.
   const bool has_session =
-      transactional_ && tenure_->recovery.ever_streamed() && checkpoints_.is_open();
+      transactional_ && tenure_->handshake.ever_streamed() && checkpoints_.is_open();
   if (has_session || (source_.traits().begins_anew && !tenure_->publisher.isolator().quiet())) {
     tenure_->publisher.restart_sink(now);
   }
-  tenure_->recovery.stream_started(start, now);
+  tenure_->handshake.stream_started(start, now);
   advance_session(now);
 }
 
 void Relay::advance_session(Now now) {
-  if (tenure_->recovery.is_superseded() && phase_ != Phase::stopped) {
+  if (tenure_->handshake.is_superseded() && phase_ != Phase::stopped) {
     return end_tenure(TenureEnd::superseded, now);
   }
-  if (!tenure_->recovery.poll_loaded(now)) {
+  if (!tenure_->handshake.poll_loaded(now)) {
     return;
   }
-  if (tenure_->recovery.is_outdated()) {
+  if (tenure_->handshake.is_outdated()) {
     return wind_up(now);
   }
-  if (!tenure_->recovery.joined()) {  // Else only the producer is new, and the old one had nothing.
-    auto joined = tenure_->recovery.join(now);
+  // If it has joined, only the producer is new, and the old one had nothing.
+  if (!tenure_->handshake.joined()) {
+    auto joined = tenure_->handshake.join(now);
     if (!joined) {
       lose_source(std::move(joined).error(), now);
       return;
     }
     tenure_->publisher.stream_joined(*joined, now);
-    tenure_->confirmer.stream_joined(tenure_->recovery.start(), joined->first);
+    tenure_->confirmer.stream_joined(tenure_->handshake.start(), joined->first);
     backoff_.reset();
     if (joined->orphans_records) {
       // Only the checkpoint showed that a snapshot begins anew, too late for handle_start().
@@ -361,7 +362,7 @@ void Relay::advance_session(Now now) {
   if (reader_ != nullptr) {
     tenure_->publisher.retry().session_opened(checkpoints_.loaded(), *reader_, now);
   }
-  tenure_->recovery.resume(now);
+  tenure_->handshake.resume(now);
   if (phase_ == Phase::starting) {
     enter(Phase::streaming);
   }
@@ -373,17 +374,17 @@ bool Relay::may_pull() const {
   }
   switch (phase_) {
     case Phase::starting:
-      return !tenure_->recovery.link_up();  // Up to StreamStart; then the session is opened first.
+      return !tenure_->handshake.link_up();  // Up to StreamStart; then the session is opened first.
     case Phase::streaming:
     case Phase::paused:
-      return tenure_->recovery.ready() && has_room() && !paused_by_operator() &&
+      return tenure_->handshake.ready() && has_room() && !paused_by_operator() &&
              !tenure_->publisher.rows_wait_for_retry() && !rests_for_recovery();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
       return shutdown_.drains() && has_room() &&
-             (!tenure_->recovery.link_up() ||
-              (tenure_->recovery.ready() &&
-               (tenure_->tracker.unfinished() || tenure_->recovery.unverified())));
+             (!tenure_->handshake.link_up() ||
+              (tenure_->handshake.ready() &&
+               (tenure_->tracker.unfinished() || tenure_->handshake.unverified())));
     case Phase::finishing:
       return true;
     case Phase::backing_off:
@@ -477,7 +478,7 @@ void Relay::handle_pending(Now now) {
 
 void Relay::handle_keepalive(const Keepalive& keepalive, Now now) {
   if (!tenure_->tracker.in_transaction()) {
-    if (auto checked = tenure_->recovery.check_passed(keepalive.wal_end, now); !checked) {
+    if (auto checked = tenure_->handshake.check_passed(keepalive.wal_end, now); !checked) {
       lose_source(std::move(checked).error(), now);
       return;
     }
@@ -546,7 +547,7 @@ void Relay::advance_stop(Now now) {
     return;
   }
   // The checkpoint of an invalidated slot is loaded only to record the gap.
-  if (Error* const error = shutdown_.amend_error()) tenure_->recovery.add_gap_time(*error);
+  if (Error* const error = shutdown_.amend_error()) tenure_->handshake.add_gap_time(*error);
   if (shutdown_.timed_out(now.mono)) {
     source_.close();
     enter(Phase::stopped);
@@ -564,8 +565,8 @@ void Relay::serve_replacement(Now now) {
     const bool may_commit = transactional_ && tracker.in_flight(AckTracker::Place::sink) > 0 &&
                             shutdown_.drains() && !shutdown_.timed_out(now.mono) &&
                             !(tracker.unfinished() && shutdown_.commits_timed_out(now.mono));
-    replacement_.drive_stop(tenure_->recovery, *error, !may_commit, now);
-  } else if (replacement_.drive_start(tenure_->recovery, now)) {
+    replacement_.drive_stop(tenure_->handshake, *error, !may_commit, now);
+  } else if (replacement_.drive_start(tenure_->handshake, now)) {
     rewind(now.mono);
   }
 }
@@ -573,7 +574,7 @@ void Relay::serve_replacement(Now now) {
 /// A relay that ended now would take its knowledge of the gap with it. So it outlasts the shutdown
 /// timeout, unless it was asked to stop.
 bool Relay::awaits_gap_record(Now now) {
-  if (!tenure_->recovery.gap().pending()) {
+  if (!tenure_->handshake.gap().pending()) {
     return false;
   }
   const bool late = shutdown_.timed_out(now.mono);
@@ -585,9 +586,9 @@ bool Relay::awaits_gap_record(Now now) {
 
 /// Waiting does not mend a sink or store that has failed for good.
 void Relay::give_up_gap_record() {
-  if (stopping() && tenure_->recovery.gap().pending()) {
+  if (stopping() && tenure_->handshake.gap().pending()) {
     warn_of_unrecorded_gap("the checkpoint cannot be written");
-    tenure_->recovery.gap().cancel();
+    tenure_->handshake.gap().cancel();
     replacement_.checkpoint_failed();
   }
 }
@@ -616,8 +617,8 @@ bool Relay::abandon_part(Now now) {
 
 /// Once the slot is lost, no replay can make up for a receipt, and its row would seem missing.
 bool Relay::awaits_receipts(Now now) {
-  tenure_->recovery.save_receipts(SaveMode::exact);
-  return tenure_->recovery.receipts().has_unwritten() && !shutdown_.receipts_timed_out(now.mono);
+  tenure_->handshake.save_receipts(SaveMode::exact);
+  return tenure_->handshake.receipts().has_unwritten() && !shutdown_.receipts_timed_out(now.mono);
 }
 
 void Relay::finish_or_stop(Now now) {
@@ -627,7 +628,7 @@ void Relay::finish_or_stop(Now now) {
   const bool unread = tenure_->tracker.unfinished() && !shutdown_.error() && shutdown_.drains();
   const bool drained =
       !unread && (!shutdown_.drains() || tenure_->tracker.in_flight_records() == 0);
-  if (!tenure_->recovery.link_up()) {
+  if (!tenure_->handshake.link_up()) {
     // Worth waiting for only if there are events the server was never told of. Whether it kept
     // what it was told last is unknown without a link: not "confirmed".
     const Lsn owed = std::min(tenure_->events_end, tenure_->tracker.flushed_lsn());
@@ -641,9 +642,9 @@ void Relay::finish_or_stop(Now now) {
       enter(Phase::stopped);
       return;
     }
-    if (!shutdown_.drains() || !tenure_->recovery.ever_streamed() ||
+    if (!shutdown_.drains() || !tenure_->handshake.ever_streamed() ||
         (shutdown_.error() && nothing_in_flight) || (told && nothing_open)) {
-      shutdown_.set_confirmed_all(!tenure_->recovery.ever_streamed() ||
+      shutdown_.set_confirmed_all(!tenure_->handshake.ever_streamed() ||
                                   !tenure_->confirmer.confirms());
       source_.close();
       enter(Phase::stopped);
@@ -673,18 +674,18 @@ void Relay::finish_or_stop(Now now) {
 /// Before the last status: exactly this position is written down, so that after a clean stop a slot
 /// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
 bool Relay::position_settled(Now now) {
-  const Lsn flushed = tenure_->recovery.position();
+  const Lsn flushed = tenure_->handshake.position();
   if (!tenure_->confirmer.confirms() || !shutdown_.drains()) {
     return true;
   }
-  const bool open = tenure_->recovery.ready();
-  if (open && tenure_->recovery.unverified()) {
+  const bool open = tenure_->handshake.ready();
+  if (open && tenure_->handshake.unverified()) {
     // Exactly once the next start repeats nothing, however far the check has come.
     const bool late = shutdown_.checkpoint_timed_out(now.mono);
     return shutdown_.error() || (transactional_ && late);
   }
-  if (open && tenure_->recovery.receipts().durable() < flushed &&
-      !tenure_->recovery.recovers_rows()) {
+  if (open && tenure_->handshake.receipts().durable() < flushed &&
+      !tenure_->handshake.recovers_rows()) {
     return false;
   }
   if (open && checkpoints_.settled_at(flushed)) {
@@ -693,7 +694,7 @@ bool Relay::position_settled(Now now) {
   const bool late = shutdown_.checkpoint_timed_out(now.mono);
   if (open) {
     // An empty snapshot ends where the slot stands: no position has moved to tell of that.
-    tenure_->recovery.save(SaveMode::exact, now);
+    tenure_->handshake.save(SaveMode::exact, now);
   }
   const bool may_come = open && sink_.healthy() && !late;
   return confirmable() >= tenure_->tracker.flushed_lsn() && !may_come;
@@ -702,7 +703,7 @@ bool Relay::position_settled(Now now) {
 void Relay::send_status_if_due(Now now) {
   const bool open = phase_ == Phase::streaming || phase_ == Phase::paused ||
                     phase_ == Phase::draining || phase_ == Phase::starting;
-  if (open && source_.state() == SourceState::streaming && tenure_->recovery.link_up() &&
+  if (open && source_.state() == SourceState::streaming && tenure_->handshake.link_up() &&
       tenure_->confirmer.due(confirmable(), now.mono)) {
     send_status(now);
   }
@@ -711,7 +712,7 @@ void Relay::send_status_if_due(Now now) {
 /// False: the link is lost.
 bool Relay::send_status(Now now) {
   const StandbyStatus status =
-      tenure_->confirmer.to_send(tenure_->recovery.status(tenure_->confirmer.confirmed()));
+      tenure_->confirmer.to_send(tenure_->handshake.status(tenure_->confirmer.confirmed()));
   if (auto sent = source_.send_status(status, now); !sent) {
     lose_source(std::move(sent).error(), now);
     return false;
@@ -752,7 +753,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     return now.mono;
   }
   std::optional<MonoTime> due = earliest(sink_.deadline(), replacement_.deadline());
-  const bool outlasts_timeout = tenure_->recovery.gap().pending() || replacement_.pending();
+  const bool outlasts_timeout = tenure_->handshake.gap().pending() || replacement_.pending();
   if (!outlasts_timeout || !shutdown_.timed_out(now.mono)) {
     due = earliest(due, shutdown_.deadline());
   }
@@ -773,7 +774,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   } else {
     due = earliest(due, source_.deadline());
   }
-  if (source_.state() == SourceState::streaming && tenure_->recovery.link_up()) {
+  if (source_.state() == SourceState::streaming && tenure_->handshake.link_up()) {
     due = earliest(due, tenure_->confirmer.deadline(confirmable()));
   }
   return due;
@@ -785,7 +786,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
 /// nothing of the old time goes out, and the slot is looked at again.
 void Relay::notice_freeze(Now now) {
   const auto late = freeze_.frozen_for(now.mono);
-  if (!late || !tenure_->recovery.link_up() || stopping()) {
+  if (!late || !tenure_->handshake.link_up() || stopping()) {
     return;
   }
   Error error{ErrorKind::transient,
@@ -801,11 +802,11 @@ void Relay::notice_freeze(Now now) {
 /// What is in flight gets its receipts first, or the recovery would repeat it.
 void Relay::wind_up(Now now) {
   if (phase_ == Phase::stopped || phase_ == Phase::finishing) return;
-  auto settled = tenure_->recovery.settle_committed();
+  auto settled = tenure_->handshake.settle_committed();
   if (!settled) return lose_source(std::move(settled).error(), now);
   counters_.acknowledged += *settled;
   settle(now);
-  tenure_->recovery.save_receipts(SaveMode::exact);
+  tenure_->handshake.save_receipts(SaveMode::exact);
   if (!tenure_->ends_at) tenure_->ends_at = now.mono + kWindUpPatience;
   const bool awaits_sink =
       tenure_->tracker.in_flight(AckTracker::Place::sink) > 0 && now.mono < *tenure_->ends_at;
@@ -815,7 +816,7 @@ void Relay::wind_up(Now now) {
 bool Relay::rests_for_recovery() const {
   return ports_.table_recovery != nullptr && ports_.table_recovery->asks_for_tenure() &&
          !tenure_->tracker.in_transaction() && !tenure_->tracker.unfinished() &&
-         tenure_->recovery.vouches_for_flushed() && !retry_progress().running;
+         tenure_->handshake.vouches_for_flushed() && !retry_progress().running;
 }
 
 /// Ends the tenure for rows that were found later, at a moment when that repeats nothing.
@@ -823,8 +824,8 @@ void Relay::serve_recovery(Now now) {
   if (!rests_for_recovery() || phase_ != Phase::streaming || stopping()) return;
   const bool is_quiet = tenure_->tracker.idle() && tenure_->publisher.isolator().quiet() &&
                         (reader_ == nullptr || reader_->unresolved() == 0);
-  if (is_quiet && tenure_->confirmer.confirmed() >= tenure_->recovery.position() &&
-      !source_.recovery()->has_unstored_gaps()) {
+  if (is_quiet && tenure_->confirmer.confirmed() >= tenure_->handshake.position() &&
+      !source_.handshake()->has_unstored_gaps()) {
     end_tenure(TenureEnd::recovery, now);
   }
 }
@@ -836,10 +837,10 @@ void Relay::end_tenure(TenureEnd why, Now now) {
   }
   if (tenure_->publisher.trouble()) observer_.on_rows_held({});
   // The rows that were acknowledged get their receipts, whoever holds the slot.
-  tenure_->recovery.receipts().stream_joined(Lsn());
+  tenure_->handshake.receipts().stream_joined(Lsn());
   // A stream that has begun at this relay's own position may lack rows that the slot still has.
   if (source_.state() != SourceState::waiting) rewind(now.mono);
-  if (SlotRecovery* const slot = source_.recovery()) slot->end_tenure(why);
+  if (SlotHandshake* const slot = source_.handshake()) slot->end_tenure(why);
   if (place_ != nullptr) place_->end_tenure(now);
   if (ports_.journal != nullptr) ports_.journal->took_over(now.wall);
   const RetryProgress retry = retry_progress();
@@ -859,24 +860,24 @@ void Relay::serve_peers(Now now) {
   const Fitness fitness = paused_by_operator() ? Fitness::unsure : yield_.judge(trouble, now.mono);
   peers->set_fitness(fitness);
   const bool standby_is_fitter =
-      fitness == Fitness::cut_off && tenure_->recovery.link_up() && peers->standby_is_able();
+      fitness == Fitness::cut_off && tenure_->handshake.link_up() && peers->standby_is_able();
   if (!yield_.yields(standby_is_fitter, now.mono)) return;
   ++counters_.sink_restarts;
   tenure_->publisher.restart_sink(now);
   rewind(now.mono + options_.yield_time);
   observer_.on_sink_restart(
       on_side(ErrorSide::sink, prefixed("the slot is left to a standby relay: ", *trouble)),
-      tenure_->recovery.position());
+      tenure_->handshake.position());
 }
 
 void Relay::lose_source(Error error, Now now) {
   error = on_side(ErrorSide::database, std::move(error));
   pending_.held = false;
   // Hold the slot until its gap is recorded, or a standby would take it and see no gap.
-  if (!tenure_->recovery.link_up() || !tenure_->recovery.gap().pending()) {
+  if (!tenure_->handshake.link_up() || !tenure_->handshake.gap().pending()) {
     source_.close();
   }
-  tenure_->recovery.link_lost();
+  tenure_->handshake.link_lost();
   tenure_->tracker.link_lost();
   if (const Action action = rule_.decide(error, Side::source); action != Action::retry) {
     error.restarts = action == Action::restart;
@@ -884,7 +885,8 @@ void Relay::lose_source(Error error, Now now) {
     // a configuration error the server still has it all.
     const bool may_be_only_copy = error.kind == ErrorKind::fatal && phase_ != Phase::finishing;
     stop_with(std::move(error), now);
-    enter(may_be_only_copy || tenure_->recovery.gap().pending() ? Phase::draining : Phase::stopped);
+    enter(may_be_only_copy || tenure_->handshake.gap().pending() ? Phase::draining
+                                                                 : Phase::stopped);
     return;
   }
   // A polled batch that the sink has not taken in time ends the stream, but not the connection.
@@ -894,7 +896,7 @@ void Relay::lose_source(Error error, Now now) {
     source_relapses_.add(now.mono);
     delay = std::max(delay, source_relapses_.next_delay());
   } else if (ports_.replacement != nullptr && ports_.table_recovery == nullptr &&
-             tenure_->recovery.ever_streamed() &&
+             tenure_->handshake.ever_streamed() &&
              (error.cause == ErrorCause::unreachable || error.code.empty())) {
     delay = std::min(delay, std::max(kPromotionPollInterval, options_.reconnect_first));
   }
@@ -913,10 +915,10 @@ void Relay::lose_sink(Error error, Now now) {
   if (phase_ == Phase::stopped) {
     return;
   }
-  if (stopping() && tenure_->recovery.gap().pending() && error.kind == ErrorKind::transient) {
+  if (stopping() && tenure_->handshake.gap().pending() && error.kind == ErrorKind::transient) {
     shutdown_.skip_drain();
     tenure_->publisher.restart_sink(now);
-    tenure_->recovery.gap().reload(now);
+    tenure_->handshake.gap().reload(now);
     return;
   }
   give_up_gap_record();
@@ -932,7 +934,7 @@ void Relay::lose_sink(Error error, Now now) {
     shutdown_.skip_drain();  // Nothing more will come.
     return;
   }
-  if (error.code == kFencedCode && !(tenure_->recovery.link_up() && tenure_->recovery.joined())) {
+  if (error.code == kFencedCode && !(tenure_->handshake.link_up() && tenure_->handshake.joined())) {
     // Whoever takes the slot fences its former holder, which is no fault of either.
     error.kind = ErrorKind::transient;
     error.hint = "nothing to do: this relay publishes again only once it holds the slot";
@@ -950,7 +952,7 @@ void Relay::lose_sink(Error error, Now now) {
   ++counters_.sink_restarts;
   sink_relapses_.add(now.mono);
   replace_producer(now);
-  observer_.on_sink_restart(error, tenure_->recovery.position());
+  observer_.on_sink_restart(error, tenure_->handshake.position());
 }
 
 /// A new producer would fail alike just now. The slot is released meanwhile, so that a standby that
@@ -965,7 +967,7 @@ void Relay::back_off_from_sink(Error error, Now now) {
   sink_relapses_.add(now.mono);
   tenure_->publisher.restart_sink(now);
   rewind(now.mono + sink_relapses_.next_delay());
-  observer_.on_sink_restart(error, tenure_->recovery.position());
+  observer_.on_sink_restart(error, tenure_->handshake.position());
   sink_error_ = std::move(error);
 }
 
@@ -973,7 +975,7 @@ void Relay::back_off_from_sink(Error error, Now now) {
 void Relay::replace_producer(Now now) {
   tenure_->publisher.restart_sink(now);
   if (tenure_->tracker.lost_records() == 0) {
-    tenure_->recovery.sink_restarted(now);
+    tenure_->handshake.sink_restarted(now);
   } else {
     rewind(phase_ == Phase::backing_off ? retry_at_ : now.mono);
   }
@@ -982,7 +984,7 @@ void Relay::replace_producer(Now now) {
 /// Closes the stream, which comes again from the flushed position at that time.
 void Relay::rewind(MonoTime at) {
   pending_.held = false;
-  tenure_->recovery.link_lost();
+  tenure_->handshake.link_lost();
   tenure_->tracker.link_lost();
   source_.close();
   retry_at_ = at;
@@ -1008,7 +1010,7 @@ void Relay::note_what_works(Now now) {
   }
   const SourceState source = source_.state();
   const bool standby = source == SourceState::waiting;
-  const bool publishes = tenure_->recovery.ready();
+  const bool publishes = tenure_->handshake.ready();
   const bool checkpointed = publishes && checkpoints_.durable().is_valid();
   if (standby || source == SourceState::streaming) {
     rule_.prove(Side::source);
@@ -1016,7 +1018,7 @@ void Relay::note_what_works(Now now) {
   if (standby || publishes) {
     rule_.prove(Side::dead_letters);
   }
-  const bool idle = publishes && now.mono - tenure_->recovery.joined_at() >= kIdleProof;
+  const bool idle = publishes && now.mono - tenure_->handshake.joined_at() >= kIdleProof;
   if ((standby || checkpointed || idle) && sink_.healthy()) {
     rule_.prove(Side::sink);
     sink_error_.reset();

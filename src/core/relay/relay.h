@@ -93,7 +93,7 @@ class Relay {
 
   const RelayCounters& counters() const { return counters_; }
   const AckTracker& tracker() const { return tenure_->tracker; }
-  ReceiptLedger& receipts() { return tenure_->recovery.receipts(); }
+  ReceiptLedger& receipts() { return tenure_->handshake.receipts(); }
   const FlowWindow& window() const { return window_; }
   const Traffic& traffic() const { return traffic_; }
   /// Rows received from the server whose record or dead letter is not durable yet, with the one
@@ -104,7 +104,7 @@ class Relay {
   Lsn confirmed_lsn() const { return tenure_->confirmer.confirmed(); }
   /// A stream was started at least once in this process.
   bool ever_streamed() const {
-    return tenure_->recovery.ever_streamed() || counters_.tenures_ended > 0;
+    return tenure_->handshake.ever_streamed() || counters_.tenures_ended > 0;
   }
   /// Asked to stop, or stopping because of an error.
   bool stopping() const { return shutdown_.begun(); }
@@ -160,13 +160,13 @@ class Relay {
   void settle(Now now);
   void advance_session(Now now);
   bool position_settled(Now now);
-  Lsn confirmable() const { return tenure_->recovery.confirmable(tenure_->confirmer.confirmed()); }
+  Lsn confirmable() const { return tenure_->handshake.confirmable(tenure_->confirmer.confirmed()); }
   void take_refused(Refused refused, Now now);
   void serve_place(Now now);
   void serve_retry(Now now);
   void serve_receipts(Now now);
   bool awaits_receipts(Now now);
-  bool has_room() const { return gate_.open() && !tenure_->recovery.receipts().is_full(); }
+  bool has_room() const { return gate_.open() && !tenure_->handshake.receipts().is_full(); }
 
   const RelayOptions options_;
   const RelayPorts ports_;

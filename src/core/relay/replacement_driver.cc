@@ -40,10 +40,10 @@ bool ReplacementDriver::has_waited(MonoTime now) {
   return now >= *begins_at_ || (sink && is_outage(*sink));
 }
 
-bool ReplacementDriver::drive_start(const Recovery& recovery, Now now) {
+bool ReplacementDriver::drive_start(const StreamHandshake& handshake, Now now) {
   SlotReplacement* const replacement = ports_.replacement;
   if (replacement == nullptr) return false;
-  if (!recovery.awaits_checkpoint_of_missing_slot()) {
+  if (!handshake.awaits_checkpoint_of_missing_slot()) {
     begins_at_.reset();
     has_begun_at_start_ = false;
   } else if (!has_begun_at_start_ && has_waited(now.mono)) {
@@ -57,7 +57,8 @@ bool ReplacementDriver::drive_start(const Recovery& recovery, Now now) {
   return !pending() && replacement->new_slot().is_valid();
 }
 
-void ReplacementDriver::drive_stop(Recovery& recovery, Error& error, bool may_reload, Now now) {
+void ReplacementDriver::drive_stop(StreamHandshake& handshake, Error& error, bool may_reload,
+                                   Now now) {
   SlotReplacement* const replacement = ports_.replacement;
   if (replacement == nullptr || error.cause != ErrorCause::slot_lost) {
     begins_at_.reset();
@@ -67,24 +68,24 @@ void ReplacementDriver::drive_stop(Recovery& recovery, Error& error, bool may_re
   if (!has_begun_at_stop_ && (!error.restarts || has_waited(now.mono))) {
     begins_at_.reset();
     has_begun_at_stop_ = true;
-    replacement->begin(recovery.known_position());
+    replacement->begin(handshake.known_position());
   }
   if (!has_begun_at_stop_ || !pending()) return;
   replacement->drive(now);
-  serve_checkpoint(recovery, may_reload, now);
+  serve_checkpoint(handshake, may_reload, now);
   if (!pending() && replacement->new_slot().is_valid()) {
     tell_of_new_slot(error, replacement->new_slot());
   }
 }
 
-void ReplacementDriver::serve_checkpoint(Recovery& recovery, bool may_reload, Now now) {
+void ReplacementDriver::serve_checkpoint(StreamHandshake& handshake, bool may_reload, Now now) {
   SlotReplacement& replacement = *ports_.replacement;
-  GapRecorder& gap = recovery.gap();
+  GapRecorder& gap = handshake.gap();
   if (!pending() || replacement.state() == ReplacementState::busy || gap.pending()) return;
   if (has_checkpoint_failed_) return cancel();
   if (!gap.done() || !ports_.checkpoints.is_open()) {
     is_writing_ = false;
-    if (may_reload) recovery.record_gap(now);
+    if (may_reload) handshake.record_gap(now);
   } else if (replacement.state() == ReplacementState::needs_checkpoint) {
     replacement.take_checkpoint(ports_.checkpoints.loaded());
   } else if (std::exchange(is_writing_, false)) {

@@ -21,10 +21,10 @@ class ReplacementDriver {
   explicit ReplacementDriver(const RelayPorts& ports) : ports_(ports) {}
 
   /// For a relay that is not stopping. Returns true if its source must look for the slot again.
-  bool drive_start(const Recovery& recovery, Now now);
+  bool drive_start(const StreamHandshake& handshake, Now now);
   /// For a relay that stops with `error`, to which the new slot is added. `may_reload` is false
   /// while loading the checkpoint would abort records that can still be committed.
-  void drive_stop(Recovery& recovery, Error& error, bool may_reload, Now now);
+  void drive_stop(StreamHandshake& handshake, Error& error, bool may_reload, Now now);
   /// The checkpoint cannot be written, so a replacement that depends on it ends.
   void checkpoint_failed() { has_checkpoint_failed_ = true; }
   void cancel();
@@ -34,7 +34,7 @@ class ReplacementDriver {
 
  private:
   bool has_waited(MonoTime now);
-  void serve_checkpoint(Recovery& recovery, bool may_reload, Now now);
+  void serve_checkpoint(StreamHandshake& handshake, bool may_reload, Now now);
 
   const RelayPorts ports_;
   std::optional<MonoTime> begins_at_;

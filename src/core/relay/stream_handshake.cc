@@ -11,17 +11,18 @@
 
 namespace outrider {
 
-Recovery::Recovery(const SlotPolicy& policy, const RelayPorts& ports, AckTracker& tracker)
+StreamHandshake::StreamHandshake(const SlotPolicy& policy, const RelayPorts& ports,
+                                 AckTracker& tracker)
     : policy_(policy),
       ports_(ports),
-      slot_(ports.source.recovery()),
+      slot_(ports.source.handshake()),
       tables_(ports.table_recovery),
       tracker_(tracker),
       gap_(ports.checkpoints),
       receipts_(ports.receipts, tracker, history_),
       rule_(policy, ports.sink.transactional() != nullptr) {}
 
-void Recovery::reconnect(Now now) {
+void StreamHandshake::reconnect(Now now) {
   if (slot_ != nullptr) {
     // A failover may have lost the last receipts, which a replay from the slot's position restores.
     slot_->replay_from(receipts_.in_use() ? Lsn() : history_.replay_from());
@@ -29,14 +30,14 @@ void Recovery::reconnect(Now now) {
   ports_.source.open(ever_streamed_ ? std::optional(tracker_.flushed_lsn()) : std::nullopt, now);
 }
 
-void Recovery::load_checkpoint(Now now) {
+void StreamHandshake::load_checkpoint(Now now) {
   is_preloaded_ = has_asked_for_hold_ = false;
   fresh_ = true;
   gap_.cancel();
   ports_.checkpoints.open(ports_.source.identity(), now);
 }
 
-Result<> Recovery::create_slot(Now now) {
+Result<> StreamHandshake::create_slot(Now now) {
   OUTRIDER_CHECK(slot_ != nullptr, "only a source with a slot can miss it");
   if (tables_ != nullptr && tables_->obstacle().empty()) return replace_slot(now);
   CheckpointStore& checkpoints = ports_.checkpoints;
@@ -71,7 +72,7 @@ Result<> Recovery::create_slot(Now now) {
 
 /// A checkpoint without a slot suggests that the slot was lost. But another relay may have created
 /// both since we looked for the slot, so look once more before failing.
-Result<> Recovery::look_once_more(const Error& error) {
+Result<> StreamHandshake::look_once_more(const Error& error) {
   if (std::exchange(slot_missed_before_, true) || error.kind != ErrorKind::fatal) return {};
   return fail(ErrorKind::transient,
               "the replication slot was not found; checking once more before treating it as lost");
@@ -80,8 +81,8 @@ Result<> Recovery::look_once_more(const Error& error) {
 /// Stores what a later start has to know about the slot that is made next, and returns true once
 /// that is durable. Otherwise a crash in between would leave a slot that looks like a first one
 /// from `init`: its snapshot would be skipped, and its gap forgotten.
-bool Recovery::checkpoint_before_slot(const std::optional<StoredPosition>& stored,
-                                      const SlotVerdict& verdict, Now now) {
+bool StreamHandshake::checkpoint_before_slot(const std::optional<StoredPosition>& stored,
+                                             const SlotVerdict& verdict, Now now) {
   CheckpointStore& checkpoints = ports_.checkpoints;
   const bool has_gap = replaced_server() || verdict.has_gap();
   const ResumePoint before = written(ResumePoint{slot_->wal_end(), {}, 0, 0});
@@ -101,7 +102,8 @@ bool Recovery::checkpoint_before_slot(const std::optional<StoredPosition>& store
 }
 
 /// An invalidated slot proves its gap even without a checkpoint.
-Result<SlotVerdict> Recovery::judge_creation(const std::optional<StoredPosition>& stored) const {
+Result<SlotVerdict> StreamHandshake::judge_creation(
+    const std::optional<StoredPosition>& stored) const {
   const Trouble invalidation = slot_->invalidation();
   SlotPolicy policy = policy_;
   policy.create |= invalidation.has_value();
@@ -111,14 +113,14 @@ Result<SlotVerdict> Recovery::judge_creation(const std::optional<StoredPosition>
   return SlotVerdict{false, {std::move(warning)}};
 }
 
-bool Recovery::awaits_checkpoint_of_missing_slot() const {
+bool StreamHandshake::awaits_checkpoint_of_missing_slot() const {
   return state_ == State::slot_missing && !ports_.checkpoints.is_open() &&
          ports_.source.state() == SourceState::asking &&
          (tables_ == nullptr || !tables_->obstacle().empty());
 }
 
 /// The gap is judged when the new slot streams, by whichever relay holds it then.
-Result<> Recovery::replace_slot(Now now) {
+Result<> StreamHandshake::replace_slot(Now now) {
   const bool exactly_once = ports_.sink.transactional() != nullptr;
   if (state_ == State::none) {
     // Without loading the checkpoint, a new process needs that time to notice an outage of Kafka.
@@ -157,7 +159,7 @@ Result<> Recovery::replace_slot(Now now) {
 
 /// Returns true once the checkpoint shows the gap. A standby server proves no gap, since the
 /// primary may still have the slot.
-bool Recovery::record_missing_slot(Now now) {
+bool StreamHandshake::record_missing_slot(Now now) {
   const bool is_lost = !slot_->on_standby_server() || slot_->invalidation();
   if (policy_.witness && is_lost && !gap_.pending() && !gap_.done()) {
     gap_.begin(ports_.source.identity(), Lsn{}, now);
@@ -165,7 +167,7 @@ bool Recovery::record_missing_slot(Now now) {
   return !gap_.pending();
 }
 
-void Recovery::source_failed(const Error& error, Now now) {
+void StreamHandshake::source_failed(const Error& error, Now now) {
   const bool slot_gone = error.cause == ErrorCause::slot_lost;
   // A transactional sink's checkpoint has no margin, and reloading it would abort the records in
   // flight, of which the server may have no copy now.
@@ -177,7 +179,7 @@ void Recovery::source_failed(const Error& error, Now now) {
   record_gap(now);
 }
 
-void Recovery::record_gap(Now now) {
+void StreamHandshake::record_gap(Now now) {
   SlotIdentity identity = ever_streamed_ ? joined_identity_ : ports_.source.identity();
   // A source that was closed while it asked for a slot no longer knows its server.
   if (const auto stored = ports_.checkpoints.loaded(); stored && identity.slot.empty()) {
@@ -188,14 +190,14 @@ void Recovery::record_gap(Now now) {
   gap_.begin(identity, knows_more ? position() : Lsn{}, now);
 }
 
-std::optional<StoredPosition> Recovery::known_position() const {
+std::optional<StoredPosition> StreamHandshake::known_position() const {
   if (!ever_streamed_) return ports_.checkpoints.loaded();
   StoredPosition own{joined_identity_, flushed_point(), position(), false, ""};
   own.catalog = slot_->catalog();
   return own;
 }
 
-void Recovery::add_gap_time(Error& error) const {
+void StreamHandshake::add_gap_time(Error& error) const {
   if (error.cause != ErrorCause::slot_lost || !error.since.empty() || slot_ == nullptr) return;
   const std::optional<StoredPosition> known = known_position();
   if (known) error.since = safe_since(slot_->delivered_until(*known));
@@ -204,15 +206,15 @@ void Recovery::add_gap_time(Error& error) const {
   error.message += "; the gap begins after " + error.since;
 }
 
-bool Recovery::recovers_rows() const { return tables_ != nullptr && tables_->is_running(); }
+bool StreamHandshake::recovers_rows() const { return tables_ != nullptr && tables_->is_running(); }
 
 /// Whether a later stream of the tenure may lack commits that this relay has yet to deliver.
-bool Recovery::stream_has_gap() const {
+bool StreamHandshake::stream_has_gap() const {
   const bool is_promoted = ports_.source.identity().timeline != joined_identity_.timeline;
   return start_.slot_confirmed_lsn > position() || (start_.cut_at.is_valid() && is_promoted);
 }
 
-bool Recovery::is_outdated() const {
+bool StreamHandshake::is_outdated() const {
   if (tables_ == nullptr || joined_ || !ever_streamed_) return false;
   const bool has_gap = stream_has_gap();
   if (!recovers_rows()) return has_gap && receipts_.loaded_position().is_valid();
@@ -220,7 +222,7 @@ bool Recovery::is_outdated() const {
 }
 
 // The checkpoint of a recovery carries its own receipts.
-Result<std::uint64_t> Recovery::settle_committed() {
+Result<std::uint64_t> StreamHandshake::settle_committed() {
   OUTRIDER_TRY(const auto stored, checkpoint_in_this_history());
   Joined joined;
   if (std::exchange(fresh_, false) && stored && stored->exactly_once &&
@@ -230,7 +232,7 @@ Result<std::uint64_t> Recovery::settle_committed() {
   return joined.settled;
 }
 
-void Recovery::link_lost() {
+void StreamHandshake::link_lost() {
   is_preloaded_ = false;
   state_ = State::none;
   receipts_.link_lost();
@@ -239,7 +241,7 @@ void Recovery::link_lost() {
   }
 }
 
-bool Recovery::is_superseded() const {
+bool StreamHandshake::is_superseded() const {
   const CheckpointStore& checkpoints = ports_.checkpoints;
   if (!ever_streamed_ || state_ == State::open || gap_.pending()) return false;
   if (ports_.peers != nullptr && ports_.peers->another_relay_holds()) return true;
@@ -248,7 +250,7 @@ bool Recovery::is_superseded() const {
   return !joined_ && start_.after_standby && !checkpoints.loaded();
 }
 
-void Recovery::stream_started(const StreamStart& start, Now now) {
+void StreamHandshake::stream_started(const StreamStart& start, Now now) {
   OUTRIDER_CHECK(!link_up(), "a stream starts once");
   const SlotIdentity& identity = ports_.source.identity();
   slot_missed_before_ = false;
@@ -268,14 +270,14 @@ void Recovery::stream_started(const StreamStart& start, Now now) {
   }
 }
 
-void Recovery::sink_restarted(Now now) {
+void StreamHandshake::sink_restarted(Now now) {
   if (state_ != State::none && !ports_.checkpoints.is_open()) {
     load_checkpoint(now);
     state_ = state_ == State::open ? State::loading : state_;
   }
 }
 
-bool Recovery::poll_loaded(Now now) {
+bool StreamHandshake::poll_loaded(Now now) {
   const ChangeSource& source = ports_.source;
   if (state_ == State::open && source.state() == SourceState::streaming &&
       source.identity().timeline != joined_identity_.timeline) {
@@ -293,13 +295,13 @@ bool Recovery::poll_loaded(Now now) {
 
 /// A relay that lost the slot while it loaded the checkpoint would judge its outdated view of the
 /// slot by its successor's checkpoint, and sign with a higher number than the successor's.
-bool Recovery::poll_holding() {
+bool StreamHandshake::poll_holding() {
   if (joined_ || ports_.peers == nullptr) return true;
   if (!std::exchange(has_asked_for_hold_, true)) ports_.peers->check_hold();
   return ports_.peers->hold_is_checked();
 }
 
-Result<Lsn> Recovery::fork_of(std::uint32_t timeline) const {
+Result<Lsn> StreamHandshake::fork_of(std::uint32_t timeline) const {
   const std::optional<Lsn> fork = slot_ != nullptr ? slot_->fork_of(timeline) : std::nullopt;
   if (!fork) {
     return fail(ErrorKind::fatal,
@@ -314,7 +316,7 @@ Result<Lsn> Recovery::fork_of(std::uint32_t timeline) const {
 }
 
 /// Returns a warning if the checkpoint is from another server and the policy is to discard it.
-std::optional<std::string> Recovery::replaced_server() const {
+std::optional<std::string> StreamHandshake::replaced_server() const {
   const std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
   const SlotIdentity& identity = ports_.source.identity();
   if (policy_.on_slot_lost != OnSlotLost::recreate || !stored ||
@@ -331,7 +333,7 @@ std::optional<std::string> Recovery::replaced_server() const {
 
 /// Returns the checkpoint as it applies to the server's timeline. A checkpoint from before a
 /// promotion is clamped to the fork, because later LSNs refer to different rows.
-Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() const {
+Result<std::optional<StoredPosition>> StreamHandshake::checkpoint_in_this_history() const {
   std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
   const SlotIdentity& identity = ports_.source.identity();
   if (ever_streamed_ && identity.timeline != joined_identity_.timeline) {
@@ -375,8 +377,8 @@ Result<std::optional<StoredPosition>> Recovery::checkpoint_in_this_history() con
 }
 
 /// Begins a recovery if one is due, which makes the slot's gap no fault.
-Result<SlotVerdict> Recovery::judge_or_recover(const std::optional<StoredPosition>& stored,
-                                               Now now) {
+Result<SlotVerdict> StreamHandshake::judge_or_recover(const std::optional<StoredPosition>& stored,
+                                                      Now now) {
   const SlotIdentity& identity = ports_.source.identity();
   const Lsn fork = stored ? fork_of(stored->identity.timeline).value_or(Lsn()) : Lsn();
   auto exact = without_margin(stored, receipts_.exact_position());
@@ -409,7 +411,7 @@ Result<SlotVerdict> Recovery::judge_or_recover(const std::optional<StoredPositio
   return SlotVerdict();
 }
 
-Result<> Recovery::validate_slot(std::optional<StoredPosition>& stored, Now now) {
+Result<> StreamHandshake::validate_slot(std::optional<StoredPosition>& stored, Now now) {
   Result<SlotVerdict> judged = judge_or_recover(stored, now);
   // The loaded checkpoint shows the gap, but a later one of this relay may still be in flight, and
   // its margin would hide the gap from the next start.
@@ -456,7 +458,7 @@ Result<> Recovery::validate_slot(std::optional<StoredPosition>& stored, Now now)
 /// receipts share the server's history, so a restore takes their position back too. The checkpoint
 /// has to agree, since a dump may have brought receipts from another copy of the server. While a
 /// gap is open, the replay may hold the only copy of its events.
-Lsn Recovery::delivered_before(const std::optional<StoredPosition>& stored) const {
+Lsn StreamHandshake::delivered_before(const std::optional<StoredPosition>& stored) const {
   const Lsn receipted = receipts_.position_of_same_selection();
   if (ports_.sink.transactional() != nullptr || !stored || stored->exactly_once ||
       !stored->point.snapshot.empty() || ports_.source.traits().gives_older_rows ||
@@ -467,7 +469,7 @@ Lsn Recovery::delivered_before(const std::optional<StoredPosition>& stored) cons
   return receipted <= stored->point.lsn ? receipted : stored->flushed;
 }
 
-Result<Recovery::Joined> Recovery::join(Now now) {
+Result<StreamHandshake::Joined> StreamHandshake::join(Now now) {
   ChangeSource& source = ports_.source;
   OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());
   const bool first = !ever_streamed_;
@@ -519,7 +521,7 @@ Result<Recovery::Joined> Recovery::join(Now now) {
   return joined;
 }
 
-void Recovery::resume(Now now) {
+void StreamHandshake::resume(Now now) {
   state_ = State::open;
   note_catalog(now);
   // Each stream signs the checkpoint even if nothing moves, so that its number is stored. A
@@ -530,7 +532,7 @@ void Recovery::resume(Now now) {
   }
 }
 
-Result<> Recovery::start_tracker(Now now) {
+Result<> StreamHandshake::start_tracker(Now now) {
   if (auto started =
           tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name);
       !started) {
@@ -552,7 +554,7 @@ Result<> Recovery::start_tracker(Now now) {
   return {};
 }
 
-Result<> Recovery::apply(const StoredPosition& stored, Joined& joined) {
+Result<> StreamHandshake::apply(const StoredPosition& stored, Joined& joined) {
   ResumePoint point = stored.point;
   // While the source reads a table, positions are synthetic and cannot be checked against the WAL.
   if (!ports_.source.traits().gives_older_rows) {
@@ -564,7 +566,7 @@ Result<> Recovery::apply(const StoredPosition& stored, Joined& joined) {
   return {};
 }
 
-Result<> Recovery::checked(Result<> result, Now now) {
+Result<> StreamHandshake::checked(Result<> result, Now now) {
   if (!result) {
     return result;
   }
@@ -580,7 +582,7 @@ Result<> Recovery::checked(Result<> result, Now now) {
 
 /// Removes a dead letter from the store if the checkpoint says that it was resent. This waits until
 /// the checkpoint has been verified against the server's WAL.
-void Recovery::remove_retried(Now now) {
+void StreamHandshake::remove_retried(Now now) {
   if (!resumed_.retried_row.commit_lsn.is_valid() || ports_.letter_reader == nullptr ||
       !history_.vouches_for(resumed_.lsn)) {
     return;
@@ -592,7 +594,7 @@ void Recovery::remove_retried(Now now) {
   ports_.letter_reader->resolve(sent, now);
 }
 
-void Recovery::save(SaveMode mode, Now now) {
+void StreamHandshake::save(SaveMode mode, Now now) {
   OUTRIDER_CHECK(state_ == State::open && joined_, "a checkpoint follows the slot's validation");
   Lsn lsn = note_position(now);
   // An older release may rewrite this checkpoint to record a gap. If that were beyond the receipts,
@@ -603,7 +605,7 @@ void Recovery::save(SaveMode mode, Now now) {
   ports_.checkpoints.save(lsn, mode, now);
 }
 
-void Recovery::save_receipts(SaveMode mode) {
+void StreamHandshake::save_receipts(SaveMode mode) {
   if (!receipts_.in_use()) return;
   // The stored position is the evidence of a moved slot, so it stays until that gap is durable.
   const bool has_gap = (slot_ != nullptr && slot_->has_unstored_gaps()) ||
@@ -623,7 +625,7 @@ void Recovery::save_receipts(SaveMode mode) {
 }
 
 /// Sets the snapshot state and WAL fingerprint of the next checkpoint, and returns its position.
-Lsn Recovery::note_position(Now now) {
+Lsn StreamHandshake::note_position(Now now) {
   const ResumePoint own = flushed_point();
   ports_.checkpoints.note_snapshot(own.snapshot, now);
   if (Transactional* transactions = ports_.sink.transactional()) {
@@ -632,7 +634,7 @@ Lsn Recovery::note_position(Now now) {
   return own.lsn;
 }
 
-void Recovery::note_catalog(Now now) {
+void StreamHandshake::note_catalog(Now now) {
   if (slot_ == nullptr || !ready()) return;
   ports_.checkpoints.note_catalog(slot_->catalog(), now);
   if (!slot_->has_unstored_gaps()) return;
@@ -643,15 +645,15 @@ void Recovery::note_catalog(Now now) {
   }
 }
 
-ResumePoint Recovery::written(const ResumePoint& point) const {
+ResumePoint StreamHandshake::written(const ResumePoint& point) const {
   return slot_ != nullptr ? slot_->written(point) : point;
 }
 
-std::chrono::microseconds Recovery::clock_ahead() const {
+std::chrono::microseconds StreamHandshake::clock_ahead() const {
   return slot_ != nullptr ? slot_->clock_ahead() : std::chrono::microseconds{};
 }
 
-void Recovery::report(const SlotVerdict& verdict) {
+void StreamHandshake::report(const SlotVerdict& verdict) {
   for (const Error& warning : verdict.warnings) {
     if (warning.events_may_be_missing && slot_ != nullptr) slot_->note_gap(warning);
   }
@@ -660,7 +662,7 @@ void Recovery::report(const SlotVerdict& verdict) {
   }
 }
 
-Lsn Recovery::confirmable(Lsn confirmed) const {
+Lsn StreamHandshake::confirmable(Lsn confirmed) const {
   if (state_ != State::open) {
     return confirmed;
   }
@@ -671,7 +673,7 @@ Lsn Recovery::confirmable(Lsn confirmed) const {
 /// Builds the standby status update. While replayed WAL is being checked for a server restore, the
 /// flushed LSN is also reported as the received LSN. The check may need the server's WAL position,
 /// which an idle server sends only to a client that appears to be behind.
-StandbyStatus Recovery::status(Lsn confirmed) const {
+StandbyStatus StreamHandshake::status(Lsn confirmed) const {
   const Lsn flushed = confirmable(confirmed);
   const bool unchecked = ports_.source.traits().replays && (!joined_ || history_.checking());
   return {unchecked ? flushed : tracker_.received_lsn(), flushed};

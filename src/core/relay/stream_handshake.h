@@ -1,4 +1,4 @@
-// Recovery runs the handshake between acquiring the slot and the first row, and verifies the WAL.
+// StreamHandshake runs the steps from acquiring the slot to the first row, and verifies the WAL.
 //
 // It loads the checkpoint, validates the slot against it, and sets the position to resume from.
 // Owns the handshake state and the WAL history. Only this class asks the store to write, and only
@@ -18,9 +18,9 @@
 
 namespace outrider {
 
-class Recovery {
+class StreamHandshake {
  public:
-  Recovery(const SlotPolicy& policy, const RelayPorts& ports, AckTracker& tracker);
+  StreamHandshake(const SlotPolicy& policy, const RelayPorts& ports, AckTracker& tracker);
 
   // When a replication stream starts, the relay calls the following functions in order.
 
@@ -149,7 +149,7 @@ class Recovery {
 
   const SlotPolicy policy_;
   const RelayPorts ports_;
-  SlotRecovery* const slot_;
+  SlotHandshake* const slot_;
   TableRecovery* const tables_;
   AckTracker& tracker_;
 

@@ -17,15 +17,15 @@ namespace outrider {
 struct Tenure {
   Tenure(const RelayOptions& options, const RelayPorts& ports, RelayCounters& counters,
          Traffic& traffic)
-      : recovery(options.slot, ports, tracker),
-        publisher(options, ports, tracker, recovery, counters, traffic),
-        handler(ports, tracker, recovery, publisher, counters, traffic),
+      : handshake(options.slot, ports, tracker),
+        publisher(options, ports, tracker, handshake, counters, traffic),
+        handler(ports, tracker, handshake, publisher, counters, traffic),
         confirmer(options) {}
   Tenure(const Tenure&) = delete;
   Tenure& operator=(const Tenure&) = delete;
 
   AckTracker tracker;
-  Recovery recovery;
+  StreamHandshake handshake;
   Publisher publisher;
   TransactionHandler handler;
   Confirmer confirmer;

@@ -51,14 +51,14 @@ Lsn name_of(const LogicalMessage& message) {
 }  // namespace
 
 TransactionHandler::TransactionHandler(const RelayPorts& ports, AckTracker& tracker,
-                                       Recovery& recovery, Publisher& publisher,
+                                       StreamHandshake& handshake, Publisher& publisher,
                                        RelayCounters& counters, Traffic& traffic)
     : source_(ports.source),
       mapper_(ports.mapper),
       journal_(ports.journal),
       transactional_(ports.sink.transactional() != nullptr),
       tracker_(tracker),
-      recovery_(recovery),
+      handshake_(handshake),
       publisher_(publisher),
       counters_(counters),
       traffic_(traffic) {}
@@ -86,7 +86,7 @@ Outcome TransactionHandler::handle(const PendingChange& pending, Now now) {
 /// Handles a BEGIN. The xid, LSN and time in `in_wal` must be the same each time this WAL is read,
 /// because a difference on replay is taken to mean that the server was restored.
 Outcome TransactionHandler::on_begin(const Begin& begin, const Begin& in_wal, Now now) {
-  if (auto checked = recovery_.check_begin(in_wal, now); !checked) {
+  if (auto checked = handshake_.check_begin(in_wal, now); !checked) {
     return bad_stream(std::move(checked).error());
   }
   auto settled = tracker_.begin(begin.commit_lsn, begin.commit_time);
@@ -107,7 +107,7 @@ Outcome TransactionHandler::on_insert(const PendingChange& pending, const Insert
   if (open_.settled_before) {
     const Result<MapOutcome> mapped = mapper_.map(insert, open_.context, row_);
     const bool is_event = !mapped || *mapped == MapOutcome::event;
-    if (is_event && !recovery_.receipts().identify(pending.change)) return Handled::held;
+    if (is_event && !handshake_.receipts().identify(pending.change)) return Handled::held;
     Outcome skipped = skip_settled(is_event, now);
     if (skipped && is_event) keep_for_receipt(ReceiptLedger::Reason::skipped, 0);
     return skipped;
@@ -220,7 +220,7 @@ Outcome TransactionHandler::skip_filtered(Now now) {
 }
 
 Outcome TransactionHandler::skip_settled(bool is_event, Now now) {
-  if (auto checked = is_event ? recovery_.check_event(now) : Result<>(); !checked) {
+  if (auto checked = is_event ? handshake_.check_event(now) : Result<>(); !checked) {
     return bad_stream(std::move(checked).error());
   }
   ++counters_.known_rows;
@@ -231,7 +231,7 @@ Outcome TransactionHandler::skip_settled(bool is_event, Now now) {
 /// if any.
 Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fault, Now now) {
   if (open_.rows == 0) {
-    if (auto checked = recovery_.check_event(now); !checked) {
+    if (auto checked = handshake_.check_event(now); !checked) {
       return bad_stream(std::move(checked).error());
     }
   }
@@ -239,7 +239,7 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
   if (!row) {
     return bad_stream(std::move(row).error());
   }
-  if (!pending.undecodable && !recovery_.receipts().identify(pending.change)) return Handled::held;
+  if (!pending.undecodable && !handshake_.receipts().identify(pending.change)) return Handled::held;
   if (row->wanted) {
     if (fault == nullptr) {
       put_annotations(open_.annotations.headers(), row_.record.headers);
@@ -267,8 +267,8 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
   if (transactional_ || resumes_split()) {
     open_.digest = digest_with(open_.digest, row_.event);
   }
-  if (resumes_split() && open_.rows == recovery_.resumed().partial_rows &&
-      open_.digest != recovery_.resumed().partial_digest) {
+  if (resumes_split() && open_.rows == handshake_.resumed().partial_rows &&
+      open_.digest != handshake_.resumed().partial_digest) {
     return must_stop(split_differs());
   }
   if (tracker_.at_newest() && tracker_.in_flight(AckTracker::Place::dead_letters) == 0) {
@@ -278,7 +278,7 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
 }
 
 void TransactionHandler::keep_for_receipt(ReceiptLedger::Reason reason, std::uint64_t sequence) {
-  ReceiptLedger& receipts = recovery_.receipts();
+  ReceiptLedger& receipts = handshake_.receipts();
   if (!receipts.in_use()) return;
   const bool is_from_table = source_.traits().gives_older_rows;
   receipts.keep(reason, sequence, is_from_table ? Lsn() : open_.context.commit_lsn);
@@ -296,10 +296,10 @@ Outcome TransactionHandler::on_commit(const Commit& commit, Now now) {
     // or each event of a parked key would stop the stream for a write to the database.
     return Handled::held;
   }
-  if (resumes_split() && open_.rows > 0 && open_.rows < recovery_.resumed().partial_rows) {
+  if (resumes_split() && open_.rows > 0 && open_.rows < handshake_.resumed().partial_rows) {
     return must_stop(split_differs());
   }
-  if (auto checked = recovery_.check_passed(commit.commit_end_lsn, now); !checked) {
+  if (auto checked = handshake_.check_passed(commit.commit_end_lsn, now); !checked) {
     return bad_stream(std::move(checked).error());
   }
   if (!open_.settled_before) {
@@ -331,14 +331,14 @@ void TransactionHandler::mark_rows(Now now) {
 
 /// Whether the open transaction's first rows are already in Kafka and so are skipped.
 bool TransactionHandler::resumes_split() const {
-  const ResumePoint& resumed = recovery_.resumed();
+  const ResumePoint& resumed = handshake_.resumed();
   return resumed.partial_digest != 0 && open_.context.commit_lsn == resumed.partial_commit_lsn;
 }
 
 Error TransactionHandler::split_differs() const {
   return never_retried(
       {ErrorKind::configuration,
-       "the first " + std::to_string(recovery_.resumed().partial_rows) + " rows of transaction " +
+       "the first " + std::to_string(handshake_.resumed().partial_rows) + " rows of transaction " +
            open_.context.commit_lsn.to_string() +
            " are in Kafka, but it begins with other rows now: the outbox tables, message prefixes, "
            "filter, publication or id column were changed in its middle",

@@ -28,7 +28,7 @@ class TransactionHandler {
   };
   using Outcome = Expected<Handled, Failure>;
 
-  TransactionHandler(const RelayPorts& ports, AckTracker& tracker, Recovery& recovery,
+  TransactionHandler(const RelayPorts& ports, AckTracker& tracker, StreamHandshake& handshake,
                      Publisher& publisher, RelayCounters& counters, Traffic& traffic);
 
   /// Handles one decoded change: a row, a logical message, a BEGIN, a COMMIT or an ignored change.
@@ -64,7 +64,7 @@ class TransactionHandler {
   EventJournal* const journal_;
   const bool transactional_;
   AckTracker& tracker_;
-  Recovery& recovery_;
+  StreamHandshake& handshake_;
   Publisher& publisher_;
   RelayCounters& counters_;
   Traffic& traffic_;

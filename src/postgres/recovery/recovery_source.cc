@@ -36,7 +36,7 @@ RecoverySource::RecoverySource(EventLoop& loop, PipelineConfig config, DsnProvid
       dsn_(std::move(dsn)),
       note_(std::move(note)),
       inner_(inner),
-      slot_(*inner.recovery()),
+      slot_(*inner.handshake()),
       wal_(wal),
       receipts_(receipts) {
   if (config_.outbox.messages.prefixes.empty()) wal_.replace_lost_slots();

@@ -35,7 +35,7 @@ struct RecoveryStatus {
   std::uint64_t all_rows = 0;          ///< Of those, and of the running one.
 };
 
-class RecoverySource final : public ChangeSource, public SlotRecovery, public TableRecovery {
+class RecoverySource final : public ChangeSource, public SlotHandshake, public TableRecovery {
  public:
   /// `inner` is `wal`, or the snapshot before it. `config` has passed with_native_columns().
   RecoverySource(EventLoop& loop, PipelineConfig config, DsnProvider dsn, NoteSink note,
@@ -54,7 +54,7 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void close() override;
   SourceTraits traits() const override;
-  SlotRecovery* recovery() override { return this; }
+  SlotHandshake* handshake() override { return this; }
   std::string_view refused_bytes() const override { return inner_.refused_bytes(); }
   std::string_view server_run() const override { return inner_.server_run(); }
   void release_change() override { inner_.release_change(); }
@@ -141,7 +141,7 @@ class RecoverySource final : public ChangeSource, public SlotRecovery, public Ta
   const DsnProvider dsn_;
   const NoteSink note_;
   ChangeSource& inner_;
-  SlotRecovery& slot_;
+  SlotHandshake& slot_;
   WalSource& wal_;
   const ReceiptTable& receipts_;
 

@@ -12,10 +12,10 @@
 
 namespace outrider {
 
-class SlotSource : public ChangeSource, public SlotRecovery {
+class SlotSource : public ChangeSource, public SlotHandshake {
  public:
   SourceTraits traits() const final { return {.replays = true}; }
-  SlotRecovery* recovery() final { return this; }
+  SlotHandshake* handshake() final { return this; }
 
   /// A slot was made and its snapshot is exported by this name, until snapshot_taken(); null: none
   /// is on offer. Only where source.snapshot asks for one.

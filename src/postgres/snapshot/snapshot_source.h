@@ -39,7 +39,7 @@ struct SnapshotStatus {
 
 const char* to_string(SnapshotStatus::State state);
 
-class SnapshotSource final : public ChangeSource, public SlotRecovery {
+class SnapshotSource final : public ChangeSource, public SlotHandshake {
  public:
   /// Errors: `configuration` for an entry of outbox.tables that is no name or pattern.
   static Result<std::unique_ptr<SnapshotSource>> create(EventLoop& loop, const SourceConfig& source,
@@ -84,7 +84,7 @@ class SnapshotSource final : public ChangeSource, public SlotRecovery {
   SourceTraits traits() const override {
     return {.replays = true, .begins_anew = anew_, .gives_older_rows = stage_ == Stage::rows};
   }
-  SlotRecovery* recovery() override { return this; }
+  SlotHandshake* handshake() override { return this; }
   const SlotIdentity& identity() const override { return inner_.identity(); }
   std::optional<Lsn> fork_of(std::uint32_t timeline) const override {
     return inner_.fork_of(timeline);

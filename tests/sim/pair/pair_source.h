@@ -12,7 +12,7 @@
 
 namespace outrider::sim::pair {
 
-class PairSource final : public ChangeSource, public SlotRecovery, public Peers {
+class PairSource final : public ChangeSource, public SlotHandshake, public Peers {
  public:
   explicit PairSource(Servers& servers) : servers_(servers), database_(servers.database) {}
   ~PairSource() override { release_slot(); }
@@ -86,7 +86,7 @@ class PairSource final : public ChangeSource, public SlotRecovery, public Peers 
   SourceState state() const override { return link_.state; }
   SourceTraits traits() const override { return {.replays = true}; }
   const SlotIdentity& identity() const override { return database_.identity; }
-  SlotRecovery* recovery() override { return this; }
+  SlotHandshake* handshake() override { return this; }
   std::optional<Lsn> fork_of(std::uint32_t /*timeline*/) const override { return std::nullopt; }
   Lsn wal_end() const override { return database_.wal_end(); }
   void allow_creation() override {}

@@ -36,7 +36,7 @@ struct Failures {
   bool was_reached() const { return at != 0 && calls >= at; }
 };
 
-class ScriptedSource final : public ChangeSource, public SlotRecovery {
+class ScriptedSource final : public ChangeSource, public SlotHandshake {
  public:
   ScriptedSource(Trace& trace, Failures& failures) : trace_(trace), failures_(failures) {}
 
@@ -124,7 +124,7 @@ class ScriptedSource final : public ChangeSource, public SlotRecovery {
     return {};
   }
   SourceTraits traits() const override { return {.begins_anew = anew}; }
-  SlotRecovery* recovery() override { return this; }
+  SlotHandshake* handshake() override { return this; }
   void finish() override {
     trace_.push_back("finish");
     state_ = SourceState::finishing;
