@@ -44,11 +44,11 @@ bool FailureJudge::Destination::allows(BlindVerdict verdict) {
   return std::exchange(blind_verdict, std::max(blind_verdict, verdict)) < verdict;
 }
 
-/// A record without a key is a lane of its own, and so is a dead letter.
-std::size_t FailureJudge::lane_of(const QueuedMessage& queued) const {
+/// A record without a key is a group of its own, and so is a dead letter.
+std::size_t FailureJudge::group_of(const QueuedMessage& queued) const {
   const Record& record = queued.message->record;
   if (queued.refused_before) return ~event_of(queued);
-  return (lanes_by_topic_ ? text_hash(record.topic) * 31 : 0) +
+  return (groups_by_topic_ ? text_hash(record.topic) * 31 : 0) +
          (record.key ? text_hash(*record.key) : event_of(queued));
 }
 
@@ -69,7 +69,7 @@ void FailureJudge::sending(const QueuedMessage& queued, std::uint64_t ticket) {
     failures_.clear();
   }
   if (failures_.empty()) return;
-  const auto found = failures_.find(lane_of(queued));
+  const auto found = failures_.find(group_of(queued));
   if (found == failures_.end()) return;
   Failure& failure = found->second;
   const Destination& destination = destination_of(queued.message->record);
@@ -91,7 +91,7 @@ void FailureJudge::delivered(const QueuedMessage& queued, std::uint64_t ticket, 
   if (!queued.refused_before) newest_sequence_ = std::max(newest_sequence_, queued.sequence);
   bool had_failed = false;
   if (!failures_.empty()) {
-    const auto ended = failures_.extract(lane_of(queued));
+    const auto ended = failures_.extract(group_of(queued));
     had_failed =
         !ended.empty() && !queued.refused_before && ended.mapped().event == event_of(queued);
   }
@@ -113,7 +113,7 @@ FailureJudge::Verdict FailureJudge::failed(const QueuedMessage& queued, bool has
                                            const SendOutcome& outcome, MonoTime now) {
   if (failures_.size() >= sweep_at_) forget_old(now);
   Destination& destination = destination_of(queued.message->record);
-  Failure& failure = failures_[lane_of(queued)];
+  Failure& failure = failures_[group_of(queued)];
   if (queued.refused_before) {
     const bool others_pass = destination.newest_ticket > failure.ticket &&
                              has_delivered_lately(destination, now) &&

@@ -41,9 +41,9 @@ class FailureJudge {
     repeated,  ///< As at_fault, and so was the previous message of its key.
   };
 
-  FailureJudge(std::chrono::milliseconds patience, Lanes lanes, bool destination_per_topic)
+  FailureJudge(std::chrono::milliseconds patience, Grouping grouping, bool destination_per_topic)
       : patience_(patience),
-        lanes_by_topic_(lanes == Lanes::by_topic_and_key),
+        groups_by_topic_(grouping == Grouping::by_topic_and_key),
         destination_per_topic_(destination_per_topic) {}
 
   /// While the relay reads no rows, no further message can show that the destination works.
@@ -108,7 +108,7 @@ class FailureJudge {
     bool at_fault = false;
   };
 
-  std::size_t lane_of(const QueuedMessage& queued) const;
+  std::size_t group_of(const QueuedMessage& queued) const;
   Destination& destination_of(const Record& record);
   /// How long a delivery, or a verdict against a key, still says something.
   MonoTime::duration memory() const;
@@ -120,13 +120,13 @@ class FailureJudge {
   void forget_old(MonoTime now);
 
   const std::chrono::milliseconds patience_;
-  const bool lanes_by_topic_;
+  const bool groups_by_topic_;
   const bool destination_per_topic_;
   bool reading_ = true;
   bool stream_waits_ = false;
   Destination whole_;                                    ///< All destinations together.
   std::unordered_map<std::size_t, Destination> topics_;  ///< By a hash of the topic.
-  std::unordered_map<std::size_t, Failure> failures_;    ///< By a hash of the lane's name.
+  std::unordered_map<std::size_t, Failure> failures_;    ///< By a hash of the group's name.
   std::unordered_set<std::size_t> counted_invalid_;      ///< Hashes of their contents.
   std::size_t sweep_at_ = kKeysKept;
   std::uint64_t last_ticket_ = 0;      ///< Of the last send.

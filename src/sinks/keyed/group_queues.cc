@@ -32,11 +32,11 @@ class Batch {
     bytes_ += queued.message->record.value.value_or("").size();
     messages_.push_back(std::move(queued));
   }
-  /// Adds the first messages of a lane, as far as they fit.
-  void add_from(std::list<QueuedMessage>* lane) {
-    for (; lane != nullptr && !lane->empty() && admits(lane->front()); lane->pop_front()) {
-      lane->front().follows = true;
-      add(std::move(lane->front()));
+  /// Adds the first messages of a group, as far as they fit.
+  void add_from(std::list<QueuedMessage>* group) {
+    for (; group != nullptr && !group->empty() && admits(group->front()); group->pop_front()) {
+      group->front().follows = true;
+      add(std::move(group->front()));
     }
   }
   std::vector<QueuedMessage>& messages() { return messages_; }
@@ -54,57 +54,57 @@ class Batch {
 
 }  // namespace
 
-bool LaneQueues::name_lane(const Record& record) {
+bool GroupQueues::name_group(const Record& record) {
   name_.clear();
-  if (kind_ == Lanes::single) return true;
+  if (kind_ == Grouping::single) return true;
   if (!record.key) return false;
-  if (kind_ == Lanes::by_topic_and_key) name_.append(record.topic).push_back('\0');
+  if (kind_ == Grouping::by_topic_and_key) name_.append(record.topic).push_back('\0');
   name_.append(*record.key);
   return true;
 }
 
-void LaneQueues::add(QueuedMessage queued) {
+void GroupQueues::add(QueuedMessage queued) {
   ++size_;
   ++aggregates_[aggregate_hash(queued.message->row.event.aggregate_id)];
-  if (name_lane(queued.message->record)) {
-    if (const auto [lane, is_new] = behind_.try_emplace(name_); !is_new) {
-      lane->second.push_back(std::move(queued));
+  if (name_group(queued.message->record)) {
+    if (const auto [group, is_new] = behind_.try_emplace(name_); !is_new) {
+      group->second.push_back(std::move(queued));
       return;
     }
   }
   put_back(std::move(queued));
 }
 
-std::size_t LaneQueues::length_before(const Record& record) {
-  if (!name_lane(record)) return 0;
-  const auto lane = behind_.find(name_);
-  return lane == behind_.end() ? 0 : lane->second.size() + 1;
+std::size_t GroupQueues::length_before(const Record& record) {
+  if (!name_group(record)) return 0;
+  const auto group = behind_.find(name_);
+  return group == behind_.end() ? 0 : group->second.size() + 1;
 }
 
-bool LaneQueues::share_lane(const Record& one, const Record& other) {
-  if (!name_lane(one)) return false;
+bool GroupQueues::share_group(const Record& one, const Record& other) {
+  if (!name_group(one)) return false;
   const std::string name = name_;
-  return name_lane(other) && name_ == name;
+  return name_group(other) && name_ == name;
 }
 
-bool LaneQueues::may_hold_aggregate(std::string_view aggregate_id) const {
+bool GroupQueues::may_hold_aggregate(std::string_view aggregate_id) const {
   return aggregates_.contains(aggregate_hash(aggregate_id));
 }
 
-void LaneQueues::count_out(const QueuedMessage& queued) {
+void GroupQueues::count_out(const QueuedMessage& queued) {
   --size_;
   const auto count = aggregates_.find(aggregate_hash(queued.message->row.event.aggregate_id));
   if (--count->second == 0) aggregates_.erase(count);
 }
 
-std::list<QueuedMessage>* LaneQueues::lane_of(const QueuedMessage& queued) {
-  return name_lane(queued.message->record) ? &behind_.at(name_) : nullptr;
+std::list<QueuedMessage>* GroupQueues::group_of(const QueuedMessage& queued) {
+  return name_group(queued.message->record) ? &behind_.at(name_) : nullptr;
 }
 
-std::vector<QueuedMessage> LaneQueues::take(const BatchLimits& limits) {
+std::vector<QueuedMessage> GroupQueues::take(const BatchLimits& limits) {
   Batch batch(limits);
   batch.add(take_oldest());
-  if (!batch.is_full()) batch.add_from(lane_of(batch.messages().back()));
+  if (!batch.is_full()) batch.add_from(group_of(batch.messages().back()));
   // Messages of other topics are passed over, but only a few, so that a send stays cheap.
   std::vector<QueuedMessage> passed;
   while (!batch.is_full() && !ready_.empty() && passed.size() < 4 * limits.messages) {
@@ -113,13 +113,13 @@ std::vector<QueuedMessage> LaneQueues::take(const BatchLimits& limits) {
       continue;
     }
     batch.add(take_oldest());
-    batch.add_from(lane_of(batch.messages().back()));
+    batch.add_from(group_of(batch.messages().back()));
   }
   for (QueuedMessage& each : passed) put_back(std::move(each));
   return std::move(batch.messages());
 }
 
-std::vector<QueuedMessage> LaneQueues::take_doubtful(const BatchLimits& limits) {
+std::vector<QueuedMessage> GroupQueues::take_doubtful(const BatchLimits& limits) {
   took_untried_ = failed_.messages.empty() || (!took_untried_ && !untried_.messages.empty());
   auto& [messages, took_last] = took_untried_ ? untried_ : failed_;
   took_last = !took_last;
@@ -128,15 +128,15 @@ std::vector<QueuedMessage> LaneQueues::take_doubtful(const BatchLimits& limits) 
   Batch batch(limits);
   batch.add(std::move(*taken));
   messages.erase(taken);
-  if (!batch.is_full()) batch.add_from(lane_of(batch.messages().back()));
+  if (!batch.is_full()) batch.add_from(group_of(batch.messages().back()));
   return std::move(batch.messages());
 }
 
-void LaneQueues::trust_untried() {
+void GroupQueues::trust_untried() {
   for (QueuedMessage& each : std::exchange(untried_.messages, {})) put_back(std::move(each));
 }
 
-std::optional<QueuedMessage> LaneQueues::take_out(std::uint64_t sequence) {
+std::optional<QueuedMessage> GroupQueues::take_out(std::uint64_t sequence) {
   std::optional<QueuedMessage> taken;
   const auto take_from = [&](auto& messages) {
     const auto found = std::ranges::find(messages, sequence, &QueuedMessage::sequence);
@@ -151,33 +151,33 @@ std::optional<QueuedMessage> LaneQueues::take_out(std::uint64_t sequence) {
   return taken;
 }
 
-std::list<QueuedMessage> LaneQueues::take_followers(const QueuedMessage& queued) {
+std::list<QueuedMessage> GroupQueues::take_followers(const QueuedMessage& queued) {
   std::list<QueuedMessage> followers;
-  std::list<QueuedMessage>* const lane = lane_of(queued);
-  if (lane == nullptr) return followers;
+  std::list<QueuedMessage>* const group = group_of(queued);
+  if (group == nullptr) return followers;
   const std::string_view aggregate = queued.message->row.event.aggregate_id;
-  for (auto next = lane->begin(); next != lane->end();) {
+  for (auto next = group->begin(); next != group->end();) {
     const auto each = next++;
     if (each->message->row.event.aggregate_id == aggregate &&
         each->refused_before == queued.refused_before) {
       count_out(*each);
-      followers.splice(followers.end(), *lane, each);
+      followers.splice(followers.end(), *group, each);
     }
   }
   return followers;
 }
 
-QueuedMessage LaneQueues::take_oldest() {
+QueuedMessage GroupQueues::take_oldest() {
   std::ranges::pop_heap(ready_, std::greater(), &QueuedMessage::sequence);
   QueuedMessage oldest = std::move(ready_.back());
   ready_.pop_back();
   return oldest;
 }
 
-void LaneQueues::put_back(QueuedMessage queued) {
+void GroupQueues::put_back(QueuedMessage queued) {
   if (std::exchange(queued.follows, false)) {
-    std::list<QueuedMessage>* const lane = lane_of(queued);
-    lane->push_front(std::move(queued));
+    std::list<QueuedMessage>* const group = group_of(queued);
+    group->push_front(std::move(queued));
     return;
   }
   if (queued.has_failed) {
@@ -188,17 +188,17 @@ void LaneQueues::put_back(QueuedMessage queued) {
   std::ranges::push_heap(ready_, std::greater(), &QueuedMessage::sequence);
 }
 
-void LaneQueues::finish(const QueuedMessage& queued) {
+void GroupQueues::finish(const QueuedMessage& queued) {
   count_out(queued);
-  if (queued.follows || !name_lane(queued.message->record)) return;
-  const auto lane = behind_.find(name_);
-  OUTRIDER_CHECK(lane != behind_.end(), "a lane lasts until its last message is finished");
-  if (lane->second.empty()) {
-    behind_.erase(lane);
+  if (queued.follows || !name_group(queued.message->record)) return;
+  const auto group = behind_.find(name_);
+  OUTRIDER_CHECK(group != behind_.end(), "a group lasts until its last message is finished");
+  if (group->second.empty()) {
+    behind_.erase(group);
     return;
   }
-  put_back(std::move(lane->second.front()));
-  lane->second.pop_front();
+  put_back(std::move(group->second.front()));
+  group->second.pop_front();
 }
 
 }  // namespace outrider

@@ -1,6 +1,6 @@
-// LaneQueues picks the next messages to send, so that each lane has at most one send in flight.
+// GroupQueues picks the next messages to send, so that each group has at most one send in flight.
 //
-// A lane is a queue of messages that must stay in order, usually those of one key. A lane's next
+// A group is a queue of messages that must stay in order, usually those of one key. A group's next
 // message becomes ready when finish() is called for the previous one. The oldest ready message is
 // sent first, since it keeps the slot's confirmed LSN from advancing. Messages that are likely to
 // fail (the doubtful ones) wait apart, so that they cannot crowd out the rest. Thread: loop. Pure.
@@ -29,7 +29,7 @@ struct QueuedMessage {
   static constexpr std::uint32_t kAnyBatch = std::numeric_limits<std::uint32_t>::max();
 
   std::uint64_t sequence = 0;
-  MessagePtr message;  ///< Names the lane, also when `parts` are sent in its place.
+  MessagePtr message;  ///< Names the group, also when `parts` are sent in its place.
   MonoTime taken_at{};
   std::unique_ptr<MessageParts> parts = nullptr;
   std::uint32_t times_put_off = 0;
@@ -37,19 +37,19 @@ struct QueuedMessage {
   std::uint32_t batch_max = kAnyBatch;
   bool refused_before = false;  ///< See ProduceOptions.
   bool suspect = false;         ///< It is next sent with nothing else in flight.
-  bool follows = false;         ///< It is in a batch, behind the first message of its lane.
+  bool follows = false;         ///< It is in a batch, behind the first message of its group.
   bool has_failed = false;      ///< Its last attempt had the outcome `failed`.
 };
 
-class LaneQueues {
+class GroupQueues {
  public:
-  explicit LaneQueues(Lanes lanes) : kind_(lanes) {}
+  explicit GroupQueues(Grouping grouping) : kind_(grouping) {}
 
   void add(QueuedMessage queued);
   /// Returns the oldest ready message, or null.
   const QueuedMessage* next() const { return ready_.empty() ? nullptr : &ready_.front(); }
   /// Removes and returns next(), and the messages that may share its batch. Later messages of their
-  /// lanes wait until finish(). To retry a batch, call put_back() from its last to its first.
+  /// groups wait until finish(). To retry a batch, call put_back() from its last to its first.
   std::vector<QueuedMessage> take(const BatchLimits& limits);
   /// Makes next() doubtful, until trust_untried().
   void doubt_next() { untried_.messages.push_back(take_oldest()); }
@@ -68,26 +68,26 @@ class LaneQueues {
 
   /// Returns whether another message waits behind this one, which was taken.
   bool has_successor(const QueuedMessage& queued) {
-    const std::list<QueuedMessage>* const lane = lane_of(queued);
-    return lane != nullptr && !lane->empty();
+    const std::list<QueuedMessage>* const group = group_of(queued);
+    return group != nullptr && !group->empty();
   }
   /// Returns how many messages would have to be delivered before this record could be sent.
   std::size_t length_before(const Record& record);
-  bool share_lane(const Record& one, const Record& other);
-  /// Returns false only if no message of this aggregate is left, in whichever lane.
+  bool share_group(const Record& one, const Record& other);
+  /// Returns false only if no message of this aggregate is left, in whichever group.
   bool may_hold_aggregate(std::string_view aggregate_id) const;
   /// Returns the number of messages that are queued, in flight or awaiting a retry.
   std::size_t size() const { return size_; }
 
  private:
   /// Stores the record's ordering key in `name_`. Returns false if the record needs no ordering.
-  bool name_lane(const Record& record);
-  /// Returns the messages behind the first of this message's lane; null if it needs no ordering.
-  std::list<QueuedMessage>* lane_of(const QueuedMessage& queued);
+  bool name_group(const Record& record);
+  /// Returns the messages behind the first of this message's group; null if it needs no ordering.
+  std::list<QueuedMessage>* group_of(const QueuedMessage& queued);
   QueuedMessage take_oldest();
   void count_out(const QueuedMessage& queued);
 
-  Lanes kind_;
+  Grouping kind_;
   /// For each ordering key, the messages that wait behind its first undelivered message.
   std::unordered_map<std::string, std::list<QueuedMessage>> behind_;
   std::vector<QueuedMessage> ready_;  ///< The sendable messages, as a heap with the oldest on top.

@@ -17,8 +17,9 @@ constexpr std::chrono::minutes kInvalidRunMemory{2};
 
 bool is_too_large(const Rejection& error) { return error.reason == RejectReason::too_large; }
 
-Lanes lanes_of(const Transport& transport, bool parks_keys) {
-  return parks_keys && transport.lanes() != Lanes::single ? Lanes::by_key : transport.lanes();
+Grouping grouping_of(const Transport& transport, bool parks_keys) {
+  return parks_keys && transport.grouping() != Grouping::single ? Grouping::by_key
+                                                                : transport.grouping();
 }
 
 /// Derives a deduplication id from that of another message.
@@ -38,12 +39,12 @@ KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store, const DeadLetterConfig& letters)
     : transport_(std::move(transport)),
       store_(std::move(store)),
-      lanes_(lanes_of(*transport_, letters.on_poison == OnPoison::park_key)),
+      grouping_(grouping_of(*transport_, letters.on_poison == OnPoison::park_key)),
       batch_limits_(transport_->batch_limits()),
       destination_per_topic_(transport_->has_destination_per_topic()),
       letters_(letters),
-      judge_(transport_->patience(), lanes_, destination_per_topic_),
-      run_(lanes_) {
+      judge_(transport_->patience(), grouping_, destination_per_topic_),
+      run_(grouping_) {
   if (transport_->deduplicates()) identities_.emplace();
 }
 
@@ -67,7 +68,7 @@ ProduceResult KeyedSink::produce(const Record& record, std::uint64_t sequence,
     if (taken != ProduceStatus::accepted) return taken;
     if (!queued.message) queued.message = copy();
     queued.refused_before = options.refused_before;
-    run_.lanes.add(std::move(queued));
+    run_.groups.add(std::move(queued));
     return taken;
   });
 }
@@ -116,7 +117,7 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
     outcome.kind = SendOutcome::Kind::refused;
   }
   if (outcome.kind == SendOutcome::Kind::delivered) {
-    run_.retries.destination_works(destination_of(flight.messages.front()), run_.lanes, now.mono);
+    run_.retries.destination_works(destination_of(flight.messages.front()), run_.groups, now.mono);
     for (QueuedMessage& each : flight.messages) take_delivery(std::move(each), outcome.ticket, now);
     return;
   }
@@ -128,7 +129,7 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
     take_failure(std::move(first), outcome, now);
   } else if (outcome.kind == SendOutcome::Kind::suspected) {
     first.suspect = true;
-    run_.lanes.put_back(std::move(first));
+    run_.groups.put_back(std::move(first));
   } else {
     take_refusal(std::move(first), outcome.error, Blame::record, now);
   }
@@ -140,10 +141,10 @@ void KeyedSink::take_delivery(QueuedMessage queued, std::uint64_t ticket, Now no
   if (!part) judge_.delivered(queued, ticket, now.mono);
   run_.retries.finished(queued, now.mono);
   if (part && queued.parts->advance()) {
-    run_.lanes.put_back(std::move(queued));
+    run_.groups.put_back(std::move(queued));
     return;
   }
-  run_.lanes.finish(queued);
+  run_.groups.finish(queued);
   run_.delivered.push_back(queued.sequence);
 }
 
@@ -156,7 +157,7 @@ void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now)
     if (blameless && !each->follows) {
       run_.retries.put_off(std::move(*each), outcome.error, now.mono, outcome.pause);
     } else {
-      run_.lanes.put_back(std::move(*each));
+      run_.groups.put_back(std::move(*each));
     }
   }
 }
@@ -183,7 +184,7 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
     if (believed) return refuse(Blame::record);
   }
   const Finding finding =
-      judge_.failed(queued, run_.lanes.has_successor(queued), outcome, now.mono);
+      judge_.failed(queued, run_.groups.has_successor(queued), outcome, now.mono);
   const bool at_fault = finding == Finding::at_fault || finding == Finding::repeated;
   // Dead letters are retried one send at a time, so one that waited here would hold up all others.
   if (queued.refused_before) return refuse(at_fault ? Blame::record : Blame::unproven);
@@ -201,7 +202,7 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
   run_.retries.put_off_failed(std::move(queued), outcome, destination, transport_->patience(),
                               now.mono);
   if (finding == Finding::suspect)
-    run_.retries.destination_works(destination, run_.lanes, now.mono);
+    run_.retries.destination_works(destination, run_.groups, now.mono);
 }
 
 /// Whether the relay's policy has a use for a message that is at fault in this way.
@@ -225,7 +226,7 @@ void KeyedSink::give_back_recalled() {
   if (!run_.recalled || run_.halted) return;
   const std::uint64_t sequence = *run_.recalled;
   std::optional<QueuedMessage> queued = run_.retries.take_out(sequence);
-  if (!queued) queued = run_.lanes.take_out(sequence);
+  if (!queued) queued = run_.groups.take_out(sequence);
   if (!queued) return;
   const Rejection error{{ErrorKind::poison, "skipped by an operator", {}, {}}};
   run_.other_reports.emplace_back(TurnedDown{sequence, error, queued->message});
@@ -235,7 +236,7 @@ void KeyedSink::give_back_recalled() {
 void KeyedSink::take_refusal(QueuedMessage queued, const Rejection& error, Blame blame, Now now) {
   if (queued.parts && is_too_large(error) && queued.parts->halve()) {
     run_.retries.finished(queued, now.mono);
-    run_.lanes.put_back(std::move(queued));
+    run_.groups.put_back(std::move(queued));
     return;
   }
   const std::uint64_t sequence = queued.sequence;
@@ -252,7 +253,7 @@ void KeyedSink::drop(std::uint64_t sequence, Now now) {
   auto refused = run_.turned_down.extract(sequence);
   if (refused.empty()) return;
   run_.retries.finished(refused.mapped().first, now.mono);
-  run_.lanes.finish(refused.mapped().first);
+  run_.groups.finish(refused.mapped().first);
 }
 
 void KeyedSink::try_again(std::uint64_t sequence, const Error& why, Now now) {
@@ -268,21 +269,21 @@ ProduceResult KeyedSink::replace(std::uint64_t sequence, const Record& record, N
   if (admitted != ProduceStatus::accepted) return admitted;
   queued.parts = std::make_unique<MessageParts>(std::move(parts));
   run_.retries.finished(queued, now.mono);
-  run_.lanes.put_back(std::move(queued));
+  run_.groups.put_back(std::move(queued));
   run_.turned_down.erase(sequence);
   return admitted;
 }
 
 std::vector<TurnedDown> KeyedSink::take_followers(std::uint64_t sequence) {
   std::vector<TurnedDown> followers;
-  for (QueuedMessage& each : run_.lanes.take_followers(run_.turned_down.at(sequence).first)) {
+  for (QueuedMessage& each : run_.groups.take_followers(run_.turned_down.at(sequence).first)) {
     followers.push_back({each.sequence, {}, std::move(each.message)});
   }
   return followers;
 }
 
 bool KeyedSink::shares_send(const Record& first, const Record& next, std::size_t count) {
-  return count <= batch_limits_.messages && run_.lanes.share_lane(first, next) &&
+  return count <= batch_limits_.messages && run_.groups.share_group(first, next) &&
          (batch_limits_.mixes_topics || first.topic == next.topic);
 }
 
@@ -296,13 +297,13 @@ void KeyedSink::halt(std::uint64_t sequence) {
 }
 
 bool KeyedSink::has_sound_to_send() const {
-  const QueuedMessage* const next = run_.lanes.next();
+  const QueuedMessage* const next = run_.groups.next();
   return next != nullptr && (!next->suspect || run_.in_flight.empty());
 }
 
 bool KeyedSink::has_doubtful_to_send() const {
-  const QueuedMessage* const next = run_.lanes.next();
-  return run_.lanes.has_doubtful() && (next == nullptr || !next->suspect) &&
+  const QueuedMessage* const next = run_.groups.next();
+  return run_.groups.has_doubtful() && (next == nullptr || !next->suspect) &&
          run_.doubtful_in_flight < transport_->doubtful_sends_max();
 }
 
@@ -313,12 +314,12 @@ bool KeyedSink::can_send() const {
 }
 
 void KeyedSink::send_ready(Now now) {
-  run_.retries.release_due(run_.lanes, now.mono);
+  run_.retries.release_due(run_.groups, now.mono);
   const std::uint64_t first_ticket = next_ticket_;
   while (now.mono >= paused_until_ && can_send()) {
-    const QueuedMessage* const next = run_.lanes.next();
+    const QueuedMessage* const next = run_.groups.next();
     if (next != nullptr && !next->suspect && run_.retries.is_out(destination_of(*next))) {
-      run_.lanes.doubt_next();
+      run_.groups.doubt_next();
     } else {
       send_next(now);
     }
@@ -333,7 +334,7 @@ void KeyedSink::send_next(Now now) {
   run_.doubtful_in_flight += doubtful ? 1 : 0;
   const std::uint64_t ticket = next_ticket_++;
   Flight& flight = run_.in_flight[ticket] = {
-      doubtful ? run_.lanes.take_doubtful(batch_limits_) : run_.lanes.take(batch_limits_),
+      doubtful ? run_.groups.take_doubtful(batch_limits_) : run_.groups.take(batch_limits_),
       doubtful};
   run_.messages_in_flight += flight.messages.size();
   for (const QueuedMessage& each : flight.messages) retries_ += each.times_put_off > 0 ? 1 : 0;
@@ -374,7 +375,7 @@ bool KeyedSink::next_report(SinkReport& report) {
 
 void KeyedSink::restart(Now now) {
   transport_->restart(now);
-  run_ = Run(lanes_);
+  run_ = Run(grouping_);
 }
 
 std::optional<MonoTime> KeyedSink::deadline() const {

@@ -35,7 +35,7 @@ namespace outrider {
 class KeyedSink final : public EventSink, private Refusals {
  public:
   /// With a null `store`, no checkpoints are kept. `letters` is the relay's policy: it decides
-  /// which faults are worth reporting, and a key that may be parked has one lane for all topics.
+  /// which faults are worth reporting, and a key that may be parked has one group for all topics.
   explicit KeyedSink(std::unique_ptr<Transport> transport,
                      std::unique_ptr<DrivenCheckpointStore> store = nullptr,
                      const DeadLetterConfig& letters = {});
@@ -69,7 +69,7 @@ class KeyedSink final : public EventSink, private Refusals {
   /// in_flight() counts the messages that await the broker's answer. waiting() counts those that
   /// wait for an earlier message of their key, for transport capacity or for a retry.
   std::size_t in_flight() const { return run_.messages_in_flight; }
-  std::size_t waiting() const { return run_.lanes.size() - in_flight(); }
+  std::size_t waiting() const { return run_.groups.size() - in_flight(); }
 
  private:
   /// One call of Transport::send() or send_batch().
@@ -81,9 +81,9 @@ class KeyedSink final : public EventSink, private Refusals {
   /// The state that restart() discards: queued and in-flight messages, and the delivery reports
   /// that the relay has not yet collected.
   struct Run {
-    explicit Run(Lanes kind) : lanes(kind) {}
+    explicit Run(Grouping kind) : groups(kind) {}
 
-    LaneQueues lanes;
+    GroupQueues groups;
     RetrySchedule retries;
     std::unordered_map<std::uint64_t, Flight> in_flight;  ///< By ticket.
     std::size_t messages_in_flight = 0;
@@ -105,9 +105,9 @@ class KeyedSink final : public EventSink, private Refusals {
   ProduceResult replace(std::uint64_t sequence, const Record& record, Now now) override;
   std::vector<TurnedDown> take_followers(std::uint64_t sequence) override;
   void halt(std::uint64_t sequence) override;
-  bool holds_key_of(const Record& record) override { return run_.lanes.length_before(record) > 0; }
+  bool holds_key_of(const Record& record) override { return run_.groups.length_before(record) > 0; }
   bool holds_aggregate(std::string_view aggregate_id) const override {
-    return run_.lanes.may_hold_aggregate(aggregate_id);
+    return run_.groups.may_hold_aggregate(aggregate_id);
   }
   bool shares_send(const Record& first, const Record& next, std::size_t count) override;
   std::optional<StuckEvent> stuck_event() const override { return run_.retries.oldest(); }
@@ -135,7 +135,7 @@ class KeyedSink final : public EventSink, private Refusals {
 
   const std::unique_ptr<Transport> transport_;
   const std::unique_ptr<DrivenCheckpointStore> store_;
-  const Lanes lanes_;
+  const Grouping grouping_;
   const BatchLimits batch_limits_;
   const bool destination_per_topic_;
   const DeadLetterConfig letters_;

@@ -74,7 +74,7 @@ void RetrySchedule::leave(Causes::iterator cause) {
   causes_.erase(cause);
 }
 
-void RetrySchedule::destination_works(std::string_view destination, LaneQueues& lanes,
+void RetrySchedule::destination_works(std::string_view destination, GroupQueues& groups,
                                       MonoTime now) {
   if (causes_.empty()) return;
   const auto found = causes_.find(CauseName(destination, std::nullopt));
@@ -82,14 +82,14 @@ void RetrySchedule::destination_works(std::string_view destination, LaneQueues& 
   Cause& cause = found->second;
   if (std::exchange(cause.outage, false)) {
     --overdue_;
-    lanes.trust_untried();
+    groups.trust_untried();
   }
   cause.allowance = std::max(cause.allowance, cause.messages);
   cause.failing_since = cause.worked_at = now;
   cause.next_probes_at = std::min(cause.next_probes_at, now + kProbeIntervalMin);
   for (const Due& due : std::exchange(cause.hurried, {})) {
     ++undelivered_.at(due.second).hurries;
-    lanes.put_back(std::move(cause.paused.extract(due).mapped()));
+    groups.put_back(std::move(cause.paused.extract(due).mapped()));
   }
 }
 
@@ -121,7 +121,7 @@ void RetrySchedule::finished(QueuedMessage& queued, MonoTime now) {
   leave(undelivered.cause);
 }
 
-void RetrySchedule::release_due(LaneQueues& lanes, MonoTime now) {
+void RetrySchedule::release_due(GroupQueues& groups, MonoTime now) {
   for (auto& [name, cause] : causes_) {
     while (!cause.paused.empty() && cause.paused.begin()->first.first <= now) {
       if (cause.allowance == 0) {
@@ -133,7 +133,7 @@ void RetrySchedule::release_due(LaneQueues& lanes, MonoTime now) {
       }
       --cause.allowance;
       cause.hurried.erase(cause.paused.begin()->first);
-      lanes.put_back(std::move(cause.paused.extract(cause.paused.begin()).mapped()));
+      groups.put_back(std::move(cause.paused.extract(cause.paused.begin()).mapped()));
     }
   }
 }

@@ -50,14 +50,14 @@ class RetrySchedule {
                       std::string_view destination, std::chrono::milliseconds patience,
                       MonoTime now);
   /// Ends the destination's outage, if it had one, and lets its failed messages be tried again.
-  void destination_works(std::string_view destination, LaneQueues& lanes, MonoTime now);
+  void destination_works(std::string_view destination, GroupQueues& groups, MonoTime now);
   bool is_out(std::string_view destination) const;
   /// Removes this message, if it waits for its retry. finished() must still follow.
   std::optional<QueuedMessage> take_out(std::uint64_t sequence);
   /// Clears a message's retry state. Call it for every message that leaves the sink.
   void finished(QueuedMessage& queued, MonoTime now);
   /// Moves the messages whose retry is due back into the send queues.
-  void release_due(LaneQueues& lanes, MonoTime now);
+  void release_due(GroupQueues& groups, MonoTime now);
   std::optional<MonoTime> deadline() const;
 
   /// Describes for the operator why messages are being retried; empty if there are no retries.

@@ -65,8 +65,8 @@ struct BatchLimits {
   bool mixes_topics = false;
 };
 
-/// How messages are grouped into lanes. The messages of a lane are sent one at a time, in order.
-enum class Lanes : std::uint8_t {
+/// Which messages form a group. The messages of a group are sent one at a time, in order.
+enum class Grouping : std::uint8_t {
   by_topic_and_key,  ///< Order is kept per topic and key; messages without a key are unordered.
   by_key,            ///< Order is kept per key across topics, which may share a queue.
   single,            ///< All messages are sent one at a time, in order.
@@ -122,7 +122,7 @@ class Transport : public Pollable {
 
   /// Returns which messages must stay in order. Its result, like those of the functions below,
   /// must be constant for the transport's lifetime.
-  virtual Lanes lanes() const { return Lanes::by_topic_and_key; }
+  virtual Grouping grouping() const { return Grouping::by_topic_and_key; }
   /// Returns true if the broker drops duplicates by a deduplication id (Message::identity).
   virtual bool deduplicates() const { return false; }
   /// Returns true if each topic has a destination of its own, which may fail while others work.

@@ -90,7 +90,7 @@ class NatsTransport final : public PacedTransport {
 
   bool deduplicates() const override { return true; }
   /// One stream may store all subjects, so a key keeps its order across them.
-  Lanes lanes() const override { return Lanes::by_key; }
+  Grouping grouping() const override { return Grouping::by_key; }
 
  private:
   using Kind = SendOutcome::Kind;

@@ -148,7 +148,7 @@ class RabbitTransport final : public Transport {
   }
 
   /// Keeps each key in order across topics, because several topics may be routed to one queue.
-  Lanes lanes() const override { return Lanes::by_key; }
+  Grouping grouping() const override { return Grouping::by_key; }
 
  private:
   using Dialled = Result<std::unique_ptr<RabbitSocket>>;

@@ -124,8 +124,8 @@ class SqsTransport final : public PacedTransport {
   }
 
   bool deduplicates() const override { return target_.fifo; }
-  Lanes lanes() const override {
-    return target_.config.message_group_id.empty() ? Lanes::by_key : Lanes::single;
+  Grouping grouping() const override {
+    return target_.config.message_group_id.empty() ? Grouping::by_key : Grouping::single;
   }
 
  private:

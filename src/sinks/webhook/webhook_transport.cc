@@ -112,7 +112,7 @@ class WebhookTransport final : public PacedTransport {
 
   bool deduplicates() const override { return true; }
   /// One receiver may serve all topics, so a key keeps its order across them.
-  Lanes lanes() const override { return Lanes::by_key; }
+  Grouping grouping() const override { return Grouping::by_key; }
   bool has_destination_per_topic() const override { return access_.per_topic; }
   BatchLimits batch_limits() const override {
     return {static_cast<std::size_t>(access_.config.batch_events_max),

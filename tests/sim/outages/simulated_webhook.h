@@ -78,7 +78,7 @@ class SimulatedWebhook final : public Transport {
 
   void restart(Now /*now*/) override { wire_.clear(); }
   Trouble trouble() const override { return {}; }
-  Lanes lanes() const override { return Lanes::by_key; }
+  Grouping grouping() const override { return Grouping::by_key; }
   bool has_destination_per_topic() const override { return access_.per_topic; }
   BatchLimits batch_limits() const override {
     return {static_cast<std::size_t>(access_.config.batch_events_max),

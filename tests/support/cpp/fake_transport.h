@@ -43,7 +43,7 @@ class FakeBroker {
 
   std::function<Fate(const Message&)> fate = [](const Message&) { return Fate::store; };
   ProduceResult admission = ProduceStatus::accepted;
-  Lanes lanes = Lanes::by_topic_and_key;
+  Grouping grouping = Grouping::by_topic_and_key;
   bool deduplicates = false;
   BatchLimits batch_limits;
   std::size_t room = 1'000'000;
@@ -88,10 +88,10 @@ class FakeBroker {
     void send_batch(std::uint64_t ticket, const std::vector<MessagePtr>& messages, Now) override {
       EXPECT_TRUE(has_room());
       EXPECT_GT(ticket, std::exchange(last_ticket_, ticket));
-      std::set<std::string>& lanes = open_[ticket];
-      for (const MessagePtr& message : messages) lanes.insert(lane_of(message->record, ticket));
-      for (const std::string& lane : lanes) {
-        EXPECT_TRUE(busy_lanes_.insert(lane).second) << "two sends of " << lane << " in flight";
+      std::set<std::string>& groups = open_[ticket];
+      for (const MessagePtr& message : messages) groups.insert(group_of(message->record, ticket));
+      for (const std::string& group : groups) {
+        EXPECT_TRUE(busy_groups_.insert(group).second) << "two sends of " << group << " in flight";
       }
       unflushed_.push_back({id_, ticket, messages});
       ++broker_.sends;
@@ -107,24 +107,24 @@ class FakeBroker {
       if (outcomes_.empty()) return false;
       outcome = std::move(outcomes_.front());
       outcomes_.pop_front();
-      for (const std::string& lane : open_[outcome.ticket]) busy_lanes_.erase(lane);
+      for (const std::string& group : open_[outcome.ticket]) busy_groups_.erase(group);
       open_.erase(outcome.ticket);
       return true;
     }
     void restart(Now) override {
       open_.clear();
-      busy_lanes_.clear();
+      busy_groups_.clear();
     }
     Trouble trouble() const override { return {}; }
-    Lanes lanes() const override { return broker_.lanes; }
+    Grouping grouping() const override { return broker_.grouping; }
     bool deduplicates() const override { return broker_.deduplicates; }
     BatchLimits batch_limits() const override { return broker_.batch_limits; }
 
    private:
-    std::string lane_of(const Record& record, std::uint64_t ticket) const {
-      if (lanes() == Lanes::single) return "all";
+    std::string group_of(const Record& record, std::uint64_t ticket) const {
+      if (grouping() == Grouping::single) return "all";
       if (!record.key) return "ticket " + std::to_string(ticket);
-      return std::string(lanes() == Lanes::by_key ? "" : record.topic) + "/" +
+      return std::string(grouping() == Grouping::by_key ? "" : record.topic) + "/" +
              std::string(*record.key);
     }
 
@@ -132,7 +132,7 @@ class FakeBroker {
     const int id_;
     std::uint64_t last_ticket_ = 0;
     std::map<std::uint64_t, std::set<std::string>> open_;
-    std::set<std::string> busy_lanes_;
+    std::set<std::string> busy_groups_;
     std::vector<Flight> unflushed_;
     std::deque<SendOutcome> outcomes_;
   };

@@ -76,8 +76,8 @@ class KeyedSinkTest : public ::testing::Test {
   }
 
   /// How many of these go out before any answer.
-  std::size_t sent_at_once(Lanes lanes) {
-    broker_.lanes = lanes;
+  std::size_t sent_at_once(Grouping grouping) {
+    broker_.grouping = grouping;
     for (const char* topic : {"t", "t", "u"}) EXPECT_TRUE(offer("a", topic));
     for (const auto key : {std::optional<std::string_view>(), {""}}) {
       EXPECT_TRUE(offer(key) && offer(key));
@@ -124,11 +124,11 @@ class KeyedSinkTest : public ::testing::Test {
 };
 
 TEST_F(KeyedSinkTest, NullKeysWaitForNothingAndAnEmptyKeyIsAKey) {
-  EXPECT_EQ(sent_at_once(Lanes::by_topic_and_key), 5U);
+  EXPECT_EQ(sent_at_once(Grouping::by_topic_and_key), 5U);
 }
-TEST_F(KeyedSinkTest, TopicsMayShareALane) { EXPECT_EQ(sent_at_once(Lanes::by_key), 4U); }
-TEST_F(KeyedSinkTest, ASingleLaneKeepsOneOrder) {
-  EXPECT_EQ(sent_at_once(Lanes::single), 1U);
+TEST_F(KeyedSinkTest, TopicsMayShareAGroup) { EXPECT_EQ(sent_at_once(Grouping::by_key), 4U); }
+TEST_F(KeyedSinkTest, ASingleGroupKeepsOneOrder) {
+  EXPECT_EQ(sent_at_once(Grouping::single), 1U);
   EXPECT_THAT(reports_, ElementsAre("1", "2", "3", "4", "5", "6", "7"));
 }
 
@@ -364,9 +364,9 @@ TEST_F(KeyedSinkTest, AFailingMessageIsGivenUpBeforeItHoldsBackTheOthers) {
   EXPECT_THAT(reports_, Contains("dropped 1"));
 }
 
-TEST_F(KeyedSinkTest, AVerdictAgainstAKeyHoldsForAllTopicsOfItsLane) {
+TEST_F(KeyedSinkTest, AVerdictAgainstAKeyHoldsForAllTopicsOfItsGroup) {
   drops_ = true;
-  broker_.lanes = Lanes::by_key;
+  broker_.grouping = Grouping::by_key;
   only_key("bad", Fate::crash);
   ASSERT_TRUE(offer("bad") && offer("good") && offer("bad", "u"));
   run_beside_others(12s);
