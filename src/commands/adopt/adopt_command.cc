@@ -52,7 +52,7 @@ class Adoption {
     OUTRIDER_TRY(look());
     show();
     std::fflush(stdout);
-    if (since_ && receipts_.doubt.empty()) {
+    if (since_ && receipts_.defect.empty()) {
       return not_adopted("--since has no effect, because this server has receipts",
                          "leave it out; to send rows from before the receipts began, start the "
                          "relay and run: outrider republish --since TIME");
@@ -115,7 +115,7 @@ class Adoption {
 
   /// A checkpoint's point lies at or beyond everything that its relay has confirmed.
   bool may_resend_history() const {
-    return capabilities_of(pipeline_.sink()).verifiable && receipts_.doubt.empty() &&
+    return capabilities_of(pipeline_.sink()).verifiable && receipts_.defect.empty() &&
            receipts_.unsent_rows > AdoptedReceipts::kLastWriteRows &&
            (!checkpoint_ || checkpoint_->point.lsn > receipts_.position);
   }
@@ -131,11 +131,11 @@ class Adoption {
                             kafka_->log, kKafkaPatience);
     const Result<KafkaInquiry::Answer> answer = kafka_->inquiry->ask();
     if (!answer || !answer->is_whole) {
-      kafka_doubt_ = answer ? answer->doubt : answer.error().message;
+      why_kafka_undecided_ = answer ? answer->why_undecided : answer.error().message;
       kafka_.reset();
       return {};
     }
-    kafka_doubt_ = answer->doubt;
+    why_kafka_undecided_ = answer->why_undecided;
     rows_in_kafka_ = static_cast<std::int64_t>(answer->delivered);
     receipts_.unsent_rows -= std::min(receipts_.unsent_rows, rows_in_kafka_);
     receipts_.delivered_rows = static_cast<std::int64_t>(answer->undecided);
@@ -171,7 +171,7 @@ class Adoption {
   }
 
   bool knows_unsent_rows() const {
-    return receipts_.doubt.empty() || (since_ && receipts_.is_installed);
+    return receipts_.defect.empty() || (since_ && receipts_.is_installed);
   }
   bool sends() const { return slot_policy(pipeline_).recovers; }
   std::string safe_time() const { return checkpoint_ ? safe_since(contents_.delivered_until) : ""; }
@@ -189,7 +189,7 @@ class Adoption {
                   server_.slot ? "at " + server_.slot->confirmed_flush_lsn.to_string() : "missing");
     const char* const origin =
         receipts_.system_id == here_.system_id ? "of this server" : "came along";
-    print_finding("receipts", receipts_.doubt.empty() ? origin : receipts_.doubt);
+    print_finding("receipts", receipts_.defect.empty() ? origin : receipts_.defect);
     if (since_ && has_local_times()) {
       print_finding("--since", "taken 12 hours earlier, as a time column may hold local time");
     }
@@ -200,7 +200,8 @@ class Adoption {
       print_finding("in Kafka",
                     fmt::format("{} delivered rows lack a receipt, and get one", rows_in_kafka_));
     }
-    if (!kafka_doubt_.empty()) print_finding("Kafka", "cannot tell all rows: " + kafka_doubt_);
+    if (!why_kafka_undecided_.empty())
+      print_finding("Kafka", "cannot tell all rows: " + why_kafka_undecided_);
     print_finding("dead letters", fmt::format("{} to move, with {} parked key(s)",
                                               letters_.letters(), letters_.parked_keys()));
     for (const OwnSequence& each : sequences_.behind) {
@@ -239,7 +240,7 @@ class Adoption {
     if (!checkpoint_) return found;
     if (contents_.owes_snapshot()) found.emplace_back("the unfinished snapshot is given up");
     for (const Gap& gap : contents_.gaps) {
-      const bool is_found_again = receipts_.doubt.empty() && !gap.rows_may_be_gone;
+      const bool is_found_again = receipts_.defect.empty() && !gap.rows_may_be_gone;
       if (!is_found_again) found.push_back("this gap is forgotten: " + gap_message(gap));
     }
     if (checkpoint_->exactly_once && sends() &&
@@ -252,13 +253,13 @@ class Adoption {
   Result<> check() const {
     if ((sends() || since_) && !receipts_.is_installed) {
       return not_adopted(
-          "there are no receipts: " + receipts_.doubt,
+          "there are no receipts: " + receipts_.defect,
           "run \"outrider init --apply\" as an administrator, then this command with "
           "--since");
     }
     if (sends() && !knows_unsent_rows()) {
       return not_adopted(
-          "the receipts do not tell which rows are unsent: " + receipts_.doubt,
+          "the receipts do not tell which rows are unsent: " + receipts_.defect,
           safe_time().empty()
               ? "give --since TIME, a time well before the relay lost the former server"
               : "this sends them all, and repeats some others: --since " + safe_time());
@@ -283,7 +284,7 @@ class Adoption {
   }
 
   std::string receipts_sql() const {
-    if (receipts_.doubt.empty()) return adopt_receipts_sql(here_);
+    if (receipts_.defect.empty()) return adopt_receipts_sql(here_);
     if (!since_) return restart_receipts_sql(here_.slot);
     return receipts_since_sql(pipeline_, tables_, *since_) + adopt_receipts_sql(here_);
   }
@@ -323,7 +324,7 @@ class Adoption {
   OwnSequences sequences_;
   std::unique_ptr<Kafka> kafka_;  ///< Null unless Kafka has answered.
   std::int64_t rows_in_kafka_ = 0;
-  std::string kafka_doubt_;
+  std::string why_kafka_undecided_;
 };
 
 }  // namespace

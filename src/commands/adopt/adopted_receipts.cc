@@ -29,7 +29,7 @@ Result<std::int64_t> count_rows(SqlSession& session, const QualifiedName& table,
   return rows.number(0, "count").value_or(0);
 }
 
-/// Reads the pipeline's row into `found`, and returns the doubt that it raises.
+/// Reads the pipeline's row into `found`, and returns the defect that it shows.
 Result<std::string> read_position(SqlSession& session, const PipelineConfig& pipeline,
                                   const std::optional<StoredPosition>& checkpoint,
                                   AdoptedReceipts& found) {
@@ -50,13 +50,12 @@ Result<std::string> read_position(SqlSession& session, const PipelineConfig& pip
   return passed_without ? "a relay that writes none has run since" : "";
 }
 
-std::string doubt_about_tables(const ReceiptState& state,
-                               const std::vector<CandidateTable>& tables) {
+std::string defect_of_tables(const ReceiptState& state, const std::vector<CandidateTable>& tables) {
   for (const CandidateTable& table : tables) {
     const auto known =
         std::ranges::find(state.tables, quote_table_name(table.name), &RegisteredTable::outbox);
     if (known == state.tables.end()) continue;
-    if (std::string doubt = receipts_doubt(*known); !doubt.empty()) return doubt;
+    if (std::string defect = receipts_defect(*known); !defect.empty()) return defect;
     if (table.definition && known->definition &&
         (table.definition->encode() != known->definition->encode() ||
          has_converted_key(table, *known))) {
@@ -128,21 +127,21 @@ Result<AdoptedReceipts> read_adopted_receipts(SqlSession& session, const Pipelin
   OUTRIDER_TRY(const ReceiptState state,
                read_receipt_state(std::bind_front(&SqlSession::query, &session), slot));
   found.is_installed = state.is_writable && wants_receipts(pipeline);
-  found.doubt = wants_receipts(pipeline) ? "their tables are missing, or closed to this role"
-                                         : "the pipeline keeps none";
+  found.defect = wants_receipts(pipeline) ? "their tables are missing, or closed to this role"
+                                          : "the pipeline keeps none";
   if (!found.is_installed) return found;
-  OUTRIDER_TRY(found.doubt, read_position(session, pipeline, checkpoint, found));
-  if (found.doubt.empty()) found.doubt = doubt_about_tables(state, tables);
+  OUTRIDER_TRY(found.defect, read_position(session, pipeline, checkpoint, found));
+  if (found.defect.empty()) found.defect = defect_of_tables(state, tables);
   for (const CandidateTable& table : tables) {
-    if (!table.definition || !found.doubt.empty()) continue;
+    if (!table.definition || !found.defect.empty()) continue;
     const TableReceipts all{slot, quote_table_name(table.name), *table.definition};
     const auto known = std::ranges::find(state.tables, all.outbox, &RegisteredTable::outbox);
     OUTRIDER_TRY(examine_table(session, table.name, state.receipts_of(table.name).value_or(all),
                                known != state.tables.end() ? known->point : "",
                                delivered_beyond(found, pipeline, checkpoint), found));
   }
-  if (since && found.are_far_behind()) found.doubt = "they are far behind the checkpoint";
-  if (!since || found.doubt.empty()) return found;
+  if (since && found.are_far_behind()) found.defect = "they are far behind the checkpoint";
+  if (!since || found.defect.empty()) return found;
   found.unsent_rows = found.delivered_rows = 0;
   for (const CandidateTable& table : tables) {
     if (!table.definition) continue;

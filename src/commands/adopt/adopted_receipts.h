@@ -19,7 +19,7 @@ struct AdoptedReceipts {
   std::string system_id;  ///< Of the server on which they were written.
   Lsn position;
   /// Why they do not tell which rows are unsent, as a clause; empty if they do.
-  std::string doubt;
+  std::string defect;
   std::string purged_table;  ///< One whose sent rows somebody has deleted.
   std::int64_t unsent_rows = 0;
   /// Those of them that may be delivered, as far as a checkpoint beyond the receipts tells.
@@ -31,7 +31,7 @@ struct AdoptedReceipts {
   static constexpr std::int64_t kLastWriteRows = 100;
 };
 
-/// With a doubt, the rows from `since` on are counted instead.
+/// If the receipts have a defect, the rows from `since` on are counted instead.
 Result<AdoptedReceipts> read_adopted_receipts(SqlSession& session, const PipelineConfig& pipeline,
                                               const std::vector<CandidateTable>& tables,
                                               const std::optional<StoredPosition>& checkpoint,

@@ -55,11 +55,11 @@ Result<std::string> GapFiller::clear_for_recovery() {
   }
   KafkaInquiry inquiry(config_, {.scope = scope, .ignores_slot = true}, activity_, log_, timeout_);
   OUTRIDER_TRY(const KafkaInquiry::Answer answer, inquiry.ask());
-  if (!answer.doubt.empty() && !terms_.allows_repeats) {
+  if (!answer.why_undecided.empty() && !terms_.allows_repeats) {
     OUTRIDER_TRY(const std::uint64_t rows,
                  answer.is_whole ? Result<std::uint64_t>(answer.undecided) : count_rows(scope));
     return fmt::format("Kafka cannot tell whether {} row(s) were delivered: {}.", rows,
-                       answer.doubt);
+                       answer.why_undecided);
   }
   OUTRIDER_TRY(record_delivered(inquiry, answer));
   return std::string();
@@ -75,7 +75,7 @@ Result<> GapFiller::send_ahead(const std::string& before_slot) {
   OUTRIDER_TRY(const std::vector<CandidateTable> tables, list_tables());
   for (const CandidateTable& table : tables) {
     const std::string name = quote_table_name(table.name);
-    if (damage.doubtful_tables.contains(name)) continue;
+    if (damage.mismatched_tables.contains(name)) continue;
     const TableReceipts* const receipts = damage.receipts_of(name);
     verify::ScopedRows rows =
         receipts != nullptr
@@ -170,19 +170,20 @@ Result<> GapFiller::send_missing() {
   }
   OUTRIDER_TRY(const std::uint64_t old_rows,
                terms_.history.unsent_rows > 0 ? count_rows(history) : Result<std::uint64_t>(0));
-  std::string doubt =
+  std::string why_unknown =
       old_rows > 0 ? "their receipts may have been deleted while they were away" : "";
   if (old_rows > 0 && asks_kafka()) {
     KafkaInquiry inquiry(config_, {.scope = history, .sends_to_compacted = true}, activity_, log_,
                          timeout_);
     OUTRIDER_TRY(const KafkaInquiry::Answer answer, inquiry.ask());
     OUTRIDER_TRY(record_delivered(inquiry, answer));
-    doubt = answer.doubt.empty() ? "" : "Kafka cannot tell: " + answer.doubt;
-    if (!doubt.empty() && !terms_.allows_repeats) OUTRIDER_TRY(send_what_kafka_lacks(inquiry));
+    why_unknown = answer.why_undecided.empty() ? "" : "Kafka cannot tell: " + answer.why_undecided;
+    if (!why_unknown.empty() && !terms_.allows_repeats)
+      OUTRIDER_TRY(send_what_kafka_lacks(inquiry));
   }
-  if (!doubt.empty() && !terms_.allows_repeats) {
+  if (!why_unknown.empty() && !terms_.allows_repeats) {
     OUTRIDER_TRY(send_missing_but_history(tables));
-    return withhold_unreceipted(history, "They are much older than the gap, and " + doubt);
+    return withhold_unreceipted(history, "They are much older than the gap, and " + why_unknown);
   }
   activity_.begin("sending the rows without a receipt");
   OUTRIDER_TRY(const RepublishProgress sent, holder_->republish_missing({}));
@@ -216,8 +217,8 @@ Result<> GapFiller::send_untrusted(const std::vector<TableReceipts>& tables) {
   OUTRIDER_TRY(const KafkaInquiry::Answer answer, inquiry.ask());
   OUTRIDER_TRY(record_delivered(inquiry, answer));
   OUTRIDER_TRY(send_what_kafka_lacks(inquiry));
-  if (!answer.doubt.empty())
-    return withhold_unreceipted(scope, "Kafka cannot tell: " + answer.doubt);
+  if (!answer.why_undecided.empty())
+    return withhold_unreceipted(scope, "Kafka cannot tell: " + answer.why_undecided);
   if (answer.held_back > 0) {
     withheld_.push_back(fmt::format(
         "{} missed row(s) are for a topic that may be compacted, where a late event replaces a "
@@ -302,15 +303,15 @@ Result<> GapFiller::send_unproven_that_kafka_lacks(const UnprovenRows& rows) {
   KafkaInquiry inquiry(config_, {.scope = rows.scope}, activity_, log_, timeout_);
   OUTRIDER_TRY(const KafkaInquiry::Answer answer, inquiry.ask());
   OUTRIDER_TRY(send_what_kafka_lacks(inquiry));
-  if (answer.doubt.empty() && answer.held_back == 0) return {};
+  if (answer.why_undecided.empty() && answer.held_back == 0) return {};
   AdvisedCommands::Words words = {"verify", "--republish-missing"};
   std::string text;
-  if (!answer.doubt.empty()) {
+  if (!answer.why_undecided.empty()) {
     OUTRIDER_TRY(const std::uint64_t count, answer.is_whole
                                                 ? Result<std::uint64_t>(answer.undecided)
                                                 : count_rows(rows.scope));
     text = fmt::format("Kafka cannot tell whether {} row(s) were delivered: {}.\n", count,
-                       answer.doubt);
+                       answer.why_undecided);
     words.emplace_back("--include-undecidable");
   }
   if (answer.meets_compaction) {

@@ -133,7 +133,7 @@ class PipelineRepair {
 
   /// Whether the relay's recovery can send the rows of a lost slot, if no sent row was changed.
   bool can_recover() const {
-    return !damage_.slot_loss.empty() && damage_.doubt.empty() &&
+    return !damage_.slot_loss.empty() && damage_.receipts_defect.empty() &&
            damage_.unsortable_table.empty() && config_.outbox.messages.prefixes.empty();
   }
 
@@ -147,11 +147,11 @@ class PipelineRepair {
     // logical messages stays open without that evidence.
     const bool keeps_evidence =
         departures_.clause().empty() || !config_.outbox.messages.prefixes.empty();
-    const bool can_select =
-        asks_kafka() || (damage_.doubt.empty() ? trusts_receipts()
-                                               : damage_.contents.delivered_until != WallTime());
-    return keeps_evidence && can_select && damage_.doubtful_tables.empty() ? Order::ahead
-                                                                           : Order::late;
+    const bool can_select = asks_kafka() || (damage_.receipts_defect.empty()
+                                                 ? trusts_receipts()
+                                                 : damage_.contents.delivered_until != WallTime());
+    return keeps_evidence && can_select && damage_.mismatched_tables.empty() ? Order::ahead
+                                                                             : Order::late;
   }
 
   /// The question comes before anything streams, which would end the choice.
@@ -189,8 +189,8 @@ class PipelineRepair {
     }
     GapFiller filler = gap_filler();
     if (has_suspects && asks_kafka()) {
-      OUTRIDER_TRY(const std::string doubt, filler.clear_for_recovery());
-      if (!doubt.empty()) return ask_order_or_repeats(doubt);
+      OUTRIDER_TRY(const std::string obstacle, filler.clear_for_recovery());
+      if (!obstacle.empty()) return ask_order_or_repeats(obstacle);
     }
     if (is_paused.value_or(false)) OUTRIDER_TRY(end_kept_pause(*session_, config_.source.slot));
     if (order == RepairPlan::Order::ahead) {
@@ -280,7 +280,7 @@ class PipelineRepair {
             .lacks_snapshot = damage_.skips_commits,
             .gaps = gaps,
             .unsent = unsent.empty() ? "" : unsent_rows_words(unsent),
-            .doubt = damage_.doubt,
+            .receipts_defect = damage_.receipts_defect,
             .trusts_receipts = trusts_receipts(),
             .allows_repeats = allows_repeats(),
             .may_be_changed = !departures_.objection.empty(),

@@ -38,7 +38,7 @@ const char* planned_check(const RepairPlan& plan, bool asks_kafka) {
 }
 
 std::string planned_repeats(const RepairPlan& plan, bool asks_kafka) {
-  if (!plan.doubt.empty() && !asks_kafka) {
+  if (!plan.receipts_defect.empty() && !asks_kafka) {
     return "every delivered row that is sent by its time, at each --apply";
   }
   if (!plan.trusts_receipts || plan.unsent.empty()) return "none";
@@ -64,7 +64,7 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
   print_gap_lines("found", plan.gaps);
   if (plan.lacks_snapshot) print_repair_line("first", kSnapshotAdvice);
   const bool asks_kafka = capabilities_of(config.sink()).verifiable;
-  if (!plan.unsent.empty() || plan.doubt.empty()) {
+  if (!plan.unsent.empty() || plan.receipts_defect.empty()) {
     print_repair_line("to send",
                       (plan.unsent.empty() ? "no row" : plan.unsent) + " without a receipt");
   }
@@ -79,8 +79,8 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
   const std::string by_other_means =
       asks_kafka ? "the gap's rows that Kafka lacks"
                  : "all rows that are dated in the gap or within ten minutes of it";
-  if (!plan.doubt.empty()) {
-    print_repair_line("to send", by_other_means + ", because " + plan.doubt);
+  if (!plan.receipts_defect.empty()) {
+    print_repair_line("to send", by_other_means + ", because " + plan.receipts_defect);
   } else if (std::ranges::count(plan.gaps, Gap::Kind::possible, &Gap::kind) > 0) {
     print_repair_line("to send", "if the receipts began after the gap did, " + by_other_means);
   }

@@ -17,8 +17,8 @@ struct RepairPlan {
   std::string slot_loss;  ///< Empty if a relay has streamed since.
   bool lacks_snapshot = false;
   std::vector<Gap> gaps;
-  std::string unsent;  ///< The rows without a receipt, in words; empty if there are none.
-  std::string doubt;   ///< Why receipts do not tell all unsent rows; or empty.
+  std::string unsent;           ///< The rows without a receipt, in words; empty if there are none.
+  std::string receipts_defect;  ///< Why receipts do not tell all unsent rows; or empty.
   enum class Order : std::uint8_t {
     recovery,  ///< The relay's recovery sends the rows, and knows exactly which the slot has.
     ahead,     ///< They are sent before the slot is read, as far as it cannot have them.

@@ -27,7 +27,7 @@ verify::Options options_of(KafkaInquiry::Question question, std::chrono::seconds
   return options;
 }
 
-const char* doubt_clause(verify::Verdict verdict) {
+const char* undecided_clause(verify::Verdict verdict) {
   using verify::Reason;
   switch (verdict.reason) {
     case Reason::retention:
@@ -88,7 +88,7 @@ Result<KafkaInquiry::Answer> KafkaInquiry::ask() {
     if (!obstacle && options_.scope.contains(table)) obstacle = why;
   }
   if (obstacle) {
-    answer_.doubt = obstacle->message;
+    answer_.why_undecided = obstacle->message;
     answer_.is_whole = false;
   }
   answer_.held_back = missing_.counts().held_back;
@@ -120,7 +120,7 @@ Result<> KafkaInquiry::take_other(const verify::Row& row, verify::Verdict verdic
   if (verdict.status == Status::missing && (is_bounded || !check_.precedes_found_rows(row))) {
     return missing_.consider(row, verdict, may_compact);
   }
-  if (answer_.undecided++ == 0) answer_.doubt = doubt_clause(verdict);
+  if (answer_.undecided++ == 0) answer_.why_undecided = undecided_clause(verdict);
   return {};
 }
 

@@ -29,7 +29,7 @@ class KafkaInquiry {
     std::uint64_t held_back = 0;    ///< Missing, but from a topic that may be compacted.
     bool meets_compaction = false;  ///< An undecided or held back row has such a topic.
     /// Why rows are undecided or were not compared, as a clause; empty if all are decided.
-    std::string doubt;
+    std::string why_undecided;
     bool is_whole = true;  ///< All rows were compared.
   };
 

@@ -24,9 +24,10 @@ Result<> Repair::consider(const Row& row, Verdict verdict, bool may_compact) {
   const bool missing = verdict.status == Status::missing;
   // Never resend a row whose record may lie behind an open Kafka transaction. A later run of verify
   // can tell whether the record is really missing.
-  const bool doubtful =
+  const bool may_be_missing =
       verdict.status == Status::undecidable && verdict.reason != Reason::open_transaction;
-  if (!options_.republish_missing || !(missing || (doubtful && options_.include_undecidable))) {
+  if (!options_.republish_missing ||
+      !(missing || (may_be_missing && options_.include_undecidable))) {
     return {};
   }
   if (may_compact && !options_.allow_compacted) {

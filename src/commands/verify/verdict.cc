@@ -54,7 +54,7 @@ bool compaction_may_explain(const RowFacts& row, const TopicState& topic) {
 }
 
 /// Returns why the scan may have missed a record that was written, or Reason::none.
-Reason doubt_about(RowFacts row, const TopicState& topic, std::int64_t now_ms) {
+Reason why_undecidable(RowFacts row, const TopicState& topic, std::int64_t now_ms) {
   if (std::ranges::any_of(topic.partitions, &PartitionState::blocked)) {
     return Reason::open_transaction;
   }
@@ -88,8 +88,9 @@ Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances&
             progress.state == State::snapshot ? Reason::snapshot : Reason::backlog};
   }
   if (known.topic == nullptr) return {Status::undecidable, Reason::unmappable};
-  if (const Reason doubt = doubt_about(row, *known.topic, known.now_ms); doubt != Reason::none) {
-    return {Status::undecidable, doubt};
+  if (const Reason reason = why_undecidable(row, *known.topic, known.now_ms);
+      reason != Reason::none) {
+    return {Status::undecidable, reason};
   }
   // Report a wrong key only if nothing else, such as retention, explains why the row's record is
   // absent: a record with the same id but another key may come from another table.

@@ -76,7 +76,7 @@ std::string RecoveryForecast::take_registry(const std::vector<RegisteredTable>& 
   for (const CandidateTable& table : tables_) {
     if (const Trouble obstacle = recovery_obstacle(table)) return obstacle->message;
     const RegisteredTable entry = aligned_entry(table, registered, begins_anew_);
-    if (std::string doubt = receipts_doubt(entry); !doubt.empty()) return doubt;
+    if (std::string defect = receipts_defect(entry); !defect.empty()) return defect;
     const std::optional<TableReceipts> receipts = entry.receipts();
     if (entry.slot.empty() || !receipts) continue;  // A new table has no sent rows.
     // Without its transaction, the point spares the search for backdated rows, which stop nothing.

@@ -54,7 +54,7 @@ std::string RecoverySource::obstacle() const {
   const TableDirectory& directory = receipts_.directory();
   if (const auto found = directory.recovery_obstacles(); !found.empty()) return found[0].message;
   for (const auto& [name, table] : directory.tables()) {
-    if (std::string doubt = receipts_doubt(table); !doubt.empty()) return doubt;
+    if (std::string defect = receipts_defect(table); !defect.empty()) return defect;
   }
   return {};
 }

@@ -9,7 +9,7 @@
 
 namespace outrider {
 
-std::string receipts_doubt(const RegisteredTable& table) {
+std::string receipts_defect(const RegisteredTable& table) {
   if (table.is_absent) return {};
   if (!table.receipts()) return table.outbox + " has no receipts from before the gap";
   if (!table.renamed_from.empty()) return table.outbox + " was renamed meanwhile";

@@ -16,7 +16,7 @@ namespace outrider {
 inline constexpr char kMessagesLeaveNoRows[] = "logical messages leave no rows";
 
 /// Why the table's receipts do not tell which rows of a gap are unsent, as a clause; or empty.
-std::string receipts_doubt(const RegisteredTable& table);
+std::string receipts_defect(const RegisteredTable& table);
 
 /// An expression for the floor of the row `t` of outrider.receipt_tables, which may not have one
 /// yet.

@@ -119,7 +119,7 @@ std::vector<QueuedMessage> GroupQueues::take(const BatchLimits& limits) {
   return std::move(batch.messages());
 }
 
-std::vector<QueuedMessage> GroupQueues::take_doubtful(const BatchLimits& limits) {
+std::vector<QueuedMessage> GroupQueues::take_risky(const BatchLimits& limits) {
   took_untried_ = failed_.messages.empty() || (!took_untried_ && !untried_.messages.empty());
   auto& [messages, took_last] = took_untried_ ? untried_ : failed_;
   took_last = !took_last;

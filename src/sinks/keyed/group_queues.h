@@ -3,7 +3,7 @@
 // A group is a queue of messages that must stay in order, usually those of one key. A group's next
 // message becomes ready when finish() is called for the previous one. The oldest ready message is
 // sent first, since it keeps the slot's confirmed LSN from advancing. Messages that are likely to
-// fail (the doubtful ones) wait apart, so that they cannot crowd out the rest. Thread: loop. Pure.
+// fail (the risky ones) wait apart, so that they cannot crowd out the rest. Thread: loop. Pure.
 // Limits: none of its own; the relay's flow control bounds the input.
 #pragma once
 
@@ -51,14 +51,14 @@ class GroupQueues {
   /// Removes and returns next(), and the messages that may share its batch. Later messages of their
   /// groups wait until finish(). To retry a batch, call put_back() from its last to its first.
   std::vector<QueuedMessage> take(const BatchLimits& limits);
-  /// Makes next() doubtful, until trust_untried().
-  void doubt_next() { untried_.messages.push_back(take_oldest()); }
+  /// Makes next() risky, until trust_untried().
+  void mark_next_risky() { untried_.messages.push_back(take_oldest()); }
   void trust_untried();
-  bool has_doubtful() const { return !failed_.messages.empty() || !untried_.messages.empty(); }
+  bool has_risky() const { return !failed_.messages.empty() || !untried_.messages.empty(); }
   /// As take(). Untried and failed messages take turns, and so do the first and the last of each,
   /// so that a sound message behind many bad ones is soon tried.
-  std::vector<QueuedMessage> take_doubtful(const BatchLimits& limits);
-  /// Removes this message, if it is ready or doubtful.
+  std::vector<QueuedMessage> take_risky(const BatchLimits& limits);
+  /// Removes this message, if it is ready or risky.
   std::optional<QueuedMessage> take_out(std::uint64_t sequence);
   void put_back(QueuedMessage queued);
   void finish(const QueuedMessage& queued);
@@ -91,12 +91,12 @@ class GroupQueues {
   /// For each ordering key, the messages that wait behind its first undelivered message.
   std::unordered_map<std::string, std::list<QueuedMessage>> behind_;
   std::vector<QueuedMessage> ready_;  ///< The sendable messages, as a heap with the oldest on top.
-  struct Doubtful {
+  struct RiskyQueue {
     std::deque<QueuedMessage> messages;
     bool took_last = true;
   };
-  Doubtful failed_;
-  Doubtful untried_{{}, false};
+  RiskyQueue failed_;
+  RiskyQueue untried_{{}, false};
   bool took_untried_ = false;
   std::string name_;
   std::size_t size_ = 0;

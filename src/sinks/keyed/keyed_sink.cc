@@ -111,7 +111,7 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
   if (sent.empty()) return;  // Ignore the outcome of a message sent before a restart.
   Flight& flight = sent.mapped();
   run_.messages_in_flight -= flight.messages.size();
-  run_.doubtful_in_flight -= flight.doubtful ? 1 : 0;
+  run_.risky_in_flight -= flight.risky ? 1 : 0;
   if (std::exchange(run_.suspect_in_flight, false) &&
       outcome.kind == SendOutcome::Kind::suspected) {
     outcome.kind = SendOutcome::Kind::refused;
@@ -301,16 +301,16 @@ bool KeyedSink::has_sound_to_send() const {
   return next != nullptr && (!next->suspect || run_.in_flight.empty());
 }
 
-bool KeyedSink::has_doubtful_to_send() const {
+bool KeyedSink::has_risky_to_send() const {
   const QueuedMessage* const next = run_.groups.next();
-  return run_.groups.has_doubtful() && (next == nullptr || !next->suspect) &&
-         run_.doubtful_in_flight < transport_->doubtful_sends_max();
+  return run_.groups.has_risky() && (next == nullptr || !next->suspect) &&
+         run_.risky_in_flight < transport_->risky_sends_max();
 }
 
 /// Ignores a pause that the receiver has asked for.
 bool KeyedSink::can_send() const {
-  return (has_sound_to_send() || has_doubtful_to_send()) && !run_.halted &&
-         !run_.suspect_in_flight && transport_->has_room();
+  return (has_sound_to_send() || has_risky_to_send()) && !run_.halted && !run_.suspect_in_flight &&
+         transport_->has_room();
 }
 
 void KeyedSink::send_ready(Now now) {
@@ -319,7 +319,7 @@ void KeyedSink::send_ready(Now now) {
   while (now.mono >= paused_until_ && can_send()) {
     const QueuedMessage* const next = run_.groups.next();
     if (next != nullptr && !next->suspect && run_.retries.is_out(destination_of(*next))) {
-      run_.groups.doubt_next();
+      run_.groups.mark_next_risky();
     } else {
       send_next(now);
     }
@@ -327,15 +327,14 @@ void KeyedSink::send_ready(Now now) {
   if (next_ticket_ != first_ticket) transport_->flush(now);
 }
 
-/// Sound and doubtful messages take turns, which matters where only one send may be in flight.
+/// Sound and risky messages take turns, which matters where only one send may be in flight.
 void KeyedSink::send_next(Now now) {
-  const bool doubtful = has_doubtful_to_send() && !(run_.sent_doubtful_last && has_sound_to_send());
-  run_.sent_doubtful_last = doubtful;
-  run_.doubtful_in_flight += doubtful ? 1 : 0;
+  const bool risky = has_risky_to_send() && !(run_.sent_risky_last && has_sound_to_send());
+  run_.sent_risky_last = risky;
+  run_.risky_in_flight += risky ? 1 : 0;
   const std::uint64_t ticket = next_ticket_++;
   Flight& flight = run_.in_flight[ticket] = {
-      doubtful ? run_.groups.take_doubtful(batch_limits_) : run_.groups.take(batch_limits_),
-      doubtful};
+      risky ? run_.groups.take_risky(batch_limits_) : run_.groups.take(batch_limits_), risky};
   run_.messages_in_flight += flight.messages.size();
   for (const QueuedMessage& each : flight.messages) retries_ += each.times_put_off > 0 ? 1 : 0;
   QueuedMessage& first = flight.messages.front();

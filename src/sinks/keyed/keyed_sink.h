@@ -75,7 +75,7 @@ class KeyedSink final : public EventSink, private Refusals {
   /// One call of Transport::send() or send_batch().
   struct Flight {
     std::vector<QueuedMessage> messages;
-    bool doubtful = false;
+    bool risky = false;
   };
 
   /// The state that restart() discards: queued and in-flight messages, and the delivery reports
@@ -87,8 +87,8 @@ class KeyedSink final : public EventSink, private Refusals {
     RetrySchedule retries;
     std::unordered_map<std::uint64_t, Flight> in_flight;  ///< By ticket.
     std::size_t messages_in_flight = 0;
-    std::size_t doubtful_in_flight = 0;
-    bool sent_doubtful_last = false;
+    std::size_t risky_in_flight = 0;
+    bool sent_risky_last = false;
     std::optional<std::uint64_t> recalled;  ///< The sequence number that the relay wants back.
     bool suspect_in_flight = false;
     /// The rejected messages that await the relay's answer, by sequence number.
@@ -127,7 +127,7 @@ class KeyedSink final : public EventSink, private Refusals {
   void count_delivery(const Record& record, MonoTime taken_at, Now now);
   void count_failure(const Error& error);
   bool has_sound_to_send() const;
-  bool has_doubtful_to_send() const;
+  bool has_risky_to_send() const;
   bool can_send() const;
   void send_next(Now now);
   void send_ready(Now now);

@@ -86,7 +86,7 @@ class Transport : public Pollable {
   /// wake the loop when that changes.
   virtual bool has_room() const = 0;
   /// Returns how many sends that are likely to fail may be in flight, so that they leave room.
-  virtual std::size_t doubtful_sends_max() const { return SIZE_MAX; }
+  virtual std::size_t risky_sends_max() const { return SIZE_MAX; }
 
   /// Sends a message; requires has_room(). Exactly one outcome with the same unique `ticket`
   /// follows, unless restart() comes first. The transport may buffer the message until flush().

@@ -41,7 +41,7 @@ class NatsTransport final : public PacedTransport {
   }
 
   bool has_room() const override {
-    return connected_ && !leaving_ && waiting_.size() + doubted_ < pace_.window() &&
+    return connected_ && !leaving_ && waiting_.size() + awaiting_count_ < pace_.window() &&
            bytes_ < kNatsBytesMax;
   }
 
@@ -195,7 +195,7 @@ class NatsTransport final : public PacedTransport {
                    "raise max_payload, or make the event smaller", "MAX_PAYLOAD"},
                   RejectReason::too_large}};
     } else if (event.number == 503) {
-      return doubt(forget(event.ticket), now);
+      return await_lookup(forget(event.ticket), now);
     } else if (event.number == 429) {
       outcome = {0,
                  Kind::again,
@@ -220,20 +220,20 @@ class NatsTransport final : public PacedTransport {
 
   /// Holds a message back until the server has said whether its subject has a stream. The lookup
   /// follows the message on the connection, so a slow one is not sent twice at once.
-  void doubt(const Waiting& sent, Now now) {
+  void await_lookup(const Waiting& sent, Now now) {
     const std::string subject(sent.request.message->record.topic);
-    std::vector<std::uint64_t>& tickets = doubts_[subject];
+    std::vector<std::uint64_t>& tickets = awaiting_lookup_[subject];
     if (tickets.empty())
       request({0, nats_stream_lookup(config_.domain, subject)}, now).asks_for = subject;
     tickets.push_back(sent.request.ticket);
-    ++doubted_;
+    ++awaiting_count_;
   }
 
   void resolve(const std::string& subject, const Error& why) {
-    const auto doubted = doubts_.extract(subject);
+    const auto held = awaiting_lookup_.extract(subject);
     const Kind kind = why.kind == ErrorKind::transient ? Kind::again : Kind::refused;
-    for (const std::uint64_t ticket : doubted.mapped()) outcomes_.push_back({ticket, kind, {why}});
-    doubted_ -= doubted.mapped().size();
+    for (const std::uint64_t ticket : held.mapped()) outcomes_.push_back({ticket, kind, {why}});
+    awaiting_count_ -= held.mapped().size();
   }
 
   void deny(const std::string& notice, Now now) {
@@ -274,7 +274,7 @@ class NatsTransport final : public PacedTransport {
       const auto& [number, sent] = *waiting_.begin();
       if (sent.request.ticket != 0) {
         if (bytes_ >= GrowingTimeout::kLargeBytes) timeout_.expired(sent.sent_at, now.mono);
-        doubt(forget(number), now);
+        await_lookup(forget(number), now);
         continue;
       }
       was_silent_ = true;
@@ -367,8 +367,8 @@ class NatsTransport final : public PacedTransport {
   std::vector<NatsRequest> unsent_;
   std::map<std::uint64_t, Waiting> waiting_;  ///< By the number in the reply subject.
   std::size_t bytes_ = 0;
-  std::map<std::string, std::vector<std::uint64_t>> doubts_;  ///< Tickets, by subject.
-  std::size_t doubted_ = 0;
+  std::map<std::string, std::vector<std::uint64_t>> awaiting_lookup_;  ///< Tickets, by subject.
+  std::size_t awaiting_count_ = 0;
   std::map<std::string, MonoTime, std::less<>> unanswered_;  ///< Since when, by subject.
 };
 

@@ -38,7 +38,7 @@ class ReceiverPace {
   std::optional<MonoTime> deadline() const;
   /// Returns how many requests may be in flight, which is zero during a pause.
   std::size_t window() const { return spaced_ ? 0 : std::min(capacity_, backoff_.window()); }
-  std::size_t doubtful_sends_max() const { return std::max<std::size_t>(window() / 2, 1); }
+  std::size_t risky_sends_max() const { return std::max<std::size_t>(window() / 2, 1); }
 
   Request begin(std::size_t others_in_flight, MonoTime now);
   void end(const Request& request, const HttpReply& reply, const SendOutcome& outcome,

@@ -47,7 +47,7 @@ class WebhookTransport final : public PacedTransport {
            (!has_login() || !login_.header().empty());
   }
 
-  std::size_t doubtful_sends_max() const override { return receiver_.doubtful_sends_max(); }
+  std::size_t risky_sends_max() const override { return receiver_.risky_sends_max(); }
 
   void send(std::uint64_t ticket, MessagePtr message, Now now) override {
     post(ticket, {&message, 1}, now);

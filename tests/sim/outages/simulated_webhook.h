@@ -34,7 +34,7 @@ class SimulatedWebhook final : public Transport {
     return ProduceStatus::accepted;
   }
   bool has_room() const override { return wire_.size() < pace_.window(); }
-  std::size_t doubtful_sends_max() const override { return pace_.doubtful_sends_max(); }
+  std::size_t risky_sends_max() const override { return pace_.risky_sends_max(); }
 
   void send(std::uint64_t ticket, MessagePtr message, Now now) override {
     send_batch(ticket, {std::move(message)}, now);

@@ -40,18 +40,19 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
     if (known != state.tables.end() &&
         (known->outbox != name || has_converted_key(table, *known) ||
          was_converted_since(state, name, damage.contents.delivered_until) ||
-         (receipts && !receipts_doubt(*known).empty()))) {
-      damage.doubtful_tables.insert(name);
+         (receipts && !receipts_defect(*known).empty()))) {
+      damage.mismatched_tables.insert(name);
     }
     if (definition && known == state.tables.end()) {
       // No relay has seen this table yet, so all of its rows are unsent.
       damage.tables.push_back({{pipeline.source.slot, name, *definition}, std::nullopt});
     } else if (definition && receipts && receipts->definition.encode() == definition->encode()) {
       damage.tables.push_back({*receipts, known->point});
-      if (has_converted_key(table, *known)) damage.doubt = "the key of " + name + " was converted";
-      if (damage.doubt.empty()) damage.doubt = receipts_doubt(*known);
+      if (has_converted_key(table, *known))
+        damage.receipts_defect = "the key of " + name + " was converted";
+      if (damage.receipts_defect.empty()) damage.receipts_defect = receipts_defect(*known);
     } else {
-      damage.doubt = name + " has no receipts from before the gap";
+      damage.receipts_defect = name + " has no receipts from before the gap";
     }
   }
   return {};
@@ -77,7 +78,7 @@ void add_kept_gaps(const std::string& text, Damage& damage) {
 
 Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
                           const std::string& system_id, Damage& damage) {
-  damage.doubt = "the pipeline has no receipts";
+  damage.receipts_defect = "the pipeline has no receipts";
   if (!wants_receipts(pipeline)) return {};
   const std::string& slot = pipeline.source.slot;
   OUTRIDER_TRY(const ReceiptState state,
@@ -96,12 +97,12 @@ Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
     damage.is_other_server = stored->system_id != system_id;
   }
   if (checkpoint && std::min(checkpoint->receipts_from, checkpoint->flushed) > stored->position) {
-    damage.doubt = "a relay has run without receipts";
+    damage.receipts_defect = "a relay has run without receipts";
     return {};
   }
   damage.receipts_position = stored->position;
   damage.receipts_were_deleted = !rows.is_true(0, "has_marker");
-  damage.doubt = damage.receipts_were_deleted ? "the receipts were deleted" : "";
+  damage.receipts_defect = damage.receipts_were_deleted ? "the receipts were deleted" : "";
   if (damage.receipts_were_deleted) return {};
   OUTRIDER_TRY(examine_receipted_tables(session, pipeline, state, damage));
   damage.uncounted = uncounted_table(state, damage);
@@ -187,7 +188,7 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
   damage.has_slot = server.slot.has_value();
   damage.is_other_server =
       checkpoint && !system_id.empty() && checkpoint->identity.system_id != system_id;
-  damage.doubt = "a standby server has no receipts";
+  damage.receipts_defect = "a standby server has no receipts";
   if (!server.in_recovery) OUTRIDER_TRY(examine_receipts(session, pipeline, system_id, damage));
   std::string loss = slot_loss_of(server.slot, damage);
   OUTRIDER_TRY(damage.skips_commits,

@@ -44,9 +44,9 @@ struct Damage {
   /// A clause that names a table which had receipts and is not in `tables`; empty if there is none.
   std::string uncounted;
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
-  std::string doubt;
+  std::string receipts_defect;
   /// The tables whose receipts exist, but may not match their rows.
-  std::set<std::string> doubtful_tables;
+  std::set<std::string> mismatched_tables;
   std::string unsortable_table;  ///< One whose key lets no rows be sent from it; or empty.
   Trouble key_fault;             ///< Of that table, with the remedy.
   /// A relay has made the present slot, before it stopped for the loss of the former one.

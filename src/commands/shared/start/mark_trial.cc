@@ -50,7 +50,7 @@ FROM rule WHERE columns && ARRAY(SELECT attnum FROM marked) ORDER BY name)";
 /// The bits of pg_trigger.tgtype for FOR EACH ROW, BEFORE and UPDATE.
 constexpr int kBeforeRowUpdate = 1 + 2 + 16;
 
-enum class Trial : std::uint8_t { passed, doubtful, refused };
+enum class Trial : std::uint8_t { passed, inconclusive, refused };
 
 /// Returns the value that a new row is likely to have, or nothing if the application chooses it.
 std::string value_of_new_row(const ColumnTraits& column) {
@@ -63,7 +63,7 @@ std::string value_of_new_row(const ColumnTraits& column) {
 /// up, which proves a refusal only if the rule reads nothing but marks.
 Trial try_rule(SqlSession& session, const PolledTable& table, const std::string& passes,
                const JsonDom& types) {
-  if (passes.empty()) return Trial::doubtful;
+  if (passes.empty()) return Trial::inconclusive;
   const std::vector<Bookkeeping::Assignment> marks = table.book.mark_assignments();
   std::vector<std::string> real;
   std::vector<std::string> made_up;
@@ -71,7 +71,7 @@ Trial try_rule(SqlSession& session, const PolledTable& table, const std::string&
   bool can_make_up = true;
   for (const auto& [name, type] : types.members()) {
     const ColumnTraits* column = table.table.description.find(name);
-    if (column == nullptr) return Trial::doubtful;
+    if (column == nullptr) return Trial::inconclusive;
     const auto mark = std::ranges::find(marks, name, &Bookkeeping::Assignment::column);
     const std::string value = mark != marks.end() ? mark->value : value_of_new_row(*column);
     made_up.push_back(fmt::format("({})::{} AS {}", value, type.text(), quote_identifier(name)));
@@ -93,9 +93,9 @@ FROM (SELECT {rows}) marked)",
                       quote_table_name(table.table.name), table.book.waits(), kRowsTried));
   const bool is_made_up = answer && !answer->value(0, "refused") && can_make_up;
   if (is_made_up) answer = ask(join(made_up, ", "));
-  if (!answer) return answer.error().code == kCheckViolated ? Trial::refused : Trial::doubtful;
+  if (!answer) return answer.error().code == kCheckViolated ? Trial::refused : Trial::inconclusive;
   if (!answer->is_true(0, "refused")) return Trial::passed;
-  return is_made_up && !only_marks ? Trial::doubtful : Trial::refused;
+  return is_made_up && !only_marks ? Trial::inconclusive : Trial::refused;
 }
 
 Result<std::vector<Error>> find_obstacles_to_delete(SqlSession& session, const PolledTable& table) {

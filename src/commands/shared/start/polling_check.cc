@@ -26,8 +26,8 @@ constexpr std::size_t kPollingFaultsShown = 20;
 /// Asks the server what the catalog cannot tell: how the relay's own statements would fare.
 Result<> prove_polling(SqlSession& session, const PipelineConfig& config, const PolledTable& table,
                        const PollingFacts& facts, std::vector<Error>& warnings) {
-  OUTRIDER_TRY(const std::vector<Error> doubts, try_marks(session, table, config.source.polling));
-  warnings.insert(warnings.end(), doubts.begin(), doubts.end());
+  OUTRIDER_TRY(const std::vector<Error> of_marks, try_marks(session, table, config.source.polling));
+  warnings.insert(warnings.end(), of_marks.begin(), of_marks.end());
   PollingSql sql(table, config.source, config.dead_letters.max_attempts);
   if (facts.has_refused) sql.use_index_of_refused();
   const Result<std::optional<Error>> plans = check_poll_plans(session, sql);
