@@ -370,7 +370,7 @@ Result<> GapFiller::record_delivered(KafkaInquiry& inquiry, const KafkaInquiry::
 }
 
 Result<> GapFiller::send_what_kafka_lacks(KafkaInquiry& inquiry) {
-  OUTRIDER_TRY(const verify::RepairCounts sent, inquiry.send_missing());
+  OUTRIDER_TRY(const verify::ResendCounts sent, inquiry.send_missing());
   tell_sent(sent.republished, sent.refused, "that Kafka lacked");
   return {};
 }

@@ -186,7 +186,7 @@ class StoredSearch {
   Result<> read_kafka() {
     activity_.begin("connecting to Kafka");
     OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config_));
-    OUTRIDER_TRY(const auto kafka, verify::KafkaClient::connect(settings, options_, activity_));
+    OUTRIDER_TRY(const auto kafka, verify::KafkaReader::connect(settings, options_, activity_));
     verify::RelayState state(config_, options_, scanned_, database_, kafka.get(), activity_);
     if (relay_ == nullptr && !polls(config_) && config_.source.snapshot != SnapshotMode::never) {
       // Read the relay's progress again now that Kafka is connected, because only the checkpoint

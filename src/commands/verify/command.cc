@@ -18,22 +18,22 @@
 namespace outrider::verify {
 namespace {
 
-Result<ExitCode> repair_and_sum_up(const ScannedTables& scanned, Totals totals, Repair& repair,
+Result<ExitCode> resend_and_sum_up(const ScannedTables& scanned, Totals totals, Resender& resender,
                                    Activity& activity, const Report& report) {
   activity.clear_progress();
   std::fflush(stdout);
-  if (repair.counts().selected > 0) {
+  if (resender.counts().selected > 0) {
     std::fputs(
         "outrider: warning: republishing breaks key order: these events arrive after newer events "
         "of the same key\n",
         stderr);
   }
-  const Result<> repaired = repair.run(scanned.tables, scanned.listed);
+  const Result<> sent = resender.run(scanned.tables, scanned.listed);
   activity.clear_progress();
-  totals.repair = repair.counts();
+  totals.resent = resender.counts();
   report.print_summary(totals);
-  if (!repaired) return fail(repaired.error());
-  return report.exit_code(repair.counts());
+  if (!sent) return fail(sent.error());
+  return report.exit_code(resender.counts());
 }
 
 Result<ExitCode> verify_receipts(const PipelineConfig& config, const Options& options,
@@ -43,7 +43,7 @@ Result<ExitCode> verify_receipts(const PipelineConfig& config, const Options& op
   const ScannedTables& scanned = check.scanned();
   activity.clear_progress();
   for (const auto& [table, why] : scanned.unchecked) report.add_unchecked(table, why);
-  Repair repair(config, options, activity, log);
+  Resender resender(config, options, activity, log);
   // Kafka was not asked, so each of its topics may be compacted.
   const bool may_compact = capabilities_of(config.sink()).verifiable;
   const auto take = [&](const Row& row, Verdict verdict) -> Result<> {
@@ -54,10 +54,10 @@ Result<ExitCode> verify_receipts(const PipelineConfig& config, const Options& op
                 quote_table_name(scanned.tables[row.facts.table].name),
                 is_mapped ? scanned.topics[row.facts.topic] : std::string_view(),
                 {}});
-    return is_mapped ? repair.consider(row, verdict, may_compact) : Result<>();
+    return is_mapped ? resender.consider(row, verdict, may_compact) : Result<>();
   };
   OUTRIDER_TRY(check.finish(take));
-  return repair_and_sum_up(scanned, check.totals(), repair, activity, report);
+  return resend_and_sum_up(scanned, check.totals(), resender, activity, report);
 }
 
 Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& options,
@@ -69,17 +69,17 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
   const ScannedTables& scanned = check.scanned();
   activity.clear_progress();
   for (const auto& [table, why] : scanned.unchecked) report.add_unchecked(table, why);
-  Repair repair(config, options, activity, log);
+  Resender resender(config, options, activity, log);
   const auto take = [&](const Row& row, Verdict verdict, const Mismatch& mismatch) -> Result<> {
     const TopicState* topic = check.topic_of(row);
     activity.clear_progress();
     report.add({verdict, row.event_id, quote_table_name(scanned.tables[row.facts.table].name),
                 topic != nullptr ? topic->name : std::string_view(), mismatch,
                 is_known_published(row.facts, check.progress())});
-    return topic != nullptr ? repair.consider(row, verdict, topic->may_compact()) : Result<>();
+    return topic != nullptr ? resender.consider(row, verdict, topic->may_compact()) : Result<>();
   };
   OUTRIDER_TRY(check.finish(take));
-  return repair_and_sum_up(scanned, check.totals(), repair, activity, report);
+  return resend_and_sum_up(scanned, check.totals(), resender, activity, report);
 }
 
 /// Validates the flags, converts --since and --until to UTC, and sets the default directory for

@@ -26,7 +26,7 @@ constexpr std::uint32_t write_order_of(std::uint32_t xid, std::uint32_t base) {
 struct RowFacts {
   /// A lower bound on the timestamp of the row's Kafka record.
   std::int64_t time_ms = kUnknownTime;
-  /// Sorts like the row's order column (row_order.h), so that a repair keeps that order.
+  /// Sorts like the row's order column (row_order.h), so that rows are resent in that order.
   std::uint64_t rank = 0;
   std::uint32_t table = 0;  ///< Index into the pipeline's tables.
   /// Index into the scanned topics; kNoTopic if the row cannot be mapped to a record.

@@ -145,7 +145,8 @@ Result<> KafkaInquiry::write_receipts() {
   const auto collect = [&](std::string_view bytes) -> Result<> {
     verify::Unpacker entry(bytes);
     const std::uint32_t next = entry.ordered();
-    if (!identities.empty() && (next != index || identities.size() == verify::Repair::kBatchRows)) {
+    if (!identities.empty() &&
+        (next != index || identities.size() == verify::Resender::kBatchRows)) {
       OUTRIDER_TRY(write_batch());
     }
     index = next;
@@ -158,7 +159,7 @@ Result<> KafkaInquiry::write_receipts() {
   return {};
 }
 
-Result<verify::RepairCounts> KafkaInquiry::send_missing() {
+Result<verify::ResendCounts> KafkaInquiry::send_missing() {
   OUTRIDER_TRY(missing_.run(check_.scanned().tables, check_.scanned().listed));
   return missing_.counts();
 }

@@ -40,7 +40,7 @@ class KafkaInquiry {
   Result<Answer> ask();
   /// Each may be called once, after ask().
   Result<> write_receipts();
-  Result<verify::RepairCounts> send_missing();
+  Result<verify::ResendCounts> send_missing();
 
  private:
   Result<> compare();
@@ -51,7 +51,7 @@ class KafkaInquiry {
   verify::Activity& activity_;
   const verify::Options options_;
   verify::TopicCheck check_;
-  verify::Repair missing_;
+  verify::Resender missing_;
   verify::ExternalSort delivered_;  ///< Each row's table and identity.
   Answer answer_;
 };

@@ -51,14 +51,14 @@ std::optional<TopicPolicy> policy_of(const TopicLimits& limits, WallTime now) {
 
 }  // namespace
 
-KafkaClient::KafkaClient(std::unique_ptr<ClientInstance> instance, const Options& options,
+KafkaReader::KafkaReader(std::unique_ptr<ClientInstance> instance, const Options& options,
                          Activity& activity)
     : instance_(std::move(instance)), timeout_(options.timeout_seconds), activity_(activity) {
   // Kafka events must not wake the event loop, because nothing consumes them during database reads.
   instance_->set_waking(false);
 }
 
-Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings& settings,
+Result<std::unique_ptr<KafkaReader>> KafkaReader::connect(const ProducerSettings& settings,
                                                           const Options& options,
                                                           Activity& activity, Reads reads) {
   OUTRIDER_TRY(ConfHandle conf, make_reader_conf(settings));
@@ -70,7 +70,7 @@ Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings
   }
   OUTRIDER_TRY(auto instance, ClientInstance::create(&activity.loop(), std::move(conf),
                                                      settings.oauth, RD_KAFKA_CONSUMER));
-  std::unique_ptr<KafkaClient> client(new KafkaClient(std::move(instance), options, activity));
+  std::unique_ptr<KafkaReader> client(new KafkaReader(std::move(instance), options, activity));
   const Request list_brokers = [&client](int timeout_ms) {
     return fetch_metadata(client->instance().client(), kTopicsInUse, timeout_ms).code;
   };
@@ -78,7 +78,7 @@ Result<std::unique_ptr<KafkaClient>> KafkaClient::connect(const ProducerSettings
   return client;
 }
 
-Result<std::int32_t> KafkaClient::partition_count(rd_kafka_topic_t* topic) {
+Result<std::int32_t> KafkaReader::partition_count(rd_kafka_topic_t* topic) {
   std::int32_t count = 0;
   const Request look_up = [&](int timeout_ms) {
     const auto [code, metadata] = fetch_metadata(instance_->client(), {topic}, timeout_ms);
@@ -92,7 +92,7 @@ Result<std::int32_t> KafkaClient::partition_count(rd_kafka_topic_t* topic) {
   return count;
 }
 
-Result<std::vector<std::int64_t>> KafkaClient::offsets(const std::string& topic,
+Result<std::vector<std::int64_t>> KafkaReader::offsets(const std::string& topic,
                                                        std::int32_t partitions,
                                                        std::int64_t which) {
   std::vector<std::int64_t> found(static_cast<std::size_t>(partitions));
@@ -115,7 +115,7 @@ Result<std::vector<std::int64_t>> KafkaClient::offsets(const std::string& topic,
   return found;
 }
 
-Result<std::optional<TopicPolicy>> KafkaClient::policy(const std::string& topic) {
+Result<std::optional<TopicPolicy>> KafkaReader::policy(const std::string& topic) {
   std::optional<TopicPolicy> found;
   const Request describe_configs = [&](int timeout_ms) {
     rd_kafka_t* client = instance_->client();
@@ -134,14 +134,14 @@ Result<std::optional<TopicPolicy>> KafkaClient::policy(const std::string& topic)
 
 // After finding the fetch queue full, a broker thread of librdkafka 2.0 sleeps for up to a second
 // unless it has a request to send. Wake it with an offset query, whose result is ignored.
-void KafkaClient::resume_fetching(const std::string& topic, std::int32_t partition) {
+void KafkaReader::resume_fetching(const std::string& topic, std::int32_t partition) {
   const PartitionListHandle list(rd_kafka_topic_partition_list_new(1));
   rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), partition)->offset =
       RD_KAFKA_OFFSET_END;
   rd_kafka_offsets_for_times(instance_->client(), list.get(), kFirstAttemptMs);
 }
 
-Result<> KafkaClient::take_error(rd_kafka_event_t* event) {
+Result<> KafkaReader::take_error(rd_kafka_event_t* event) {
   const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
   if (code == RD_KAFKA_RESP_ERR__PARTITION_EOF || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
     return {};
@@ -162,14 +162,14 @@ Result<> KafkaClient::take_error(rd_kafka_event_t* event) {
   return fail(std::move(error));
 }
 
-tl::unexpected<Error> KafkaClient::timed_out(const std::string& what) const {
+tl::unexpected<Error> KafkaReader::timed_out(const std::string& what) const {
   return fail(ErrorKind::transient,
               what + " within " + std::to_string(timeout_.count()) + " s" +
                   (last_error_.empty() ? "" : ": " + last_error_),
               "check kafka.bootstrap_servers and the brokers, or raise --timeout");
 }
 
-Result<> KafkaClient::retry(const std::string& what, const Request& request) {
+Result<> KafkaReader::retry(const std::string& what, const Request& request) {
   const MonoTime deadline = activity_.now().mono + timeout_;
   last_error_.clear();
   for (int ms = kFirstAttemptMs;; ms = std::min(2 * ms, kLongestAttemptMs)) {

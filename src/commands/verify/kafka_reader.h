@@ -1,4 +1,4 @@
-// KafkaClient: a read_committed consumer without a group, which also queries topic metadata.
+// KafkaReader: a read_committed consumer without a group, which also queries topic metadata.
 //
 // It logs in as the pipeline's producer does and changes nothing on the brokers. Calls block and
 // retry for Options::timeout_seconds. A broker that does not answer is always an error, never an
@@ -21,12 +21,12 @@
 
 namespace outrider::verify {
 
-class KafkaClient {
+class KafkaReader {
  public:
   enum class Reads : std::uint8_t { committed, aborted_too };
 
   /// Creates the consumer, and blocks until a broker has answered.
-  static Result<std::unique_ptr<KafkaClient>> connect(const ProducerSettings& settings,
+  static Result<std::unique_ptr<KafkaReader>> connect(const ProducerSettings& settings,
                                                       const Options& options, Activity& activity,
                                                       Reads reads = Reads::committed);
 
@@ -53,7 +53,7 @@ class KafkaClient {
   /// Makes one attempt at a broker request, with the given timeout in milliseconds.
   using Request = std::function<rd_kafka_resp_err_t(int)>;
 
-  KafkaClient(std::unique_ptr<ClientInstance> instance, const Options& options, Activity& activity);
+  KafkaReader(std::unique_ptr<ClientInstance> instance, const Options& options, Activity& activity);
 
   /// Repeats `request` until it succeeds, fails permanently or times out. Discards fetched records,
   /// so do not call it while consuming.

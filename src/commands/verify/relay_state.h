@@ -30,7 +30,7 @@ class RelayState {
  public:
   /// If `kafka` is null, only the database is read.
   RelayState(const PipelineConfig& config, const Options& options, const ScannedTables& scanned,
-             Database& database, KafkaClient* kafka, Activity& activity)
+             Database& database, KafkaReader* kafka, Activity& activity)
       : config_(config),
         options_(options),
         scanned_(scanned),
@@ -60,7 +60,7 @@ class RelayState {
   const Options& options_;
   const ScannedTables& scanned_;
   Database& database_;
-  KafkaClient* const kafka_;
+  KafkaReader* const kafka_;
   Activity& activity_;
 };
 

@@ -107,15 +107,15 @@ std::string count_line(std::uint64_t count, const std::string& label) {
   return fmt::format("\n{:>12} {}", count, label);
 }
 
-std::string text_repair(const RepairCounts& repair) {
-  std::string text = count_line(repair.republished, "republished");
+std::string text_resent(const ResendCounts& resent) {
+  std::string text = count_line(resent.republished, "republished");
   const auto add = [&text](std::uint64_t count, const char* label) {
     if (count > 0) text += count_line(count, label);
   };
-  add(repair.refused, "not republished: refused, see standard error");
-  add(repair.selected - std::min(repair.selected, repair.republished + repair.refused),
+  add(resent.refused, "not republished: refused, see standard error");
+  add(resent.selected - std::min(resent.selected, resent.republished + resent.refused),
       "not republished: the row is gone, or the repair ended early");
-  add(repair.held_back,
+  add(resent.held_back,
       "not republished: the topic is or may be compacted, where an old event replaces its key's "
       "newest value; --allow-compacted sends them anyway");
   return text;
@@ -167,15 +167,15 @@ ExitCode Report::print_error(Error error) const {
   return error.code == kInterruptedCode ? kExitInterrupted : exit_code_of(error);
 }
 
-ExitCode Report::exit_code(const RepairCounts& repair) const {
+ExitCode Report::exit_code(const ResendCounts& resent) const {
   const bool exactly_once = config_.delivery.guarantee == Delivery::exactly_once;
-  if (count(Status::missing) > repair.selected_missing || repair.republished < repair.selected ||
+  if (count(Status::missing) > resent.selected_missing || resent.republished < resent.selected ||
       count(Status::differing) > 0 || (exactly_once && count(Status::duplicate) > 0)) {
     return kExitChecksFailed;
   }
   const bool open = unchecked_tables_ > 0 || count(Status::not_yet_relayed) > 0 ||
                     count(Status::dead_lettered) > 0 ||
-                    count(Status::undecidable) > repair.selected - repair.selected_missing;
+                    count(Status::undecidable) > resent.selected - resent.selected_missing;
   return open ? kExitIncomplete : kExitOk;
 }
 
@@ -195,10 +195,10 @@ std::string Report::json_summary(const Totals& totals) const {
   json.name("skipped").number(totals.skipped).name("spilled_bytes").number(totals.spilled_bytes);
   if (unchecked_tables_ > 0) json.name("unchecked_tables").number(unchecked_tables_);
   if (options_.republish_missing) {
-    const RepairCounts& repair = totals.repair;
-    json.name("repair").open_object().name("selected").number(repair.selected);
-    json.name("republished").number(repair.republished).name("refused").number(repair.refused);
-    json.name("held_back_compacted").number(repair.held_back).close_object();
+    const ResendCounts& resent = totals.resent;
+    json.name("repair").open_object().name("selected").number(resent.selected);
+    json.name("republished").number(resent.republished).name("refused").number(resent.refused);
+    json.name("held_back_compacted").number(resent.held_back).close_object();
   }
   return json.close_object().json();
 }
@@ -224,7 +224,7 @@ std::string Report::text_summary(const Totals& totals) const {
   }
   if (unchecked_tables_ > 0)
     text += count_line(unchecked_tables_, "tables not checked, or only in part");
-  if (options_.republish_missing) text += text_repair(totals.repair);
+  if (options_.republish_missing) text += text_resent(totals.resent);
   const char* broker = words_of(config_.sink()).name;
   text += reads_receipts(config_, options_)
               ? fmt::format(

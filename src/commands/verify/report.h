@@ -29,7 +29,7 @@ struct Totals {
   std::uint64_t skipped = 0;
   std::uint64_t delivered = 0;
   std::uint64_t spilled_bytes = 0;
-  RepairCounts repair;
+  ResendCounts resent;
 };
 
 /// Whether the rows are compared with the receipts, and not with the broker's records.
@@ -50,7 +50,7 @@ class Report {
   void print_summary(const Totals& totals) const;
   /// Prints the error to standard error, and also as a line of the JSON output.
   ExitCode print_error(Error error) const;
-  ExitCode exit_code(const RepairCounts& repair) const;
+  ExitCode exit_code(const ResendCounts& resent) const;
 
  private:
   std::uint64_t count(Status status) const;

@@ -13,14 +13,15 @@
 
 namespace outrider::verify {
 
-Repair::Repair(const PipelineConfig& config, const Options& options, Activity& activity, Log& log)
+Resender::Resender(const PipelineConfig& config, const Options& options, Activity& activity,
+                   Log& log)
     : config_(config),
       options_(options),
       activity_(activity),
       log_(log),
       selected_(options.spill_directory, [&activity] { return activity.advance(0); }) {}
 
-Result<> Repair::consider(const Row& row, Verdict verdict, bool may_compact) {
+Result<> Resender::consider(const Row& row, Verdict verdict, bool may_compact) {
   const bool missing = verdict.status == Status::missing;
   // Never resend a row whose record may lie behind an open Kafka transaction. A later run of verify
   // can tell whether the record is really missing.
@@ -40,7 +41,7 @@ Result<> Repair::consider(const Row& row, Verdict verdict, bool may_compact) {
       Packer().ordered(row.facts.table).value(htobe64(row.facts.rank)).text(row.identity).bytes());
 }
 
-Result<> Repair::run(const std::vector<PagedTable>& tables, std::size_t listed) {
+Result<> Resender::run(const std::vector<PagedTable>& tables, std::size_t listed) {
   if (counts_.selected == 0) return {};
   activity_.begin("republishing", counts_.selected);
   std::uint32_t table = 0;
@@ -67,7 +68,7 @@ Result<> Repair::run(const std::vector<PagedTable>& tables, std::size_t listed) 
   return send_keys();
 }
 
-Result<> Repair::send(const PagedTable& table, const std::vector<std::string>& keys) {
+Result<> Resender::send(const PagedTable& table, const std::vector<std::string>& keys) {
   RepublishOrder order;
   order.where = "(" + join(identity_columns(table), ",") + ") IN ((" + join(keys, "),(") + "))";
   order.table = quote_table_name(table.name);

@@ -1,4 +1,4 @@
-// Repair: collects the rows that --republish-missing may send, then sends them in batches.
+// Resender: collects the rows that --republish-missing may send, then sends them in batches.
 //
 // The rows are selected by key and sent through pipeline/republish.h, whose producer has no
 // transactional id and writes no checkpoint, so it cannot fence a running relay. Calls block. They
@@ -20,7 +20,7 @@
 
 namespace outrider::verify {
 
-struct RepairCounts {
+struct ResendCounts {
   std::uint64_t selected = 0;
   /// How many of the rows selected for resending are definitely missing from Kafka.
   std::uint64_t selected_missing = 0;
@@ -30,11 +30,11 @@ struct RepairCounts {
   std::uint64_t held_back = 0;
 };
 
-class Repair {
+class Resender {
  public:
   static constexpr std::size_t kBatchRows = 2'000;
 
-  Repair(const PipelineConfig& config, const Options& options, Activity& activity, Log& log);
+  Resender(const PipelineConfig& config, const Options& options, Activity& activity, Log& log);
 
   /// Queues the row for republishing if it is missing, or possibly missing, and the options allow
   /// it.
@@ -43,7 +43,7 @@ class Repair {
   /// matched a name pattern, and a configuration error in such a table is only a warning.
   Result<> run(const std::vector<PagedTable>& tables, std::size_t listed);
 
-  const RepairCounts& counts() const { return counts_; }
+  const ResendCounts& counts() const { return counts_; }
 
  private:
   Result<> send(const PagedTable& table, const std::vector<std::string>& keys);
@@ -53,7 +53,7 @@ class Repair {
   Activity& activity_;
   Log& log_;
   ExternalSort selected_;
-  RepairCounts counts_;
+  ResendCounts counts_;
 };
 
 }  // namespace outrider::verify

@@ -26,7 +26,7 @@ Result<> TopicCheck::gather() {
   if (config_.outbox.tables.empty()) return {};
   activity_.begin("connecting");
   OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config_));
-  OUTRIDER_TRY(auto kafka, KafkaClient::connect(settings, options_, activity_));
+  OUTRIDER_TRY(auto kafka, KafkaReader::connect(settings, options_, activity_));
   std::optional<Database> database(std::in_place, activity_, config_.source, config_.source.dsn,
                                    "source.dsn");
   OUTRIDER_TRY(
@@ -42,7 +42,7 @@ Result<> TopicCheck::gather() {
   }
   const RowVisitor add_row = std::bind_front(&Comparison::add_row, &comparison_);
   OUTRIDER_TRY(scanned_, scan_tables(config_, options_, known, *database, activity_, add_row));
-  OUTRIDER_TRY(kafka, KafkaClient::connect(settings, options_, activity_));
+  OUTRIDER_TRY(kafka, KafkaReader::connect(settings, options_, activity_));
   RelayState relay(config_, options_, scanned_, *database, kafka.get(), activity_);
   if (!options_.ignores_slot) {
     OUTRIDER_TRY(progress_, relay.await_progress());

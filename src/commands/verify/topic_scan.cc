@@ -37,7 +37,7 @@ Result<> view_message(const rd_kafka_message_t& message, KafkaRecord& record) {
 
 class TopicScan {
  public:
-  TopicScan(const Options& options, KafkaClient& client, Activity& activity,
+  TopicScan(const Options& options, KafkaReader& client, Activity& activity,
             const RecordVisitor& visit, bool finds_markers = false)
       : options_(options),
         client_(client),
@@ -271,7 +271,7 @@ class TopicScan {
   }
 
   const Options& options_;
-  KafkaClient& client_;
+  KafkaReader& client_;
   Activity& activity_;
   const RecordVisitor& visit_;
   /// If set, transaction markers do not count as offset gaps. Detecting them costs time for each
@@ -287,7 +287,7 @@ class TopicScan {
 }  // namespace
 
 Result<std::vector<TopicState>> scan_topics(const std::vector<std::string>& topics,
-                                            const Options& options, KafkaClient& client,
+                                            const Options& options, KafkaReader& client,
                                             Activity& activity, const RecordVisitor& visit) {
   return TopicScan(options, client, activity, visit).run(topics);
 }
@@ -298,12 +298,12 @@ Result<> rule_out_transactions(std::vector<TopicState>& topics, const ProducerSe
     return partition.has_gaps && !partition.blocked;
   };
   const RecordVisitor ignore = [](const KafkaRecord&, RecordPlace) { return Result<>(); };
-  std::unique_ptr<KafkaClient> client;
+  std::unique_ptr<KafkaReader> client;
   for (TopicState& topic : topics) {
     if (std::ranges::none_of(topic.partitions, is_unclear)) continue;
     if (!client) {
-      OUTRIDER_TRY(client, KafkaClient::connect(settings, options, activity,
-                                                KafkaClient::Reads::aborted_too));
+      OUTRIDER_TRY(client, KafkaReader::connect(settings, options, activity,
+                                                KafkaReader::Reads::aborted_too));
     }
     OUTRIDER_TRY(const auto again,
                  TopicScan(options, *client, activity, ignore, true).run({topic.name}));

@@ -2,7 +2,7 @@
 //
 // Committed records may lie behind another producer's open transaction, so the scan waits up to
 // Options::wait_seconds for it to end. The scan also records signs of retention and compaction:
-// nonzero start offsets and offset gaps. It fails if KafkaClient or the visitor fails, or if a
+// nonzero start offsets and offset gaps. It fails if KafkaReader or the visitor fails, or if a
 // partition makes no progress.
 #pragma once
 
@@ -21,7 +21,7 @@ using RecordVisitor = std::function<Result<>(const KafkaRecord&, RecordPlace)>;
 /// Passes every record of `topics`, which must be distinct, to `visit`. Returns the topics' states
 /// in the same order.
 Result<std::vector<TopicState>> scan_topics(const std::vector<std::string>& topics,
-                                            const Options& options, KafkaClient& client,
+                                            const Options& options, KafkaReader& client,
                                             Activity& activity, const RecordVisitor& visit);
 
 /// Rereads the topics that have offset gaps, and keeps only the gaps that transactions do not
