@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "base/text.h"
@@ -16,12 +17,12 @@
 #include "commands/shared/losses/damage.h"
 #include "commands/shared/losses/kept_gaps.h"
 #include "commands/shared/losses/receipt_changes.h"
+#include "commands/shared/start/start_check.h"
 #include "config/secrets.h"
 #include "core/route/outbox_layout.h"
 #include "core/route/table_rule.h"
 #include "formats/debezium/outbox_columns.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/preflight/preflight.h"
@@ -35,6 +36,8 @@ namespace {
 constexpr char kName[] = "outrider_change_over";
 /// For batches that are under way; a relay gives up one that takes longer.
 constexpr char kPatience[] = "55s";
+constexpr char kSlotIsUnread[] =
+    "NOTHING IS PUBLISHED while the slot exists and nobody reads it: run the command again";
 
 void tell(const std::string& text) {
   std::printf("%s\n", text.c_str());
@@ -53,10 +56,15 @@ class ChangeOver {
 
   Result<int> to_wal() {
     OUTRIDER_TRY(open());
-    OUTRIDER_TRY(check_dead_letter_table());
-    OUTRIDER_TRY(check_checkpoints());
+    source().create_slot = true;
+    source().create_publication = true;
+    source().snapshot = SnapshotMode::only;
+    for (const Table& table : tables_) {
+      source().left_by_polling[quote_table_name(table.name)] = table.book.waits();
+    }
     OUTRIDER_TRY(const bool was_there, slot_exists());
     // Once the slot exists, polling has ended, and a refusal would hold up every event.
+    OUTRIDER_TRY(check_wal_relay_starts(was_there));
     if (!was_there) OUTRIDER_TRY(check_all_are_due());
     if (!was_there) OUTRIDER_TRY(restart_receipts(*session_, source().slot));
     for (const std::string& warning : order_warnings_) tell(warning);
@@ -66,19 +74,11 @@ class ChangeOver {
     tell("polling is paused; slot \"" + source().slot + "\" " +
          (was_there ? "is there: what an interrupted change-over has left is published"
                     : "is made, and what is not processed yet is published"));
-    source().create_slot = true;
-    source().create_publication = true;
-    source().snapshot = SnapshotMode::only;
-    for (const Table& table : tables_) {
-      source().left_by_polling[quote_table_name(table.name)] = table.book.waits();
-    }
     OUTRIDER_TRY(const int code, run({}));
     if (code == kExitOk) {
       tell("done: relays that poll wait now; start relays with source.mode: wal");
     }
-    if (code != kExitOk && slot_exists().value_or(true)) {
-      tell("NOTHING IS PUBLISHED while the slot exists and nobody reads it: run the command again");
-    }
+    if (code != kExitOk && slot_exists().value_or(true)) tell(kSlotIsUnread);
     if (code == kExitOk && was_there) {
       tell(
           "if the slot was made without this command, rows from before it were left out: send them "
@@ -290,31 +290,16 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
         quote_table_name(table), marks.status_column, join(found.other_values, " or "));
   }
 
-  /// A relay looks for it only when it holds the slot, and with the slot polling has ended.
-  Result<> check_dead_letter_table() {
-    const PipelineConfig& pipeline = config_.pipelines.front();
-    if (!needs_dead_letter_table(pipeline)) {
-      return {};
+  Result<> check_wal_relay_starts(bool has_slot) {
+    auto checked = check_start(config_.pipelines.front());
+    if (checked) return {};
+    if (has_slot) {
+      tell(kSlotIsUnread);
+    } else {
+      checked.error().hint +=
+          "; init and doctor need a file with source.mode: wal; polling goes on meanwhile";
     }
-    const bool own_dsn = !pipeline.dead_letters.dsn.empty();
-    OUTRIDER_TRY(const auto session,
-                 open_dsn(own_dsn ? pipeline.dead_letters.dsn : pipeline.source.dsn,
-                          {.application_name = kName}));
-    OUTRIDER_TRY(const QueryResult facts, session->query(dead_letter_facts_sql()));
-    Result<> judged = judge_dead_letter_facts(facts, own_dsn);
-    if (!judged) {
-      judged.error().hint += "; init needs a file with source.mode: wal; polling goes on meanwhile";
-    }
-    return judged;
-  }
-
-  /// For the same reason.
-  Result<> check_checkpoints() {
-    Result<> judged = check_checkpoint_table_of(config_.pipelines.front());
-    if (!judged) {
-      judged.error().hint += "; polling goes on meanwhile";
-    }
-    return judged;
+    return fail(std::move(checked).error());
   }
 
   /// Has one row if the slot exists.

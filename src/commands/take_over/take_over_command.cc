@@ -10,6 +10,7 @@
 #include "commands/shared/losses/kept_gaps.h"
 #include "commands/shared/losses/loss_check.h"
 #include "commands/shared/losses/receipt_changes.h"
+#include "commands/shared/start/start_check.h"
 #include "commands/take_over/take_over_steps.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/import/import_transforms.h"
@@ -210,6 +211,8 @@ Result<> take_over_command(const LoadRequest& request, const ConnectorSource* co
   }
   print_part("What will differ", differences);
   OUTRIDER_TRY(check_relay_will_start(std::move(input), plan, ignored_checks));
+  // With --ignore-check the user says that this machine does not see what the relay will see.
+  if (flags.ignored_checks.empty()) OUTRIDER_TRY(check_own_tables(session.slots(), pipeline));
   print_part("Steps", steps_of(plan));
   if (!flags.apply && !flags.prepare) {
     // The user may have stopped the Debezium connector to change its publication, so advise leaving

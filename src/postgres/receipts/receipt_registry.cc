@@ -223,6 +223,18 @@ Result<> check_receipts_option(const PipelineConfig& config) {
   return fail(prefixed("delivery.receipts is on, but ", *obstacle));
 }
 
+Error receipts_unavailable(bool on_standby) {
+  if (on_standby) {
+    return {ErrorKind::configuration,
+            "delivery.receipts is on, but the server is a standby, which takes no writes",
+            "point source.dsn at the primary, or set delivery.receipts: auto", ""};
+  }
+  return {ErrorKind::configuration,
+          "delivery.receipts is on, but the table outrider.receipts does not exist or the relay's "
+          "role may not use it",
+          "run \"outrider init --apply\" as an administrator; no event is lost", ""};
+}
+
 bool wants_receipts(const PipelineConfig& config) {
   return config.delivery.receipts != Receipts::off && !receipts_obstacle(config);
 }

@@ -23,6 +23,8 @@ namespace outrider {
 Trouble receipts_obstacle(const PipelineConfig& config);
 /// Fails if delivery.receipts is `on` in spite of such an obstacle.
 Result<> check_receipts_option(const PipelineConfig& config);
+/// The error of a pipeline that requires receipts, but cannot use their tables.
+Error receipts_unavailable(bool on_standby);
 /// Whether the pipeline uses receipts where the database has them.
 bool wants_receipts(const PipelineConfig& config);
 

@@ -34,18 +34,6 @@ tl::unexpected<Error> receipts_superseded() {
       "nothing to do: the relay connects again, and compares the slot with them", kSuperseded);
 }
 
-Error receipts_unavailable(bool on_standby) {
-  if (on_standby) {
-    return {ErrorKind::configuration,
-            "delivery.receipts is on, but the server is a standby, which takes no writes",
-            "point source.dsn at the primary, or set delivery.receipts: auto", ""};
-  }
-  return {ErrorKind::configuration,
-          "delivery.receipts is on, but the table outrider.receipts does not exist or the relay's "
-          "role may not use it",
-          "run \"outrider init --apply\" as an administrator; no event is lost", ""};
-}
-
 }  // namespace
 
 ReceiptTable::ReceiptTable(EventLoop& loop, PipelineConfig config, const DsnProvider& dsn,

@@ -49,9 +49,9 @@ def interrupted(rig, to, number):
     assert process.returncode == 75 and "done:" not in output, output
 
 
-def refused(rig, to):
+def refused(rig, to, *more):
     """What it says."""
-    process = change_over(rig, to)
+    process = change_over(rig, to, *more)
     output = process.communicate(timeout=120)[0]
     assert process.returncode == 78, output
     return output
@@ -130,6 +130,30 @@ def test_polling_goes_on_until_init_has_made_all_that_the_log_needs_but_the_slot
     assert r.slot_state() is None
     done(r, "wal")
     r.expect(["left"])
+
+
+#: For each obstacle, the SQL and the option that bring it about, and a part of the error.
+OBSTACLES_TO_THE_LOG = {
+    "dead_letter_version": ("UPDATE outrider.schema_version SET version = 99",
+                            "dead_letters.on_poison=dead_letter", "has version 99"),
+    "receipts": ("DROP TABLE IF EXISTS outrider.receipts", "delivery.receipts=on",
+                 "delivery.receipts is on"),
+}
+
+
+@pytest.mark.parametrize("obstacle", OBSTACLES_TO_THE_LOG)
+def test_polling_goes_on_if_a_relay_could_not_start_on_the_log(r, obstacle):
+    sql, option, error = OBSTACLES_TO_THE_LOG[obstacle]
+    r.sql(sql)
+    for_the_log = ("--set", "pipelines.0.source.mode=wal", "--set", f"pipelines.0.{option}")
+    told = refused(r, "wal", *for_the_log)
+    assert r.slot_state() is None
+    assert error in told and "polling goes on" in told
+    checked = subprocess.run([binary(), "check-config", "--connect", "-c", r.relay.config_path,
+                              *for_the_log], capture_output=True, text=True, env=environment())
+    assert checked.returncode == 78 and error in checked.stderr
+    r.start().insert("polled")
+    r.expect(["polled"])
 
 
 def test_rows_that_a_lost_slot_has_missed_are_not_marked_unasked(r):

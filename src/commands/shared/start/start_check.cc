@@ -11,6 +11,8 @@
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/receipts/receipt_registry.h"
+#include "postgres/schema/receipt_state.h"
 #include "postgres/snapshot/table_pages.h"
 #include "service/pipeline/pipeline.h"
 
@@ -40,7 +42,24 @@ Result<std::vector<std::string>> check_polling_start(SqlSession& session,
   return std::vector<std::string>();
 }
 
+Result<> check_required_receipts(SqlSession& session, const PipelineConfig& config) {
+  if (config.delivery.receipts != Receipts::on) return {};
+  OUTRIDER_TRY(check_receipts_option(config));
+  OUTRIDER_TRY(const QueryResult rows,
+               session.query("SELECT pg_catalog.pg_is_in_recovery() AS standby, " +
+                             writes_receipts_sql("current_user") + " AS writable"));
+  const bool on_standby = rows.is_true(0, "standby");
+  if (on_standby || !rows.is_true(0, "writable")) return fail(receipts_unavailable(on_standby));
+  return {};
+}
+
 }  // namespace
+
+Result<> check_own_tables(SqlSession& session, const PipelineConfig& config) {
+  OUTRIDER_TRY(check_dead_letter_table(config));
+  OUTRIDER_TRY(check_checkpoint_table_of(config));
+  return check_required_receipts(session, config);
+}
 
 Result<> check_cleanup_suits_tables(SqlSession& session, const PipelineConfig& config) {
   if (config.cleanup.retention_ms == 0) return {};
@@ -64,8 +83,7 @@ Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
   const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
   // Check the tables first: the later checks return early on transient errors.
   OUTRIDER_TRY(check_tables(known));
-  OUTRIDER_TRY(check_dead_letter_table(pipeline));
-  OUTRIDER_TRY(check_checkpoint_table_of(pipeline));
+  OUTRIDER_TRY(check_own_tables(*session, pipeline));
   OUTRIDER_TRY(const StartPlan plan, judge_case(known, std::nullopt));
   OUTRIDER_TRY(check_publication_in_time(facts, pipeline.source));
   const std::vector<QualifiedName>& wanted = facts.rule.names();
