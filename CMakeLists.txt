@@ -20,6 +20,7 @@ option(OUTRIDER_FUZZ "Build the fuzzers with libFuzzer (clang)" OFF)
 option(OUTRIDER_SHIP "Harden and fully optimise, as for the packages" OFF)
 option(OUTRIDER_WERROR "Warnings are errors" OFF)
 option(OUTRIDER_SANITIZED_CORE "Also link the core's tests with a sanitized core" OFF)
+option(OUTRIDER_COVERAGE "Count the lines that are run (clang)" OFF)
 set(OUTRIDER_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined")
 
 find_program(OUTRIDER_CCACHE ccache)
@@ -52,6 +53,15 @@ set(OUTRIDER_SANITIZER_FLAGS -fno-omit-frame-pointer -fno-sanitize-recover=all)
 if(OUTRIDER_SANITIZE)
   add_compile_options(-fsanitize=${OUTRIDER_SANITIZE} ${OUTRIDER_SANITIZER_FLAGS})
   add_link_options(-fsanitize=${OUTRIDER_SANITIZE})
+endif()
+
+if(OUTRIDER_COVERAGE)
+  # With %c the counters are a mapped file, which survives SIGKILL. With %m all processes of one
+  # program share that file.
+  set(profile -fprofile-instr-generate=${PROJECT_BINARY_DIR}/profiles/%c%m.profraw)
+  add_compile_options(${profile} -fcoverage-mapping -fprofile-update=atomic
+                      "SHELL:-mllvm -runtime-counter-relocation")
+  add_link_options(${profile})
 endif()
 
 find_package(PkgConfig REQUIRED)
