@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/text.h"
 #include "commands/control/reload_text.h"
 #include "commands/shared/relay/control_client.h"
 #include "commands/shared/terminal/shown_text.h"
-#include "core/model/remedy.h"
 #include "service/admin/health_words.h"
 
 namespace outrider {
@@ -28,9 +28,65 @@ std::string with_noun(const JsonDom& number, std::string_view noun) {
   return fmt::format("{} {}{}", number.text(), noun, number.text() == "1" ? "" : "s");
 }
 
-std::string headline(const JsonDom& pipeline) {
-  return fmt::format("pipeline {}: {}\n", shown_text(pipeline["name"].text()),
-                     pipeline_message(pipeline));
+bool sends_snapshot(const JsonDom& pipeline) {
+  return pipeline["snapshot"]["state"].text() == "reading" && pipeline["role"].text() != "standby";
+}
+
+bool recovers(const JsonDom& pipeline) {
+  return pipeline["recovery"]["running"].is_true() && pipeline["role"].text() != "standby";
+}
+
+/// Whether a row reports a problem that need not make the pipeline unready.
+bool needs_attention(const JsonDom& pipeline) {
+  const auto is_urgent = [](const JsonDom& verdict) { return verdict["concern"].text() == "act"; };
+  return std::ranges::any_of(pipeline["slot_verdicts"].elements(), is_urgent) ||
+         !pipeline["table_problems"]["first"].elements().empty() ||
+         pipeline["stuck_event"].has("event_id");
+}
+
+/// The relay's message is its state, such as "NOT READY for 3 s", a colon, and the details.
+std::pair<std::string, std::string> state_and_details(const JsonDom& pipeline) {
+  const std::string message = pipeline_message(pipeline);
+  const std::size_t colon = message.find(": ");
+  if (colon == std::string::npos) return {message, ""};
+  return {message.substr(0, colon), message.substr(colon + 2)};
+}
+
+std::string state_words(const JsonDom& pipeline) {
+  const std::string fault = pipeline["fault"]["state"].text();
+  if (fault.empty() && pipeline["ready"].is_true()) {
+    if (recovers(pipeline)) return "ready, sending missed rows";
+    if (sends_snapshot(pipeline)) return "ready, sending its snapshot";
+    if (pipeline["mode"].text() == "polling" && pipeline["role"].text() == "active") {
+      return "ready, polling";
+    }
+  }
+  const std::string state = state_and_details(pipeline).first;
+  return fault == "paused" || fault == "stopping" ? state + ", " + fault : state;
+}
+
+/// The worst that any row says, so that the first line never promises more than the rest.
+const char* outlook_words(const JsonDom& pipeline) {
+  const std::string events = pipeline["fault"]["events"].text();
+  if (events == "may_be_missing") return "; EVENTS MAY BE MISSING";
+  if (events == "at_risk") return "; EVENTS ARE AT RISK";
+  if (needs_attention(pipeline)) return "; needs attention";
+  return events == "safe" && !pipeline["ready"].is_true() ? "; events are safe" : "";
+}
+
+/// Formats one short line, and then the rows that explain it.
+std::string summary_rows(const JsonDom& pipeline) {
+  const std::string headline =
+      fmt::format("pipeline {}: {}{}\n", shown_text(pipeline["name"].text()), state_words(pipeline),
+                  outlook_words(pipeline));
+  const JsonDom fault = pipeline["fault"];
+  if (fault.has("cause")) {
+    return headline + status_row("cause", fault["cause"].text()) +
+           status_row("events", fault["safety"].text()) +
+           status_row("to do", fault["remedy"].text());
+  }
+  if (recovers(pipeline) || sends_snapshot(pipeline)) return headline;  // These have their own row.
+  return headline + status_row("reason", state_and_details(pipeline).second);
 }
 
 std::string source_rows(const JsonDom& pipeline) {
@@ -47,7 +103,8 @@ std::string source_rows(const JsonDom& pipeline) {
                                    ? "for all relays, until outrider resume"
                                    : "of this process only; another relay may publish");
   }
-  if (slot.empty()) return out;
+  // A standby reads nothing, so it has no positions of its own.
+  if (slot.empty() || role == "standby") return out;
   return out + status_row("positions", fmt::format("received {}, flushed {}, confirmed {}",
                                                    pipeline["received_lsn"].text(),
                                                    pipeline["flushed_lsn"].text(),
@@ -66,6 +123,12 @@ std::string recovery_row(const JsonDom& recovery) {
                                       with_noun(recovery["all_rows"], "row"));
 }
 
+std::string snapshot_row(const JsonDom& snapshot) {
+  const std::string total = snapshot["total"].text();
+  return status_row("snapshot", snapshot["published"].text() +
+                                    (total.empty() ? "" : " of " + total) + " rows sent");
+}
+
 std::string backlog_rows(const JsonDom& pipeline) {
   const JsonDom records = pipeline["in_flight_records"];
   std::string out =
@@ -80,8 +143,9 @@ std::string backlog_rows(const JsonDom& pipeline) {
     out += status_row("not yet read", "any events of the last " + duration_words(ms / 1e3));
   }
   out += recovery_row(pipeline["recovery"]);
-  // The position in the WAL stands still during a recovery, however well that goes.
-  if (!pipeline["recovery"]["running"].is_true()) {
+  if (sends_snapshot(pipeline)) out += snapshot_row(pipeline["snapshot"]);
+  // Relays of earlier releases call a pipeline that sends rows from its tables "standing still".
+  if (!recovers(pipeline) && !sends_snapshot(pipeline)) {
     out += status_row("catch-up", pipeline["catch_up"]["text"].text());
   }
   for (const JsonDom& verdict : pipeline["slot_verdicts"].elements()) {
@@ -108,13 +172,15 @@ std::string dead_letter_row(const JsonDom& letters, bool polled) {
   const std::string what =
       polled ? "refusals noted in the outbox" : "written to the " + letters["place"].text();
   std::string out = fmt::format("{} {} since the start", letters["stored"].text(), what);
-  if (!letters["in_table"].text().empty()) {
+  // A count from before the newest dead letter would contradict the first line.
+  const bool is_counted = !letters["count_outdated"].is_true();
+  if (is_counted && !letters["in_table"].text().empty()) {
     out += ", " + letters["in_table"].text() + " there at the last count";
   }
   const std::string reasons = join(letters["by_reason"].members(), ", ", [](const auto& reason) {
     return reason.second.text() + " " + reason.first;
   });
-  if (!reasons.empty()) out += " (" + reasons + ")";
+  if (is_counted && !reasons.empty()) out += " (" + reasons + ")";
   if (!polled) out += ", " + with_noun(letters["parked_keys"], "key") + " parked";
   if (letters["retry_running"].is_true()) out += ", a retry is running";
   return status_row("dead letters", out);
@@ -131,7 +197,7 @@ std::string stuck_event_rows(const JsonDom& event) {
                     "outrider skip");
 }
 
-/// Formats a row for each component's current error, since the headline names only one cause.
+/// Formats a row for each component's current error, since the summary names only one cause.
 std::string trouble_rows(const JsonDom& pipeline) {
   if (pipeline["stop_error"].has("message")) return status_row("detail", pipeline["detail"].text());
   const auto row = [](std::string_view label, const JsonDom& trouble) {
@@ -166,11 +232,13 @@ std::string problem_rows(const JsonDom& problems, const char* label, const char*
   return out;
 }
 
-std::string gap_rows(const std::vector<JsonDom>& gaps) {
+/// `shown_remedy` stands above already, and is not repeated.
+std::string gap_rows(const std::vector<JsonDom>& gaps, const std::string& shown_remedy) {
   std::string out;
   for (std::size_t i = 0; i < std::min(gaps.size(), kGapsShown); ++i) {
     out += status_row("gap " + gaps[i]["number"].text(), gaps[i]["message"].text());
-    out += status_row("  remedy", gaps[i]["hint"].text());
+    const std::string remedy = gaps[i]["hint"].text();
+    if (remedy != shown_remedy) out += status_row("  remedy", remedy);
   }
   if (gaps.size() <= kGapsShown) return out;
   return out + status_row("gaps", fmt::format("{} in all; see outrider gaps list", gaps.size()));
@@ -180,7 +248,7 @@ std::string pipeline_rows(const JsonDom& pipeline) {
   return source_rows(pipeline) + backlog_rows(pipeline) + counter_rows(pipeline["counters"]) +
          dead_letter_row(pipeline["dead_letters"], pipeline["mode"].text() == "polling") +
          trouble_rows(pipeline) + stuck_event_rows(pipeline["stuck_event"]) +
-         gap_rows(pipeline["gaps"].elements()) +
+         gap_rows(pipeline["gaps"].elements(), pipeline["fault"]["remedy"].text()) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
                       " in all; see outrider doctor") +
          problem_rows(pipeline["cleanup_blocked"], "clean-up", "clean-up",
@@ -192,8 +260,11 @@ int urgency_rank(const JsonDom& pipeline) {
   const std::string events = pipeline["fault"]["events"].text();
   if (events == "may_be_missing" || events == "at_risk") return 0;
   if (pipeline["failed"].is_true()) return 1;
-  if (!pipeline["ready"].is_true()) return pipeline["paused_by_operator"].is_true() ? 3 : 2;
-  return events.empty() ? 5 : 4;
+  const bool ready = pipeline["ready"].is_true();
+  if (!ready && !pipeline["paused_by_operator"].is_true()) return 2;
+  if (needs_attention(pipeline)) return 3;
+  if (!ready) return 4;
+  return events.empty() ? 6 : 5;
 }
 
 std::vector<JsonDom> by_urgency(const JsonDom& status) {
@@ -204,8 +275,10 @@ std::vector<JsonDom> by_urgency(const JsonDom& status) {
 
 std::string flags_for_remedy(const JsonDom& pipeline, const std::string& file_flag,
                              bool may_be_one_of_several) {
+  // The other remedies name their pipeline themselves.
+  const JsonDom fault = pipeline["fault"];
   const bool advises_repair =
-      pipeline["fault"]["remedy"].text().find(kRepairAdvice) != std::string::npos;
+      fault["events"].text() == "may_be_missing" || !fault["steps"].elements().empty();
   if (!advises_repair || !may_be_one_of_several) return file_flag;
   return file_flag + (file_flag.empty() ? "" : " ") + "--pipeline " +
          shell_word(pipeline["name"].text());
@@ -217,7 +290,7 @@ std::string status_text(const JsonDom& status, const std::string& file_flag, boo
   const bool may_be_several = is_filtered || status["pipelines"].elements().size() > 1;
   std::string out;
   for (const JsonDom& pipeline : by_urgency(status)) {
-    out += headline(pipeline);
+    out += summary_rows(pipeline);
     if (pipeline["fault"].has("remedy")) {
       out += status_row("add to commands", flags_for_remedy(pipeline, file_flag, may_be_several));
     }
@@ -230,7 +303,7 @@ std::string status_text(const JsonDom& status, const std::string& file_flag, boo
 
 std::string exit_note_text(const JsonDom& note) {
   return join(by_urgency(note), "", [](const JsonDom& pipeline) {
-    return headline(pipeline) + status_row("detail", pipeline["detail"].text());
+    return summary_rows(pipeline) + status_row("detail", pipeline["detail"].text());
   });
 }
 

@@ -97,7 +97,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_recovery(json);
   append_counters(json);
   append_limits(json, current());
-  append_catch_up(json, current(), now);
+  append_catch_up(json, current(), readiness.ready, now);
   append_slot_health(json, current(), now);
   append_latency(json, current());
   append_sink(json, current(), now);

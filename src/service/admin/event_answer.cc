@@ -75,7 +75,7 @@ void EventAnswer::set_row(const std::string& why) {
   } else if (why == "missing") {
     set(event_state::kUnknown, why,
         "It was not sent: the relay has passed its row, which has no receipt. The row is safe in "
-        "the outbox table, and outrider republish --missing sends it.");
+        "the outbox table, and outrider repair --apply sends all such rows.");
   } else if (why == "passed") {
     set(event_state::kUnknown, why,
         "The relay has passed its row. It was delivered, unless it became a dead letter or is "

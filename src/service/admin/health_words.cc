@@ -81,8 +81,8 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
     const std::string& why = health->invalidation_reason;
     return {{Concern::act,
              "the slot is lost" + (why.empty() ? std::string() : " (" + why + ")") +
-                 ": the server no longer has what was not read from it; see \"Lost slot\" in "
-                 "TROUBLESHOOTING"}};
+                 ": the server no longer has what was not read from it; see "
+                 "docs/manual/missing-events.md"}};
   }
   std::vector<HealthVerdict> verdicts;
   judge_wal(*health, verdicts);
@@ -139,6 +139,21 @@ HealthVerdict catch_up_verdict(const CatchUp::View& view) {
       return {Concern::watch, "standing still: " + left +
                                   ", and nothing was published in the last "
                                   "seconds (a large transaction counts at its end)"};
+  }
+  return {};
+}
+
+HealthVerdict hold_verdict(StreamHold hold, std::uint64_t bytes_left) {
+  const std::string left = bytes_left == 0 ? "" : " (" + bytes_words(bytes_left) + " of WAL left)";
+  switch (hold) {
+    case StreamHold::paused:
+      return {Concern::watch, "paused: new events wait in PostgreSQL" + left};
+    case StreamHold::not_ready:
+      return {Concern::watch, "held up until the pipeline is ready" + left};
+    case StreamHold::snapshot:
+      return {Concern::good, "new events wait until the snapshot is sent" + left};
+    case StreamHold::recovery:
+      return {Concern::good, "new events wait until the missed rows are sent" + left};
   }
   return {};
 }

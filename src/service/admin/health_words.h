@@ -38,8 +38,15 @@ std::vector<HealthVerdict> slot_verdicts(const std::optional<SlotHealth>& health
 /// Of a first snapshot, which the relay never gives up.
 HealthVerdict open_snapshot_verdict(double seconds);
 
-/// One sentence for where the pipeline is.
+/// One sentence for where a pipeline is that follows the WAL.
 HealthVerdict catch_up_verdict(const CatchUp::View& view);
+
+/// Why a pipeline does not take new events at present.
+enum class StreamHold : std::uint8_t { paused, not_ready, snapshot, recovery };
+
+/// Takes the place of catch_up_verdict() during a hold, when the position's movement says nothing
+/// about the pipeline's health.
+HealthVerdict hold_verdict(StreamHold hold, std::uint64_t bytes_left);
 
 /// "less than a second", "12 s", "3 min", "2 h 5 min", "4 days".
 std::string duration_words(double seconds);

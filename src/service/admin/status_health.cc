@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cmath>
+#include <string_view>
 
 #include "service/admin/health_words.h"
 #include "service/admin/letter_jobs.h"
@@ -44,6 +45,34 @@ void append_counts(JsonWriter& json, const char* name, const LatencyCounts& late
   json.close_object();
 }
 
+std::optional<StreamHold> stream_hold(const Pipeline& pipeline, bool is_ready) {
+  if (pipeline.relay().paused_by_operator()) return StreamHold::paused;
+  if (!is_ready) return StreamHold::not_ready;
+  if (std::string_view(pipeline.role()) == "standby") return std::nullopt;
+  if (pipeline.recovery() != nullptr && pipeline.recovery()->is_running()) {
+    return StreamHold::recovery;
+  }
+  if (pipeline.snapshot() != nullptr &&
+      pipeline.snapshot()->status().state == SnapshotStatus::State::reading) {
+    return StreamHold::snapshot;
+  }
+  return std::nullopt;
+}
+
+/// The server is asked about the slot only at intervals, so its last answer can be older than the
+/// stream. A relay that streams knows better whether it is connected and reads the slot.
+std::vector<HealthVerdict> own_slot_verdicts(const Pipeline& pipeline) {
+  if (pipeline.wal() == nullptr) {
+    return {{Concern::good, "this relay polls the table and reads no slot"}};
+  }
+  std::optional<SlotHealth> health = pipeline.slot_health();
+  if (std::string_view(pipeline.role()) == "active") {
+    if (!health) return {{Concern::unknown, "not known: PostgreSQL has not reported on it"}};
+    health->active = true;
+  }
+  return slot_verdicts(health);
+}
+
 }  // namespace
 
 void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
@@ -76,11 +105,7 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
   json.name("only_in_wal").open_object().name("messages").boolean(risk.has_messages);
   json.name("table").text(risk.deleting_table).close_object();
   json.name("slot_verdicts").open_array();
-  std::vector<HealthVerdict> verdicts =
-      pipeline.wal() != nullptr
-          ? slot_verdicts(health)
-          : std::vector<HealthVerdict>{
-                {Concern::good, "this relay polls the table and reads no slot"}};
+  std::vector<HealthVerdict> verdicts = own_slot_verdicts(pipeline);
   if (health && risk.applies()) {
     verdicts.push_back({risk.is_unprotected() ? Concern::watch : Concern::good, risk.words()});
   }
@@ -101,7 +126,7 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
   json.close_array();
 }
 
-void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
+void append_catch_up(JsonWriter& json, const Pipeline& pipeline, bool is_ready, Now now) {
   CatchUp::View view = pipeline.meter().catch_up().view();
   HealthVerdict verdict = catch_up_verdict(view);
   if (const PollingSource* polling = pipeline.polling()) {
@@ -112,8 +137,10 @@ void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now) {
     }
     if (polling->stands_by()) verdict = {Concern::good, "standing by while the slot exists"};
   }
-  if (pipeline.relay().paused_by_operator() && verdict.concern == Concern::good) {
-    verdict = {Concern::watch, "paused: new events wait in PostgreSQL"};
+  const std::optional<StreamHold> hold = stream_hold(pipeline, is_ready);
+  if (hold && view.state != CatchUp::State::unknown) {
+    verdict = hold_verdict(*hold, pipeline.wal() != nullptr ? view.bytes_left : 0);
+    view.seconds_left.reset();
   }
   const bool known = view.state != CatchUp::State::unknown && pipeline.wal() != nullptr;
   json.name("catch_up").open_object().name("state").text(to_string(view.state));

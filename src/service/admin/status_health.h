@@ -13,7 +13,7 @@ namespace outrider {
 /// slot_health, slot_verdicts
 void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now);
 /// catch_up, unpublished_age
-void append_catch_up(JsonWriter& json, const Pipeline& pipeline, Now now);
+void append_catch_up(JsonWriter& json, const Pipeline& pipeline, bool is_ready, Now now);
 /// limits, pending_records
 void append_limits(JsonWriter& json, const Pipeline& pipeline);
 /// latency

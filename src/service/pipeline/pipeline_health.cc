@@ -363,8 +363,8 @@ Pipeline::Readiness Pipeline::readiness() const {
 std::string Pipeline::snapshot_words() const {
   if (recovery_ && recovery_->is_running()) {
     const RecoveryStatus recovery = recovery_->status();
-    return fmt::format(": recovering rows from the table, {} of {} so far", recovery.rows,
-                       recovery.total.value_or(0));
+    return ": recovering rows from the table, " + std::to_string(recovery.rows) +
+           (recovery.total ? " of " + std::to_string(*recovery.total) : "") + " so far";
   }
   const SnapshotStatus status = snapshot_ ? snapshot_->status() : SnapshotStatus{};
   if (status.state != SnapshotStatus::State::reading) {

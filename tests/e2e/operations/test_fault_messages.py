@@ -1,6 +1,6 @@
-"""The first line of `outrider status` gives cause, time, the safety of events and the remedy.
+"""`outrider status` begins with a short line, the cause, the safety of events and the remedy.
 
-Each test stages a fault, reads the line and follows its remedy. `pytest -s` prints the lines.
+Each test stages a fault, reads these lines and follows the remedy. `pytest -s` prints them.
 """
 
 import contextlib
@@ -22,7 +22,8 @@ SAFE = "Waiting events are safe in PostgreSQL"
 LINE = re.compile(
     r"pipeline test: (STOPPED since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC"
     r"|(NOT READY|ready, but with dead letters) for (less than a second|\d+ s|\d+ min))"
-    r": (?P<cause>.+)\. (?P<events>.+)\. To do: (?P<remedy>.+)\."
+    r"(, paused)?(; events are safe|; EVENTS MAY BE MISSING)?\n"
+    r"  cause +(?P<cause>.+)\n  events +(?P<events>.+)\n  to do +(?P<remedy>.+)"
 )
 
 
@@ -41,21 +42,22 @@ def status(r):
     return obeyed(r.relay, "status")["pipelines"][0]
 
 
-def expect_first_line(r, **parts):
-    """Waits until each named part of the line matches its pattern."""
+def expect_summary(r, **parts):
+    """Waits until each named part of the first lines matches its pattern."""
     line = ""
 
     def told():
         nonlocal line
-        line = run(r.relay, "status").stdout.partition("\n")[0]
+        line = "\n".join(run(r.relay, "status").stdout.splitlines()[:4])
         found = LINE.fullmatch(line)
         return found and all(re.search(words, found[part]) for part, words in parts.items())
 
     try:
-        wait_until(told, PATIENCE_S, f"a first line with {parts}", 0.2)
+        wait_until(told, PATIENCE_S, f"a summary with {parts}", 0.2)
     finally:
         print(f"\n{line}")
-    assert len(line) < 600 and not re.search(r"thrd:|ipv4#|Broker:|hint:|[A-Z]+_[A-Z]+", line)
+    assert len(line.partition("\n")[0]) <= 80
+    assert len(line) < 680 and not re.search(r"thrd:|ipv4#|Broker:|hint:|[A-Z]+_[A-Z]+", line)
     return line
 
 
@@ -87,11 +89,12 @@ def test_broker_down(init_rig):
     write_event(r)
     wait_until(lambda: (status(r)["fault"] or {}).get("seconds", 0) >= 4, PATIENCE_S, "4 s", 0.2)
     cause = rf"^Kafka is unreachable \({r.kafka.bootstrap_servers}: connection \w+\)$"
-    expect_first_line(r, cause=cause, events=SAFE, remedy="start Kafka")
+    expect_summary(r, cause=cause, events=SAFE, remedy="start Kafka")
     wait_until(
         lambda: "Connection refused" in status(r)["detail"], PATIENCE_S, "the library's text"
     )
-    assert all(len(line) < 220 for line in run(r.relay, "status").stdout.splitlines()[1:])
+    assert all(len(line) < 220 for line in run(r.relay, "status").stdout.splitlines())
+    assert status(r)["catch_up"]["text"].startswith("held up until the pipeline is ready")
     r.kafka.start()
     expect_recovery(r)
 
@@ -102,14 +105,14 @@ def test_rabbitmq_down(sink_rig, rabbit):
     socket_in(r.relay)
     r.start(timeout_s=PATIENCE_S)
     rabbit.kill()
-    expect_first_line(r, cause="^RabbitMQ is unreachable", events=SAFE, remedy="rabbitmq.hosts")
+    expect_summary(r, cause="^RabbitMQ is unreachable", events=SAFE, remedy="rabbitmq.hosts")
     rabbit.start()
 
 
 def test_database_down(init_rig):
     r = started(init_rig(plain()))
     r.cluster.stop("immediate")
-    line = expect_first_line(
+    line = expect_summary(
         r,
         cause=rf"^PostgreSQL is unreachable \(127.0.0.1:{r.cluster.port}: connection refused\)$",
         events="cannot check now",
@@ -131,7 +134,7 @@ def test_missing_topic_which_only_the_relay_knows_of(init_rig):
     r.write("1", id=f"'{EVENT}'", event_type=f"'{r.topic}'", aggregate_id="'private-key'")
     r.topic = f"outbox.event.{r.topic}"
     cause = f'topic "{r.topic}" does not exist.*{EVENT}'
-    line = expect_first_line(r, cause=cause, events=SAFE, remedy="create it")
+    line = expect_summary(r, cause=cause, events=SAFE, remedy="create it")
     assert "private-key" not in line + status(r)["detail"]
     doctor = run(r.relay, "doctor")
     assert doctor.returncode == 1 and re.search(cause, " ".join(doctor.stdout.split()))
@@ -150,7 +153,7 @@ def test_denied_topic(victim_postgres):
         kafka.forbid(r.topic)
         write_event(started(r))
         cause = f'"{r.topic}".*authorization failed.*{EVENT}'
-        expect_first_line(r, cause=cause, events=SAFE, remedy="grant .* WRITE")
+        expect_summary(r, cause=cause, events=SAFE, remedy="grant .* WRITE")
         kafka.allow(r.topic)
         expect_recovery(r)
 
@@ -166,9 +169,16 @@ def allow_large_records(r):
     r.configure({"kafka": {"properties": {"message.max.bytes": "2000000"}}})
 
 
+def test_a_relay_that_streams_does_not_call_its_slot_unread(init_rig):
+    r = started(init_rig(plain(), over={"source": {"watch_interval_ms": 60_000}}))
+    text = run(r.relay, "status").stdout
+    assert text.startswith("pipeline test: ready, streaming\n")
+    assert "no process reads" not in text and "no connection" not in text
+
+
 def test_poison_row(init_rig):
     r = poisoned(init_rig, "dead_letter")
-    expect_first_line(
+    expect_summary(
         r,
         cause=f"1 event could not be published.*{EVENT}.*message.max.bytes",
         events="safe in the dead-letter table",
@@ -177,7 +187,7 @@ def test_poison_row(init_rig):
     r.wait_confirmed(PATIENCE_S)
     allow_large_records(r)
     obeyed(r.relay, "reload")
-    expect_first_line(r, cause="^1 event")
+    expect_summary(r, cause="^1 event")
     assert relay_check(r.relay) == (EXIT_OK, "warn")
     obeyed(r.relay, "dead-letters", "retry", "--all")
     expect_recovery(r)
@@ -187,13 +197,13 @@ def test_a_dead_letter_that_was_delivered_is_no_longer_named(init_rig):
     r, later = poisoned(init_rig, "dead_letter"), EVENT.replace("7b", "8c")
     r.write("2 " + "x" * 1_500_000, id=f"'{later}'")
     r.wait_confirmed(PATIENCE_S)
-    expect_first_line(r, cause=later)
-    assert run(r.relay, "status").stdout.splitlines()[1].endswith(f"-c '{r.relay.config_path}'")
+    expect_summary(r, cause=later)
+    assert run(r.relay, "status").stdout.splitlines()[4].endswith(f"-c '{r.relay.config_path}'")
     allow_large_records(r)
     obeyed(r.relay, "reload")
-    expect_first_line(r, cause="^2 events")
+    expect_summary(r, cause="^2 events")
     obeyed(r.relay, "dead-letters", "retry", "--id", later)
-    expect_first_line(r, cause=f"^1 event.*{EVENT}")
+    expect_summary(r, cause=f"^1 event.*{EVENT}")
     r.configure({"mistyped": True})
     assert "delivered" in run(r.relay, "trace", later).stdout
 
@@ -203,9 +213,9 @@ def test_commands_that_wait_for_the_broker_say_so_in_plain_words(init_rig):
     r.wait_confirmed(PATIENCE_S)
     allow_large_records(r)
     obeyed(r.relay, "reload")
-    expect_first_line(r, cause="^1 event")
+    expect_summary(r, cause="^1 event")
     r.kafka.kill()
-    expect_first_line(r, cause="^Kafka is unreachable")
+    expect_summary(r, cause="^Kafka is unreachable")
     for command in (["dead-letters", "retry"], ["republish"]):
         told = run(r.relay, *command, "--id", EVENT, "--timeout", "5").stderr
         assert "Kafka is unreachable" in told and "thrd:" not in told, told
@@ -215,7 +225,7 @@ def test_commands_that_wait_for_the_broker_say_so_in_plain_words(init_rig):
 def test_poison_row_that_ends_the_relay(init_rig):
     r = poisoned(init_rig, "stop")
     assert r.relay.wait(PATIENCE_S) == EXIT_POISON
-    expect_first_line(r, cause=EVENT, events="are kept", remedy="raise message.max.bytes")
+    expect_summary(r, cause=EVENT, events="are kept", remedy="raise message.max.bytes")
     allow_large_records(r)
     assert relay_check(r.relay) == (EXIT_OK, "warn")
     expect_recovery(r.start(timeout_s=PATIENCE_S))
@@ -231,7 +241,7 @@ def lose_slot(r):
 
 
 def expect_lost_slot(r, start):
-    line = expect_first_line(
+    line = expect_summary(
         r,
         cause=f'slot "{r.slot}" is missing',
         events="MAY BE MISSING in Kafka",
@@ -279,7 +289,7 @@ def test_lost_slot_that_the_server_has_invalidated(init_rig):
 
     wait_until(invalidated, PATIENCE_S, "the slot to be invalidated")
     assert r.relay.start(wait_ready=False).wait(PATIENCE_S) == EXIT_FATAL
-    expect_first_line(r, cause="was invalidated", events="MAY BE MISSING", remedy="outrider repair")
+    expect_summary(r, cause="was invalidated", events="MAY BE MISSING", remedy="outrider repair")
 
 
 def test_doctor_accepts_no_relay_and_a_standby_and_is_brief(init_rig):
@@ -311,7 +321,7 @@ def test_a_paused_relay_does_not_look_caught_up(init_rig, mode):
     r = started(init_rig(plain(), over={"source": {"mode": mode}}))
     obeyed(r.relay, "pause")
     r.numbers(500)
-    expect_first_line(r, cause="paused by an operator", events="safe", remedy="outrider resume")
+    expect_summary(r, cause="paused by an operator", events="safe", remedy="outrider resume")
     wait_until(lambda: "not yet read" in run(r.relay, "status").stdout, PATIENCE_S, "an age", 0.2)
     text = run(r.relay, "status").stdout
     assert "oldest 0 s" not in text and "caught up" not in text

@@ -124,7 +124,7 @@ def test_a_backlog_has_bytes_left_a_rate_and_an_end(rig, victim_postgres):
     assert found["catch_up"]["bytes_left"] == pytest.approx(backlog, rel=0.02)
     assert found["slot_health"]["backlog_bytes"] == pytest.approx(backlog, rel=0.02)
     assert found["catch_up"]["seconds_left"] is None
-    assert "standing still" in found["catch_up"]["text"]
+    assert found["catch_up"]["text"].startswith("paused: new events wait in PostgreSQL (")
     assert found["unpublished_age"]["ms"] > 0
     assert run(r.relay, "resume").returncode == 0
     r.wait_confirmed(60)

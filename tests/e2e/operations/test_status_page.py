@@ -38,6 +38,8 @@ def test_the_page_shows_live_figures_and_asks_nobody_else(rig, browser, victim_k
     browser.wait_text(field("verdicts"), "healthy")
     browser.wait_text(field("catch-up"), "caught up")
     browser.wait_text(field("topics"), r.topic)
+    # The summary stays visible when a pipeline is folded.
+    browser.wait_text(f"{PIPELINE}summary", re.compile(r"lag .*, \d.* WAL retained").search)
     # The figures live: more rows, more published, a curve that rises.
     for start in range(101, 1101, 100):
         r.singles(100, start=start)
@@ -58,6 +60,9 @@ def test_the_page_shows_live_figures_and_asks_nobody_else(rig, browser, victim_k
           " FROM generate_series(1, 1000)")
     browser.wait_text(field("letters"), "too_large", 30)
     browser.wait_text(field("letters-summary"), "1 in the table (1 too_large)", 30)
+    time_with_zone = re.compile(r"\d:\d\d:\d\d(\s[AP]M)? (?![AP]M)[A-Z]{2,}")
+    for times in (field("letters"), "#recent"):
+        browser.wait_text(times, time_with_zone.search)
     keep(browser, "light")
     assert browser.errors == [], "nothing was refused by the policy, no script failed"
     elsewhere = [each for each in browser.requests if not each.startswith((url(r), "data:"))]

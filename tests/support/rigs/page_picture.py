@@ -1,4 +1,4 @@
-"""Takes docs/images/status-page.png: a real relay's page during a small incident.
+"""Takes docs/images/status-page.png: the page of a real, healthy relay under a light load.
 
 Run: PYTHONPATH=tests python3 -m support.rigs.page_picture
 """
@@ -6,26 +6,24 @@ Run: PYTHONPATH=tests python3 -m support.rigs.page_picture
 import base64
 import contextlib
 import pathlib
+import random
 import struct
+import time
 import zlib
 
 from support.clients.browser import Browser
-from support.rigs.incident import ADMIN, Shop
-from support.rigs.matrix_site import PATIENCE_S, KafkaDestination
-from support.rigs.status_page import enter, resize
+from support.rigs.incident import Shop
+from support.rigs.matrix_site import KafkaDestination
+from support.rigs.status_page import resize
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
 
 PICTURE = pathlib.Path(__file__).resolve().parents[3] / "docs/images/status-page.png"
 BYTES_MAX = 150_000
 WIDTH = 1100
-#: (order, event type, bytes of the invoice)
-EVENTS = (
-    (12, "OrderPaid", 90_000),
-    (17, "OrderPlaced", 0),
-    (17, "OrderPaid", 70_000),
-    (17, "OrderShipped", 0),
-)
+#: The graphs span 30 seconds at first, and the load fills them.
+LOAD_S = 32
+EVENT_TYPES = ("OrderPlaced", "OrderPaid", "OrderShipped")
 
 
 def recompressed(png):
@@ -42,6 +40,16 @@ def recompressed(png):
     )
 
 
+def place_orders(shop):
+    end = time.monotonic() + LOAD_S
+    order = 0
+    while time.monotonic() < end:
+        order += 1
+        for event_type in EVENT_TYPES:
+            shop.emit(f"order-{order}", event_type, {"order": order})
+        time.sleep(random.expovariate(10))
+
+
 def main():
     with (
         PostgresCluster() as cluster,
@@ -49,21 +57,15 @@ def main():
         contextlib.closing(Shop(cluster, KafkaDestination(kafka), sink="kafka")) as shop,
         Browser() as browser,
     ):
-        kafka.create_topics("shop.orders", partitions=3, config={"max.message.bytes": 65_536})
+        kafka.create_topics("shop.orders", partitions=3)
         shop.configure({"name": "shop", "route": {"topic": "shop.orders"}})
-        shop.configure({"kafka": {"properties": {"compression.codec": "none"}}})
-        shop.restart(admin_token=ADMIN)
-        for order, event_type, size in EVENTS:
-            shop.emit(f"order-{order}", event_type, {"order": order, "invoice": "x" * size})
-            shop.wait_confirmed(PATIENCE_S)
+        shop.restart()
         resize(browser, WIDTH)
-        shop.open_page(browser, ADMIN)
-        enter(browser, "#event-id", "order-17")
-        browser.wait_text('[data-field="trace"]', "3 events")
-        browser.wait_text('[data-field="list"]', "order-12")
-        end = "document.getElementById('dead-letters').getBoundingClientRect().bottom + scrollY"
-        browser.script("document.activeElement.blur()")
-        height = browser.script(end) + 12
+        shop.open_page(browser)
+        place_orders(shop)
+        browser.wait_text("#overall", "✓ ready")
+        end = "document.querySelector('[data-graph]').parentElement.getBoundingClientRect().bottom"
+        height = browser.script(end) + 10
         clip = {"x": 0, "y": 0, "width": WIDTH, "height": height, "scale": 1}
         shot = browser.ask("Page.captureScreenshot", clip=clip, captureBeyondViewport=True)
     picture = recompressed(base64.b64decode(shot["data"]))

@@ -6,6 +6,8 @@ const TEXT_CHARS = 600;     // Of a message.
 const SIDES = { kafka: "Kafka", rabbitmq: "RabbitMQ", sqs: "SQS", webhook: "webhook", nats: "NATS",
                 checkpoints: "checkpoint table", dead_letters: "dead-letter table" };
 const MARKS = { good: "✓", watch: "▲", act: "✖", unknown: "?" };
+// The log and the commands use UTC, so each time of the page names the browser's zone.
+const WITH_ZONE = { timeZoneName: "short" };
 const byId = (id) => document.getElementById(id);
 
 // Words for numbers ------------------------------------------------------------------------------
@@ -102,7 +104,7 @@ function timeView(iso) {
   if (!iso) return "";
   const date = new Date(iso);
   const today = date.toDateString() === new Date().toDateString();
-  return make("time", { title: iso }, today ? date.toLocaleTimeString() : date.toLocaleString());
+  return make("time", { title: iso }, today ? date.toLocaleTimeString([], WITH_ZONE) : when(iso));
 }
 // A table whose columns are [title, class, cell of an item], or false.
 function listView(caption, columns, items) {
@@ -120,5 +122,5 @@ function entry(facts, ...lines) {
 }
 function when(iso) {
   const date = new Date(iso);
-  return isNaN(date) ? iso : date.toLocaleString();
+  return isNaN(date) ? iso : date.toLocaleString([], WITH_ZONE);
 }

@@ -115,18 +115,23 @@ function showHead(root, p, problems) {
   replace(root, "pause", [access.admin, p.paused_by_operator], ([admin, paused]) =>
     admin ? [button(paused ? "Resume" : "Pause", () => setPaused(p.name, !paused))] : []);
 }
+const retainedWal = (slot) =>
+  slot?.exists ? bytes(slot.retained_bytes) + " of WAL retained" : "retained WAL not known";
 function showGraphs(root, p) {
   const history = histories.get(p.name) || [];
   const now = history.at(-1) || { throughput: null, latency: null };
-  put(root, "brief", whole(p.counters.events_published) + " published" +
-      (now.throughput === null ? "" : ", " + rate(now.throughput)));
+  const lag = (p.unpublished_age.upper_bound ? "at most " : "") +
+    duration(p.unpublished_age.ms / 1000);
+  const brief = [whole(p.counters.events_published) + " published",
+                 now.throughput !== null && rate(now.throughput), "lag " + lag,
+                 p.mode !== "polling" && retainedWal(p.slot_health)];
+  put(root, "brief", brief.filter(Boolean).join(", "));
   put(root, "throughput", rate(now.throughput));
   put(root, "throughput-note", whole(p.counters.events_published) + " since the start");
   put(root, "latency", now.latency === null ? "no event lately"
     : `99 % within ${duration(now.latency)}`);
   put(root, "latency-note", now.latency === null ? "" : `half within ${duration(now.median)}`);
-  put(root, "lag", (p.unpublished_age.upper_bound ? "at most " : "") +
-      duration(p.unpublished_age.ms / 1000));
+  put(root, "lag", lag);
   put(root, "lag-note", p.unpublished_age.upper_bound
     ? "time since the relay was last caught up" : "");
   draw(root, "throughput", history, rate);
