@@ -26,13 +26,8 @@ PipelineConfig* named(Config& config, const std::string& name) {
 std::vector<const Option*> differing_options(Scope before, Scope after) {
   // Setting this option means something even if the value is the default.
   const auto explicitness_differs = [&](const Option& option) {
-    if (option.path == "pipelines[].delivery.on_slot_lost") {
-      return before.pipeline->delivery.names_on_slot_lost !=
-             after.pipeline->delivery.names_on_slot_lost;
-    }
-    return option.path == "pipelines[].webhook.dead_letter_statuses" &&
-           before.pipeline->webhook.has_own_dead_letter_statuses !=
-               after.pipeline->webhook.has_own_dead_letter_statuses;
+    const auto written = option.rule.written;
+    return written != nullptr && written(*before.pipeline) != written(*after.pipeline);
   };
   std::vector<const Option*> found;
   for (const Option& option : options()) {

@@ -242,7 +242,8 @@ struct DeadLetterConfig {
 
 enum class Delivery : std::uint8_t { at_least_once, exactly_once };
 enum class OnLargeTransaction : std::uint8_t { split, stop };
-enum class OnSlotLost : std::uint8_t { stop, recreate };
+/// automatic stops too, but may first make a new slot, and allows on_missed_rows: send.
+enum class OnSlotLost : std::uint8_t { automatic, stop, recreate };
 enum class OnMissedRows : std::uint8_t { report, send };
 /// automatic: where `init` has prepared them.
 enum class Receipts : std::uint8_t { automatic, on, off };
@@ -253,8 +254,7 @@ struct DeliveryConfig {
   Receipts receipts = Receipts::automatic;
   std::string position_topic = "outrider.positions";
   SecretText checkpoint_dsn;  ///< Where the checkpoint table is; empty: source.dsn.
-  OnSlotLost on_slot_lost = OnSlotLost::stop;
-  bool names_on_slot_lost = false;  ///< No option: whether that one is written.
+  OnSlotLost on_slot_lost = OnSlotLost::automatic;
   OnMissedRows on_missed_rows = OnMissedRows::report;
   std::string order_by;  ///< Sorts the rows that are sent from a table; empty: it is recognised.
   OnExpired on_expired = OnExpired::warn;  ///< An event older than its topic's retention.

@@ -12,6 +12,7 @@
 
 #include "base/text.h"
 #include "config/layers.h"
+#include "config/options.h"
 #include "config/yaml.h"
 
 namespace outrider {
@@ -79,15 +80,22 @@ void expand_config_name(LoadedConfig& loaded, Problems& problems) {
   socket = replace_all(socket, kConfigNamePlaceholder, loaded.config_name);
 }
 
+void note_written_options(LoadedConfig& loaded) {
+  for (const Option& option : options()) {
+    if (option.rule.written == nullptr) continue;
+    for (std::size_t i = 0; i < loaded.config.pipelines.size(); ++i) {
+      option.rule.written(loaded.config.pipelines[i]) =
+          loaded.origins.contains(option.concrete_path(i));
+    }
+  }
+}
+
 ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& problems,
                     const LoadRequest& request, std::string_view written) {
   loaded.config_name = std::filesystem::path(request.path.value_or("")).stem().string();
   apply_overrides(request, written, loaded, problems);
   expand_config_name(loaded, problems);
-  for (std::size_t i = 0; i < loaded.config.pipelines.size(); ++i) {
-    loaded.config.pipelines[i].webhook.has_own_dead_letter_statuses = loaded.origins.contains(
-        "pipelines[" + std::to_string(i) + "].webhook.dead_letter_statuses");
-  }
+  note_written_options(loaded);
   validate(source, request.complete, loaded, problems);
   return to_report(std::move(loaded), problems);
 }

@@ -70,7 +70,7 @@ const std::vector<Option> kOptions = {
      "Create the slot as a failover slot, which PostgreSQL 17 and later copy to standbys. Never "
      "list such a slot under Patroni's `slots`. If this is not set, `init` makes one where it "
      "can, except under Patroni or for a connector's file.",
-     {}},
+     {.written = WRITTEN_FLAG(source.names_failover_slot)}},
     {PIPELINE_OPTION(source.snapshot),
      "Whether rows older than the slot are published. initial: create the slot, publish them, "
      "then stream. only: exit after them. An existing slot gets no snapshot.",
@@ -106,7 +106,10 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(source.confirm_interval_ms),
      "Time between confirmations, at most status_interval_ms. Longer means more repeats after a "
      "crash. Unless it is set, a pipeline with receipts confirms after 100 events or a second.",
-     {.min = 0, .max = kHourMs, .advanced = true}},
+     {.min = 0,
+      .max = kHourMs,
+      .advanced = true,
+      .written = WRITTEN_FLAG(source.names_confirm_interval)}},
     {PIPELINE_OPTION(source.wal_sender_timeout_ms),
      "The server's wal_sender_timeout for the relay's session. After this much silence the server "
      "frees a dead relay's slot, so that a standby can take it. 0 keeps the server's setting.",
@@ -409,11 +412,12 @@ const std::vector<Option> kOptions = {
      "identity or serial column with CACHE 1, or else the time.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
-     "The slot is missing or does not fit its checkpoint, and its rows are not recovered. stop: "
-     "exit. recreate: log the gap and go on, with a new slot if it is missing or invalidated. "
-     "If this is not set, the relay exits too, but after a promotion or under a WAL limit it first "
-     "makes a new slot, which keeps later events.",
-     {.words = {"stop", "recreate"}}},
+     "What to do if the slot is missing or does not fit its checkpoint, and its rows are not sent "
+     "from the table. auto: exit, but after a promotion or under a WAL limit first make a new "
+     "slot, which keeps later events. stop: exit, and never make a slot; this rules out "
+     "on_missed_rows: send. recreate: log the gap and go on, with a new slot if it is missing or "
+     "invalidated.",
+     {.words = {"auto", "stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),
      "Kafka only: what to do with an event that is older than its topic's retention, which Kafka "
      "may delete at once. warn: send it as it is. stamp_now: send it with the present time, and "
@@ -510,7 +514,7 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(cleanup.other_slots),
      "Slots of other readers of the outbox, which must have passed a row before it is removed. A "
      "pipeline with a filter must set this list, even if it is empty.",
-     {.may_be_empty = true}},
+     {.may_be_empty = true, .written = WRITTEN_FLAG(cleanup.names_other_slots)}},
     {PIPELINE_OPTION(cleanup.other_types),
      "Event types that may go although no known filter selects them.",
      {.may_be_empty = true}},

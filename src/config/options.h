@@ -51,6 +51,8 @@ Field field_of(Member& member) {
 #define PROCESS_OPTION(path) #path, [](Scope s) { return field_of(s.config->path); }
 #define PIPELINE_OPTION(path) \
   "pipelines[]." #path, [](Scope s) { return field_of(s.pipeline->path); }
+/// `written` of a rule, by the path of that member in PipelineConfig.
+#define WRITTEN_FLAG(path) [](PipelineConfig& p) -> bool& { return p.path; }
 
 struct OptionRule {
   std::int64_t min = 0;  ///< Of integers.
@@ -72,6 +74,9 @@ struct OptionRule {
   bool commas = false;         ///< A text of several with commas, which may be written as a list.
   bool has_placeholders = false;  ///< ${NAME} may be its own syntax (expansion.h).
   bool advanced = false;          ///< Few need it, so help and manual list it apart.
+  /// For an option whose default, once written, means more than leaving it out: the field that
+  /// records whether it was written.
+  bool& (*written)(PipelineConfig&) = nullptr;
 };
 
 struct Option {

@@ -86,27 +86,15 @@ class Printer {
       leaf(option, option.field(scope), option.concrete_path(index), indent + 2 * now.size(),
            shown);
       // Written out it would contradict the option that leaves it without effect.
-      if (option.is_excluded(scope) || is_replaced_by_recovery(option, pipeline)) {
+      if (option.is_excluded(scope)) {
         shown.insert(shown.find_first_not_of(' '), "# unused: ");
-      } else if (means_more_if_written(option, pipeline)) {
+      } else if (option.rule.written != nullptr && !option.rule.written(*pipeline)) {
         shown.insert(shown.find_first_not_of(' '), "# not set: ");
       }
       out += shown;
       section = std::move(now);
     }
     return out;
-  }
-
-  static bool is_replaced_by_recovery(const Option& option, const PipelineConfig* pipeline) {
-    return pipeline != nullptr && option.key() == "on_slot_lost" &&
-           pipeline->delivery.on_slot_lost == OnSlotLost::stop &&
-           pipeline->delivery.on_missed_rows == OnMissedRows::send;
-  }
-
-  static bool means_more_if_written(const Option& option, const PipelineConfig* pipeline) {
-    return pipeline != nullptr &&
-           ((option.key() == "on_slot_lost" && !pipeline->delivery.names_on_slot_lost) ||
-            (option.key() == "failover_slot" && !pipeline->source.names_failover_slot));
   }
 
   static void headings(const Texts& before, const Texts& now, std::size_t indent,

@@ -142,9 +142,6 @@ class Validator {
     polling(config);
     cleanup(config);
     other_slots(config);
-    config.source.names_confirm_interval = is_written(at_ + ".source.confirm_interval_ms");
-    config.source.names_failover_slot = is_written(at_ + ".source.failover_slot");
-    config.delivery.names_on_slot_lost = is_written(at_ + ".delivery.on_slot_lost");
     if (config.source.snapshot == SnapshotMode::only && config.outbox.tables.empty()) {
       problem(at_ + ".source.snapshot",
               "the value \"only\" has nothing to publish without outbox.tables");
@@ -281,10 +278,9 @@ class Validator {
     }
   }
 
-  void other_slots(PipelineConfig& config) {
-    CleanupConfig& cleanup = config.cleanup;
+  void other_slots(const PipelineConfig& config) {
+    const CleanupConfig& cleanup = config.cleanup;
     const std::string path = at_ + ".cleanup.other_slots";
-    cleanup.names_other_slots = is_written(path);
     if (cleanup.retention_ms > 0 && !cleanup.names_other_slots && !config.outbox.filter.empty()) {
       problem(path,
               "is required for a clean-up beside a filter: list the slots of the other pipelines "
@@ -349,7 +345,7 @@ class Validator {
     } else if (delivery.on_slot_lost == OnSlotLost::recreate && !delivery.witness) {
       problem(at_ + ".delivery.on_slot_lost",
               "without a checkpoint (delivery.witness) the relay cannot tell which events a new "
-              "slot misses; set witness: true, or on_slot_lost: stop");
+              "slot misses; set witness: true, or on_slot_lost: auto");
     }
   }
 

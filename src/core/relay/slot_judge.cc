@@ -49,7 +49,7 @@ std::string safe_since(WallTime delivered_until) {
 }
 
 Result<Error> tolerate_loss(const Error& loss, OnSlotLost policy) {
-  if (policy == OnSlotLost::stop) return fail(loss);
+  if (policy != OnSlotLost::recreate) return fail(loss);
   return gap_warning(loss.message + "; continuing because delivery.on_slot_lost says recreate");
 }
 
@@ -132,7 +132,7 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
                 : ""),
        lost_slot_hint(), "SLOT_MISSING"},
       "; " + gap + missing_in(policy.sink) + ", and all later ones until there is a new slot");
-  if (policy.on_slot_lost == OnSlotLost::stop) return fail(lost);
+  if (policy.on_slot_lost != OnSlotLost::recreate) return fail(lost);
   verdict.warnings.push_back(gap_warning(
       lost.message + "; a new slot is made because delivery.on_slot_lost says recreate"));
   return verdict;

@@ -131,7 +131,7 @@ Result<> StreamHandshake::replace_slot(Now now) {
   }
   // An exactly-once checkpoint has no margin to close, and loading it aborts the records in flight.
   // It is needed only by a new tenure, to tell whether the relay will stop.
-  const bool may_stop = policy_.on_slot_lost == OnSlotLost::stop;
+  const bool may_stop = policy_.on_slot_lost != OnSlotLost::recreate;
   std::optional<StoredPosition> stored;
   if (!exactly_once || (may_stop && !ever_streamed_)) {
     if (std::exchange(state_, State::slot_missing) == State::none) load_checkpoint(now);

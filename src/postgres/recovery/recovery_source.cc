@@ -181,7 +181,7 @@ Result<> RecoverySource::take_checks(Now now) {
     note_({LogLevel::warn,
            "missing rows are not sent from the table, because " + objection,
            {{"hint", "they stay there; see \"outrider gaps list\""}}});
-  } else if (config_.delivery.on_slot_lost == OnSlotLost::stop) {
+  } else if (config_.delivery.on_slot_lost != OnSlotLost::recreate) {
     return fail(unrecovered(*loss_, objection));
   } else {
     open_gap("", unrecovered(*loss_, objection).headline(), now);

@@ -23,8 +23,7 @@ constexpr char kLocalCommit[] = "SET LOCAL synchronous_commit = local; ";
 
 bool replaces_before_stop(const PipelineConfig& config) {
   const DeliveryConfig& delivery = config.delivery;
-  return delivery.witness &&
-         !(delivery.names_on_slot_lost && delivery.on_slot_lost == OnSlotLost::stop);
+  return delivery.witness && delivery.on_slot_lost != OnSlotLost::stop;
 }
 
 SlotReplacer::SlotReplacer(std::unique_ptr<SqlConnection> walsender, const PipelineConfig& config,

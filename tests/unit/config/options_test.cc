@@ -190,6 +190,10 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
         return value;
       };
       EXPECT_EQ(text_of(*first), text_of(*second)) << each.path << " after setting " << path;
+      if (const auto written = each.rule.written) {
+        EXPECT_EQ(written(first->config.pipelines[0]), written(second->config.pipelines[0]))
+            << each.path << " after setting " << path;
+      }
     }
   }
 }

@@ -54,7 +54,7 @@ const Option kWebhookOptions[] = {
     {PIPELINE_OPTION(webhook.dead_letter_statuses),
      "Statuses that make an event a dead letter at once. Unless this is set, five in a row count "
      "as an outage.",
-     {.may_be_empty = true}},
+     {.may_be_empty = true, .written = WRITTEN_FLAG(webhook.has_own_dead_letter_statuses)}},
     {PIPELINE_OPTION(webhook.delivered_statuses),
      "Statuses that count as delivered besides 2xx, such as 409 for a repeat.",
      {.may_be_empty = true}},
