@@ -1,4 +1,4 @@
--- The outbox table in Outrider's own layout (a).
+-- The outbox table in Outrider's own layout.
 --
 -- Who:   the owner of the application's schema, once, before the first event is written.
 -- How:   psql -d app -f sql/outbox_table.sql [-v schema=public] [-v table=outbox] [-v polling=off]

@@ -1,4 +1,4 @@
--- The outbox table in the layout of Debezium's outbox event router (c).
+-- The outbox table in the layout of Debezium's outbox event router.
 --
 -- Who:   the owner of the application's schema, once, before the first event is written.
 -- How:   psql -d app -f sql/outbox_table_debezium.sql [-v schema=public] [-v table=outbox]

@@ -1,4 +1,4 @@
--- The outbox table in layout (a), partitioned by day (UTC), so that old days are dropped whole.
+-- The table of outbox_table.sql, partitioned by day (UTC), so that old days are dropped whole.
 --
 -- Who:   the owner of the application's schema, once; again whenever days ahead are wanted.
 -- How:   psql -d app -f sql/outbox_table_partitioned.sql [-v schema=public] [-v table=outbox]

@@ -1,4 +1,4 @@
--- The outbox table in the simple layout (b): numeric keys and nothing but the event.
+-- The outbox table in a simple layout: numeric keys and nothing but the event.
 --
 -- Who:   the owner of the application's schema, once, before the first event is written.
 -- How:   psql -d app -f sql/outbox_table_simple.sql [-v schema=public] [-v table=outbox]

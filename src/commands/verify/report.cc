@@ -54,8 +54,9 @@ std::string label_of(Status status) {
   return label;
 }
 
-bool names_record(const Finding& finding) {
-  return finding.verdict.status == Status::differing || finding.verdict.status == Status::duplicate;
+/// Only the broker's record can show these, and a receipt cannot.
+bool needs_record(Status status) {
+  return status == Status::differing || status == Status::duplicate;
 }
 
 bool is_perhaps_never_sent(const Finding& finding) {
@@ -76,7 +77,7 @@ std::string json_finding(const Finding& finding, const std::string& pipeline) {
   if (reason != Reason::none) json.name("reason").text(text_of(reason).name);
   json.name("id").text(finding.event_id).name("table").text(finding.table);
   if (!finding.topic.empty()) json.name("topic").text(finding.topic);
-  if (names_record(finding)) {
+  if (needs_record(status)) {
     json.name("partition").number(std::int64_t{mismatch.place.partition});
     json.name("offset").number(mismatch.place.offset);
   }
@@ -94,7 +95,7 @@ std::string text_finding(const Finding& finding) {
   if (reason != Reason::none) line += std::string(" (") + text_of(reason).name + ")";
   line += ": id " + json_quoted(finding.event_id) + ", table " + std::string(finding.table);
   if (!finding.topic.empty()) line += ", topic " + std::string(finding.topic);
-  if (names_record(finding)) {
+  if (needs_record(status)) {
     line += ", partition " + std::to_string(mismatch.place.partition) + ", offset " +
             std::to_string(mismatch.place.offset);
   }
@@ -210,6 +211,7 @@ std::string Report::text_summary(const Totals& totals) const {
   if (totals.skipped > 0) text += count_line(totals.skipped, "skipped: they are not events");
   for (std::size_t i = 0; i < kStatusNames.size(); ++i) {
     const auto status = static_cast<Status>(i);
+    if (needs_record(status) && reads_receipts(config_, options_)) continue;
     text += count_line(count(status), label_of(status));
     for (const auto& [verdict, events] : counts_) {
       if (verdict.status != status || verdict.reason == Reason::none) continue;
@@ -229,7 +231,8 @@ std::string Report::text_summary(const Totals& totals) const {
   text += reads_receipts(config_, options_)
               ? fmt::format(
                     "\nCompared with the receipts; {} was not read. A receipt means that "
-                    "the event was acknowledged or became a dead letter.",
+                    "the event was acknowledged or became a dead letter. Receipts cannot "
+                    "show whether an event arrived twice or with other contents.",
                     broker)
               : fmt::format("\nCompared with the records in {}.", broker);
   text += "\nRows that were deleted from the outbox cannot be checked.";

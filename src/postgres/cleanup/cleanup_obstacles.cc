@@ -10,8 +10,9 @@ std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
   if (!table.needs_inference) {
     return fmt::format(
         "do not delete them; they go once each pipeline that selects them has sent them (slots: "
-        "{}): see that each runs, and give each \"outrider republish --missing\", or a --where for "
-        "rows from before its receipts or its filter (docs/reference/receipts.md)",
+        "{}): see that each runs, and run \"outrider repair --apply\" for each, or \"outrider "
+        "republish --where\" for rows from before its receipts or its filter "
+        "(docs/reference/receipts.md)",
         join(table.readers, ", ", [](const ReceiptReader& each) { return each.receipts.slot; }));
   }
   const std::string send =
@@ -101,15 +102,15 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
   }
   if (left.unselected > 0) found.push_back(unselected_obstacle(table, left.unselected));
   if (left.undated > 0) {
-    found.push_back({Reason::no_time,
-                     fmt::format("{} rows of {} stay, because their time is NULL or infinity",
-                                 left.undated, name),
-                     fmt::format("give new rows a time in {}; for these, {}", column,
-                                 table.needs_inference
-                                     ? kept_rows_remedy(table, verifiable)
-                                     : "run \"outrider republish --missing\" for each pipeline, "
-                                       "then delete them yourself"),
-                     left.undated});
+    found.push_back(
+        {Reason::no_time,
+         fmt::format("{} rows of {} stay, because their time is NULL or infinity", left.undated,
+                     name),
+         fmt::format("give new rows a time in {}; for these, {}", column,
+                     table.needs_inference ? kept_rows_remedy(table, verifiable)
+                                           : "run \"outrider repair --apply\" for each pipeline, "
+                                             "then delete them yourself"),
+         left.undated});
   }
   if (left.ahead) {
     found.push_back(

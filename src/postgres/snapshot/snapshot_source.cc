@@ -300,11 +300,16 @@ Result<> SnapshotSource::no_snapshot(bool anything_stored) {
   }
   // A checkpoint does not say whether its slot began with a snapshot.
   const std::string message = fmt::format(
-      R"(slot "{}" was there before this {}: rows older than the slot are not published)", slot_,
-      anything_stored ? "start, so no snapshot is taken now"
-                      : "relay, so no snapshot belongs to it");
-  std::string hint =
-      "if nobody has published them yet, send them with \"outrider republish --where true\"";
+      R"(slot "{}" {})", slot_,
+      anything_stored ? "was read before, so no snapshot is taken now; if it began with one, that "
+                        "snapshot is complete"
+                      : "was there before this relay, so no snapshot belongs to it: rows older "
+                        "than the slot are not published");
+  std::string hint = fmt::format(
+      R"(if {}, send them with "outrider republish --where true")",
+      anything_stored ? "source.snapshot was set only later, and nobody has published the rows "
+                        "that are older than the slot"
+                      : "nobody has published them yet");
   if (mode_ == SnapshotMode::only) {
     return fail(never_retried({ErrorKind::configuration, message, hint, ""}));
   }

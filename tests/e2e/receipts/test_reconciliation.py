@@ -36,7 +36,7 @@ def test_missed_rows_are_reported_kept_and_sent(receipts, plugin, layout, over):
     r.write("after")
     r.wait_missing(7)
     r.wait_left(payloads(7))
-    assert "republish --missing" in r.wait_blocked("not_known_published")["not_known_published"]
+    assert "repair --apply" in r.wait_blocked("not_known_published")["not_known_published"]
 
     assert r.send_missing() == 7
     r.wait_no_gap()

@@ -191,6 +191,17 @@ def _held_within(rig):
     return r, gates
 
 
+def test_a_restart_does_not_call_the_rows_of_a_finished_snapshot_unpublished(rig):
+    r = rig(over=INITIAL)
+    r.insert("1")
+    r.start().relay.wait_for_log(SNAPSHOT_END)
+    r.insert("2")
+    r.wait_confirmed(60)
+    assert r.relay.stop() == EXIT_OK
+    r.start().relay.wait_for_log("if it began with one, that snapshot is complete")
+    assert "are not published" not in r.relay.log_text()
+
+
 def test_rows_deleted_before_they_came_are_reported(rig):
     r, _gates = _held_within(rig)
     r.relay.kill()

@@ -81,6 +81,7 @@ def test_each_row_gets_its_verdict_after_a_restart(hooked):
 
     text = s.run("verify", "--republish-missing", code=EXIT_INCOMPLETE).stdout
     assert "Compared with the receipts" in text and "deleted from the outbox cannot be" in text
+    assert " duplicate" not in text and " differing" not in text
     s.due[last] += 1
     s.expect_arrival()
     assert s.relay.stop() == 0
