@@ -14,6 +14,7 @@
 #include "commands/init/init_migration.h"
 #include "commands/init/init_notice.h"
 #include "commands/init/init_targets.h"
+#include "commands/init/next_steps.h"
 #include "commands/init/starter_config.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/existing_outbox.h"
@@ -294,66 +295,6 @@ std::string slot_advice(const char* prefix, const PipelineConfig& pipeline,
          patroni_advice(prefix, pipeline, facts, plugin);
 }
 
-void print_needed_settings(const PipelineConfig& pipeline, const InitFlags& flags) {
-  const SourceConfig defaults;
-  std::string settings;
-  if (pipeline.source.slot != defaults.slot) {
-    settings += ", source.slot: " + pipeline.source.slot;
-  }
-  if (pipeline.source.publication != defaults.publication) {
-    settings += ", source.publication: " + pipeline.source.publication;
-  }
-  if (pipeline.outbox.tables != OutboxConfig().tables) {
-    const auto as_yaml = [](const std::string& table) { return quote_doubling(table, '\''); };
-    settings += ", outbox.tables: [" + join(pipeline.outbox.tables, ", ", as_yaml) + "]";
-  }
-  std::printf("  - in the configuration: source.dsn with %s%s\n",
-              flags.role.empty() ? "the relay's role" : ("user " + flags.role).c_str(),
-              settings.c_str());
-}
-
-void print_next_steps(const std::vector<InitTarget>& targets, const InitFlags& flags,
-                      const InitOptions& options) {
-  const auto any = [&targets](bool (*holds)(const PipelineConfig&)) {
-    return std::ranges::any_of(targets, holds, &InitTarget::pipeline);
-  };
-  std::printf("\nNext:\n");
-  if (!flags.role.empty()) {
-    std::printf("  - give the role a password, if it has none yet, in psql: \\password %s\n",
-                quote_identifier(flags.role).c_str());
-  }
-  if (flags.write_config.empty()) {
-    print_needed_settings(targets.size() == 1 ? targets.front().pipeline : PipelineConfig(), flags);
-  } else {
-    std::printf("  - put the relay's password in the variable %s\n", kRelayPasswordVariable);
-  }
-  const auto elsewhere = [&flags](const char* dsn, const char* helper) {
-    std::printf(
-        "  - in the database of %s: outrider init --only %s --role %s --dsn ADMINISTRATOR "
-        "--apply\n",
-        dsn, helper, shell_word(flags.role).c_str());
-  };
-  if (any([](const PipelineConfig& each) {
-        return !each.dead_letters.dsn.empty() && each.dead_letters.topic.empty();
-      })) {
-    elsewhere("dead_letters.dsn", "dead_letters");
-  }
-  if (any(keeps_checkpoints_elsewhere)) elsewhere("delivery.checkpoint_dsn", "checkpoints");
-  if (flags.app_role.empty()) {
-    if (any([](const PipelineConfig& each) { return !each.outbox.tables.empty(); })) {
-      std::printf(
-          "  - let the application write the outbox: run init again with --app-role ROLE "
-          "added\n");
-    }
-    if (options.wants("messages", any(needs_message_functions)) || options.wants("emit", false)) {
-      std::printf("  - let the application send events: GRANT USAGE ON SCHEMA outrider TO app\n");
-    }
-  }
-  const std::string file = flags.write_config.empty() ? "FILE" : shell_word(flags.write_config);
-  std::printf("  - outrider check-config -c %s, then outrider run -c %s\n", file.c_str(),
-              file.c_str());
-}
-
 Result<Neighbours> survey(SqlSession& session, const ServerFacts& facts,
                           const PipelineConfig& pipeline,
                           const std::vector<InitStatement>& planned) {
@@ -361,7 +302,7 @@ Result<Neighbours> survey(SqlSession& session, const ServerFacts& facts,
                            facts.version_num, pipeline, planned);
 }
 
-/// Says what is going to be added, and whom that affects.
+/// Says whom the additions will affect, and prints the heading of the steps.
 Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
                             const PipelineConfig& pipeline, const ReceiptPlan& receipts,
                             const std::vector<Step>& steps) {
@@ -370,11 +311,12 @@ Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
     if (!step.is_there) adding.push_back(step.statement);
   }
   OUTRIDER_TRY(Neighbours neighbours, survey(session, facts, pipeline, adding));
+  // Each paragraph of a notice begins with an empty line.
+  const std::string notice =
+      receipts_notice("", receipts) + init_notice("", &neighbours, pipeline, adding);
+  if (!notice.empty()) std::printf("%s\n", notice.substr(1).c_str());
   std::printf("init adds%s to database \"%s\"%s\n", adding.empty() ? " nothing" : "",
               facts.database.c_str(), adding.empty() ? "." : ":");
-  for (const InitStatement& each : adding) std::printf("  - %s\n", each.purpose.c_str());
-  std::printf("%s%s\n", receipts_notice("", receipts).c_str(),
-              init_notice("", &neighbours, pipeline, adding).c_str());
   return neighbours;
 }
 
@@ -758,7 +700,7 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
                 file_is_new ? "written" : "already there");
   }
   if (flags.apply && !flags.upgrade && !options.helpers_only) {
-    print_next_steps(targets, flags, options);
+    std::fputs(next_steps_text(targets, flags, options).c_str(), stdout);
   }
   std::fputs(advice.c_str(), stdout);
   if (options.helpers.contains("messages") &&
@@ -784,9 +726,14 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
                session->query("SELECT pg_catalog.current_database() AS name, session_user AS who"));
   const AdminLogin admin{target.conninfo, who.text(0, "name"), who.text(0, "who")};
   OUTRIDER_TRY(std::string text, starter_config_text(loaded, flags, admin));
-  // An earlier release may have written this file, without the mapping below.
-  if (file_has_text(flags.write_config, text)) return false;
   PipelineConfig& pipeline = target.pipeline;
+  const std::string comment = missed_rows_comment(loaded, pipeline);
+  // An earlier release may have written this file, without the comment or the mapping below.
+  const auto is_written = [&] {
+    return file_has_text(flags.write_config, text) ||
+           file_has_text(flags.write_config, text + comment);
+  };
+  if (is_written()) return false;
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   if (can_map_headers(pipeline, facts, options.helpers) &&
@@ -796,8 +743,10 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
     pipeline.outbox.columns.headers = kHeadersColumn;
     OUTRIDER_TRY(text, starter_config_text(loaded, flags, admin));
   }
+  if (is_written()) return false;
+  text += comment;
   if (plan_receipts(pipeline, options).registers && suits_recovery(loaded, pipeline) &&
-      !flags.delete_at_once && !file_has_text(flags.write_config, text)) {
+      !flags.delete_at_once) {
     loaded.origins.try_emplace("pipelines[0].delivery.on_missed_rows");
     loaded.config.pipelines.resize(1);
     loaded.config.pipelines.front().delivery.on_missed_rows = OnMissedRows::send;
@@ -818,12 +767,8 @@ std::string role_for_connector(const PipelineConfig& pipeline, const InitOptions
   if (pipeline.delivery.receipts != Receipts::on && !options.helpers.contains("receipts")) {
     return options.role;
   }
-  // An administrator may lack the connector's password.
-  const SecretText& dsn = pipeline.source.dsn;
-  const auto parameters = connection_parameters(resolve_conninfo(dsn).value_or(dsn.raw), {}, 0);
-  if (!parameters || !parameters->contains("user")) return options.role;
-  const std::string& user = parameters->at("user");
-  return user.empty() || user.find("${") != std::string::npos ? options.role : user;
+  const std::string user = source_user(pipeline);
+  return user.empty() ? options.role : user;
 }
 
 }  // namespace
@@ -851,6 +796,7 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
   }
   const bool is_connector = static_cast<bool>(request.translate);
   OUTRIDER_TRY(const LoadedConfig loaded, load_for_init(std::move(request), flags));
+  flags.has_file = !loaded.config_name.empty();
   if (is_connector && !flags.names_role && !loaded.config.pipelines.empty()) {
     flags.role = options.role = role_for_connector(loaded.config.pipelines.front(), options);
   }

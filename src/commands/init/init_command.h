@@ -40,6 +40,8 @@ struct InitFlags {
   bool keep_rows = false;
   std::string write_config;       ///< Path of a starter configuration; empty: none.
   std::string bootstrap_servers;  ///< For that file.
+  GivenFlags given;               ///< For the commands that init advises.
+  bool has_file = false;          ///< A configuration file was read.
 };
 
 /// The configuration may be incomplete or not there: the defaults stand for what is missing.

@@ -196,8 +196,16 @@ bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
 
 bool suits_recovery(const LoadedConfig& loaded, const PipelineConfig& pipeline) {
   return pipeline.source.snapshot != SnapshotMode::only &&
-         !was_given(loaded, "pipelines[0].delivery.on_slot_lost") &&
+         pipeline.delivery.on_slot_lost == OnSlotLost::automatic &&
          !was_given(loaded, "pipelines[0].delivery.on_missed_rows");
+}
+
+std::string missed_rows_comment(const LoadedConfig& loaded, const PipelineConfig& pipeline) {
+  if (pipeline.source.mode != SourceMode::wal || !suits_recovery(loaded, pipeline)) return {};
+  return "    # Missed rows, as after a lost slot, wait until you run outrider repair. To have\n"
+         "    # them sent automatically, set delivery.on_missed_rows: send. Do that only if the\n"
+         "    # pipeline has receipts, nothing but its clean-up deletes rows, and nothing updates\n"
+         "    # a row's id or time.\n";
 }
 
 bool file_has_text(const std::string& path, const std::string& text) {

@@ -1,0 +1,57 @@
+"""`init --apply` lists each step once, and advises only what is still to do."""
+
+import contextlib
+import re
+
+import pytest
+
+from support.cleanup import wait_until
+from support.rigs.starter import Starter
+
+TABLE = """CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_id text, event_type text,
+  payload jsonb, created_at timestamptz NOT NULL DEFAULT now())"""
+
+
+@pytest.fixture
+def starter(postgres, database, kafka, topic):
+    with contextlib.closing(Starter(postgres, database, kafka, topic.replace("-", "_"))) as made:
+        yield made
+
+
+def test_a_step_is_listed_once_and_advice_ends_when_it_is_followed(starter):
+    def advice():
+        admin = starter.cluster.dsn(starter.database)
+        done = starter.command("init", "--apply", "--dsn", admin, "--role", starter.name)
+        return done.stdout.partition("\nNext:\n")[2].splitlines()
+
+    told = starter.init().stdout
+    steps = re.findall(r"^\[\d+/\d+\] (.*) \.\.\. done$", told, flags=re.M)
+    assert len(steps) > 10 and all(told.count(step) == steps.count(step) for step in steps)
+    assert "RELAY_PASSWORD" not in told, "the variable is set"
+
+    password = rf"  - give the role a password, in psql: \password {starter.name}"
+    start = [
+        f"  - check the set-up: outrider doctor -c {starter.file}",
+        f"  - start the relay: outrider run -c {starter.file}",
+    ]
+    assert advice() == [password, *start]
+    starter.sql(f"ALTER ROLE {starter.name} PASSWORD 'chosen'")
+    starter.sql(f"REVOKE ALL ON outbox FROM {starter.app}")
+    application, *rest = advice()
+    assert "--app-role" in application and rest == start
+    starter.sql(f"GRANT INSERT ON outbox TO {starter.app}")
+    starter.start()
+    wait_until(lambda: starter.cluster.slot(starter.name)["active"], 90, "the relay")
+    assert advice() == []
+
+
+def test_a_file_without_automatic_repair_says_when_to_add_it(starter):
+    starter.sql(TABLE)
+    starter.init()
+    text = starter.file.read_text()
+    assert re.search(r"^ *#.* set delivery.on_missed_rows: send", text, flags=re.M)
+    assert "on_missed_rows: report" in starter.command("check-config", "--print").stdout
+    assert "outrider.yaml ... already there" in starter.init().stdout
+    # Earlier releases wrote the same file without the comment.
+    starter.file.write_text(text.partition("    # Missed rows")[0])
+    assert "outrider.yaml ... already there" in starter.init().stdout
