@@ -33,7 +33,7 @@ inline constexpr std::array<ExitCodeHelp, 12> kExitCodes = {{
     {kExitChecksFailed, "doctor and verify only: a check failed"},
     {kExitIncomplete,
      "verify: some events are not yet relayed, dead-lettered or undecidable; reload: some changes "
-     "are not applied yet; repair: the plan needs --apply"},
+     "are not applied yet; repair: the plan needs --apply; trace: the event's state is unknown"},
     {kExitDecision, "repair only: it names a decision that is the operator's"},
     {kExitUsage, "the command line is wrong, or names an event that does not exist"},
     {kExitPoison, "a row cannot be decoded, routed or sent; nothing after it was confirmed"},

@@ -1,6 +1,7 @@
 // main: the list of commands. Each has a folder beside this file, with its flags and its work.
 #include <cstdio>
 #include <cstdlib>
+#include <vector>
 
 #include <sys/prctl.h>
 
@@ -33,35 +34,20 @@
 namespace outrider {
 namespace {
 
-void add_commands(CLI::App& app, CommandLine& line) {
-  add_run(app, line);
-  add_check_config(app, line);
-  add_import(app, line);
-  add_take_over(app, line);
-  add_init(app, line);
-  add_sql(app, line);
-  add_doctor(app, line);
-  add_verify(app, line);
-  add_repair(app, line);
-  add_teardown(app, line);
-  add_adopt(app, line);
-  add_forget(app, line);
-  add_change_over(app, line);
-  add_cleanup(app, line);
-  add_status(app, line);
-  add_pause(app, line);
-  add_resume(app, line);
-  add_restart(app, line);
-  add_reload(app, line);
-  add_log_level(app, line);
-  add_republish(app, line);
-  add_skip(app, line);
-  add_dead_letters(app, line);
-  add_gaps(app, line);
-  add_trace(app, line);
-  add_tail(app, line);
-  add_demo(app, line);
-  add_documentation(app, line);
+/// `outrider --help` and the man page show the groups and their commands in this order.
+std::vector<CommandGroup> command_groups() {
+  return {
+      {"Everyday commands",
+       {add_init, add_doctor, add_run, add_status, add_dead_letters, add_repair}},
+      {"Try it and check a set-up", {add_demo, add_check_config, add_cleanup, add_sql}},
+      {"Control a running relay",
+       {add_pause, add_resume, add_reload, add_restart, add_log_level, add_skip}},
+      {"Find events and send them again",
+       {add_trace, add_tail, add_verify, add_gaps, add_republish}},
+      {"Replace Debezium", {add_import, add_take_over}},
+      {"Move or remove a pipeline", {add_adopt, add_change_over, add_forget, add_teardown}},
+      {"Documentation", {add_documentation}},
+  };
 }
 
 }  // namespace
@@ -73,7 +59,7 @@ int main(int argc, char** argv) {
   outrider::open_standard_descriptors();
   outrider::report_crashes(outrider::kVersion);
   outrider::set_library_defaults();
-  const int code = outrider::dispatch(argc, argv, outrider::add_commands);
+  const int code = outrider::dispatch(argc, argv, outrider::command_groups());
   if (outrider::detached_work_running()) {
     std::fflush(nullptr);
     std::_Exit(code);

@@ -18,6 +18,8 @@ void add_adopt(CLI::App& app, CommandLine& line) {
   adopt->add_flag("--apply", flags.apply, "do it; otherwise only show what was found");
   adopt->add_flag("--force", flags.force,
                   "accept the warnings, and that a relay of the former server may still run");
+  line.add_example(*adopt, "Show what was found on the new server, and change nothing.",
+                   "adopt -c outrider.yaml");
   adopt->footer(
       "Point source.dsn at the new server first. Writers may go on. Never adopt a clone while\n"
       "its original is in use: both would publish to the same topics.\n");

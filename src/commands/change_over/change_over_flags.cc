@@ -23,6 +23,9 @@ void add_change_over(CLI::App& app, CommandLine& line) {
       ->add_flag("--poll-unknown", flags.poll_unknown,
                  "with --to polling: publish all such rows by polling, which may repeat events")
       ->excludes("--gap-is-filled");
+  line.add_example(*change,
+                   "Go on by polling the table. The relays that read the WAL must be stopped.",
+                   "change-over -c outrider.yaml --to polling");
   change->footer(
       "Polling relays may keep running. Stop relays that read the WAL before --to polling.\n");
   change->callback([&line, &flags] {

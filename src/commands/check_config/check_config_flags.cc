@@ -21,6 +21,9 @@ void add_check_config(CLI::App& app, CommandLine& line) {
   check->add_flag("--print", flags.print, "show the effective values and where each came from");
   check->add_flag("--connect", flags.connect,
                   "also check the database, logging in with source.dsn");
+  line.add_example(*check, "List the mistakes in a file.", "check-config -c outrider.yaml");
+  line.add_example(*check, "Show the value of every option, including the defaults.",
+                   "check-config -c outrider.yaml --print");
   check->footer(
       "A secret whose variable or file is missing is only a warning here, so that you can check\n"
       "on another machine. It is an error for outrider run.\n");

@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "commands/cli/arguments.h"
 #include "commands/cli/command_tree.h"
+#include "commands/cli/help_text.h"
 #include "commands/cli/library_versions.h"
 #include "commands/cli/likely_mistake.h"
 #include "commands/cli/word_order.h"
@@ -34,19 +35,31 @@ int print_version(const char* version) {
   return kExitOk;
 }
 
+void add_command_group(CLI::App& app, CommandLine& line, const CommandGroup& group) {
+  const std::size_t first = app.get_subcommands({}).size();
+  for (const AddCommand add_command : group.commands) add_command(app, line);
+  const std::vector<CLI::App*> commands = app.get_subcommands({});
+  for (std::size_t i = first; i < commands.size(); ++i) commands[i]->group(group.heading);
+}
+
 }  // namespace
 
-int dispatch(int argc, char** argv, AddCommands add_commands) {
+int dispatch(int argc, char** argv, const std::vector<CommandGroup>& groups) {
   CLI::App app{"outrider: relays committed outbox rows from PostgreSQL to a broker or a webhook",
                "outrider"};
   app.set_version_flag("--version", std::string("outrider ") + kVersion);
   app.require_subcommand(1);
   app.footer(exit_codes_text);
   CommandLine line;
-  add_commands(app, line);
+  // Commands inherit the heading and the formatter, so both are set before any is added.
+  app.group("Commands");
+  app.formatter_fn([&line](const CLI::App* command, const std::string& path, CLI::AppFormatMode) {
+    return help_text(command_tree(*command, line), path);
+  });
+  for (const CommandGroup& group : groups) add_command_group(app, line, group);
   refuse_empty_values(app);
   std::vector<std::string> words = take_arguments(argc, argv);
-  put_commands_first(command_tree(app), words);
+  put_commands_first(command_tree(app, line), words);
   std::reverse(words.begin(), words.end());  // As CLI11 wants them.
   try {
     app.parse(std::move(words));

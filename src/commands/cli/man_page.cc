@@ -1,6 +1,7 @@
 #include "commands/cli/man_page.h"
 
 #include "base/text.h"
+#include "commands/cli/help_text.h"
 
 namespace outrider {
 namespace {
@@ -13,8 +14,6 @@ std::string escaped(const std::string& text) {
   return out.substr(1);
 }
 
-std::string value_name(const CommandOption& option) { return option.is_path ? "PATH" : "VALUE"; }
-
 std::string options_text(const CommandTree& command) {
   std::string text;
   for (const CommandOption& option : command.options) {
@@ -25,7 +24,8 @@ std::string options_text(const CommandTree& command) {
       const std::string names = join(option.names, ", ", [](const std::string& name) {
         return "\\fB" + escaped(name) + "\\fR";
       });
-      text += names + (option.takes_value ? " \\fI" + value_name(option) + "\\fR" : "") + "\n";
+      text +=
+          names + (option.takes_value ? " \\fI" + escaped(option.value_name) + "\\fR" : "") + "\n";
     }
     text += escaped(option.help) +
             (option.standard.empty() ? "" : " (default: " + escaped(option.standard) + ")") + "\n";
@@ -35,8 +35,12 @@ std::string options_text(const CommandTree& command) {
 
 void add_command(const CommandTree& command, const std::string& path, const std::string& exit_codes,
                  std::string& text) {
-  text += ".SS \"outrider " + escaped(path) + "\"\n" + escaped(command.help) + ".\n" +
-          options_text(command);
+  text += ".SS \"outrider " + escaped(path) + "\"\n" + escaped(command.help) + ".\n";
+  if (!command.examples.empty()) {
+    // troff would print a plain apostrophe as a curly one, which no shell accepts.
+    text += ".P\n.nf\n" + replace_all(escaped(examples_text(command)), "'", "\\(aq") + ".fi\n";
+  }
+  text += options_text(command);
   if (!command.footer.empty() && command.commands.empty() &&
       !command.footer.starts_with(exit_codes)) {
     text += ".P\n" + escaped(command.footer) + (command.footer.back() == '\n' ? "" : "\n");

@@ -26,13 +26,26 @@ void add_filters(CLI::App& command, CommandFlags& all) {
       ->type_name("DURATION");
 }
 
+void add_letter_examples(CLI::App& group, CommandLine& line) {
+  const auto add = [&](const std::string& name, const char* purpose, const char* arguments) {
+    line.add_example(*group.get_subcommand(name), purpose,
+                     "dead-letters " + name + " " + arguments);
+  };
+  add("list", "See which events were refused, and why.", "-c outrider.yaml");
+  add("show", "Look at dead letter 1.", "1 -c outrider.yaml");
+  add("retry", "Send dead letter 1 again, once you have removed the cause.", "1 -c outrider.yaml");
+  add("retry", "Send all of them again.", "--all -c outrider.yaml");
+  add("discard", "Delete dead letter 2, whose event is then never sent.", "2 -c outrider.yaml");
+  add("release", "Send the events that are parked for one key.", "order-17 -c outrider.yaml");
+  add("cancel", "Stop a long retry.", "-c outrider.yaml");
+}
+
 }  // namespace
 
 void add_dead_letters(CLI::App& app, CommandLine& line) {
   auto& control = line.add_own_flags<CommandFlags>();
   CLI::App* group = app.add_subcommand(
       "dead-letters", "list, retry or discard the events that could not be published");
-  group->group(kRunning);
   group->require_subcommand(1);
   LetterFlags& flags = control.letters;
   const auto add = [&](const char* name, const char* help) {
@@ -70,6 +83,7 @@ void add_dead_letters(CLI::App& app, CommandLine& line) {
   for (CLI::App* command : {retry, discard, release}) {
     command->add_flag("--dry-run", flags.dry_run, "only list the selected dead letters");
   }
+  add_letter_examples(*group, line);
   for (CLI::App* command : {retry, release}) {
     command->footer(
         "Exit code 65: an event failed again, and remains a dead letter. After a timeout or\n"

@@ -10,15 +10,17 @@ void add_pause(CLI::App& app, CommandLine& line) {
   CLI::App* pause =
       add_control(app, line, control, "pause",
                   "stop reading events; they wait in PostgreSQL, which retains WAL", "pause");
-  pause->group(kRunning);
   pause->add_flag("--keep", control.keep,
                   "pause all relays of the pipeline, through restarts (default: this process)");
   add_timeout(*pause, control);
+  line.add_example(*pause, "Pause every relay of the pipeline until outrider resume.",
+                   "pause -c outrider.yaml --keep");
 }
 
 void add_resume(CLI::App& app, CommandLine& line) {
   auto& control = line.add_own_flags<CommandFlags>();
-  add_control(app, line, control, "resume", "continue after a pause", "resume")->group(kRunning);
+  CLI::App* resume = add_control(app, line, control, "resume", "continue after a pause", "resume");
+  line.add_example(*resume, "Publish the events that have waited.", "resume -c outrider.yaml");
 }
 
 }  // namespace outrider

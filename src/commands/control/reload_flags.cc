@@ -10,10 +10,10 @@ void add_reload(CLI::App& app, CommandLine& line) {
   CLI::App* reload =
       add_control(app, line, control, "reload",
                   "apply a changed configuration: add, restart and remove pipelines", "reload");
-  reload->group(kRunning);
   reload->remove_option(reload->get_option("--pipeline"));
   reload->add_option("--restart", control.restart,
                      "also restart this pipeline if it has not changed (may be repeated)");
+  line.add_example(*reload, "Apply your changes to the file.", "reload -c outrider.yaml");
   reload->footer(
       "The relay reads its own file, with its own --set flags and environment; -c and --set here\n"
       "only find its socket. Pipelines that have not changed keep running.\n"

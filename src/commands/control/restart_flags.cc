@@ -10,7 +10,8 @@ void add_restart(CLI::App& app, CommandLine& line) {
   CLI::App* restart =
       add_control(app, line, control, "restart",
                   "start failed pipelines again (on_pipeline_failure: isolate)", "restart");
-  restart->group(kRunning);
+  line.add_example(*restart, "Start the failed pipelines again, once you have removed the cause.",
+                   "restart -c outrider.yaml");
   restart->footer(
       "Without --pipeline, restarts all failed pipelines. Their settings are read again.\n"
       "Exits with 0, or with the exit code of a pipeline that fails again within 15 s.\n");

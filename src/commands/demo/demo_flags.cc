@@ -16,6 +16,9 @@ void add_demo(CLI::App& app, CommandLine& line) {
   demo->add_option("--bootstrap-servers,--kafka", flags.kafka,
                    "use this broker (HOST:PORT) instead");
   demo->add_option("--dsn", flags.dsn, "use this database instead, in a schema of its own");
+  line.add_example(
+      *demo, "Watch a relay go through crashes and outages. This needs only PostgreSQL's programs.",
+      "demo");
   demo->callback([&line, &flags] {
     const Result<std::string> dsn = with_prompted_password(flags.dsn);
     if (dsn) flags.dsn = *dsn;

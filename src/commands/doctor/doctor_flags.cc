@@ -16,6 +16,7 @@ void add_doctor(CLI::App& app, CommandLine& line) {
   doctor->add_flag("--all", flags.all, "also print the checks that found nothing wrong");
   doctor->add_flag("--test-event", flags.test_event,
                    "post one signed test event to the webhook, and show its answer");
+  line.add_example(*doctor, "Check everything that the relay needs.", "doctor -c outrider.yaml");
   doctor->footer(
       "Changes nothing on any server, and sends an event only with --test-event.\n"
       "Exit code 0: nothing failed (there may be warnings). 1: a check failed; each says what to\n"

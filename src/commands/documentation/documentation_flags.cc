@@ -16,42 +16,45 @@
 namespace outrider {
 namespace {
 
-constexpr char kDocumentation[] = "Documentation";
-
-void add_page(CLI::App& app, const char* name, const char* help, std::string (*page)()) {
-  CLI::App* command = app.add_subcommand(name, help);
-  command->group(kDocumentation);
+/// Adds a command that prints a page of the reference.
+void add_page(CLI::App& app, CommandLine& line, const std::string& name, const std::string& file,
+              std::string (*page)()) {
+  CLI::App* command = app.add_subcommand(name, "print docs/reference/" + file);
+  line.add_example(*command, "Save the page for this release.", name + " > " + file);
   command->callback([page] { std::fputs(page().c_str(), stdout); });
 }
 
 /// These describe the whole command line, as it is when they run.
-void add_generated(CLI::App& app) {
+void add_generated(CLI::App& app, CommandLine& line) {
   CLI::App* completion =
       app.add_subcommand("completion", "print the completion script of a shell: bash or zsh");
-  completion->group(kDocumentation);
   completion->require_subcommand(1);
-  completion->add_subcommand("bash", "for bash")->callback([&app] {
-    std::fputs(bash_completion(command_tree(app)).c_str(), stdout);
-  });
-  completion->add_subcommand("zsh", "for zsh")->callback([&app] {
-    std::fputs(zsh_completion(command_tree(app)).c_str(), stdout);
-  });
+  CLI::App* bash = completion->add_subcommand("bash", "for bash");
+  line.add_example(*bash, "Save a script for ~/.bashrc to source.",
+                   "completion bash > outrider.bash");
+  bash->callback(
+      [&app, &line] { std::fputs(bash_completion(command_tree(app, line)).c_str(), stdout); });
+  CLI::App* zsh = completion->add_subcommand("zsh", "for zsh");
+  line.add_example(*zsh, "Save a file for a folder of $fpath.", "completion zsh > _outrider");
+  zsh->callback(
+      [&app, &line] { std::fputs(zsh_completion(command_tree(app, line)).c_str(), stdout); });
   CLI::App* man = app.add_subcommand("man", "print the man page outrider(1)");
-  man->group(kDocumentation);
-  man->callback([&app] { std::fputs(man_page(command_tree(app), kVersion).c_str(), stdout); });
+  line.add_example(*man, "Save the page, to read with man -l outrider.1.", "man > outrider.1");
+  man->callback(
+      [&app, &line] { std::fputs(man_page(command_tree(app, line), kVersion).c_str(), stdout); });
 }
 
 }  // namespace
 
-void add_documentation(CLI::App& app, CommandLine& /*line*/) {
+void add_documentation(CLI::App& app, CommandLine& line) {
   CLI::App* listing = app.add_subcommand("options", "list the configuration's options");
-  const CLI::Option* all =
-      listing->group(kDocumentation)->add_flag("--all")->description("also advanced ones");
+  const CLI::Option* all = listing->add_flag("--all")->description("also advanced ones");
+  line.add_example(*listing, "Look up the options of the clean-up.", "options | grep -A 3 cleanup");
   listing->callback([all] { std::fputs(options_help(all->count() > 0).c_str(), stdout); });
-  add_page(app, "config-docs", "print docs/reference/configuration.md", configuration_markdown);
-  add_page(app, "metrics-docs", "print docs/reference/metrics.md", metrics_markdown);
-  add_page(app, "debezium-docs", "print docs/reference/debezium.md", debezium_markdown);
-  add_generated(app);
+  add_page(app, line, "config-docs", "configuration.md", configuration_markdown);
+  add_page(app, line, "metrics-docs", "metrics.md", metrics_markdown);
+  add_page(app, line, "debezium-docs", "debezium.md", debezium_markdown);
+  add_generated(app, line);
 }
 
 }  // namespace outrider

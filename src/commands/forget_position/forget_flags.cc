@@ -16,6 +16,8 @@ void add_forget(CLI::App& app, CommandLine& line) {
                    "delete it even if a relay of another server may still use it");
   forget->add_flag("--accept-loss", flags.accept_loss,
                    "give up open gaps, and the unsent rows that the slot has skipped");
+  line.add_example(*forget, "Delete the checkpoint of a stopped relay.",
+                   "forget-position -c outrider.yaml");
   forget->footer(
       "Stop the relay first. Its next start accepts the slot's position unchecked, and cannot\n"
       "detect missed events without receipts, so do this only if you know why slot and\n"

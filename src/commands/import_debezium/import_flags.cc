@@ -13,6 +13,9 @@ void add_import(CLI::App& app, CommandLine& line) {
       ->expected(1);
   add_connector_details(*command, flags);
   add_connector_tables(*command, flags);
+  line.add_example(
+      *command, "Write a configuration that does what the connector does.",
+      "import-debezium connector.json --bootstrap-servers kafka.internal:9092 > imported.yaml");
   command->footer(
       "Prints YAML. Passwords are replaced by environment variables, which you must set.\n"
       "To see how each key is handled: outrider check-config --debezium FILE\n");

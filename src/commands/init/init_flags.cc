@@ -67,6 +67,12 @@ void add_init(CLI::App& app, CommandLine& line) {
   init->add_flag("--migration", flags.migration,
                  "print plain SQL that installs or upgrades the schema, for a migration tool")
       ->excludes("--apply", "--upgrade", "--write-config");
+  line.add_example(*init, "Print the SQL, and change nothing.",
+                   "init --dsn 'host=db.internal dbname=shop user=postgres'");
+  line.add_example(
+      *init, "Prepare the database, install outrider.emit(), and write a configuration file.",
+      "init --dsn 'host=db.internal dbname=shop user=postgres' --with emit --apply \\\n"
+      "--write-config outrider.yaml --bootstrap-servers kafka.internal:9092");
   init->footer(
       "The configuration file is optional, and may be incomplete. One pipeline is prepared in the\n"
       "database of --dsn, and each of several in that of its source.dsn.\n"
@@ -79,6 +85,7 @@ void add_init(CLI::App& app, CommandLine& line) {
     line.flags.connector.needs_kafka = false;
     line.flags.connector.makes_tables = true;
     flags.bootstrap_servers = line.flags.connector.bootstrap_servers;
+    flags.given = given_flags_of(line.flags);
     line.code = reported(init_command(request_of(line.flags), flags));
   });
 }

@@ -20,6 +20,9 @@ void add_repair(CLI::App& app, CommandLine& line) {
       ->description("exit with 69 after waiting this long without progress")
       ->capture_default_str()
       ->check(CLI::Range(1, 86'400));
+  line.add_example(*repair, "Show which rows were missed, and how they would be sent.",
+                   "repair -c outrider.yaml");
+  line.add_example(*repair, "Send them.", "repair -c outrider.yaml --apply");
   repair->footer(
       "The relay may run or be stopped. The command gives no event up, and can be repeated.\n"
       "Exit code 0: nothing is left to do. 2: the plan needs --apply. 3: it names a decision\n"

@@ -23,6 +23,7 @@ void add_run(CLI::App& app, CommandLine& line) {
       ->expected(0, 1)
       ->default_str("10")
       ->check(CLI::Range(std::int64_t{1}, std::int64_t{86'400}));
+  line.add_example(*run, "Relay events until Ctrl-C or SIGTERM.", "run -c outrider.yaml");
   run->footer([] {
     return exit_codes_text() + "\nTo list the options of the file and of --set: outrider options\n";
   });

@@ -40,6 +40,8 @@ void add_take_over(CLI::App& app, CommandLine& line) {
       ->description("exit with 69 after waiting this long (0: no limit)")
       ->capture_default_str()
       ->check(CLI::Range(std::int64_t{0}, std::int64_t{604'800}));
+  line.add_example(*take, "Show the steps, and change nothing.",
+                   "take-over --debezium connector.json --bootstrap-servers kafka.internal:9092");
   take->footer(
       "Begin while the connector runs. Without --apply or --prepare nothing is changed. If it is\n"
       "interrupted, run it again. See docs/guides/migrating.md.\n");

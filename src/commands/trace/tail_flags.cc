@@ -12,7 +12,6 @@ void add_tail(CLI::App& app, CommandLine& line) {
       app.add_subcommand("tail", "show events as they are delivered or become dead letters");
   auto& control = line.add_own_flags<CommandFlags>();
   add_relay_flags(*command, line.flags, control);
-  command->group(kRunning);
   auto& flags = line.add_own_flags<trace::TailFlags>();
   for (const std::string name : {"id", "key", "type", "topic", "table", "state"}) {
     command->add_option("--" + name, flags.filters[name],
@@ -23,6 +22,8 @@ void add_tail(CLI::App& app, CommandLine& line) {
       ->capture_default_str()
       ->check(CLI::Range(0, 1'000));
   command->add_flag("--no-follow", flags.no_follow, "exit after the earlier events");
+  line.add_example(*command, "Show the last 20 events, and exit.",
+                   "tail -c outrider.yaml --last 20 --no-follow");
   command->footer(
       "Keys and payloads are never shown. A reader that falls behind does not slow the relay: it\n"
       "misses events and is told how many. Write a table as SCHEMA.TABLE.\n");

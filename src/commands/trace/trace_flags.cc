@@ -9,7 +9,6 @@ void add_trace(CLI::App& app, CommandLine& line) {
   CLI::App* command = app.add_subcommand("trace", "show what became of one event");
   auto& control = line.add_own_flags<CommandFlags>();
   add_relay_flags(*command, line.flags, control);
-  command->group(kRunning);
   add_connector_tables(*command, line.flags.connector);
   command->get_option("--table")->needs("--debezium");
   auto& flags = line.add_own_flags<trace::TraceFlags>();
@@ -23,6 +22,10 @@ void add_trace(CLI::App& app, CommandLine& line) {
       ->description("give up on Kafka, the dead letters or a key's rows after this long")
       ->capture_default_str()
       ->check(CLI::Range(1, 86'400));
+  line.add_example(*command, "Find an event by its id.",
+                   "trace 0198c5f2-7a3e-7c41-9b6d-2f4e8a1d5c07 -c outrider.yaml");
+  line.add_example(*command, "List the newest events of one key.",
+                   "trace --key order-17 -c outrider.yaml");
   command->footer(
       "The relay remembers recent events. For older ones, or without a relay, this reads the\n"
       "outbox tables, the dead letters and Kafka. Exit code 0: the event is delivered, in flight,\n"

@@ -34,6 +34,8 @@ void add_verify(CLI::App& app, CommandLine& line) {
       ->description("also send events that Kafka may have had and deleted (undecidable)");
   check->add_flag("--allow-compacted", flags.allow_compacted)
       ->description("also send to compacted topics, where an old event replaces a newer value");
+  line.add_example(*check, "Check that every row of the last hour was delivered.",
+                   "verify -c outrider.yaml --since 1h");
   check->footer(
       "Runs beside a live relay or without one. Exit code 0: every row is delivered. 1: some are\n"
       "missing, differ, or are duplicates under exactly once. 2: none of that, but some are not\n"

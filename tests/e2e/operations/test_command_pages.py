@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from support.rigs.help_texts import commands_in, examples_in, help_text
 from support.rigs.relay import binary
 
 pytestmark = pytest.mark.smoke
@@ -18,18 +19,11 @@ def outrider(*arguments):
 
 def help_of(*words):
     """(commands, flags) of a command's help."""
-    text = outrider(*words, "--help")
+    text = help_text(*words)
     _options, _mark, rest = text.partition("\nOptions:\n")
     flags = set(re.findall(r"(?<![\w-])--?[a-z][\w-]*", "\n".join(
         line.split()[0] for line in rest.splitlines() if re.match(r"  -", line))))
-    commands = []
-    group = False
-    for line in rest.splitlines():
-        if re.match(r"\S.*:$", line):
-            group = line != "Exit codes:"
-        elif group and (found := re.match(r"  ([a-z][\w-]*)", line)):
-            commands.append(found.group(1))
-    return commands, flags
+    return commands_in(text), flags
 
 
 def everything():
@@ -106,6 +100,8 @@ def test_the_man_page_has_every_command_and_flag(tree):
         assert part, words
         for flag in flags:
             assert f"\\fB{flag}\\fR" in part, f"{words}: {flag}"
+        for example in examples_in(help_text(*words)):
+            assert example in plain.replace("\\(aq", "'").replace("\\e", "\\"), example
     if shutil.which("groff"):
         done = subprocess.run(["groff", "-man", "-Tascii", "-ww"], input=page, text=True,
                               capture_output=True, check=True)

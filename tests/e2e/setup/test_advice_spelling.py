@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+from support.rigs.help_texts import commands_in
 from support.rigs.relay import EXIT_CONFIGURATION, ROOT, binary, environment
 
 FILE = """# The shop's relay
@@ -58,7 +59,16 @@ def test_an_override_may_leave_out_the_only_pipeline(check):
     assert "shop, mail" in told
     advice = re.search(r"write --set (\S+)=", told).group(1).replace("NAME", "mail")
     shop, mail = check(two, "--set", f"{advice}=recreate").split("name: mail")
-    assert "on_slot_lost: stop" in shop and "on_slot_lost: recreate" in mail
+    assert "on_slot_lost: auto" in shop and "on_slot_lost: recreate" in mail
+
+
+def test_printed_defaults_mean_the_same_when_they_are_fed_back(check):
+    printed = check(FILE)
+    assert "\n      on_slot_lost: auto " in printed
+    # A written "stop" would contradict this, and a written list would end a guard of the clean-up.
+    again = check(printed, "--set", "delivery.on_missed_rows=send")
+    for option in ("other_slots", "confirm_interval_ms", "failover_slot"):
+        assert f"# not set: {option}: " in again
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
@@ -103,11 +113,6 @@ def messages():
         for run in re.finditer(rf"(?:{literal}\s*)+", code):
             found.append((path.name, "".join(re.findall(literal, run.group()))))
     return found
-
-
-def commands_in(help_text):
-    listed = help_text.partition("\nOptions:\n")[2].partition("Exit code")[0]
-    return set(re.findall(r"^  ([a-z][\w-]*)(?:  |$)", listed, flags=re.M))
 
 
 def test_every_command_in_a_message_exists_with_its_flags(messages):

@@ -6,9 +6,6 @@
 
 namespace outrider {
 
-/// The heading of these commands in `outrider --help`.
-inline constexpr char kRunning[] = "Commands for a running relay";
-
 void add_relay_flags(CLI::App& command, ConfigFlags& config, CommandFlags& flags);
 
 }  // namespace outrider

@@ -13,7 +13,7 @@ using testing::Not;
 
 CommandTree example() {
   CommandTree list{"list", "it's [one] line: a letter", "", "", {}, {}};
-  list.options.push_back({{"-c", "--config"}, "", true, true, "file", ""});
+  list.options.push_back({{"-c", "--config"}, "", true, true, "file", "", "PATH"});
   list.options.push_back({{"--json"}, "", false, false, "JSON", ""});
   CommandTree show{"show", "one letter", ".starts with a dot\n", "", {}, {}};
   show.options.push_back({{}, "NUMBER", true, false, "its number", ""});
