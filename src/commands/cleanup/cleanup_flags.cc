@@ -16,8 +16,8 @@ void add_cleanup(CLI::App& app, CommandLine& line) {
   cleanup->add_flag("--dry-run")
       ->description("only report; rows are removed by the running relay")
       ->required();
-  line.add_example(*cleanup, "See what a retention of seven days would remove.",
-                   "cleanup -c outrider.yaml --dry-run --set cleanup.retention_ms=7d");
+  line.add_example(*cleanup, "See what the retention in this file would remove.",
+                   "cleanup -c outrider.yaml --dry-run");
   cleanup->callback([&line, &pipeline] {
     line.code = reported(cleanup_command(request_of(line.flags), pipeline));
   });

@@ -19,7 +19,9 @@ void add_run(CLI::App& app, CommandLine& line) {
       "--until,--until-time", flags.until.time,
       "publish what was committed before this time, such as 2026-02-03T04:05:06Z, then stop");
   as_duration(run->add_option("--until-idle", flags.until.idle_seconds))
-      ->description("stop when everything is published and no event has come for this long")
+      ->description(
+          "stop when everything is published and no event has come for this long; the duration "
+          "may be left out")
       ->expected(0, 1)
       ->default_str("10")
       ->check(CLI::Range(std::int64_t{1}, std::int64_t{86'400}));

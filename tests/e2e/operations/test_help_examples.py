@@ -61,6 +61,7 @@ class Shell:
             "OUTRIDER_ROUTE__TOPIC": topic,
             "OUTRIDER_DELIVERY__POSITION_TOPIC": f"{topic}.positions",
             "OUTRIDER_DEAD_LETTERS__ON_POISON": "park_key",
+            "OUTRIDER_CLEANUP__RETENTION_MS": "7d",
         }
 
     def start(self, line, variables=None, **options):
