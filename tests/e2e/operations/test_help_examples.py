@@ -128,6 +128,14 @@ def repair_a_lost_slot(shell, cluster):
     shell.run(apply)
 
 
+def change_over_a_new_pipeline(shell, cluster):
+    """After a lost slot, change-over would ask for a decision."""
+    cluster.query("DROP DATABASE shop WITH (FORCE)")
+    cluster.create_database("shop")
+    shell.run(examples_in(help_text("init"))[-1], variables=shell.settings)
+    shell.examples("change-over")
+
+
 def replace_debezium(shell, cluster):
     connector = {
         "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
@@ -166,20 +174,21 @@ def test_the_examples_work(kafka, consumer, topic):
                 dbname="shop",
             )
             shell.wait_for("tail --no-follow", "delivered")
-            for command in ("status", "trace", "tail", "verify", "republish", "cleanup", "reload"):
+            for command in ("status", "trace", "tail", "verify", "republish", "reload"):
                 shell.examples(command)
-            for command in ("pause", "resume", "restart", "gaps list"):
+            for command in ("pause", "resume", "restart", "gaps list", "cleanup"):
                 shell.examples(command)
             handle_dead_letters(shell, cluster, kafka, topic)
             # These two reach the relay, which has nothing to give up.
-            assert "stuck" in shell.examples("skip", code=EXIT_CONFIGURATION)
+            assert "cannot be skipped" in shell.examples("skip", code=EXIT_CONFIGURATION)
             assert "gap 1" in shell.examples("gaps accept", code=EXIT_CONFIGURATION)
             shell.examples("log-level")
         repair_a_lost_slot(shell, cluster)
         keys = [record.key.decode() for record in consumer.read_until(topic, 6, PATIENCE_S)]
         assert sorted(keys) == [f"order-{number}" for number in (15, 17, 17, 17, 18, 19)]
-        for command in ("adopt", "change-over", "forget-position", "teardown"):
+        for command in ("adopt", "forget-position", "teardown"):
             shell.examples(command)
+        change_over_a_new_pipeline(shell, cluster)
         replace_debezium(shell, cluster)
     examples = {line for words in all_commands() for line in examples_in(help_text(*words))}
     assert examples - shell.typed == set(examples_in(help_text("demo")))

@@ -23,8 +23,16 @@ CONNECTOR = {
     "database.hostname": "127.0.0.1",
 }
 
-#: A library, a page, prefixes of Debezium Server and a setting of Kafka's topics.
-NO_OPTIONS = {"nats.c", "debezium.md", "debezium.format", "debezium.source", "cleanup.policy"}
+#: A library, pages, a host, prefixes of Debezium Server and a setting of Kafka's topics.
+NO_OPTIONS = {
+    "nats.c",
+    "debezium.md",
+    "delivery.md",
+    "kafka.internal",
+    "debezium.format",
+    "debezium.source",
+    "cleanup.policy",
+}
 
 
 def outrider(*words, code=0, **variables):

@@ -31,8 +31,8 @@ def test_a_step_is_listed_once_and_advice_ends_when_it_is_followed(starter):
 
     password = rf"  - give the role a password, in psql: \password {starter.name}"
     start = [
-        f"  - check the set-up: outrider doctor -c {starter.file}",
-        f"  - start the relay: outrider run -c {starter.file}",
+        f"  - check the set-up: outrider doctor -c '{starter.file}'",
+        f"  - start the relay: outrider run -c '{starter.file}'",
     ]
     assert advice() == [password, *start]
     starter.sql(f"ALTER ROLE {starter.name} PASSWORD 'chosen'")
