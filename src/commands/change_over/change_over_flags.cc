@@ -24,7 +24,7 @@ void add_change_over(CLI::App& app, CommandLine& line) {
                  "with --to polling: publish all such rows by polling, which may repeat events")
       ->excludes("--gap-is-filled");
   line.add_example(*change,
-                   "Go on by polling the table. The relays that read the WAL must be stopped.",
+                   "Hand over, once init has run with source.mode: polling in the file.",
                    "change-over -c outrider.yaml --to polling");
   change->footer(
       "Polling relays may keep running. Stop relays that read the WAL before --to polling.\n");

@@ -134,10 +134,10 @@ def test_a_publication_of_a_schema_needs_only_the_tables_there(postgres, databas
 
 def test_without_neighbours_init_names_what_it_adds_and_the_trigger(postgres, database, doctor):
     postgres.psql("CREATE TABLE other (); CREATE PUBLICATION narrow FOR TABLE other", database)
-    before = init(postgres, database, "--apply").partition("[1/")[0]
+    before, _first, steps = init(postgres, database, "--apply").partition("[1/")
     words = " ".join(before.split())
     for expected in ("outbox table public.outbox", "outrider.dead_letters", f"slot {database}"):
-        assert expected in words
+        assert expected in steps
     assert "runs as its owner after DDL statements" in words and "--no-event-trigger" in words
     assert "Subscribers" not in before and "Backups" not in before
     checks = doctor()

@@ -79,9 +79,12 @@ class Shell:
 
     def run(self, line, code=0, variables=None):
         """Returns the output. A question is answered with yes."""
-        streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        shell = self.start(line, variables, **streams)
-        output = shell.communicate("yes\n", timeout=PATIENCE_S)[0]
+        keyboard_end, terminal_end = os.openpty()
+        with open(keyboard_end, "wb", 0) as keyboard, open(terminal_end, "rb") as terminal:
+            keyboard.write(b"yes\n")
+            streams = {"stdin": terminal, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+            shell = self.start(line, variables, **streams)
+            output = shell.communicate(timeout=PATIENCE_S)[0]
         assert code in (None, shell.returncode), f"{line}\n{output}"
         return output
 
@@ -133,6 +136,9 @@ def change_over_a_new_pipeline(shell, cluster):
     cluster.query("DROP DATABASE shop WITH (FORCE)")
     cluster.create_database("shop")
     shell.run(examples_in(help_text("init"))[-1], variables=shell.settings)
+    file = shell.folder / "outrider.yaml"
+    file.write_text(file.read_text().replace("    source:\n", "    source:\n      mode: polling\n"))
+    shell.run(f"outrider init -c outrider.yaml --apply --dsn '{cluster.dsn('shop')}'")
     shell.examples("change-over")
 
 
@@ -186,7 +192,7 @@ def test_the_examples_work(kafka, consumer, topic):
         repair_a_lost_slot(shell, cluster)
         keys = [record.key.decode() for record in consumer.read_until(topic, 6, PATIENCE_S)]
         assert sorted(keys) == [f"order-{number}" for number in (15, 17, 17, 17, 18, 19)]
-        for command in ("adopt", "forget-position", "teardown"):
+        for command in ("adopt", "teardown", "forget-position"):
             shell.examples(command)
         change_over_a_new_pipeline(shell, cluster)
         replace_debezium(shell, cluster)

@@ -1,4 +1,5 @@
 #include "service/admin/control_status.h"
+#include "service/admin/status_health.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -102,12 +103,17 @@ TEST_F(StatusHealthTest, CatchUpComesFromWhatTheServerSaid) {
     health.confirmed_lsn = Lsn::from_wire(1'000'000 * (i + 1));
     pipeline_->meter().note_turn(health, Lsn(), Lsn(), now);
   }
-  const JsonDom found = pipeline()["catch_up"];
+  JsonWriter json;
+  append_catch_up(json.open_object(), *pipeline_, /*is_ready=*/true, now);
+  const JsonDom found = JsonDom::parse(json.close_object().json()).value_or(JsonDom())["catch_up"];
   EXPECT_EQ(found["state"].text(), "catching_up");
   EXPECT_EQ(found["bytes_left"].text(), "14000000");
   EXPECT_EQ(found["bytes_per_s"].text(), "1000000");
   EXPECT_EQ(found["seconds_left"].text(), "14");
   EXPECT_THAT(found["text"].text(), HasSubstr("done in about 14 s"));
+  // The status of this pipeline, which is not ready, promises no end.
+  EXPECT_EQ(pipeline()["catch_up"]["seconds_left"].kind(), JsonKind::null);
+  EXPECT_THAT(pipeline()["catch_up"]["text"].text(), HasSubstr("held up"));
   pipeline_->meter().note_turn(std::nullopt, Lsn(), Lsn(), now);
   EXPECT_EQ(pipeline()["catch_up"]["state"].text(), "unknown") << "the connection is lost";
 }
