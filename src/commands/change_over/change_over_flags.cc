@@ -23,8 +23,7 @@ void add_change_over(CLI::App& app, CommandLine& line) {
       ->add_flag("--poll-unknown", flags.poll_unknown,
                  "with --to polling: publish all such rows by polling, which may repeat events")
       ->excludes("--gap-is-filled");
-  line.add_example(*change,
-                   "Hand over, once init has run with source.mode: polling in the file.",
+  line.add_example(*change, "Hand over, once init has run with source.mode: polling in the file.",
                    "change-over -c outrider.yaml --to polling");
   change->footer(
       "Polling relays may keep running. Stop relays that read the WAL before --to polling.\n");

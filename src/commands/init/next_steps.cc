@@ -36,7 +36,7 @@ std::optional<bool> role_has_password(SqlSession& session, const std::string& ro
   if (!allowed || allowed->rows.empty()) return std::nullopt;
   const Result<QueryResult> found = session.query(sql);
   if (!found || found->rows.empty()) return std::nullopt;
-  return found->text(0, "has_password") == "t";
+  return found->is_true(0, "has_password");
 }
 
 /// Whether a role that could be the application's may write events. Administrators and the relay

@@ -1,5 +1,4 @@
 #include "service/admin/control_status.h"
-#include "service/admin/status_health.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -10,6 +9,7 @@
 
 #include "base/json.h"
 #include "commands/control/status_text.h"
+#include "service/admin/status_health.h"
 
 namespace outrider {
 namespace {
