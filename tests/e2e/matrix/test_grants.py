@@ -122,7 +122,7 @@ def test_polled_rows_need_processed_at_for_the_clean_up_and_no_other_time(site):
 
 def test_the_printed_way_to_let_the_application_write_works_for_a_pattern(site):
     s = site(Setup.having(listing="pattern", key="serial", shape="inheritance"))
-    assert "write the outbox: run init again with --app-role" in s.init().stdout
+    assert "write events: run init again with --app-role" in s.init().stdout
     s.init("--app-role", s.app)
     s.write(4)
     for table in (s.tables[0], s.tables[0].member("child")):

@@ -159,7 +159,9 @@ def replace_debezium(shell, cluster):
     cluster.create_database("connect")
     cluster.psql(shell.run("outrider sql outbox_table_debezium"), "connect")
     cluster.query("CREATE PUBLICATION dbz_publication FOR TABLE outbox", dbname="connect")
-    cluster.query("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')", None, "connect")
+    cluster.query(
+        "SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')", None, "connect"
+    )
     shell.examples("import-debezium")
     shell.run("outrider check-config -c imported.yaml")
     shell.examples("take-over")

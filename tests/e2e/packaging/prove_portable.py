@@ -121,7 +121,9 @@ def _check_files(release):
 
 def _check_failures(release, program):
     resolved = packaged_failures.check_crash(program, release)
-    assert re.search(r"src/service/daemon/application\.cc:[1-9]", resolved), f"no lines:\n{resolved}"
+    assert re.search(r"src/service/daemon/application\.cc:[1-9]", resolved), (
+        f"no lines:\n{resolved}"
+    )
     with PostgresCluster() as postgres, KafkaBroker() as kafka:
         packaged_failures.check_lost_slot(program, postgres, kafka)
 

@@ -195,7 +195,7 @@ def test_grafana_of_compose_is_given_files_that_parse():
 @pytest.mark.parametrize("old, new", [
     ("contents: read", "contents: write"),
     ("@3d3c42e5aac5ba805825da76410c181273ba90b1", "@v7"),
-    ("timeout-minutes: 60", "timeout-minutes: ${{ inputs.limit }}"),
+    ("timeout-minutes: 90", "timeout-minutes: ${{ inputs.limit }}"),
     ("persist-credentials: false", "persist-credentials: true"),
     ("run: .ci/run", "run: .ci/walk"),
     ("run: .ci/run", "run: make"),
