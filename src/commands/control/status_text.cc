@@ -172,6 +172,9 @@ std::string dead_letter_row(const JsonDom& letters, bool polled) {
   const std::string what =
       polled ? "refusals noted in the outbox" : "written to the " + letters["place"].text();
   std::string out = fmt::format("{} {} since the start", letters["stored"].text(), what);
+  if (letters["retried"].as_uint64().value_or(0) > 0) {
+    out += ", " + letters["retried"].text() + " delivered by a retry";
+  }
   // A count from before the newest dead letter would contradict the first line.
   const bool is_counted = !letters["count_outdated"].is_true();
   if (is_counted && !letters["in_table"].text().empty()) {
@@ -303,7 +306,8 @@ std::string status_text(const JsonDom& status, const std::string& file_flag, boo
 
 std::string exit_note_text(const JsonDom& note) {
   return join(by_urgency(note), "", [](const JsonDom& pipeline) {
-    return summary_rows(pipeline) + status_row("detail", pipeline["detail"].text());
+    return summary_rows(pipeline) + status_row("detail", pipeline["detail"].text()) +
+           status_row("as of", "the relay's exit; if you have mended this since, start the relay");
   });
 }
 

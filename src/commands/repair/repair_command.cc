@@ -312,7 +312,8 @@ class PipelineRepair {
       OUTRIDER_TRY(own.catch_up());
       activity_.clear_progress();
       if (const std::uint64_t rows = own.recovered_rows(); rows > 0) {
-        print_repair_line("sent", fmt::format("{} row(s) in a recovery", rows));
+        print_repair_line(
+            "sent", fmt::format("{} row(s) in a recovery, and any newer ones from the slot", rows));
       }
       if (const std::uint64_t letters = own.dead_letters(); letters > 0) {
         print_repair_line("set aside",

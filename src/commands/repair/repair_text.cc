@@ -82,7 +82,8 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
   if (!plan.receipts_defect.empty()) {
     print_repair_line("to send", by_other_means + ", because " + plan.receipts_defect);
   } else if (std::ranges::count(plan.gaps, Gap::Kind::possible, &Gap::kind) > 0) {
-    print_repair_line("to send", "if the receipts began after the gap did, " + by_other_means);
+    print_repair_line("to send",
+                      "if the gap is older than the first receipt, also " + by_other_means);
   }
   print_repair_line("order", planned_order(plan.order));
   print_repair_line("repeats", planned_repeats(plan, asks_kafka));

@@ -158,6 +158,7 @@ void PipelineTarget::append_letters(JsonWriter& json, Now now) const {
   json.name("ready").boolean(place != nullptr && place->ready());
   json.name("trouble").text(place != nullptr ? describe(place->trouble()) : std::string());
   json.name("stored").number(current().relay().counters().dead_letters);
+  json.name("retried").number(current().meter().retried_delivered());
   json.name("parked_keys").number(std::uint64_t{current().relay().parked_keys()});
   json.name("retry_running").boolean(retry.running);
   append_letter_summary(json, current(), now);

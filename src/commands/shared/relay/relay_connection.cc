@@ -22,7 +22,7 @@ tl::unexpected<Error> no_relay(const std::string& path, int error) {
     case ENOENT:
     case ECONNREFUSED:
       return fail(ErrorKind::fatal, message,
-                  "check that the relay runs with control.socket set to this path");
+                  "start the relay, or if it runs, check that its control.socket is this path");
     case EACCES:
     case EPERM:
       return fail(ErrorKind::configuration, message, "run the command as the relay's user or root");

@@ -21,6 +21,19 @@ std::string first_line_of(const std::string& members) {
   return text.substr(0, text.find('\n'));
 }
 
+TEST(StatusRows, CountDeadLettersThatARetryHasDelivered) {
+  const auto with_retried = [](const std::string& count) {
+    return text_of_pipelines(R"({"name":"a","dead_letters":{"retried":)" + count + "}}");
+  };
+  EXPECT_THAT(with_retried("2"), HasSubstr("2 delivered by a retry"));
+  EXPECT_THAT(with_retried("0"), Not(HasSubstr("by a retry")));
+}
+
+TEST(StatusRows, SayThatAnExitNoteMayBeOutdated) {
+  const JsonDom note = JsonDom::parse(R"({"pipelines":[{"name":"a"}]})").value_or(JsonDom());
+  EXPECT_THAT(exit_note_text(note), HasSubstr("if you have mended this since, start the relay"));
+}
+
 TEST(StatusSummary, NamesTheStateAndLeavesDetailsToTheRows) {
   EXPECT_EQ(first_line_of(R"("ready":true,"message":"ready, standby: the slot is held by x")"),
             "pipeline a: ready, standby");
