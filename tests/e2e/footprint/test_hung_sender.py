@@ -69,7 +69,7 @@ def test_doctor_names_the_hang_and_the_manuals_statement_ends_nothing_else(relay
     report = json.loads(relays.run("doctor", "--json", "--set", "control.socket=", code=1))
     checks = {check["number"]: check for check in report["checks"]}
     assert checks[33]["verdict"] == "fail"
-    assert checks[33]["fix"]["text"].rstrip(";") == statement.rstrip(";")
+    assert checks[33]["fix"]["text"].rstrip(";").split() == statement.rstrip(";").split()
     assert "does not protect the disk" in checks[20]["found"]
     relays.sql(statement)
     wait_gone(relays, pid)

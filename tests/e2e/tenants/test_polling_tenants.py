@@ -240,10 +240,13 @@ def test_marks_that_are_refused_stop_that_table_alone(tenants):
     unmarked = r.write("tenant_a", 2)
     r.start()
     assert "cannot be marked: not here" in r.problems(1)[0]["message"]
-    r.expect(unmarked + r.write("tenant_b", 2))
+    published = unmarked + r.write("tenant_b", 2)
+    r.expect(published)
     r.sql("DROP TRIGGER no ON tenant_a.outbox")
     r.sql(GRANTS.format("tenant_a"))
     r.drain("tenant_a")
+    # Nothing records that the unmarked rows were sent, and the warning announces their repeat.
+    r.expect(published + unmarked)
 
 
 def test_a_listed_child_of_a_polled_table_is_polled_once(tenants):
