@@ -76,7 +76,7 @@ const char* outlook_words(const JsonDom& pipeline) {
 
 /// Formats one short line, and then the rows that explain it.
 std::string summary_rows(const JsonDom& pipeline) {
-  const std::string headline =
+  std::string headline =
       fmt::format("pipeline {}: {}{}\n", shown_text(pipeline["name"].text()), state_words(pipeline),
                   outlook_words(pipeline));
   const JsonDom fault = pipeline["fault"];
