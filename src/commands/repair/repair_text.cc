@@ -33,7 +33,7 @@ const char* planned_order(RepairPlan::Order order) {
 }
 
 const char* planned_check(const RepairPlan& plan, bool asks_kafka) {
-  if (asks_kafka) return "Kafka is asked first";
+  if (asks_kafka) return "Kafka is searched for them first";
   return plan.allows_repeats ? "they are sent all the same" : "only --allow repeats sends them";
 }
 
@@ -69,7 +69,7 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
                       (plan.unsent.empty() ? "no row" : plan.unsent) + " without a receipt");
   }
   if (plan.may_be_changed && !plan.unsent.empty()) {
-    print_repair_line("but", fmt::format("some may be delivered rows that were changed; {}",
+    print_repair_line("but", fmt::format("some of them may have been sent and then edited; {}",
                                          planned_check(plan, asks_kafka)));
   } else if (plan.old_rows > 0) {
     print_repair_line("but", fmt::format("{} of them are much older than the gap, and may have "
@@ -103,7 +103,8 @@ ExitCode print_gap_decision(const std::vector<Gap>& gaps, const std::vector<std:
   AdvisedCommands::Words accept = {"gaps", "accept"};
   for (const Gap& gap : gaps) accept.insert(accept.end(), {"--number", std::to_string(gap.number)});
   const char* const all_sent =
-      "The rows that could be found are delivered, but nothing proves that they were all.\nIf rows "
+      "The rows that could be found are delivered, but nothing proves that no other is "
+      "missing.\nIf rows "
       "were deleted, moved away or backdated, have the application write those events again.";
   return print_decision(
       fmt::format("{}\nTo give up what is still missing, run beside the running relay: {}",
