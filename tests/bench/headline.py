@@ -10,8 +10,18 @@ _5K = "sustained-5k-144p-2ms"
 _NOT_RUN = {(_5K, OURS_JSON)}
 #: (title, scenario, figure, unit)
 _ROWS = (
-    ("Backlog on loopback, events a second", "single", "rows_per_s", ""),
-    ("Backlog over TLS, 144 partitions, 20 ms to Kafka", "single-144p-20ms", "rows_per_s", ""),
+    (
+        "Events sent per second from a backlog, with Kafka on the same host",
+        "single",
+        "rows_per_s",
+        "",
+    ),
+    (
+        "The same rate with TLS, 144 partitions and Kafka 20 ms away",
+        "single-144p-20ms",
+        "rows_per_s",
+        "",
+    ),
     ("Median latency at 1,000 events a second on loopback", "live-1k", "p50_ms", " ms"),
     (
         "Median latency at 5,000 events a second, 144 partitions, 2 ms to Kafka",
@@ -19,9 +29,14 @@ _ROWS = (
         "p50_ms",
         " ms",
     ),
-    ("p99 latency while one transaction fills another table", "bulk", "p99_ms", " ms"),
     (
-        "pgbench commits a second, each with one event ({alone} with no relay)",
+        "p99 latency during a bulk insert into a table other than the outbox",
+        "bulk",
+        "p99_ms",
+        " ms",
+    ),
+    (
+        "Transactions per second in pgbench, each with one event; pgbench alone reaches {alone}",
         "pgbench",
         _ALONE.name,
         "",

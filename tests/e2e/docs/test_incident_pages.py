@@ -27,7 +27,7 @@ def configure_kafka(terminal, settings):
 
 
 def retry_a_dead_letter(reader):
-    reader.run("Making one on a test system")
+    reader.run("Causing a dead letter on a test system")
     reader.repeat("Finding a dead letter")
     reader.run("Finding a dead letter")
     reader.run("Finding a dead letter")
