@@ -17,7 +17,7 @@ _ROWS = (
         "",
     ),
     (
-        "The same rate with TLS, 144 partitions and Kafka 20 ms away",
+        "Events sent per second from a backlog, with TLS, 144 partitions and Kafka 20 ms away",
         "single-144p-20ms",
         "rows_per_s",
         "",
@@ -36,7 +36,7 @@ _ROWS = (
         " ms",
     ),
     (
-        "Transactions per second in pgbench, each with one event; pgbench alone reaches {alone}",
+        "Transactions per second in pgbench, each with one event; with no relay it reaches {alone}",
         "pgbench",
         _ALONE.name,
         "",
@@ -70,5 +70,5 @@ def section(runs):
         rows.append([title.format(alone=_rounded(_ALONE, runs)) + caveat, *cells])
     return (
         f"{markdown(rows)}\n\n"
-        f"The relay needed {_MEMORY.value(runs):.0f} MB of memory for the backlog on loopback.\n"
+        f"The relay needed {_MEMORY.value(runs):.0f} MB of memory in the first of these tests.\n"
     )
