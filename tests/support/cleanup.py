@@ -139,14 +139,20 @@ def free_port():
         return port
 
 
-def wait_until(condition, timeout_s, what, interval_s=0.05):
-    """Call condition until it returns something true, and return that; TimeoutError after."""
+def wait_until(condition, timeout_s, what, interval_s=None):
+    """Call condition until it returns something true, and return that; TimeoutError after.
+
+    Without `interval_s`, a condition that takes long, such as one that starts a process, is called
+    less often. It would otherwise take the processor from what the test is waiting for.
+    """
     timeout_s *= TIME_SCALE
     deadline = time.monotonic() + timeout_s
     while True:
+        began = time.monotonic()
         value = condition()
         if value:
             return value
-        if time.monotonic() >= deadline:
+        now = time.monotonic()
+        if now >= deadline:
             raise TimeoutError(f"waited {timeout_s:g} s for {what}")
-        time.sleep(interval_s)
+        time.sleep(min(max(4 * (now - began), 0.05), 0.3) if interval_s is None else interval_s)
