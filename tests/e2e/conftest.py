@@ -20,7 +20,7 @@ from support.upgrades import releases_since
 
 @pytest.fixture(scope="session")
 def _victim_postgres():
-    with PostgresCluster(settings={"max_prepared_transactions": 5}) as cluster:
+    with PostgresCluster(settings={"max_prepared_transactions": 5}, keeps_templates=True) as cluster:
         yield cluster
 
 

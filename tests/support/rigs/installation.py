@@ -16,6 +16,8 @@ CREATE OR REPLACE FUNCTION delete_at_once() RETURNS trigger LANGUAGE plpgsql AS
   $$ BEGIN DELETE FROM {table} WHERE id = NEW.id; RETURN NULL; END $$;
 CREATE TRIGGER delete_at_once AFTER INSERT ON {table} FOR EACH ROW EXECUTE FUNCTION delete_at_once()
 """
+#: The receipts begin when the relay of that slot first starts.
+ASK_FOR_RECEIPTS = "INSERT INTO outrider.receipt_pipelines (slot) VALUES (%s)"
 
 
 def create_outbox(cluster, database, table="public.outbox", setup=INIT):
@@ -25,10 +27,13 @@ def create_outbox(cluster, database, table="public.outbox", setup=INIT):
         cluster.query(DELETE_AT_ONCE.format(table=table), dbname=database)
 
 
+def create_receipt_tables(cluster, database, **variables):
+    run_file(cluster, database, "receipts.sql", **variables)
+
+
 def prepare_receipts(cluster, database, slot):
-    """The receipts begin when the relay of that slot first starts."""
-    run_file(cluster, database, "receipts.sql")
-    cluster.query("INSERT INTO outrider.receipt_pipelines (slot) VALUES (%s)", (slot,), database)
+    create_receipt_tables(cluster, database)
+    cluster.query(ASK_FOR_RECEIPTS, (slot,), database)
 
 
 def count_receipts(cluster, database, slot):

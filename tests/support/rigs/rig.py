@@ -16,7 +16,8 @@ import psycopg2
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.clients.sql_rows import rows_of
-from support.rigs.installation import INIT, NO_RECEIPTS, create_outbox, prepare_receipts
+from support.rigs.installation import (ASK_FOR_RECEIPTS, INIT, NO_RECEIPTS, create_outbox,
+                                       create_receipt_tables)
 from support.rigs.relay import EXIT_OK, Relay, pipeline
 from support.servers import newest_postgres
 
@@ -72,11 +73,10 @@ class Rig:
         self.dbname = f"rig_{number}"
         self.slot = f"rig_{number}"
         self.topic = f"rig-{os.getpid()}-{number}"
-        cluster.create_database(self.dbname)
+        polls = (over or {}).get("source", {}).get("mode") == "polling"
+        has_receipts = setup != NO_RECEIPTS and not self.runs_init and not polls
+        self._create_database(table, payload, setup, has_receipts)
         self.connection = cluster.connect(self.dbname)
-        if table:
-            create_outbox(cluster, self.dbname, table, setup)
-            self.sql(_LENIENT.format(table=table, payload=payload))
         sink = self._open_sink(create_topic, partitions)
         dsn = cluster.dsn(self.dbname)
         if port:
@@ -86,12 +86,23 @@ class Rig:
                      topic=self.topic, tables=[table or "public.outbox"],
                      source={"reconnect_first_ms": 20, "reconnect_max_ms": 400}),
             over or {})
-        source = self.pipeline["source"]
-        if setup != NO_RECEIPTS and not self.runs_init and source.get("mode") != "polling":
-            prepare_receipts(cluster, self.dbname, source["slot"])
+        if has_receipts:
+            self.sql(ASK_FOR_RECEIPTS, (self.pipeline["source"]["slot"],))
         self._relay_options = relay
         self._tell = tell
         self.relay = self.another_relay()
+
+    def _create_database(self, table, payload, setup, has_receipts):
+        def fill(dbname):
+            if table:
+                create_outbox(self.cluster, dbname, table, setup)
+                self.cluster.query(_LENIENT.format(table=table, payload=payload), dbname=dbname)
+            if has_receipts:
+                # A template must not depend on a role, which a test may want to drop.
+                create_receipt_tables(self.cluster, dbname, role="")
+
+        contents = repr((table, payload, setup, has_receipts))
+        self.cluster.create_filled_database(self.dbname, contents, fill)
 
     def _open_sink(self, create_topic, partitions):
         """Make the topic; returns the arguments of pipeline() that lead to it."""

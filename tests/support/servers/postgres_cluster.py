@@ -17,6 +17,7 @@ import subprocess
 import threading
 import time
 import unittest
+import zlib
 
 import psycopg2
 
@@ -94,7 +95,9 @@ class PostgresCluster:
     """Owns one data directory and one postmaster. Not thread-safe, connections are."""
 
     def __init__(self, *, fsync=False, auth="trust", password="outrider-test", settings=None,
-                 bin_dir=None, major=None, port=None, start=True, dead_letters=True):
+                 bin_dir=None, major=None, port=None, start=True, dead_letters=True,
+                 keeps_templates=False):
+        self.keeps_templates = keeps_templates
         self.host = "127.0.0.1"
         self.port = port or cleanup.free_port()
         self.superuser = "postgres"
@@ -292,9 +295,26 @@ class PostgresCluster:
             while True:
                 self._spare.pop().close()
 
-    def create_database(self, name):
+    def create_database(self, name, template="template1"):
         # From 15 on the default is to copy the template through the WAL.
-        self.query(f"CREATE DATABASE {name}" + " STRATEGY file_copy" * (self.version >= 15))
+        self.query(f"CREATE DATABASE {name} TEMPLATE {template}"
+                   + " STRATEGY file_copy" * (self.version >= 15))
+
+    def create_filled_database(self, name, contents, fill):
+        """A database as fill(dbname) leaves it. `contents` is a text that tells the fills apart.
+
+        A cluster that `keeps_templates` runs each fill once, since a copy costs much less.
+        """
+        if not self.keeps_templates:
+            self.create_database(name)
+            fill(name)
+            return
+        template = f"template_{zlib.crc32(contents.encode()):08x}"
+        if not self.query("SELECT 1 FROM pg_database WHERE datname = %s", (template,)):
+            self.create_database(f"unfinished_{name}")
+            fill(f"unfinished_{name}")
+            self.query(f"ALTER DATABASE unfinished_{name} RENAME TO {template}")
+        self.create_database(name, template)
 
     def scalar(self, sql, parameters=None, dbname="postgres"):
         """First column of the first row, or None."""
