@@ -76,9 +76,8 @@ const char* outlook_words(const JsonDom& pipeline) {
 
 /// Formats one short line, and then the rows that explain it.
 std::string summary_rows(const JsonDom& pipeline) {
-  std::string headline =
-      fmt::format("pipeline {}: {}{}\n", shown_text(pipeline["name"].text()), state_words(pipeline),
-                  outlook_words(pipeline));
+  std::string headline = fmt::format("pipeline {}: {}{}\n", shown_text(pipeline["name"].text()),
+                                     state_words(pipeline), outlook_words(pipeline));
   const JsonDom fault = pipeline["fault"];
   if (fault.has("cause")) {
     return headline + status_row("cause", fault["cause"].text()) +

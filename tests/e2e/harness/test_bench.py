@@ -158,7 +158,7 @@ def test_one_session_fills_each_cell_of_the_readme():
     runs = figures_session()[0]["runs"]
     assert docs.lacking(runs) == []
     table = headline.section(runs)
-    assert "(12,000 with no relay) (measured once) | 12,000 | 12,000 | 12,000 |" in table
+    assert "no relay it reaches 12,000 (measured once) | 12,000 | 12,000 | 12,000 |" in table
     assert table.count("not run") == 1
     fewer = [one for one in runs if (one["scenario"], one["contestant"]) != ("bulk", goals.TUNED)]
     assert docs.lacking(fewer) == ["debezium-tuned in bulk"]
