@@ -221,7 +221,7 @@ def test_the_shipped_memory_limits_agree_with_the_docs():
         "deploy/kubernetes/base/deployment.yaml": r"limits: \{memory: (\d+)Mi",
         "packaging/systemd/outrider@.service": r"MemoryMax=(\d+)M",
         "docker/compose.yaml": r"mem_limit: (\d+)m",
-        "docs/manual/running.md": r"\| (\d+) MiB \(the packaged limit\)",
+        "docs/manual/running.md": r"\| (\d+) MiB \(the unit's default\)",
     }
     limits = {
         name: set(re.findall(pattern, pathlib.Path(ROOT, name).read_text(encoding="utf-8")))
