@@ -14,7 +14,7 @@ from support.servers.rabbitmq import RabbitNode
 from support.rigs.published import InitRig
 from support.rigs.rig import Rig, merged
 from support.rigs.sink_rig import SinkRig
-from support.rigs.timers import SHORT_TIMERS
+from support.rigs.timers import FIXTURE_TIMERS
 from support.upgrades import releases_since
 
 
@@ -67,7 +67,7 @@ def victim_kafka(request):
 
 @pytest.fixture
 def _timers(request):
-    return {} if request.node.get_closest_marker("default_timers") else SHORT_TIMERS
+    return {} if request.node.get_closest_marker("default_timers") else FIXTURE_TIMERS
 
 
 def _close_all(rigs):

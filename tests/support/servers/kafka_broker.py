@@ -24,8 +24,9 @@ ROOT = str(CHECKOUT)
 _LIBS = os.path.join(ROOT, "build", "kafka", "libs")
 START_TIMEOUT_S = 90
 #: A killed broker may not come back before the session of its last life is over, nine seconds by
-#: default. But a broker that gets no processor for a whole session is fenced.
-BACK_SOON = {"broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "200"}
+#: default. But a broker that gets no processor for a whole session is fenced. Heartbeats are most
+#: of what an idle broker computes, and each worker has such a broker.
+BACK_SOON = {"broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "500"}
 
 # Most brokers live for seconds. On two cores the optimising compiler and the concurrent collector
 # cost more in that time than they save, and take it from the relay.
