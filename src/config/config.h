@@ -49,6 +49,7 @@ struct PollingConfig : MarkConfig {
   OnPublished on_success = OnPublished::mark;
   std::string order_by = "number";  ///< Column with the order of insertion.
   std::string due_column;           ///< A row waits until this time; empty: none does.
+  std::string due_zone;             ///< Of a due_column that has no zone; empty: UTC.
   std::string channel = "outrider";  ///< A NOTIFY on it wakes the relay.
   std::int64_t batch_rows_max = 0;   ///< 0: auto.
   std::int64_t batch_bytes_max = 1024 * 1024;
