@@ -1,8 +1,9 @@
--- The inbox of a consumer: which events it has processed, so that a repeated record does nothing.
+-- The inbox of a consumer: which events it has processed, so that a repeated record does nothing,
+-- and the dead letters of those that it could not process.
 --
 -- Who:   a role with CREATE on the database of the consumer; once for all consumers in it.
 -- How:   psql -d app -f sql/inbox.sql [-v app=ROLE], where ROLE is what the consumer connects as
--- Again: adds what is missing, keeps the ids. Run it again for another role.
+-- Again: adds what is missing, keeps the ids and the letters. Run it again for another role.
 -- Cost:  a row of about 100 bytes and two index entries for each event and consumer, until pruned.
 -- For each record, in any language:
 --   BEGIN;
@@ -16,6 +17,11 @@
 -- Pruning, once a day: CALL outrider.prune_processed_events('30 days');
 -- An id has to be kept for longer than its record can come again: longer than the topic's
 -- retention, an outage of the relay, and the time in which somebody sends dead letters once more.
+--
+-- Dead letters, which outrider/client/inbox.h stores if its option dead_letter_table is set:
+--   SELECT * FROM outrider.list_inbox_letters();
+--   SELECT outrider.retry_inbox_letter(17);    -- a running inbox hands it to its handler again
+--   SELECT outrider.discard_inbox_letter(17);  -- it never takes effect
 \set ON_ERROR_STOP on
 
 SELECT 'CREATE SCHEMA outrider'
@@ -29,7 +35,98 @@ CREATE TABLE IF NOT EXISTS outrider.processed_events (
   PRIMARY KEY (event_id, consumer)
 );
 
-CREATE INDEX IF NOT EXISTS processed_events_age ON outrider.processed_events (processed_at);
+-- What comes from a record or an exception is kept as bytes, because it may be no valid text here.
+CREATE TABLE IF NOT EXISTS outrider.inbox_dead_letters (
+  number        bigint      GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+  event_id      text        COLLATE "C" NOT NULL,
+  consumer      text        COLLATE "C" NOT NULL,
+  event_type    bytea,
+  topic         text        COLLATE "C" NOT NULL,
+  partition     integer     NOT NULL,
+  record_offset bigint      NOT NULL,
+  timestamp_ms  bigint,
+  key           bytea,
+  payload       bytea,
+  header_names  bytea[]     NOT NULL,
+  header_values bytea[]     NOT NULL,
+  stored_at     timestamptz NOT NULL DEFAULT now(),
+  attempts      integer     NOT NULL,
+  error         bytea,
+  error_code    text,
+  failed_at     timestamptz,
+  -- The letter waits for a person while this is NULL.
+  retry_at      timestamptz,
+  -- Such a letter is tried only after the earlier letters of its topic and key have gone.
+  in_order      boolean     NOT NULL,
+  -- The link to one of those letters only keeps this one out of the search for due letters.
+  behind        bigint      REFERENCES outrider.inbox_dead_letters ON DELETE SET NULL,
+  UNIQUE (event_id, consumer)
+);
+
+-- CREATE INDEX IF NOT EXISTS would lock the table against its consumers before it looks.
+SELECT 'CREATE INDEX ' || name || ' ON outrider.' || definition
+FROM (VALUES
+  ('processed_events_age', 'processed_events (processed_at)'),
+  ('inbox_dead_letters_key', 'inbox_dead_letters (consumer, topic, sha256(key), number)'),
+  ('inbox_dead_letters_behind', 'inbox_dead_letters (behind) WHERE behind IS NOT NULL'),
+  ('inbox_dead_letters_due',
+   'inbox_dead_letters (consumer, retry_at, number) WHERE retry_at IS NOT NULL AND behind IS NULL')
+) AS indexes(name, definition)
+WHERE pg_catalog.to_regclass('outrider.' || name) IS NULL \gexec
+
+CREATE OR REPLACE FUNCTION outrider.inbox_text(bytes bytea) RETURNS text
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog AS $function$
+BEGIN
+  RETURN convert_from(bytes, 'UTF8');
+EXCEPTION
+  WHEN character_not_in_repertoire OR untranslatable_character THEN
+    RETURN encode(bytes, 'escape');
+END
+$function$;
+
+-- The state is "parked" behind an earlier letter of its key, "due" for a try, or else "failed".
+CREATE OR REPLACE FUNCTION outrider.list_inbox_letters()
+RETURNS TABLE (
+  number bigint, consumer text, state text, event_id text, event_type text, key text,
+  attempts integer, error text, error_code text, stored_at timestamptz, failed_at timestamptz,
+  retry_at timestamptz, topic text, partition integer, record_offset bigint, payload_bytes integer
+)
+LANGUAGE sql STABLE AS $function$
+  SELECT letter.number, letter.consumer,
+         CASE
+           WHEN letter.retry_at IS NULL THEN 'failed'
+           WHEN letter.in_order AND letter.number > (
+             SELECT min(earlier.number)
+             FROM outrider.inbox_dead_letters earlier
+             WHERE earlier.consumer = letter.consumer AND earlier.topic = letter.topic
+               AND sha256(earlier.key) = sha256(letter.key)) THEN 'parked'
+           ELSE 'due'
+         END,
+         letter.event_id, outrider.inbox_text(letter.event_type), outrider.inbox_text(letter.key),
+         letter.attempts, outrider.inbox_text(letter.error), letter.error_code, letter.stored_at,
+         letter.failed_at, letter.retry_at, letter.topic, letter.partition, letter.record_offset,
+         octet_length(letter.payload)
+  FROM outrider.inbox_dead_letters letter
+  ORDER BY letter.number
+$function$;
+
+-- Both functions return whether the letter was there. They wait for a try that is under way.
+CREATE OR REPLACE FUNCTION outrider.retry_inbox_letter(letter bigint) RETURNS boolean
+LANGUAGE plpgsql SET search_path = pg_catalog AS $function$
+BEGIN
+  UPDATE outrider.inbox_dead_letters SET retry_at = least(retry_at, now()) WHERE number = letter;
+  RETURN FOUND;
+END
+$function$;
+
+-- The event's id stays, so a repeat of its record is skipped.
+CREATE OR REPLACE FUNCTION outrider.discard_inbox_letter(letter bigint) RETURNS boolean
+LANGUAGE plpgsql SET search_path = pg_catalog AS $function$
+BEGIN
+  DELETE FROM outrider.inbox_dead_letters WHERE number = letter;
+  RETURN FOUND;
+END
+$function$;
 
 CREATE OR REPLACE PROCEDURE outrider.prune_processed_events(
   keep  interval,
@@ -45,15 +142,29 @@ BEGIN
   END IF;
   LOOP
     DELETE FROM outrider.processed_events WHERE ctid = ANY (ARRAY(
-      SELECT ctid FROM outrider.processed_events
-      WHERE processed_at < oldest ORDER BY processed_at LIMIT batch));
+      SELECT ctid FROM outrider.processed_events known
+      WHERE processed_at < oldest
+        AND NOT EXISTS (SELECT FROM outrider.inbox_dead_letters letter
+                        WHERE letter.event_id = known.event_id AND letter.consumer = known.consumer)
+      ORDER BY processed_at LIMIT batch));
     EXIT WHEN NOT FOUND;
     COMMIT;
   END LOOP;
 END
 $procedure$;
 
+-- Whoever may prune has to see which ids belong to a letter.
+SELECT 'GRANT SELECT (event_id, consumer) ON outrider.inbox_dead_letters TO '
+       || CASE granted.grantee WHEN 0 THEN 'PUBLIC' ELSE granted.grantee::regrole::text END
+FROM pg_catalog.pg_class ids,
+     pg_catalog.aclexplode(coalesce(ids.relacl, pg_catalog.acldefault('r', ids.relowner))) granted
+WHERE ids.oid = 'outrider.processed_events'::regclass AND granted.privilege_type = 'DELETE'
+  AND NOT pg_catalog.has_column_privilege(
+    CASE granted.grantee WHEN 0 THEN 'public' ELSE pg_catalog.pg_get_userbyid(granted.grantee) END,
+    'outrider.inbox_dead_letters', 'event_id', 'SELECT') \gexec
+
 \if :{?app}
 GRANT USAGE ON SCHEMA outrider TO :"app";
 GRANT SELECT, INSERT, DELETE ON outrider.processed_events TO :"app";
+GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.inbox_dead_letters TO :"app";
 \endif

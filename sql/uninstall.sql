@@ -143,6 +143,9 @@ SELECT :'drop_inbox'::boolean OR NOT EXISTS (SELECT FROM outrider.processed_even
   AS drop_inbox \gset
 \if :drop_inbox
 DROP PROCEDURE outrider.prune_processed_events(interval, integer);
+DROP FUNCTION IF EXISTS outrider.list_inbox_letters(), outrider.inbox_text(bytea),
+  outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint);
+DROP TABLE IF EXISTS outrider.inbox_dead_letters;
 DROP TABLE outrider.processed_events;
 \else
 \echo kept: outrider.processed_events holds ids that consumers need (drop_inbox=on drops them)
