@@ -97,7 +97,7 @@ class Validator {
     }
     const auto all = std::make_shared<const std::vector<PipelineConfig>>(loaded_.config.pipelines);
     for (PipelineConfig& each : loaded_.config.pipelines) {
-      if (each.cleanup.retention_ms > 0) each.cleanup.file_pipelines = all;
+      each.cleanup.file_pipelines = all;
     }
   }
 

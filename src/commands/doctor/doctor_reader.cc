@@ -28,6 +28,7 @@
 #include "postgres/schema/emit_settings.h"
 #include "postgres/snapshot/table_pages.h"
 #include "service/control/automatic_socket.h"
+#include "service/pipeline/file_neighbours.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider {
@@ -150,7 +151,7 @@ Result<> Reader::source_facts(SqlSession& session) {
   }
   if (server.rule.has_patterns()) {
     OUTRIDER_TRY(const QueryResult rows, session.query(near_matches_sql(server.rule)));
-    in_.near_matches = take_near_matches(rows, server.rule);
+    in_.near_matches = take_near_matches(rows, server.rule, other_pipelines_of(in_.pipeline));
   }
   if (polls(in_.pipeline)) {
     OUTRIDER_TRY(const PollingFindings polled, find_polling_faults(session, in_.pipeline));

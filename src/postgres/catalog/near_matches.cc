@@ -75,11 +75,12 @@ LEFT JOIN LATERAL (
       fmt::arg("limit", rule.names().size() + 100));
 }
 
-std::vector<Error> take_near_matches(const QueryResult& rows, const TableRule& rule) {
+std::vector<Error> take_near_matches(const QueryResult& rows, const TableRule& rule,
+                                     const OtherPipelines& others) {
   std::vector<Error> problems;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const QualifiedName table{rows.text(row, "nspname"), rows.text(row, "relname")};
-    if (table.table.empty() || rule.lists(table)) continue;
+    if (table.table.empty() || rule.lists(table) || others.own(table)) continue;
     const std::string name = quote_table_name(table);
     problems.push_back(
         {ErrorKind::configuration,
@@ -100,6 +101,11 @@ NearMatchWatch::NearMatchWatch(TableRule rule, const SourceConfig& source, NoteS
       interval_(kTurnsPerNearMatchCheck * std::chrono::milliseconds(source.watch_interval_ms)),
       note_(std::move(note)) {}
 
+void NearMatchWatch::set_other_pipelines(OtherPipelines others) {
+  others_ = std::move(others);
+  version_.clear();
+}
+
 std::string NearMatchWatch::ask(Now now) {
   asked_at_ = now.mono;
   next_ = now.mono + interval_;
@@ -111,7 +117,8 @@ void NearMatchWatch::take(const Answer& answer, Now now) {
   const std::string version = answer.rows.text(0, "version");
   if (std::exchange(version_, version) == version) return;
   next_ = std::max(next_, now.mono + kPausePerNearMatchCheck * (now.mono - asked_at_));
-  const std::vector<Error> told = std::exchange(problems_, take_near_matches(answer.rows, rule_));
+  const std::vector<Error> told =
+      std::exchange(problems_, take_near_matches(answer.rows, rule_, others_));
   for (const Error& problem : problems_) {
     if (std::ranges::count(told, problem.message, &Error::message) == 0) {
       note_({LogLevel::warn, problem.message, {{"hint", problem.hint}}});

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "core/route/table_rule.h"
+#include "postgres/catalog/other_pipelines.h"
 #include "postgres/client/connection.h"
 #include "postgres/client/notes.h"
 
@@ -19,13 +20,15 @@ namespace outrider {
 
 /// Requires a pattern. The query reads no table while the catalog's `version` is still `seen`.
 std::string near_matches_sql(const TableRule& rule, const std::string& seen = {});
-/// Returns a problem with its remedy for each table.
-std::vector<Error> take_near_matches(const QueryResult& rows, const TableRule& rule);
+/// Returns a problem with its remedy for each table that no pipeline reads.
+std::vector<Error> take_near_matches(const QueryResult& rows, const TableRule& rule,
+                                     const OtherPipelines& others);
 
 class NearMatchWatch {
  public:
   NearMatchWatch(TableRule rule, const SourceConfig& source, NoteSink note);
 
+  void set_other_pipelines(OtherPipelines others);
   bool due(MonoTime now) const { return rule_.has_patterns() && now >= next_; }
   std::string ask(Now now);
   /// Logs each table when it first appears.
@@ -35,6 +38,7 @@ class NearMatchWatch {
 
  private:
   TableRule rule_;
+  OtherPipelines others_;
   std::chrono::milliseconds interval_;
   NoteSink note_;
   MonoTime asked_at_{};

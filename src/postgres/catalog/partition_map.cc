@@ -259,10 +259,26 @@ Result<PartitionMap::Place> PartitionMap::place(const Relation& relation, Lsn ls
   return Place{was_skipped ? Kind::foreign : layout.otherwise, nullptr, changed};
 }
 
+bool PartitionMap::was_member(const QualifiedName& table) const {
+  const auto member = members_.lower_bound({table, 0});
+  return member != members_.end() && member->first.first == table;
+}
+
+bool PartitionMap::needs_lineage(const QualifiedName& table, Lsn lsn) const {
+  return !others_.empty() && lsn < recorded_since_ && !foreign_.contains(table) &&
+         !was_member(table);
+}
+
+bool PartitionMap::is_of_other_pipeline(const QualifiedName& table, const Lineage& lineage) const {
+  if (!lineage.tables.empty()) return !lineage.may_be_detached && others_.own(lineage.tables);
+  // Of a dropped table only the name is left. That proves nothing if our partitions have such names.
+  const auto is_named_alike = [this](const auto& each) { return others_.own(each.first.first); };
+  return others_.own(table) && std::ranges::none_of(members_, is_named_alike);
+}
+
 Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn,
                                           bool stood_alone) {
-  const auto member = members_.lower_bound({relation.name, 0});
-  const bool was_member = member != members_.end() && member->first.first == relation.name;
+  const bool is_former = was_member(relation.name);
   const bool is_proven = stood_alone || lsn >= recorded_since_ || foreign_.contains(relation.name);
   const bool is_namesake =
       std::ranges::count(rule_.scopes(), QualifiedName{"", relation.name.table}) > 0;
@@ -270,8 +286,8 @@ Result<bool> PartitionMap::check_stranger(const Relation& relation, Lsn lsn, Lsn
   const bool is_beside_match =
       lsn >= members_unseen_until_ && has_only_plain_matches(relation.name.schema);
   // Otherwise a member's rows come under the outbox table's own name or OID.
-  if (is_proven || was_member || is_namesake || is_beside_match || !(all_tables_ || inherits_)) {
-    if (!was_member && strangers_.size() < kLayoutsMax &&
+  if (is_proven || is_former || is_namesake || is_beside_match || !(all_tables_ || inherits_)) {
+    if (!is_former && strangers_.size() < kLayoutsMax &&
         strangers_.insert({relation.name, relation.oid}).second) {
       by_layout_.erase(relation.layout_id);
     }

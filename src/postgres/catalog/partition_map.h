@@ -22,6 +22,8 @@
 #include "base/result.h"
 #include "core/model/change.h"
 #include "postgres/catalog/catalog_facts.h"
+#include "postgres/catalog/other_pipelines.h"
+#include "postgres/catalog/suspect_facts.h"
 #include "postgres/preflight/preflight.h"
 
 namespace outrider {
@@ -51,6 +53,7 @@ class PartitionMap {
   /// `fits`: whether a table's columns make an event, for layouts that no table had at the start.
   void follow(TableRule rule, std::function<bool(const Relation&)> fits);
   const TableRule& rule() const { return rule_; }
+  void set_other_pipelines(OtherPipelines others) { others_ = std::move(others); }
 
   /// A new connection: forget layouts, keep members, add what preflight found.
   void begin(const StartPlan& plan);
@@ -68,9 +71,13 @@ class PartitionMap {
   /// That transaction was passed on whole. If it is replayed, it must not have more events.
   void passed(Lsn commit_lsn) { passed_ = std::max(passed_, commit_lsn); }
 
+  /// Whether check_stranger() lacks a proof for this row that is_of_other_pipeline() could give.
+  bool needs_lineage(const QualifiedName& table, Lsn lsn) const;
+  bool is_of_other_pipeline(const QualifiedName& table, const Lineage& lineage) const;
+
   /// Whether a row of an unknown table may be skipped. True: yes, but without proof, which is said
   /// once for each table. `commit_lsn` names the transaction in the error. `stood_alone`: the
-  /// catalog shows that the table was no member then.
+  /// catalog shows that the table was no member then, or that it is another pipeline's.
   Result<bool> check_stranger(const Relation& relation, Lsn lsn, Lsn commit_lsn,
                               bool stood_alone = false);
   /// Whether the event trigger is installed, which reports a table that is attached with rows.
@@ -99,6 +106,7 @@ class PartitionMap {
   PartitionMap() = default;
   void extend(Member& member, const QualifiedName* root, Lsn until) const;
   void forget_oldest();
+  bool was_member(const QualifiedName& table) const;
   /// Returns the members that are there or that the log has listed anew, by name and by OID alone.
   std::set<MemberKey> update_members(const CatalogFacts& facts);
   Result<Layout> judge(const Relation& relation) const;
@@ -117,6 +125,7 @@ class PartitionMap {
   std::unordered_map<std::uint64_t, Layout> by_layout_;
   std::map<QualifiedName, std::uint64_t> last_layout_;
   TableRule rule_;
+  OtherPipelines others_;
   std::function<bool(const Relation&)> fits_;
   bool has_filter_ = false;  ///< wal2json has add-tables: the rule's tables, and `filter_`.
   std::set<QualifiedName> filter_;

@@ -83,6 +83,29 @@ WHERE n.nspname = {schema} AND c.relname = {table}
        FROM (SELECT xmin FROM pg_type WHERE oid = c.reltype
              UNION ALL SELECT xmin FROM pg_attribute WHERE attrelid = c.oid) x))";
 
+// DETACH rewrites every column of a partition, which a migration does not do.
+constexpr char kLineage[] = R"(SET LOCAL search_path = pg_catalog;
+WITH RECURSIVE lineage(relid) AS (
+  SELECT c.oid
+  FROM pg_class c
+  JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE n.nspname = {schema} AND c.relname = {table}
+  UNION
+  SELECT inhparent
+  FROM lineage
+  JOIN pg_inherits ON inhrelid = relid)
+SELECT n.nspname, c.relname, NOT EXISTS (
+    SELECT
+    FROM pg_attribute a
+    JOIN pg_attribute birth ON birth.attrelid = a.attrelid AND birth.attnum = -1
+    JOIN pg_replication_slots s ON s.slot_name = {slot}
+    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+      AND (a.xmin = birth.xmin OR age(a.xmin) NOT BETWEEN 0 AND age(s.catalog_xmin))
+  ) AS may_be_detached
+FROM lineage
+JOIN pg_class c ON c.oid = relid
+JOIN pg_namespace n ON n.oid = c.relnamespace)";
+
 constexpr char kRenamedRoot[] = R"(SET LOCAL search_path = pg_catalog;
 SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_type ty ON ty.oid = c.reltype
@@ -127,6 +150,21 @@ std::string stood_alone_sql(const QualifiedName& table, std::uint32_t xid,
   return fmt::format(kStoodAlone, fmt::arg("slot", quote_literal(slot)),
                      fmt::arg("schema", quote_literal(table.schema)),
                      fmt::arg("table", quote_literal(table.table)), fmt::arg("xid", xid));
+}
+
+std::string lineage_sql(const QualifiedName& table, const std::string& slot) {
+  return fmt::format(kLineage, fmt::arg("slot", quote_literal(slot)),
+                     fmt::arg("schema", quote_literal(table.schema)),
+                     fmt::arg("table", quote_literal(table.table)));
+}
+
+Lineage take_lineage(const QueryResult& rows) {
+  Lineage lineage;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    lineage.tables.push_back({rows.text(row, "nspname"), rows.text(row, "relname")});
+  }
+  lineage.may_be_detached = rows.rows.size() == 1 && rows.is_true(0, "may_be_detached");
+  return lineage;
 }
 
 std::string renamed_root_sql(std::uint32_t oid, const std::string& slot) {

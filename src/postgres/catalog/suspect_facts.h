@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "postgres/catalog/catalog_facts.h"
 
@@ -21,5 +22,12 @@ std::string stood_alone_sql(const QualifiedName& table, std::uint32_t xid, const
 /// A query for the present `nspname` and `relname` of a partitioned table that may have been
 /// renamed within what the slot has yet to pass. It has no row for any other table.
 std::string renamed_root_sql(std::uint32_t oid, const std::string& slot);
+
+struct Lineage {
+  std::vector<QualifiedName> tables;  ///< A table and its ancestors; empty if the table is gone.
+  bool may_be_detached = false;       ///< It may have been a partition in the slot's backlog.
+};
+std::string lineage_sql(const QualifiedName& table, const std::string& slot);
+Lineage take_lineage(const QueryResult& rows);
 
 }  // namespace outrider

@@ -89,6 +89,9 @@ class PollingSource final : public ChangeSource {
   /// Grows with each batch that is over, and with it the locks of its keys.
   std::uint64_t batches() const { return batch_.times_cleared(); }
 
+  void set_other_pipelines(const OtherPipelines& others) {
+    near_matches_.set_other_pipelines(others);
+  }
   const TableRotation& tables() const { return tables_; }
   /// The tables have been examined, at least once.
   bool knows_tables() const { return knows_tables_; }

@@ -107,7 +107,9 @@ Result<bool> RelationResolver::resume(Change& change, Now now) {
     const std::optional<QueryResult> rows = watch_.take_lookup();
     if (!rows) return false;
     const Lookup answered = std::exchange(lookup_, Lookup::none);
-    if (answered == Lookup::stood_alone) {
+    if (answered == Lookup::lineage) {
+      lineage_ = take_lineage(*rows);
+    } else if (answered == Lookup::stood_alone) {
       stood_alone_ = !rows->rows.empty();
     } else if (answered == Lookup::renamed_root) {
       doubt_renamed_root(*rows, now);
@@ -122,6 +124,7 @@ Result<bool> RelationResolver::resume(Change& change, Now now) {
   }
   change = *std::exchange(held_, std::nullopt);
   Result<bool> resolved = resolve(change, change_lsn_, now);
+  lineage_.reset();
   stood_alone_.reset();
   return resolved;
 }
@@ -166,9 +169,21 @@ Result<RelationResolver::Row> RelationResolver::resolve_table(const Relation& re
   }
   if (!gate.admits(transaction_.xid, now.mono)) return Row::waits;
   if (place.kind != Kind::unknown) return place.kind == Kind::matched ? Row::event : Row::other;
+  return resolve_stranger(relation);
+}
+
+/// Decides about a table that has the columns of an event, and that no look has found as a member.
+Result<RelationResolver::Row> RelationResolver::resolve_stranger(const Relation& relation) {
+  const std::optional<Lineage> lineage = std::exchange(lineage_, std::nullopt);
   const std::optional<bool> stood_alone = std::exchange(stood_alone_, std::nullopt);
+  if (!lineage && !stood_alone && partitions_.needs_lineage(relation.name, change_lsn_)) {
+    lookup_ = Lookup::lineage;
+    watch_.look_up(lineage_sql(relation.name, watch_.slot_name()));
+    return Row::waits;
+  }
+  const bool is_theirs = lineage && partitions_.is_of_other_pipeline(relation.name, *lineage);
   Result<bool> checked = partitions_.check_stranger(relation, change_lsn_, transaction_.commit_lsn,
-                                                    stood_alone.value_or(false));
+                                                    is_theirs || stood_alone.value_or(false));
   // A crash or a failover empties the trigger's log, and then the catalog has to tell.
   if (!checked && !stood_alone && partitions_.has_trigger()) {
     lookup_ = Lookup::stood_alone;

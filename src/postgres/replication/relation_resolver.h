@@ -60,12 +60,13 @@ class RelationResolver {
 
  private:
   enum class Row : std::uint8_t { waits, event, other };
-  enum class Lookup : std::uint8_t { none, table_facts, stood_alone, renamed_root };
+  enum class Lookup : std::uint8_t { none, table_facts, lineage, stood_alone, renamed_root };
 
   bool resolve_begin(const Begin& begin, Now now);
   Change resolve_commit(const Commit& commit);
   Result<Row> resolve_insert(Insert& insert, Now now);
   Result<Row> resolve_table(const Relation& relation, Insert& insert, Now now);
+  Result<Row> resolve_stranger(const Relation& relation);
   void doubt_renamed_root(const QueryResult& rows, Now now);
   bool admits_event(Now now);
 
@@ -86,7 +87,9 @@ class RelationResolver {
   std::optional<Error> refusal_;  ///< The decoding error to return in place of the held change.
   /// The catalog query about its table that the held change awaits.
   Lookup lookup_ = Lookup::none;
-  std::optional<bool> stood_alone_;  ///< That query's answer, while the change is resolved again.
+  // These hold that query's answer, while the change is resolved again.
+  std::optional<Lineage> lineage_;
+  std::optional<bool> stood_alone_;
   bool table_fault_ = false;
 };
 

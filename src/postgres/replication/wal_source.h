@@ -128,6 +128,11 @@ class WalSource final : public SlotSource {
     progress_.in_flight = std::move(in_flight);
   }
 
+  void set_other_pipelines(const OtherPipelines& others) {
+    partitions_.set_other_pipelines(others);
+    near_matches_.set_other_pipelines(others);
+  }
+
   /// Give nothing that lies behind the bound.
   void stop_before(const StreamBound& bound) { progress_.bound = bound_ = bound; }
   /// Everything before the bound was given; for a time only if something came behind it.

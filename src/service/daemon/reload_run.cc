@@ -52,6 +52,9 @@ ReloadRun::ReloadRun(PipelineSet& set, Log& log, Config wanted, ReloadReport& re
 
 void ReloadRun::begin(Step& step, Now now) {
   const PipelineChange& change = step.outcome->change;
+  if (step.member != nullptr && step.wanted != nullptr) {
+    step.member->pipeline.current().follow_file(*step.wanted);
+  }
   if (change.kind == ChangeKind::added) {
     step.stage = Stage::waiting;
   } else if (change.kind == ChangeKind::adjusted) {

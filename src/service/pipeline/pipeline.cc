@@ -13,6 +13,7 @@
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/recovery/reconciler.h"
 #include "postgres/recovery/slot_replacer.h"
+#include "service/pipeline/file_neighbours.h"
 #include "service/pipeline/recent_timestamps.h"
 
 namespace outrider {
@@ -162,6 +163,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
     pipeline->mapper_ = with_recent_timestamps(std::move(pipeline->mapper_), clock);
   }
   OUTRIDER_TRY(ChangeSource * source, pipeline->make_source(dry_run_out != nullptr));
+  pipeline->follow_file(config);
   if (dry_run_out == nullptr) {
     OUTRIDER_TRY(source, pipeline->add_receipts(*source));
   }
@@ -446,6 +448,13 @@ MonoTime Pipeline::letter_summary_at() const {
 
 DeadLetterReader* Pipeline::dead_letters() {
   return desk_ ? &desk_->for_commands() : polled_letters_.get();
+}
+
+void Pipeline::follow_file(const PipelineConfig& reloaded) {
+  config_.cleanup.file_pipelines = reloaded.cleanup.file_pipelines;
+  const OtherPipelines others = other_pipelines_of(config_);
+  if (source_) source_->set_other_pipelines(others);
+  if (polling_) polling_->set_other_pipelines(others);
 }
 
 void Pipeline::set_limits(const LimitConfig& limits) {

@@ -146,6 +146,8 @@ class Pipeline {
   bool published_all_since(MonoTime since) const;
   /// From now on; what is in flight stays.
   void set_limits(const LimitConfig& limits);
+  /// Takes from `reloaded`, this pipeline in a newer file, which tables the other pipelines read.
+  void follow_file(const PipelineConfig& reloaded);
 
   const std::string& name() const { return config_.name; }
   const PipelineConfig& config() const { return config_; }

@@ -8,17 +8,11 @@
 #include <vector>
 
 #include "base/text.h"
-#include "config/secrets.h"
 #include "core/route/outbox_layout.h"
+#include "service/pipeline/file_neighbours.h"
 
 namespace outrider {
 namespace {
-
-/// Returns the pipeline's source.dsn, for finding pipelines that poll the same database. References
-/// to secrets stay unexpanded if the secrets are not on this machine.
-std::string polled_conninfo(const PipelineConfig& pipeline) {
-  return resolve_conninfo(pipeline.source.dsn).value_or(pipeline.source.dsn.raw);
-}
 
 /// Finds a string that matches two wildcard patterns, using `filler` where both have a wildcard.
 class CommonMatch {
@@ -128,7 +122,7 @@ Result<> check_polled_tables_apart(const Config& config) {
   std::vector<std::pair<const PipelineConfig*, std::string>> earlier;
   for (const PipelineConfig& pipeline : config.pipelines) {
     if (pipeline.source.mode != SourceMode::polling || pipeline.source.dsn.empty()) continue;
-    const std::string address = database_address(polled_conninfo(pipeline));
+    const std::string address = database_address(comparable_conninfo(pipeline));
     for (const auto& [other, its_address] : earlier) {
       if (its_address != address) continue;
       if (const auto shared = shared_tables(other->outbox, pipeline.outbox)) {
@@ -145,7 +139,7 @@ std::list<PollingClaim> claim_polled_tables(const Config& config) {
   for (const PipelineConfig& pipeline : config.pipelines) {
     const Result<TableRule> rule = TableRule::create(pipeline.outbox);
     if (pipeline.source.mode == SourceMode::polling && rule) {
-      claims.emplace_back(pipeline.name, *rule, polled_conninfo(pipeline)).announce();
+      claims.emplace_back(pipeline.name, *rule, comparable_conninfo(pipeline)).announce();
     }
   }
   return claims;

@@ -10,6 +10,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/receipts/receipt_registry.h"
+#include "service/pipeline/file_neighbours.h"
 
 namespace outrider {
 
@@ -18,6 +19,7 @@ extern const std::string_view kLookalikesSql, kOlderRowsSql;
 namespace {
 
 constexpr std::size_t kSampledTablesMax = 100;
+constexpr std::size_t kNamedLookalikesMax = 3;
 
 /// Returns what to do with the flags that relay another table.
 std::string way_to_other_table(const InitRun& init) {
@@ -114,9 +116,13 @@ void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
   if (!may_overlook_events(pipeline, facts)) return;
   const std::string which = pipeline_flag_of(pipeline, init);
   const QueryResult others = find_lookalikes(session, facts.tables, /*are_unfit=*/false);
-  for (std::size_t row = 0; row < others.rows.size(); ++row) {
-    const std::string name =
-        quote_table_name({others.text(row, "nspname"), others.text(row, "relname")});
+  const OtherPipelines neighbours = other_pipelines_of(pipeline);
+  std::size_t named = 0;
+  for (std::size_t row = 0; row < others.rows.size() && named < kNamedLookalikesMax; ++row) {
+    const QualifiedName table{others.text(row, "nspname"), others.text(row, "relname")};
+    if (neighbours.own(table)) continue;
+    ++named;
+    const std::string name = quote_table_name(table);
     const std::string hint = way_to_other_table(init) + which + " --table " + shell_word(name) +
                              settings_as_flags(others.text(row, "settings"), pipeline, init);
     warn(warnings,
