@@ -370,8 +370,8 @@ Findings check_threads(const SourceFile& file) {
   if (room.empty() || room == "base/loop" || !file.is_cpp()) return findings;
   for (const Include& include : includes_of(file)) {
     if (room == "base/crash" && include.name == "atomic") continue;  // Any thread may crash.
-    // The inbox is no part of the relay, and needs a thread to limit the time of its close().
-    if (room == "client" && (include.name == "thread" || include.name == "future")) continue;
+    // The inbox is no part of the relay, and uses threads for its close(), look-ups and stats().
+    if (room == "client") continue;
     if (include.angle && banned.count(include.name) != 0) {
       findings.push_back(at(file, include.line, "<" + include.name + "> outside the loop room"));
     }

@@ -17,7 +17,7 @@
 
 namespace outrider {
 namespace client_detail {
-class Processor;
+class Dispatcher;
 }
 
 template <typename LibrarySession>
@@ -37,6 +37,13 @@ class BasicInboxHandlers {
   /// ignored, and one whose type is unknown fails.
   BasicInboxHandlers& otherwise(Handler handler) { return add("", std::move(handler)); }
 
+  /// Makes a dead letter of each event that no handler takes, in place of ignoring it. Such events
+  /// can then be retried once a deployment has brought their handler.
+  BasicInboxHandlers& reject_others() {
+    rejects_others_ = true;
+    return *this;
+  }
+
   /// Runs on each new connection, outside of a transaction: the place to prepare statements. If it
   /// throws, the inbox waits and connects again.
   BasicInboxHandlers& on_connect(ConnectHook hook) {
@@ -51,7 +58,7 @@ class BasicInboxHandlers {
   }
 
  private:
-  friend class client_detail::Processor;
+  friend class client_detail::Dispatcher;
 
   BasicInboxHandlers& add(const std::string& event_type, Handler handler) {
     if (!handler || !by_type_.emplace(event_type, std::move(handler)).second) {
@@ -65,6 +72,7 @@ class BasicInboxHandlers {
   std::map<std::string, Handler> by_type_;  ///< That of otherwise() has the empty name.
   ConnectHook on_connect_;
   std::string type_header_;
+  bool rejects_others_ = false;
 };
 
 using InboxHandlers = BasicInboxHandlers<client_detail::LibpqSession>;

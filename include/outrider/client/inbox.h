@@ -9,17 +9,15 @@
 // their order; one that fails holds up its partition, not the others, until it succeeds or is a
 // dead letter.
 //
-// Thread: the one that calls work(); the handler runs in it. Errors: the constructor throws for bad
-// options, work() when going on makes no sense. Limits: docs/guides/cpp.md.
+// Thread: the one that calls work(); the handler runs in it, and any may call stats().
+// Errors: the constructor throws for bad options, work() when going on makes no sense.
+// Limits: docs/guides/cpp.md.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
-#include <deque>
 #include <future>
-#include <map>
 #include <memory>
-#include <set>
 #include <stdexcept>
 #include <string>
 #include <system_error>
@@ -27,11 +25,12 @@
 #include <utility>
 #include <vector>
 
-#include "outrider/client/detail/blame.h"
-#include "outrider/client/detail/dead_letter_sender.h"
+#include "outrider/client/detail/backlog.h"
 #include "outrider/client/detail/group_member.h"
-#include "outrider/client/detail/processor.h"
+#include "outrider/client/detail/settler.h"
+#include "outrider/client/detail/stats_board.h"
 #include "outrider/client/handlers.h"
+#include "outrider/client/inbox_metrics.h"
 #include "outrider/client/inbox_options.h"
 
 namespace outrider {
@@ -42,10 +41,8 @@ class Inbox {
   template <typename LibrarySession>
   Inbox(InboxOptions options, BasicInboxHandlers<LibrarySession> handlers)
       : options_(checked(std::move(options))),
-        processor_(options_.dsn, options_.consumer, std::move(handlers)),
-        brake_(options_.dead_letters_in_a_row_max, 10 * options_.retry_max),
-        dead_letters_(options_),
-        member_(std::make_unique<client_detail::GroupMember>(options_)) {}
+        settler_(options_, std::move(handlers), board_),
+        member_(std::make_unique<client_detail::GroupMember>(options_, positions_)) {}
 
   /// Takes one handler for all events.
   Inbox(InboxOptions options, InboxHandler handler)
@@ -55,41 +52,37 @@ class Inbox {
   Inbox& operator=(const Inbox&) = delete;
   ~Inbox() { close(); }
 
-  /// Process the next event or batch, and an event whose retry is due; wait at most that long for
-  /// one. Call it again and again: a process that does not for max.poll.interval.ms loses its
+  /// Process the next event or batch, and what is due for a retry; wait at most that long for an
+  /// event. Call it again and again: a process that does not for max.poll.interval.ms loses its
   /// partitions. True if a record came.
   bool work(std::chrono::milliseconds wait) {
     if (!member_) throw std::logic_error("the inbox is closed");
     // One a call: each may take seconds, and Kafka waits for our poll.
-    const auto first = std::min_element(
-        partitions_.begin(), partitions_.end(),
-        [](const auto& one, const auto& other) { return one.second.due < other.second.due; });
-    if (first != partitions_.end() && first->second.due <= Clock::now()) serve(first);
-    const Time now = Clock::now();
-    for (const auto& [place, partition] : partitions_) {
-      wait = std::min(wait, std::chrono::ceil<std::chrono::milliseconds>(partition.due - now));
+    if (const auto first = first_due(); due(first) <= Clock::now()) {
+      serve(first, Clock::now() + kSlice);
     }
-    if (!receive(std::max(wait, std::chrono::milliseconds(0)))) return false;
+    if (settler_.retries().due() <= Clock::now()) settler_.retries().run();
+    const Time next = std::min(due(first_due()), settler_.retries().due());
+    wait = std::min(wait, std::chrono::ceil<std::chrono::milliseconds>(next - Clock::now()));
+    const bool has_received = receive(std::max(wait, {}));
     std::vector<Partitions::iterator> ready;
-    for (auto at = partitions_.begin(); at != partitions_.end(); ++at) {
-      if (!at->second.first.failed_at) ready.push_back(at);
+    for (auto at = backlog_.partitions().begin(); at != backlog_.partitions().end(); ++at) {
+      if (at->second.head.failed_at) {
+        hold_back(at);
+      } else if (!at->second.paused) {
+        ready.push_back(at);
+      }
     }
     if (options_.batch_events_max > 1) settle_together(ready);
-    for (const auto& at : ready) serve(at);
-    return true;
+    const Time end = Clock::now() + kSlice;
+    for (const auto& at : ready) serve(at, end);
+    return has_received;
   }
 
-  /// Asks no server. Call it from the thread of work().
+  /// Asks no server, and never waits for work(). Any thread may call it.
   InboxStats stats() const {
-    InboxStats current = stats_;
-    current.lag = member_ ? member_->unread() : 0;
-    const Time now = Clock::now();
-    for (const auto& [place, partition] : partitions_) {
-      current.lag += static_cast<std::int64_t>(partition.messages.size());
-      const auto blocked = now - partition.first.failed_at.value_or(now);
-      current.blocked_for =
-          std::max(current.blocked_for, std::chrono::ceil<std::chrono::milliseconds>(blocked));
-    }
+    InboxStats current = board_.read();
+    current.lag += positions_->unread();
     return current;
   }
 
@@ -97,11 +90,11 @@ class Inbox {
   /// destructor does it too.
   void close() {
     if (!member_) return;
-    partitions_.clear();
-    processor_.session().disconnect();
+    backlog_.clear();
+    post_backlog();
     // librdkafka waits for an absent broker until the session times out, and cannot be cut short.
     std::packaged_task<void()> leave(
-        [member = std::move(member_), producer = dead_letters_.release_producer()]() mutable {
+        [member = std::move(member_), producer = settler_.close()]() mutable {
           member.reset();
           producer.reset();
         });
@@ -119,26 +112,17 @@ class Inbox {
  private:
   using Clock = client_detail::InboxClock;
   using Time = Clock::time_point;
+  using Backlog = client_detail::Backlog;
+  using Partitions = Backlog::Partitions;
 
   static constexpr std::chrono::seconds kCloseTimeout{4};
+  /// Records that are left after this time wait for the next call of work().
+  static constexpr std::chrono::seconds kSlice{1};
   static constexpr std::size_t kBatchBytesMax = std::size_t{4} << 20;
-
-  /// What has happened to one event so far.
-  struct Tries {
-    int attempts = 0;  ///< Failures that were its own fault.
-    int pauses = 0;
-    bool timed_out = false;  ///< The last one did, so the next may not wait for locks.
-    std::optional<Time> failed_at;
-  };
-
-  /// Records that wait, the first one for its next attempt.
-  struct Partition {
-    std::deque<client_detail::KafkaMessage> messages;
-    Tries first;
-    Time due{};
-    bool paused = false;
-  };
-  using Partitions = std::map<client_detail::TopicPartition, Partition>;
+  /// While blocked partitions hold this much, the others are read one record at a time.
+  static constexpr std::size_t kBacklogBytesMax = std::size_t{12} << 20;
+  /// So many records of a blocked partition are read if the blame for its first needs evidence.
+  static constexpr std::size_t kLookAheadMax = 100;
 
   static InboxOptions checked(InboxOptions options) {
     if (options.dsn.empty() || options.consumer.empty() || options.topics.empty() ||
@@ -148,6 +132,12 @@ class Inbox {
     }
     if (options.batch_events_max < 1 || options.dead_letters_in_a_row_max < 1) {
       throw std::invalid_argument("batch_events_max and dead_letters_in_a_row_max are at least 1");
+    }
+    if (options.dead_letter_table && !options.dead_letter_topic.empty()) {
+      throw std::invalid_argument("set either dead_letter_table or dead_letter_topic, not both");
+    }
+    if (options.park_keys && !options.dead_letter_table) {
+      throw std::invalid_argument("park_keys stores events, so set dead_letter_table too");
     }
     reject_nul("dsn", options.dsn);
     reject_nul("consumer", options.consumer);
@@ -167,178 +157,109 @@ class Inbox {
     }
   }
 
+  Time due(Partitions::iterator at) {
+    return at == backlog_.partitions().end() ? Time::max() : settler_.due(at->second.head);
+  }
+
+  Partitions::iterator first_due() {
+    Partitions& all = backlog_.partitions();
+    auto first = all.end();
+    for (auto at = all.begin(); at != all.end(); ++at) {
+      if (first == all.end() || due(at) < due(first)) first = at;
+    }
+    return first;
+  }
+
   /// Takes up to one batch of records, and waits only for the first. Returns whether any came.
   bool receive(std::chrono::milliseconds wait) {
+    const std::size_t bytes_max = std::min(backlog_.bytes() + kBatchBytesMax, kBacklogBytesMax);
     std::size_t records = 0;
-    std::size_t bytes = 0;
-    for (bool more = true; more && records < options_.batch_events_max && bytes < kBatchBytesMax;) {
+    do {
       client_detail::GroupMember::Polled polled = member_->poll(std::exchange(wait, {}));
-      // Whoever has the partition next begins with the record that was waiting here.
-      for (const client_detail::TopicPartition& place : polled.moved) partitions_.erase(place);
-      more = polled.record != nullptr;
-      if (more) {
-        const rd_kafka_message_t& record = *polled.record;
-        ++records;
-        bytes += record.len + record.key_len;
-        partitions_[{rd_kafka_topic_name(record.rkt), record.partition}].messages.push_back(
-            std::move(polled.record));
-      }
-      for (const std::string& line : polled.log) options_.log(line);
-    }
+      for (const client_detail::TopicPartition& place : polled.moved) backlog_.drop(place);
+      if (!polled.record) break;
+      backlog_.add(std::move(polled.record));
+    } while (++records < options_.batch_events_max && backlog_.bytes() < bytes_max);
+    post_news();
+    post_backlog();
     return records > 0;
   }
 
-  /// A failure blames no event. It leaves the records to serve(), which tries each by itself.
+  /// A failure leaves the records to serve(), which tries each by itself.
   void settle_together(const std::vector<Partitions::iterator>& ready) {
     std::vector<InboxEvent> events;
     for (const auto& at : ready) {
       for (const auto& message : at->second.messages)
         events.push_back(client_detail::event_of(*message));
     }
-    if (events.size() < 2 || Clock::now() < next_connect_) return;
-    try {
-      process(events, false);
-    } catch (const std::exception& error) {
-      options_.log(std::string("a batch failed, so its events are tried one by one: ") +
-                   processor_.session().describe(error).what());
-      return;
-    }
+    if (events.size() < 2 || !settler_.settle_together(events)) return;
     for (const auto& at : ready) {
-      if (at->second.messages.empty()) continue;
       member_->store_offset(at->first, at->second.messages.back()->offset);
-      at->second.messages.clear();
+      while (!at->second.messages.empty()) backlog_.pop(at->second);
     }
   }
 
-  void serve(Partitions::iterator at) {
-    Partition& partition = at->second;
-    while (!partition.messages.empty() && settle(partition)) {
-      member_->store_offset(at->first, partition.messages.front()->offset);
-      partition.messages.pop_front();
-      partition.first = {};
-    }
-    // Without a pause the records behind the one that waits would fill our memory.
-    if (!partition.messages.empty()) {
-      if (!std::exchange(partition.paused, true)) member_->pause(at->first);
-      return;
-    }
-    if (partition.paused) member_->resume(at->first);
-    partitions_.erase(at);
-  }
-
-  void process(const std::vector<InboxEvent>& events, bool refuse_lock_waits) {
-    const std::vector<InboxOutcome> outcomes = processor_.process(events, refuse_lock_waits);
-    for (std::size_t i = 0; i < events.size(); ++i) {
-      if (outcomes[i] == InboxOutcome::processed) {
-        ++stats_.processed;
-        brake_.count_success(processor_.handler_name(events[i]));
-      } else if (outcomes[i] == InboxOutcome::duplicate) {
-        ++stats_.duplicates;
-      } else {
-        count_ignored(events[i]);
+  void serve(Partitions::iterator at, Time end) {
+    using Result = client_detail::Settler::Result;
+    Backlog::Partition& partition = at->second;
+    while (!partition.messages.empty() && Clock::now() < end) {
+      const Result result = settler_.settle_first(partition);
+      if (result == Result::waits) break;
+      const std::int64_t offset = partition.messages.front()->offset;
+      if (result == Result::done) {
+        member_->store_offset(at->first, offset);
+      } else if (!member_->commit_offset(at->first, offset)) {
+        options_.log("Kafka has not confirmed the offset behind that dead letter, so its event may "
+                     "come again, and take effect after later ones");
       }
+      backlog_.pop(partition);
     }
+    if (partition.messages.empty()) {
+      if (partition.paused) member_->resume(at->first);
+      backlog_.partitions().erase(at);
+    } else {
+      hold_back(at);
+    }
+    post_backlog();
   }
 
-  /// The first event of each type is logged, since a misspelt type would go unnoticed.
-  void count_ignored(const InboxEvent& event) {
-    constexpr std::size_t kTypesMax = 100;
-    constexpr std::size_t kTypeBytesMax = 250;
-    ++stats_.ignored;
-    const std::string type(processor_.type_of(event).value_or("").substr(0, kTypeBytesMax));
-    if (ignored_types_.size() < kTypesMax && ignored_types_.insert(type).second) {
-      options_.log("events of type \"" + type + "\" have no handler, and are skipped");
-    }
+  /// Without a pause the records behind those that wait would fill our memory.
+  void hold_back(Partitions::iterator at) {
+    Backlog::Partition& partition = at->second;
+    const bool looks_ahead = partition.head.tries.lacks_evidence &&
+                             partition.messages.size() < kLookAheadMax &&
+                             backlog_.bytes() < kBatchBytesMax;
+    if (partition.paused != looks_ahead) return;
+    partition.paused = !looks_ahead;
+    partition.paused ? member_->pause(at->first) : member_->resume(at->first);
   }
 
-  /// Whether the first record needs nothing more; else `due` says when to try again.
-  bool settle(Partition& partition) {
-    // Each partition would wait for the connect timeout by itself, and Kafka for our next poll.
-    if (Clock::now() < next_connect_) return postpone(partition);
-    std::vector<InboxEvent> events;
-    events.push_back(client_detail::event_of(*partition.messages.front()));
-    try {
-      process(events, partition.first.timed_out);
-      return true;
-    } catch (const RetryLater& request) {
-      ++stats_.postponed;
-      options_.log(client_detail::place_of(events[0]) + ": " + request.what() +
-                   " (to be tried later)");
-      return postpone(partition, request.delay());
-    } catch (const std::exception& error) {
-      return settle_failure(partition, events[0], error);
-    }
+  void post_backlog() {
+    board_.post([this](client_detail::StatsBoard::Figures& figures) {
+      figures.stats.lag = backlog_.records();
+      figures.blocked_since = backlog_.blocked_since();
+    });
   }
 
-  bool settle_failure(Partition& partition, const InboxEvent& event, const std::exception& thrown) {
-    const SqlError error = processor_.session().describe(thrown);
-    std::string what = client_detail::place_of(event) + ": " + error.what();
-    if (processor_.stage() == client_detail::Processor::Stage::noting &&
-        client_detail::is_one_of(error.sqlstate(), {"3F", "42"})) {
-      what += "; run \"outrider init --only inbox --app-role ROLE --apply\" in this database";
-    }
-    Tries& tries = partition.first;
-    if (!counts_as_attempt(tries, error.sqlstate())) {
-      ++stats_.postponed;
-      options_.log(what +
-                   (tries.timed_out ? " (perhaps behind a lock)" : " (not the event's fault)"));
-      return postpone(partition);
-    }
-    ++stats_.failures;
-    const bool rejected = dynamic_cast<const RejectEvent*>(&thrown) != nullptr;
-    if (++tries.attempts < options_.attempts_max && !rejected) {
-      options_.log(what);
-      return postpone(partition);
-    }
-    if (options_.dead_letter_topic.empty()) {
-      throw std::runtime_error("event failed " + std::to_string(tries.attempts) +
-                               " times, and there is no dead_letter_topic: " + what);
-    }
-    const std::string_view handler = processor_.handler_name(event);
-    if (!rejected && brake_.holds(handler, Clock::now())) {
-      options_.log(what + " (its handler fails for every event, so this one waits: mend that)");
-      return postpone(partition);
-    }
-    if (!dead_letters_.send(event, error.what(), tries.attempts)) return postpone(partition);
-    if (!rejected) brake_.count_dead_letter(handler, Clock::now());
-    ++stats_.dead_letters;
-    options_.log("dead letter: " + what);
-    return true;
-  }
-
-  /// Also prepares the connection for the next try.
-  bool counts_as_attempt(Tries& tries, const std::string& sqlstate) {
-    client_detail::Session& session = processor_.session();
-    const client_detail::Fault fault =
-        client_detail::fault_of(processor_.stage(), sqlstate, session.is_connected());
-    if (client_detail::spoils_session(sqlstate)) session.disconnect();
-    if (processor_.stage() == client_detail::Processor::Stage::connecting) {
-      next_connect_ = Clock::now() + options_.retry_first;
-    }
-    // A timeout does not say where the time went, unless the try could not wait for locks.
-    const bool could_wait = !std::exchange(tries.timed_out, fault == client_detail::Fault::timeout);
-    return fault == client_detail::Fault::event || (tries.timed_out && !could_wait);
-  }
-
-  bool postpone(Partition& partition, std::optional<std::chrono::milliseconds> delay = {}) {
-    Tries& tries = partition.first;
-    auto pause = options_.retry_first;
-    for (int i = 0; i < tries.pauses && pause < options_.retry_max; ++i) pause *= 2;
-    ++tries.pauses;
-    if (!tries.failed_at) tries.failed_at = Clock::now();
-    partition.due = Clock::now() + delay.value_or(std::min(pause, options_.retry_max));
-    return false;
+  void post_news() {
+    const client_detail::KafkaNews::Report report = member_->news().take_report();
+    board_.post([&](client_detail::StatsBoard::Figures& figures) {
+      figures.stats.kafka_errors += report.errors;
+      figures.stats.offset_resets += report.offset_resets;
+      figures.stats.remade_topics += report.remade_topics;
+      figures.kafka_silent_since = member_->news().silent_since();
+    });
+    for (const std::string& line : report.log) options_.log(line);
   }
 
   InboxOptions options_;
-  client_detail::Processor processor_;
-  client_detail::DeadLetterBrake brake_;
-  client_detail::DeadLetterSender dead_letters_;
+  client_detail::StatsBoard board_;
+  client_detail::Settler settler_;
+  /// Shared, because the member may outlive the inbox while it waits for an absent broker.
+  std::shared_ptr<client_detail::Positions> positions_ =
+      std::make_shared<client_detail::Positions>();
   std::unique_ptr<client_detail::GroupMember> member_;
-  Partitions partitions_;  // Behind the client, so that its messages go first.
-  Time next_connect_{};
-  InboxStats stats_;
-  std::set<std::string> ignored_types_;
+  Backlog backlog_;  // Behind the client, so that its messages go first.
 };
 
 }  // namespace outrider

@@ -25,8 +25,9 @@ struct InboxEvent {
   std::optional<std::string_view> payload;  ///< Nothing: a tombstone.
   std::int32_t partition = 0;
   std::int64_t offset = 0;
-  const rd_kafka_message_s* message = nullptr;  ///< Null in a test without Kafka.
+  const rd_kafka_message_s* message = nullptr;  ///< Null for a stored letter, and in a test.
   std::vector<std::pair<std::string_view, std::optional<std::string_view>>> headers = {};
+  std::optional<std::int64_t> timestamp_ms = {};  ///< The record's, since 1970.
 
   /// The last header of that name.
   std::optional<std::string_view> header(const char* name) const {
@@ -78,4 +79,22 @@ enum class InboxOutcome {
   ignored,    ///< Its type has no handler. Its id is not stored.
 };
 
+/// What becomes of an event in an inbox that stores its dead letters.
+enum class InboxDisposition {
+  processed,
+  duplicate,
+  ignored,
+  dead_letter,
+  parked,  ///< It is stored behind a dead letter of its key.
+};
+
+namespace client_detail {
+
+/// Names an event in the log.
+inline std::string place_of(const InboxEvent& event) {
+  return std::string(event.topic) + "/" + std::to_string(event.partition) + "/" +
+         std::to_string(event.offset) + " (event " + event.id.substr(0, event.id.find('\0')) + ")";
+}
+
+}  // namespace client_detail
 }  // namespace outrider

@@ -82,7 +82,10 @@ class PqxxSession final : public Session {
     connection_.reset();
   }
 
-  void begin() override { transaction_ = std::make_unique<pqxx::work>(*connection_); }
+  void begin(const std::string& setting) override {
+    transaction_ = std::make_unique<pqxx::work>(*connection_);
+    if (!setting.empty()) transaction_->exec(setting);
+  }
 
   Rows query(const char* sql, std::initializer_list<SqlValue> values) override {
     return Sql<pqxx::work>::query(*transaction_, sql, values);
@@ -106,7 +109,10 @@ class PqxxSession final : public Session {
     if (dynamic_cast<const pqxx::failure*>(&error) == nullptr) return Session::describe(error);
     std::string sqlstate;
     if (const auto* sql = dynamic_cast<const pqxx::sql_error*>(&error)) sqlstate = sql->sqlstate();
-    // These carry no SQLSTATE, at least in version 6.
+    // These carry no SQLSTATE in some versions: a missing privilege has none before 7.10.4.
+    if (dynamic_cast<const pqxx::insufficient_privilege*>(&error) && sqlstate.empty()) {
+      sqlstate = "42501";
+    }
     if (dynamic_cast<const pqxx::transaction_rollback*>(&error)) sqlstate = "40000";
     if (dynamic_cast<const pqxx::broken_connection*>(&error)) sqlstate = "08000";
     if (dynamic_cast<const pqxx::in_doubt_error*>(&error)) sqlstate = "08007";

@@ -32,6 +32,24 @@ using SqlResult = std::unique_ptr<PGresult, decltype(&PQclear)>;
 /// Text, or nothing for NULL.
 using SqlValue = std::optional<std::string>;
 
+namespace client_detail {
+
+/// Takes the result of a statement, and throws if that has failed.
+inline SqlResult checked(PGconn* connection, PGresult* given) {
+  SqlResult result(given, &PQclear);
+  const ExecStatusType status = PQresultStatus(result.get());
+  if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK) {
+    // Without DETAIL, which may quote the row.
+    const char* text = PQresultErrorField(result.get(), PG_DIAG_MESSAGE_PRIMARY);
+    const char* sqlstate = PQresultErrorField(result.get(), PG_DIAG_SQLSTATE);
+    throw SqlError(text == nullptr ? PQerrorMessage(connection) : text,
+                   sqlstate == nullptr ? "" : sqlstate);
+  }
+  return result;
+}
+
+}  // namespace client_detail
+
 /// Run one statement with parameters $1, $2, … and return its result; throws SqlError. A value with
 /// a NUL byte, which no PostgreSQL text can hold, fails like any invalid text: SQLSTATE 22021, and
 /// the transaction can only be rolled back.
@@ -50,18 +68,9 @@ inline SqlResult run_sql(PGconn* connection, const char* sql,
     }
     texts.push_back(value ? value->c_str() : nullptr);
   }
-  SqlResult result(PQexecParams(connection, sql, static_cast<int>(texts.size()), nullptr,
-                                texts.data(), nullptr, nullptr, 0),
-                   &PQclear);
-  const ExecStatusType status = PQresultStatus(result.get());
-  if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK) {
-    // Without DETAIL, which may quote the row.
-    const char* text = PQresultErrorField(result.get(), PG_DIAG_MESSAGE_PRIMARY);
-    const char* sqlstate = PQresultErrorField(result.get(), PG_DIAG_SQLSTATE);
-    throw SqlError(text == nullptr ? PQerrorMessage(connection) : text,
-                   sqlstate == nullptr ? "" : sqlstate);
-  }
-  return result;
+  return client_detail::checked(
+      connection, PQexecParams(connection, sql, static_cast<int>(texts.size()), nullptr,
+                               texts.data(), nullptr, nullptr, 0));
 }
 
 namespace client_detail {

@@ -4,6 +4,8 @@
 // Kafka nor a relay. They suit any test framework. Errors are exceptions.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <ostream>
 #include <stdexcept>
 #include <string>
@@ -11,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "outrider/client/detail/blame.h"
 #include "outrider/client/detail/processor.h"
 #include "outrider/client/emit.h"
 #include "outrider/client/handlers.h"
@@ -28,15 +31,6 @@ inline constexpr char kRecordedEventsSql[] =
     "e ->> 'id', key, value "
     "FROM jsonb_array_elements(current_setting('outrider.emitted')::jsonb) WITH ORDINALITY r(e, n) "
     "LEFT JOIN jsonb_each_text(e -> 'headers') ON true ORDER BY n, key COLLATE \"C\"";
-
-inline SqlValue from_hex(const SqlValue& hex) {
-  if (!hex) return std::nullopt;
-  std::string bytes;
-  for (std::size_t at = 0; at < hex->size(); at += 2) {
-    bytes += static_cast<char>(std::stoi(hex->substr(at, 2), nullptr, 16));
-  }
-  return bytes;
-}
 
 inline std::vector<OutgoingEvent> events_of(const Rows& rows) {
   std::vector<OutgoingEvent> events;
@@ -76,38 +70,146 @@ inline std::ostream& operator<<(std::ostream& out, InboxOutcome outcome) {
   return out << (outcome == InboxOutcome::duplicate ? "duplicate" : "ignored");
 }
 
-/// Hands events to a service's handlers as Inbox does, through the real inbox table.
+inline std::ostream& operator<<(std::ostream& out, InboxDisposition disposition) {
+  if (disposition == InboxDisposition::dead_letter) return out << "dead_letter";
+  if (disposition == InboxDisposition::parked) return out << "parked";
+  if (disposition == InboxDisposition::processed) return out << "processed";
+  return out << (disposition == InboxDisposition::duplicate ? "duplicate" : "ignored");
+}
+
+/// A row of outrider.list_inbox_letters().
+struct InboxLetter {
+  std::int64_t number = 0;
+  std::string event_id;
+  std::string state;  ///< "failed", "parked" or "due".
+  std::string error;
+};
+
+/// Hands events to a service's handlers as Inbox does, through the real inbox tables.
 class TestInbox {
  public:
   template <typename LibrarySession>
   TestInbox(const std::string& dsn, std::string consumer,
             BasicInboxHandlers<LibrarySession> handlers)
-      : processor_(dsn, std::move(consumer), std::move(handlers)) {}
+      : consumer_(std::move(consumer)), processor_(dsn, consumer_, std::move(handlers)) {}
 
   /// Makes one attempt, and commits it. What the handler throws passes through, after a rollback.
   /// An event without an id gets a new one.
   InboxOutcome deliver(const OutgoingEvent& given) {
-    run(client_detail::kRecordEventsSql);
-    const std::string topic = "outbox.event." + given.aggregate_type.value_or(given.event_type);
-    const std::string id = given.id ? *given.id : *run("SELECT gen_random_uuid()")[0][0];
-    InboxEvent event{id, topic, given.aggregate_id, given.payload};
-    event.headers.emplace_back("id", id);
-    for (const auto& [name, value] : given.headers) event.headers.emplace_back(name, value);
-    event.headers.emplace_back("outrider.event_type", given.event_type);
-    return processor_.process({event})[0];
+    const Arrival arrival(given, prepare(given));
+    const InboxDisposition result = processor_.process({arrival.event})[0];
+    if (result == InboxDisposition::parked) {
+      throw std::logic_error("the event was parked, which only receive() can report");
+    }
+    if (result == InboxDisposition::processed) return InboxOutcome::processed;
+    return result == InboxDisposition::duplicate ? InboxOutcome::duplicate : InboxOutcome::ignored;
   }
 
-  /// Returns what the handler emitted in the last deliver().
+  /// Makes one attempt as an inbox with `dead_letter_table` makes its last, so a failure leaves a
+  /// dead letter. Throws if that inbox would wait instead: for RetryLater, a lock or an outage.
+  InboxDisposition receive(const OutgoingEvent& given) {
+    const Arrival arrival(given, prepare(given));
+    InboxDisposition result = InboxDisposition::ignored;
+    const auto failure =
+        processor_.attempt([&] { result = processor_.process({arrival.event})[0]; });
+    if (!failure) return result;
+    throw_if_it_would_wait(*failure);
+    return processor_.set_aside(arrival.event, *failure, 1) ? InboxDisposition::dead_letter
+                                                            : InboxDisposition::duplicate;
+  }
+
+  /// Does what InboxOptions::park_keys does.
+  void park_keys() { processor_.park_keys(); }
+
+  /// Returns this consumer's letters, the oldest first.
+  std::vector<InboxLetter> letters() {
+    std::vector<InboxLetter> all;
+    for (const auto& row : run("SELECT number, event_id, state, error "
+                               "FROM outrider.list_inbox_letters() WHERE consumer = $1",
+                               {consumer_})) {
+      all.push_back({std::stoll(*row[0]), *row[1], *row[2], row[3].value_or("")});
+    }
+    return all;
+  }
+
+  /// Tries the letter once more, and then those that were parked behind it. Returns how many took
+  /// effect.
+  int retry(std::int64_t number) {
+    run("SELECT outrider.retry_inbox_letter($1)", {std::to_string(number)});
+    return try_due_letters();
+  }
+
+  /// Deletes the letter, and tries those that were parked behind it. Returns how many took effect.
+  int discard(std::int64_t number) {
+    run("SELECT outrider.discard_inbox_letter($1)", {std::to_string(number)});
+    return try_due_letters();
+  }
+
+  /// Returns what the handlers emitted in the last deliver(), receive(), retry() or discard().
   std::vector<OutgoingEvent> emitted() {
     return client_detail::events_of(run(client_detail::kRecordedEventsSql));
   }
 
  private:
-  client_detail::Rows run(const char* sql) {
-    processor_.connect();
-    return client_detail::run_alone(processor_.session(), sql);
+  /// An event as the relay would send it, with the text that its views need.
+  struct Arrival {
+    Arrival(const OutgoingEvent& given, const std::string& id)
+        : topic("outbox.event." + given.aggregate_type.value_or(given.event_type)),
+          event{id, topic, given.aggregate_id, given.payload} {
+      event.headers.emplace_back("id", event.id);
+      for (const auto& [name, value] : given.headers) event.headers.emplace_back(name, value);
+      event.headers.emplace_back("outrider.event_type", given.event_type);
+    }
+    Arrival(const Arrival&) = delete;
+    Arrival& operator=(const Arrival&) = delete;
+
+    std::string topic;
+    InboxEvent event;
+  };
+
+  /// Starts the record of emitted events anew, and returns the event's id.
+  std::string prepare(const OutgoingEvent& given) {
+    run(client_detail::kRecordEventsSql);
+    return given.id ? *given.id : *run("SELECT gen_random_uuid()")[0][0];
   }
 
+  static void throw_if_it_would_wait(const client_detail::Failure& failure) {
+    if (failure.request == client_detail::Failure::Request::retry_later) {
+      throw RetryLater(failure.message, failure.delay);
+    }
+    if (client_detail::fault_of(failure) == client_detail::Fault::outage) {
+      throw SqlError(client_detail::explained(failure), failure.sqlstate);
+    }
+  }
+
+  int try_due_letters() {
+    run(client_detail::kRecordEventsSql);
+    for (int processed = 0;;) {
+      std::optional<client_detail::StoredLetter> letter;
+      const auto take_and_handle = [&] {
+        letter = processor_.letters().take(std::nullopt);
+        if (letter) processor_.handle_letter(letter->event(), client_detail::kLockTimeout);
+      };
+      const auto failure = processor_.attempt([&] { processor_.transact(take_and_handle); });
+      if (failure) throw_if_it_would_wait(*failure);
+      if (!letter) return processed;
+      if (!failure) {
+        ++processed;
+        continue;
+      }
+      processor_.transact([&] {
+        processor_.letters().note_failure(letter->number, *failure, letter->attempts + 1, {});
+      });
+    }
+  }
+
+  client_detail::Rows run(const char* sql, std::initializer_list<SqlValue> values = {}) {
+    client_detail::Rows rows;
+    processor_.transact([&] { rows = processor_.session().query(sql, values); });
+    return rows;
+  }
+
+  std::string consumer_;
   client_detail::Processor processor_;
 };
 

@@ -1,14 +1,18 @@
 // A service for the tests of outrider/client, with libpq or libpqxx.
 //
 // Usage: service_driver DSN CONSUMER TOPIC,… DEAD_LETTER_TOPIC NAME=VALUE…, as inbox_driver. Beside
-// librdkafka's properties it takes library=libpqxx and batch=N. A payload is a statement to run, or
-// one of the words in obey(). It prints its statistics whenever they change.
-// `service_driver emit|deliver LIBRARY DSN` checks emit.h and testing.h, without Kafka.
+// librdkafka's properties it takes those in kOwnOptions. A payload is a statement to run, or one of
+// the words in obey(). It prints its statistics whenever they change, and with metrics=FILE another
+// thread keeps them in that file.
+// `service_driver emit|deliver|receive LIBRARY DSN` checks emit.h and testing.h, without Kafka.
+#include <atomic>
 #include <csignal>
 #include <cstdio>
+#include <fstream>
 #include <map>
 #include <sstream>
 #include <string>
+#include <thread>
 
 #include "outrider/client/inbox.h"
 #include "outrider/client/pqxx.h"
@@ -20,12 +24,29 @@ using std::chrono::milliseconds;
 
 volatile std::sig_atomic_t stopping = 0;
 
+const std::map<std::string, std::string> kOwnOptions = {
+    {"library", "libpq"}, {"batch", "1"},       {"retry.max", "100"}, {"table", "off"},
+    {"park", "off"},      {"others", "ignore"}, {"metrics", ""}};
+
 void execute(PGconn* connection, const std::string& sql) {
   outrider::run_sql(connection, sql.c_str());
 }
 void execute(pqxx::work& transaction, const std::string& sql) { transaction.exec(sql); }
 void execute(pqxx::connection& connection, const std::string& sql) {
   pqxx::nontransaction(connection).exec(sql);
+}
+
+/// Lists all that a handler can see of the event, with bytes in hexadecimal.
+std::string described(const outrider::InboxEvent& event) {
+  const auto hex = [](std::optional<std::string_view> bytes) {
+    return " " + outrider::client_detail::bytea_literal(bytes).value_or("..null").substr(2);
+  };
+  std::string text = std::string(event.topic) + " " + std::to_string(event.partition) + " " +
+                     std::to_string(event.offset) + " " +
+                     std::to_string(event.timestamp_ms.value_or(0)) + hex(event.key) +
+                     hex(event.payload);
+  for (const auto& [name, value] : event.headers) text += hex(name) + hex(value);
+  return text;
 }
 
 template <typename Transaction>
@@ -35,7 +56,16 @@ void obey(Transaction& transaction, const outrider::InboxEvent& event) {
   execute(transaction, "EXECUTE effect('" + event.id + "')");
   if (order == "reject") throw outrider::RejectEvent("asked to reject");
   if (order.rfind("throw", 0) == 0) throw std::runtime_error("asked to fail");
-  if (order == "later") {
+  if (order == "odd") throw 42;
+  if (order.rfind("wrap ", 0) == 0) {
+    try {
+      execute(transaction, order.substr(order.find(' ')));
+    } catch (const std::exception&) {
+      throw std::runtime_error("an error of the service's own");
+    }
+  } else if (order.rfind("echo", 0) == 0) {
+    execute(transaction, "INSERT INTO echoes SELECT '" + described(event) + "' FROM mended");
+  } else if (order == "later") {
     if (++tries[event.id] <= 5) throw outrider::RetryLater("asked to wait", milliseconds(10));
   } else if (order == "emit") {
     outrider::emit_event(transaction, {"Answered", "k", "{}", event.trace()});
@@ -51,12 +81,14 @@ void obey(Transaction& transaction, const outrider::InboxEvent& event) {
 }
 
 template <typename Handlers>
-Handlers handlers() {
+Handlers handlers(const std::string& others = "ignore") {
   const auto handler = [](auto&& transaction, const outrider::InboxEvent& event) {
     obey(transaction, event);
   };
-  return Handlers()
-      .on("Placed", handler)
+  Handlers all;
+  if (others == "reject") all.reject_others();
+  if (others == "handle") all.otherwise(handler);
+  return all.on("Placed", handler)
       .on("Paid", handler)
       .type_header("kind")
       .on_connect([](auto&& connection) {
@@ -64,7 +96,20 @@ Handlers handlers() {
       });
 }
 
-void consume(outrider::Inbox inbox) {
+void consume(outrider::Inbox inbox, const std::string& metrics_file) {
+  std::atomic<bool> is_open{!metrics_file.empty()};
+  const auto keep_metrics = [&] {
+    for (; is_open; std::this_thread::sleep_for(milliseconds(50))) {
+      std::ofstream(metrics_file + ".new") << outrider::prometheus_text(inbox.stats(), "a\"b\n");
+      std::rename((metrics_file + ".new").c_str(), metrics_file.c_str());
+    }
+  };
+  const auto stop_metrics = [&](std::thread* thread) {
+    is_open = false;
+    thread->join();
+  };
+  std::thread metrics(keep_metrics);
+  const std::unique_ptr<std::thread, decltype(stop_metrics)> joined(&metrics, stop_metrics);
   for (std::string last; stopping == 0;) {
     inbox.work(milliseconds(100));
     const outrider::InboxStats stats = inbox.stats();
@@ -87,17 +132,20 @@ void consume_as_told(int count, char** arguments) {
                                  milliseconds(20)};
   std::istringstream topics(arguments[3]);
   for (std::string topic; std::getline(topics, topic, ',');) options.topics.push_back(topic);
-  options.kafka = {{"library", "libpq"}, {"batch", "1"}, {"retry.max", "100"}};
+  std::map<std::string, std::string> own = kOwnOptions;
   for (int i = 5; i < count; ++i) {
     const std::string word = arguments[i];
-    options.kafka[word.substr(0, word.find('='))] = word.substr(word.find('=') + 1);
+    const std::string name = word.substr(0, word.find('='));
+    (own.count(name) > 0 ? own : options.kafka)[name] = word.substr(name.size() + 1);
   }
-  options.batch_events_max = std::stoul(options.kafka.extract("batch").mapped());
-  options.retry_max = milliseconds(std::stoi(options.kafka.extract("retry.max").mapped()));
-  if (options.kafka.extract("library").mapped() == "libpq") {
-    consume({options, handlers<outrider::InboxHandlers>()});
+  options.batch_events_max = std::stoul(own["batch"]);
+  options.retry_max = milliseconds(std::stoi(own["retry.max"]));
+  options.dead_letter_table = own["table"] == "on";
+  options.park_keys = own["park"] == "on";
+  if (own["library"] == "libpq") {
+    consume({options, handlers<outrider::InboxHandlers>(own["others"])}, own["metrics"]);
   } else {
-    consume({options, handlers<outrider::PqxxHandlers>()});
+    consume({options, handlers<outrider::PqxxHandlers>(own["others"])}, own["metrics"]);
   }
 }
 
@@ -185,6 +233,34 @@ void deliver_samples(outrider::TestInbox inbox) {
   expect(inbox.deliver({"Other", "k", ""}) == Outcome::ignored, "no handler");
 }
 
+void receive_samples(outrider::TestInbox inbox) {
+  using Disposition = outrider::InboxDisposition;
+  inbox.park_keys();
+  const outrider::OutgoingEvent bad{"Paid", "k", "SELECT 1 / n FROM divisor", {}, {}, "1"};
+  expect(inbox.receive(bad) == Disposition::dead_letter, "a dead letter");
+  expect(inbox.receive(bad) == Disposition::duplicate, "its id is known");
+  expect(inbox.receive({"Paid", "k", "reject", {}, {}, "2"}) == Disposition::parked, "its key");
+  expect(inbox.receive({"Paid", "k", "emit", {}, {}, "3"}) == Disposition::parked, "its key");
+  expect(throws<outrider::RetryLater>([&] { inbox.receive({"Paid", "l", "later"}); }), "a wait");
+  const std::vector<outrider::InboxLetter> letters = inbox.letters();
+  expect(letters.size() == 3 && letters[0].event_id == "1" && letters[1].state == "parked" &&
+             letters[0].error.find("division by zero") != std::string::npos,
+         "three letters");
+  expect(inbox.retry(letters[0].number) == 0, "it fails again");
+  const outrider::OutgoingEvent mend{"Paid", "m", "UPDATE divisor SET n = 1", {}, {}, "0"};
+  expect(inbox.receive(mend) == Disposition::processed, "another key goes on");
+  expect(inbox.retry(letters[0].number) == 1 && inbox.letters().at(0).state == "failed",
+         "the next one fails by itself");
+  expect(inbox.discard(letters[1].number) == 1 && inbox.emitted().size() == 1, "the last follows");
+  expect(inbox.letters().empty(), "no letter is left");
+}
+
+template <typename Handlers>
+void feed(const std::string& job, const char* dsn) {
+  const auto samples = job == "deliver" ? deliver_samples : receive_samples;
+  samples({dsn, "test", handlers<Handlers>()});
+}
+
 }  // namespace
 
 int main(int count, char** arguments) try {
@@ -195,9 +271,9 @@ int main(int count, char** arguments) try {
   } else if (std::string(arguments[1]) == "emit") {
     emit_with(arguments[2], arguments[3]);
   } else if (std::string(arguments[2]) == "libpq") {
-    deliver_samples({arguments[3], "test", handlers<outrider::InboxHandlers>()});
+    feed<outrider::InboxHandlers>(arguments[1], arguments[3]);
   } else {
-    deliver_samples({arguments[3], "test", handlers<outrider::PqxxHandlers>()});
+    feed<outrider::PqxxHandlers>(arguments[1], arguments[3]);
   }
   return 0;
 } catch (const std::exception& error) {

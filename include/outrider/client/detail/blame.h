@@ -1,51 +1,136 @@
 // Who is at fault when an event fails: the event, the database, or a handler that fails for all.
 //
-// Pure: the caller passes the time. Memory is one entry for each handler.
+// Pure: the caller passes the time. Memory is one entry for each handler. The reasons are in
+// docs/internals/design/program.md.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
-#include "outrider/client/detail/processor.h"
+#include "outrider/client/detail/failure.h"
+#include "outrider/client/inbox_options.h"
 
 namespace outrider::client_detail {
-
-using InboxClock = std::chrono::steady_clock;
 
 enum class Fault {
   event,
   timeout,  ///< The event's, unless the time went by behind a lock.
+  unclear,  ///< The event's if its handler succeeds for others.
   outage,
 };
 
-inline bool is_one_of(std::string_view sqlstate, std::initializer_list<std::string_view> prefixes) {
-  return std::any_of(prefixes.begin(), prefixes.end(), [sqlstate](std::string_view prefix) {
-    return sqlstate.substr(0, prefix.size()) == prefix;
-  });
-}
-
-inline Fault fault_of(Processor::Stage stage, std::string_view sqlstate, bool is_connected) {
-  using Stage = Processor::Stage;
-  if (stage == Stage::checking) return Fault::event;
-  // Before the handler runs, an event can only have an id that is invalid text or too long.
-  if (stage == Stage::noting && is_one_of(sqlstate, {"22", "54"})) return Fault::event;
-  if (stage != Stage::handling) return Fault::outage;
+inline Fault fault_of(const Failure& failure) {
+  const std::string& sqlstate = failure.sqlstate;
+  if (failure.stage == Stage::checking) return Fault::event;
+  if (failure.stage == Stage::noting && is_due_to_the_id(sqlstate)) return Fault::event;
+  if (failure.stage != Stage::handling) return Fault::outage;
   if (is_one_of(sqlstate, {"57014", "25P03", "25P04"})) return Fault::timeout;
-  // The database is away, read-only or full; two transactions met; or a table, schema, right or
-  // prepared statement is missing.
-  const bool is_outage = is_one_of(sqlstate, {"08", "25006", "26", "3F", "40", "42", "53", "55000",
-                                              "55006", "55P03", "57P", "58"});
-  return is_outage || !is_connected ? Fault::outage : Fault::event;
+  // The database is away, read-only or full, or two transactions met.
+  if (!failure.is_connected ||
+      is_one_of(sqlstate, {"08", "25006", "40", "53", "55006", "55P03", "57P", "58"})) {
+    return Fault::outage;
+  }
+  // A missing table, privilege or prepared statement has these codes, but so has a row that a
+  // policy refuses, or a value that to_tsquery() cannot parse.
+  return is_one_of(sqlstate, {"26", "3F", "42", "55000"}) ? Fault::unclear : Fault::event;
 }
 
-/// Whether only a new connection helps: the session is read-only, has lost a prepared statement,
-/// or has one whose result a migration has changed.
-inline bool spoils_session(std::string_view sqlstate) {
-  return is_one_of(sqlstate, {"08", "25006", "26", "0A"});
-}
+/// What has happened to one event so far.
+struct Tries {
+  std::string handler;
+  int attempts = 0;  ///< Failures that were its own fault.
+  int pauses = 0;
+  std::chrono::milliseconds lock_timeout = kLockTimeout;  ///< For the next try.
+  std::string unclear_sqlstate = {};                      ///< Of the last try, if it was unclear.
+  bool lacks_evidence = false;  ///< The last try would have counted, had another event succeeded.
+};
+
+struct Ruling {
+  bool counts = false;    ///< The try has used up an attempt.
+  bool is_final = false;  ///< The event has no attempt left.
+  std::chrono::milliseconds pause{0};
+  const char* note = "";  ///< Ends the line in the log.
+};
+
+class Judge {
+ public:
+  explicit Judge(const InboxOptions& options) : options_(options) {}
+
+  /// Weighs a failed try, and prepares `tries` for the next one.
+  Ruling rule(Tries& tries, const Failure& failure) {
+    Ruling ruling;
+    ruling.pause = failure.delay.value_or(backoff(tries));
+    if (const char* excuse = excuse_for(tries, failure)) {
+      ruling.note = excuse;
+      return ruling;
+    }
+    ruling.counts = true;
+    ruling.is_final =
+        ++tries.attempts >= options_.attempts_max || failure.request == Failure::Request::reject;
+    return ruling;
+  }
+
+  /// Returns the pause before the next try, which doubles with each call.
+  std::chrono::milliseconds backoff(Tries& tries) const {
+    auto pause = options_.retry_first;
+    for (int i = 0; i < tries.pauses && pause < options_.retry_max; ++i) pause *= 2;
+    ++tries.pauses;
+    return std::min(pause, options_.retry_max);
+  }
+
+  void count_success(std::string_view handler) {
+    if (const auto found = doubted_.find(handler); found != doubted_.end()) doubted_.erase(found);
+  }
+
+  /// Whether the handler has succeeded since the event failed. The event is then due at once,
+  /// because a later failure might belong to the next outage.
+  bool has_new_evidence(const Tries& tries) const {
+    return tries.lacks_evidence && doubted_.count(tries.handler) == 0;
+  }
+
+ private:
+  /// Returns why the failure does not count against its event, or null if it does.
+  const char* excuse_for(Tries& tries, const Failure& failure) {
+    const auto lock_timeout = std::exchange(tries.lock_timeout, kLockTimeout);
+    const std::string last_unclear = std::exchange(tries.unclear_sqlstate, {});
+    tries.lacks_evidence = false;
+    if (failure.request == Failure::Request::retry_later) return " (to be tried later)";
+    const Fault fault = fault_of(failure);
+    if (fault == Fault::timeout) {
+      // A timeout does not say where the time went, unless the try could not wait for locks.
+      tries.lock_timeout = kNoLockWait;
+      return lock_timeout == kNoLockWait ? nullptr : " (perhaps behind a lock)";
+    }
+    if (fault == Fault::event) {
+      // A handler may swallow our lock timeout, or throw an error of its own for it. A longer
+      // limit shows whether the try still ends with it.
+      const bool hides_the_cause = failure.sqlstate.empty() || failure.sqlstate == "25P02";
+      tries.lock_timeout = std::max(lock_timeout, kLockTimeout);
+      if (!hides_the_cause || !failure.possible_lock_wait) return nullptr;
+      tries.lock_timeout =
+          std::min<std::chrono::milliseconds>(2 * *failure.possible_lock_wait, kWaitMax);
+      return " (perhaps behind a lock)";
+    }
+    // Only the table makes a dead letter easy to take back, should the evidence mislead.
+    if (fault == Fault::outage || !options_.dead_letter_table) return " (not the event's fault)";
+    tries.unclear_sqlstate = failure.sqlstate;
+    if (last_unclear != failure.sqlstate) doubted_.insert(tries.handler);
+    tries.lacks_evidence = doubted_.count(tries.handler) > 0;
+    return tries.lacks_evidence ? " (not the event's fault, unless its handler succeeds for others)"
+                                : nullptr;
+  }
+
+  static constexpr std::chrono::hours kWaitMax{24};
+
+  const InboxOptions& options_;
+  /// Handlers that have not succeeded since an event began to fail for an unclear reason.
+  std::set<std::string, std::less<>> doubted_;
+};
 
 /// Slows the dead letters of a handler that never succeeds. A full stop would let a few bad events
 /// in a row block their partition for good.

@@ -7,13 +7,18 @@
 #include <algorithm>
 #include <chrono>
 #include <cstring>
-#include <set>
+#include <memory>
+#include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include "outrider/client/detail/consumer_settings.h"
 #include "outrider/client/detail/kafka.h"
-#include "outrider/client/detail/paused_ends.h"
+#include "outrider/client/detail/kafka_news.h"
+#include "outrider/client/detail/partition_watch.h"
+#include "outrider/client/detail/positions.h"
 #include "outrider/client/inbox_options.h"
 
 namespace outrider::client_detail {
@@ -21,92 +26,105 @@ namespace outrider::client_detail {
 class GroupMember {
  public:
   struct Polled {
-    /// Partitions that were revoked or assigned. Their earlier records will be read again.
+    /// Partitions that were revoked, assigned or rewound. Their earlier records will be read again,
+    /// and must be dropped before the next poll.
     std::vector<TopicPartition> moved;
     KafkaMessage record;
-    std::vector<std::string> log;
   };
 
-  explicit GroupMember(const InboxOptions& options)
-      : topics_(options.topics), may_lack_topics_(options.kafka.count("group.instance.id") > 0) {
-    for (const std::string name : {"enable.auto.commit", "enable.auto.offset.store"}) {
-      if (options.kafka.count(name) == 0) continue;
-      throw std::invalid_argument("\"" + name + "\" is the inbox's own: leave it out");
-    }
-    KafkaConf conf(rd_kafka_conf_new());
-    // librdkafka's defaults would pass over earlier events, and find a new topic after minutes.
-    set_properties(conf.get(), {{"auto.offset.reset", "earliest"},
-                                {"topic.metadata.refresh.interval.ms", "10000"},
-                                {"metadata.max.age.ms", "900000"},
-                                {"enable.auto.offset.store", "false"},
-                                {"group.id", options.consumer}});
-    set_properties(conf.get(), options.kafka);
-    rd_kafka_conf_set_opaque(conf.get(), this);
-    rd_kafka_conf_set_rebalance_cb(conf.get(), &GroupMember::rebalance);
-    client_ = make_client(RD_KAFKA_CONSUMER, std::move(conf));
-    rd_kafka_poll_set_consumer(client_.get());
-    subscribe();
+  GroupMember(const InboxOptions& options, std::shared_ptr<Positions> positions)
+      : options_{"", options.consumer, options.topics, options.kafka, options.dead_letter_topic},
+        may_lack_topics_(options.kafka.count("group.instance.id") > 0 &&
+                         !has_broker_side_assignment(options)),
+        positions_(std::move(positions)) {
+    join();
   }
   GroupMember(const GroupMember&) = delete;
   GroupMember& operator=(const GroupMember&) = delete;
-  ~GroupMember() {
-    paused_.finish();
-    rd_kafka_consumer_close(client_.get());
-  }
+  ~GroupMember() { leave(); }
 
   Polled poll(std::chrono::milliseconds wait) {
+    if (rejoin_at_) {
+      rejoin(wait);
+      return {};
+    }
     if (has_joined_ && std::exchange(may_lack_topics_, false)) rejoin_if_topics_lack();
-    paused_.refresh(client_.get());
-    KafkaMessage message(rd_kafka_consumer_poll(client_.get(), static_cast<int>(wait.count())));
-    if (message && message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-      look_at_error(*message);
-    } else {
-      polled_.record = std::move(message);
+    watch_partitions();
+    const auto end = InboxClock::now() + wait;
+    while (polled_.moved.empty() && !polled_.record && !rejoin_at_) {
+      const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - InboxClock::now());
+      const auto timeout_ms = static_cast<int>(std::max<std::int64_t>(left.count(), 0));
+      KafkaMessage message(rd_kafka_consumer_poll(client_.get(), timeout_ms));
+      if (!message) break;
+      take(std::move(message));
     }
     return std::exchange(polled_, {});
   }
 
   void pause(const TopicPartition& place) {
-    paused_.add(place);
-    rd_kafka_pause_partitions(client_.get(), list_of(place).get());
+    rd_kafka_pause_partitions(client_.get(), list_of({place}).get());
   }
 
   void resume(const TopicPartition& place) {
-    paused_.remove(place);
-    rd_kafka_resume_partitions(client_.get(), list_of(place).get());
+    rd_kafka_resume_partitions(client_.get(), list_of({place}).get());
   }
 
   /// The offset goes to the broker within auto.commit.interval.ms. It is refused if the partition
   /// is no longer ours; then its new owner finds the ids.
   void store_offset(const TopicPartition& place, std::int64_t last_done) {
-    const PartitionList list = list_of(place);
-    list->elems[0].offset = last_done + 1;
-    rd_kafka_offsets_store(client_.get(), list.get());
+    rd_kafka_offsets_store(client_.get(), list_of({place}, last_done + 1).get());
   }
 
-  /// Counts the records that poll() has yet to return, without asking a broker.
-  std::int64_t unread() const {
-    std::int64_t count = 0;
-    for (const TopicPartition& place : assigned_) {
-      const PartitionList list = list_of(place);
-      std::int64_t low = 0;
-      std::int64_t high = 0;
-      rd_kafka_position(client_.get(), list.get());
-      rd_kafka_get_watermark_offsets(client_.get(), place.first.c_str(), place.second, &low, &high);
-      high = std::max(high, paused_.end_of(place));
-      const std::int64_t next = list->elems[0].offset;
-      if (next >= 0 && high > next) count += high - next;
+  /// Returns whether the broker has taken the offset within five seconds.
+  bool commit_offset(const TopicPartition& place, std::int64_t last_done) {
+    constexpr int kTimeoutMs = 5'000;
+    store_offset(place, last_done);
+    const KafkaQueue queue(rd_kafka_queue_new(client_.get()));
+    if (rd_kafka_commit_queue(client_.get(), list_of({place}, last_done + 1).get(), queue.get(),
+                              nullptr, nullptr) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+      return false;
     }
-    return count;
+    const KafkaEvent answer(rd_kafka_queue_poll(queue.get(), kTimeoutMs));
+    return answer && rd_kafka_event_error(answer.get()) == RD_KAFKA_RESP_ERR_NO_ERROR;
   }
+
+  KafkaNews& news() { return news_; }
 
  private:
+  /// RD_KAFKA_RESP_ERR_UNRELEASED_INSTANCE_ID, which older headers lack.
+  static constexpr int kInstanceIdInUse = 111;
+
+  void join() {
+    KafkaConf conf = consumer_conf(options_);
+    rd_kafka_conf_set_opaque(conf.get(), this);
+    rd_kafka_conf_set_rebalance_cb(conf.get(), &GroupMember::on_rebalance);
+    rd_kafka_conf_set_error_cb(conf.get(), &GroupMember::on_error);
+    rd_kafka_conf_set_log_cb(conf.get(), &GroupMember::on_log_line);
+    client_ = make_client(RD_KAFKA_CONSUMER, std::move(conf));
+    rd_kafka_poll_set_consumer(client_.get());
+    rd_kafka_set_log_queue(client_.get(), nullptr);
+    subscribe();
+  }
+
+  void leave() {
+    if (!client_) return;
+    watch_.finish();
+    rd_kafka_consumer_close(client_.get());
+    positions_->clear();
+    client_.reset();
+  }
+
+  /// A client that has given up cannot be revived, so a new one takes its place.
+  void rejoin(std::chrono::milliseconds wait) {
+    leave();
+    std::this_thread::sleep_until(std::min(*rejoin_at_, InboxClock::now() + wait));
+    if (InboxClock::now() < *rejoin_at_) return;
+    rejoin_at_.reset();
+    join();
+  }
+
   void subscribe() {
-    const PartitionList list(rd_kafka_topic_partition_list_new(1));
-    for (const std::string& topic : topics_) {
-      rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), RD_KAFKA_PARTITION_UA);
-    }
-    if (const auto error = rd_kafka_subscribe(client_.get(), list.get());
+    if (const auto error = rd_kafka_subscribe(client_.get(), subscription_of(options_).get());
         error != RD_KAFKA_RESP_ERR_NO_ERROR) {
       throw std::invalid_argument(std::string("cannot subscribe: ") + rd_kafka_err2str(error));
     }
@@ -115,58 +133,141 @@ class GroupMember {
   /// A static member that restarts gets its former partitions, whatever it subscribes to now
   /// (KAFKA-12759). Leaving the group forces a new assignment. A pattern always counts as lacking.
   void rejoin_if_topics_lack() {
-    const auto is_read = [this](const std::string& topic) {
-      const auto first = assigned_.lower_bound({topic, 0});
-      return first != assigned_.end() && first->first == topic;
+    const std::vector<TopicPartition> assigned = positions_->assigned();
+    const auto is_read = [&assigned](const std::string& topic) {
+      return std::any_of(assigned.begin(), assigned.end(),
+                         [&topic](const TopicPartition& place) { return place.first == topic; });
     };
-    const auto lacking = std::find_if_not(topics_.begin(), topics_.end(), is_read);
-    if (lacking == topics_.end()) return;
-    polled_.log.push_back("joining the group again, to be sure that " + *lacking + " is read");
+    const auto lacking = std::find_if_not(options_.topics.begin(), options_.topics.end(), is_read);
+    if (lacking == options_.topics.end()) return;
+    news_.say("joining the group again, to be sure that " + *lacking + " is read");
     rd_kafka_unsubscribe(client_.get());
     subscribe();
   }
 
-  /// Runs within poll() or the destructor, so never while an event is processed.
-  static void rebalance(rd_kafka_t* client, rd_kafka_resp_err_t what,
-                        rd_kafka_topic_partition_list_t* list, void* opaque) {
-    auto& member = *static_cast<GroupMember*>(opaque);
-    const char* protocol = rd_kafka_rebalance_protocol(client);
-    const bool assigns = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
-    member.has_joined_ |= assigns;
-    for (int i = 0; i < list->cnt; ++i) {
-      const TopicPartition place(list->elems[i].topic, list->elems[i].partition);
-      member.polled_.moved.push_back(place);
-      member.assigned_.erase(place);
-      member.paused_.remove(place);
-      if (assigns) member.assigned_.insert(place);
+  void watch_partitions() {
+    if (const auto answer = watch_.take_answer()) {
+      positions_->learn(*answer);
+      for (const std::string& topic : news_.note_answer(*answer)) rewind(topic);
     }
-    if (protocol == nullptr || std::strcmp(protocol, "COOPERATIVE") != 0) {
-      rd_kafka_assign(client, assigns ? list : nullptr);
-    } else if (rd_kafka_error_t* error = assigns ? rd_kafka_incremental_assign(client, list)
-                                                 : rd_kafka_incremental_unassign(client, list)) {
-      member.polled_.log.push_back(std::string("rebalance: ") + rd_kafka_error_string(error));
-      rd_kafka_error_destroy(error);
+    if (watch_.is_due()) watch_.ask(client_.get(), positions_->question());
+  }
+
+  /// librdkafka goes on at the old topic's offset if the new one has grown beyond it.
+  void rewind(const std::string& topic) {
+    constexpr int kTimeoutMs = 5'000;
+    for (const TopicPartition& place : positions_->assigned()) {
+      if (place.first != topic) continue;
+      resume(place);
+      const PartitionList start = list_of({place}, RD_KAFKA_OFFSET_BEGINNING);
+      if (rd_kafka_error_t* error =
+              rd_kafka_seek_partitions(client_.get(), start.get(), kTimeoutMs)) {
+        news_.note_error(rd_kafka_error_code(error), rd_kafka_error_string(error));
+        rd_kafka_error_destroy(error);
+      }
+      // Else a restart would go on at the old offset.
+      store_offset(place, -1);
+      rd_kafka_commit(client_.get(), list_of({place}, 0).get(), 1);
+      positions_->assign(client_.get(), place);
+      polled_.moved.push_back(place);
     }
-    if (assigns) rd_kafka_resume_partitions(client, list);
+  }
+
+  void take(KafkaMessage message) {
+    if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
+      positions_->advance(partition_of(*message), message->offset);
+    } else if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+      look_at_error(*message);
+    } else if (const TopicPartition place = partition_of(*message);
+               place.first != options_.dead_letter_topic) {
+      positions_->advance(place, message->offset + 1);
+      keep_fetching(message->len);
+      polled_.record = std::move(message);
+    }
+  }
+
+  /// Wakes the threads of an old librdkafka before its queue has run dry. Any request does that,
+  /// and nobody waits for this one's answer.
+  void keep_fetching(std::size_t bytes) {
+    taken_bytes_ += std::max(bytes, kPrefetchBytes / kPrefetchRecords);
+    if (taken_bytes_ < kPrefetchBytes / 4 || has_prefetch_backoff_property()) return;
+    taken_bytes_ = 0;
+    const PartitionList all = list_of(positions_->assigned(), RD_KAFKA_OFFSET_END);
+    rd_kafka_offsets_for_times(client_.get(), all.get(), 0);
   }
 
   void look_at_error(const rd_kafka_message_t& message) {
     char text[512];
-    if (rd_kafka_fatal_error(client_.get(), text, sizeof text) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(client_.get(), text, sizeof text);
+    if (fatal == RD_KAFKA_RESP_ERR_NO_ERROR) {
+      news_.note_error(message.err, rd_kafka_message_errstr(&message));
+    } else if (static_cast<int>(fatal) == kInstanceIdInUse) {
+      news_.note_error(fatal,
+                       "the group still has a member with this group.instance.id; the inbox waits "
+                       "until that one's session has timed out, so stop it if it still runs");
+      polled_.moved = positions_->assigned();
+      rejoin_at_ = InboxClock::now() + std::chrono::seconds(2);
+    } else {
       throw std::runtime_error(std::string("the Kafka client has given up: ") + text);
-    }
-    if (message.err != RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-      polled_.log.push_back(std::string("Kafka: ") + rd_kafka_message_errstr(&message));
     }
   }
 
-  std::vector<std::string> topics_;
+  /// Runs within poll() or the destructor, so never while an event is processed.
+  static void on_rebalance(rd_kafka_t* client, rd_kafka_resp_err_t what,
+                           rd_kafka_topic_partition_list_t* list, void* opaque) {
+    auto& member = *static_cast<GroupMember*>(opaque);
+    const char* protocol = rd_kafka_rebalance_protocol(client);
+    const bool assigns = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+    member.has_joined_ |= assigns;
+    if (protocol == nullptr || std::strcmp(protocol, "COOPERATIVE") != 0) {
+      rd_kafka_assign(client, assigns ? list : nullptr);
+    } else if (rd_kafka_error_t* error = assigns ? rd_kafka_incremental_assign(client, list)
+                                                 : rd_kafka_incremental_unassign(client, list)) {
+      member.news_.say(std::string("rebalance: ") + rd_kafka_error_string(error));
+      rd_kafka_error_destroy(error);
+    }
+    if (assigns) rd_kafka_resume_partitions(client, list);
+    for (int i = 0; i < list->cnt; ++i) {
+      const TopicPartition place(list->elems[i].topic, list->elems[i].partition);
+      member.polled_.moved.push_back(place);
+      member.positions_->revoke(place);
+      if (assigns) member.begin_to_read(client, place);
+    }
+  }
+
+  void begin_to_read(rd_kafka_t* client, const TopicPartition& place) {
+    if (place.first != options_.dead_letter_topic) {
+      positions_->assign(client, place);
+      watch_.hurry();
+      return;
+    }
+    // Each dead letter would come back as an event, and fail again.
+    rd_kafka_pause_partitions(client, list_of({place}).get());
+    if (std::exchange(has_met_own_letters_, true)) return;
+    news_.say("topic " + place.first + " is the dead_letter_topic, so it is not read");
+  }
+
+  static void on_error(rd_kafka_t* /*client*/, int code, const char* text, void* opaque) {
+    static_cast<GroupMember*>(opaque)->news_.note_error(static_cast<rd_kafka_resp_err_t>(code),
+                                                        text);
+  }
+
+  static void on_log_line(const rd_kafka_t* client, int level, const char* facility,
+                          const char* text) {
+    static_cast<GroupMember*>(rd_kafka_opaque(client))->news_.note_log_line(level, facility, text);
+  }
+
+  InboxOptions options_;  ///< A copy, without the service's log, since this may outlive the inbox.
   bool may_lack_topics_;
   bool has_joined_ = false;
-  std::set<TopicPartition> assigned_;
+  bool has_met_own_letters_ = false;
+  std::optional<InboxClock::time_point> rejoin_at_;
+  std::size_t taken_bytes_ = 0;
+  std::shared_ptr<Positions> positions_;
+  KafkaNews news_;
   Polled polled_;
-  PausedEnds paused_;
-  KafkaHandle client_;  // Last, because its callback uses the other members.
+  PartitionWatch watch_;
+  KafkaHandle client_;  // Last, because its callbacks use the other members.
 };
 
 }  // namespace outrider::client_detail

@@ -10,6 +10,7 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "outrider/client/inbox_event.h"
 
@@ -26,6 +27,8 @@ struct Release {
 using KafkaMessage = std::unique_ptr<rd_kafka_message_t, Release<&rd_kafka_message_destroy>>;
 using KafkaHandle = std::unique_ptr<rd_kafka_t, Release<&rd_kafka_destroy>>;
 using KafkaConf = std::unique_ptr<rd_kafka_conf_t, Release<&rd_kafka_conf_destroy>>;
+using KafkaQueue = std::unique_ptr<rd_kafka_queue_t, Release<&rd_kafka_queue_destroy>>;
+using KafkaEvent = std::unique_ptr<rd_kafka_event_t, Release<&rd_kafka_event_destroy>>;
 using PartitionList = std::unique_ptr<rd_kafka_topic_partition_list_t,
                                       Release<&rd_kafka_topic_partition_list_destroy>>;
 using TopicPartition = std::pair<std::string, std::int32_t>;
@@ -49,10 +52,17 @@ inline KafkaHandle make_client(rd_kafka_type_t type, KafkaConf conf) {
   throw std::invalid_argument(error);
 }
 
-inline PartitionList list_of(const TopicPartition& place) {
+inline PartitionList list_of(const std::vector<TopicPartition>& places,
+                             std::int64_t offset = RD_KAFKA_OFFSET_INVALID) {
   PartitionList list(rd_kafka_topic_partition_list_new(1));
-  rd_kafka_topic_partition_list_add(list.get(), place.first.c_str(), place.second);
+  for (const auto& [topic, partition] : places) {
+    rd_kafka_topic_partition_list_add(list.get(), topic.c_str(), partition)->offset = offset;
+  }
   return list;
+}
+
+inline TopicPartition partition_of(const rd_kafka_message_t& message) {
+  return {rd_kafka_topic_name(message.rkt), message.partition};
 }
 
 inline InboxEvent event_of(const rd_kafka_message_t& message) {
@@ -78,13 +88,10 @@ inline InboxEvent event_of(const rd_kafka_message_t& message) {
   event.payload = view(message.payload, message.len);
   event.partition = message.partition;
   event.offset = message.offset;
+  if (const std::int64_t time = rd_kafka_message_timestamp(&message, nullptr); time >= 0) {
+    event.timestamp_ms = time;
+  }
   return event;
-}
-
-/// Names an event in the log.
-inline std::string place_of(const InboxEvent& event) {
-  return std::string(event.topic) + "/" + std::to_string(event.partition) + "/" +
-         std::to_string(event.offset) + " (event " + event.id.substr(0, event.id.find('\0')) + ")";
 }
 
 }  // namespace outrider::client_detail

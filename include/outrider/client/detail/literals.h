@@ -17,12 +17,24 @@ inline void append_hex(std::string& text, char byte) {
   text += kDigits[static_cast<unsigned char>(byte) & 15];
 }
 
-inline std::optional<std::string> bytea_literal(const std::optional<std::string>& bytes) {
+inline std::optional<std::string> bytea_literal(std::optional<std::string_view> bytes) {
   if (!bytes) return std::nullopt;
   std::string text = "\\x";
   text.reserve(2 + 2 * bytes->size());
   for (const char byte : *bytes) append_hex(text, byte);
   return text;
+}
+
+/// Reads what the server's encode(bytes, 'hex') gives.
+inline std::optional<std::string> from_hex(const std::optional<std::string>& hex) {
+  if (!hex) return std::nullopt;
+  const auto value = [](char digit) { return digit <= '9' ? digit - '0' : digit - 'a' + 10; };
+  std::string bytes;
+  bytes.reserve(hex->size() / 2);
+  for (std::size_t at = 0; at + 1 < hex->size(); at += 2) {
+    bytes += static_cast<char>(value((*hex)[at]) * 16 + value((*hex)[at + 1]));
+  }
+  return bytes;
 }
 
 inline void append_json_string(std::string& json, std::string_view text) {

@@ -1,116 +1,148 @@
 // Processor: lets events take effect once, in one transaction with their ids in the inbox table.
 //
-// It owns the session and the handlers, and knows nothing of Kafka or of retries. Thread: the
-// inbox's. Whatever a handler or the database throws passes through, after a rollback.
+// It owns the connection and its transactions, and knows nothing of Kafka or of retries. Thread:
+// the inbox's. Whatever a handler or the database throws passes through, after a rollback, and
+// attempt() turns it into a Failure.
 #pragma once
 
-#include <functional>
-#include <map>
-#include <memory>
-#include <set>
+#include <chrono>
+#include <exception>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "outrider/client/handlers.h"
+#include "outrider/client/detail/dispatcher.h"
+#include "outrider/client/detail/failure.h"
+#include "outrider/client/detail/id_table.h"
+#include "outrider/client/detail/letter_table.h"
 
 namespace outrider::client_detail {
 
 class Processor {
  public:
-  /// How far process() came.
-  enum class Stage { checking, connecting, noting, handling };
-
   template <typename LibrarySession>
-  Processor(const std::string& dsn, std::string consumer,
+  Processor(const std::string& dsn, const std::string& consumer,
             BasicInboxHandlers<LibrarySession> handlers)
-      : consumer_(std::move(consumer)),
-        conninfo_(inbox_conninfo(dsn, consumer_)),
-        type_header_(std::move(handlers.type_header_)),
-        session_(std::make_unique<LibrarySession>()) {
-    if (handlers.by_type_.empty()) throw std::invalid_argument("an inbox needs a handler");
-    auto* library = static_cast<LibrarySession*>(session_.get());
-    for (auto& each : handlers.by_type_) {
-      handlers_[each.first] = [library, handler = std::move(each.second)](const InboxEvent& event) {
-        handler(library->transaction(), event);
-      };
-    }
-    on_connect_ = [library, hook = std::move(handlers.on_connect_)] {
-      if (hook) hook(library->connection());
-    };
+      : conninfo_(inbox_conninfo(dsn, consumer)),
+        dispatcher_(std::move(handlers)),
+        ids_(session(), consumer),
+        letters_(session(), consumer) {}
+
+  /// From now on, an event whose key has a letter is stored behind it.
+  void park_keys() { parks_keys_ = true; }
+
+  /// Returns what became of each event, once all are committed.
+  std::vector<InboxDisposition> process(const std::vector<InboxEvent>& events,
+                                        std::chrono::milliseconds lock_timeout = kLockTimeout) {
+    const Rollback unless_committed{session()};
+    std::vector<InboxDisposition> results(events.size(), InboxDisposition::ignored);
+    if (apply(events, lock_timeout, results)) session().commit();
+    return results;
   }
 
-  /// Returns each event's outcome once all are committed. With `refuse_lock_waits`, a statement
-  /// that has to wait for a lock fails with lock_not_available.
-  std::vector<InboxOutcome> process(const std::vector<InboxEvent>& events,
-                                    bool refuse_lock_waits = false) {
-    stage_ = Stage::checking;
-    const std::vector<Task> tasks = tasks_of(events);
-    std::vector<InboxOutcome> outcomes(events.size(), InboxOutcome::ignored);
-    if (tasks.empty()) return outcomes;
-    stage_ = Stage::connecting;
-    connect();
-    stage_ = Stage::noting;
-    const Rollback unless_committed{*session_};
-    session_->begin();
-    if (refuse_lock_waits) session_->query("SET LOCAL lock_timeout = '5ms'", {});
-    std::set<std::string> fresh = note(tasks);
-    const bool is_guarded = fresh.size() > 1;
-    if (is_guarded) session_->query(kCommitGuard, {});
+  /// Runs the event's handler, and rolls its work back. Returns false if no handler had to run.
+  bool rehearse(const InboxEvent& event) {
+    const Rollback always{session()};
+    std::vector<InboxDisposition> results(1, InboxDisposition::ignored);
+    apply({event}, kLockTimeout, results);
+    if (results[0] != InboxDisposition::processed) return false;
+    session().query("SELECT", {});  // This fails if the handler has swallowed an error.
+    return true;
+  }
+
+  /// Stores the event as a dead letter, together with its id. Returns false if the id is known,
+  /// because another process has dealt with the event meanwhile.
+  bool set_aside(const InboxEvent& event, const Failure& failure, int attempts) {
+    LetterNotes notes{identity_of(event), dispatcher_.likely_type_of(event), &failure, attempts};
+    try {
+      if (!event.id.empty()) return store_with_id(event, notes);
+    } catch (const std::exception& error) {
+      if (!is_due_to_the_id(session().describe(error).sqlstate())) throw;
+    }
+    notes.identity = identity_by_place(event);
+    return store_with_id(event, notes);
+  }
+
+  /// Runs `statements`, which are the inbox's own, in a transaction.
+  template <typename Statements>
+  void transact(const Statements& statements) {
+    const Rollback unless_committed{session()};
+    begin(kLockTimeout);
+    statements();
+    session().commit();
+  }
+
+  /// Runs the handler of a letter that has been taken within transact().
+  void handle_letter(const InboxEvent& event, std::chrono::milliseconds lock_timeout) {
+    if (lock_timeout != kLockTimeout) {
+      if (const auto setting = limit_lock_waits(lock_timeout); !setting.empty()) {
+        session().query(setting.c_str(), {});
+      }
+    }
     stage_ = Stage::handling;
-    for (const Task& task : tasks) {
-      const bool is_fresh = fresh.erase(task.identity) > 0;
-      if (is_fresh) (*task.handler)(events[task.event]);
-      outcomes[task.event] = is_fresh ? InboxOutcome::processed : InboxOutcome::duplicate;
-    }
-    if (is_guarded) session_->query("CLOSE outrider_commit_guard", {});
-    session_->commit();
-    return outcomes;
+    dispatcher_.handle(event);
   }
 
-  std::optional<std::string_view> type_of(const InboxEvent& event) const {
-    const auto named = type_header_.empty() ? std::nullopt : event.header(type_header_.c_str());
-    return named ? named : event.type();
+  /// Runs `step`, which calls one of the methods above, and returns what it has thrown.
+  template <typename Step>
+  std::optional<Failure> attempt(const Step& step) {
+    const auto began = InboxClock::now();
+    Failure failure;
+    try {
+      step();
+      return std::nullopt;
+    } catch (const std::exception& error) {
+      failure = failure_of(error);
+    } catch (...) {
+      if (!std::current_exception()) throw;  // The cancellation of a thread must go on.
+      failure.message = "the handler has thrown something that is no std::exception";
+    }
+    failure.stage = stage_;
+    failure.is_connected = session().is_connected();
+    const auto took = std::chrono::ceil<std::chrono::milliseconds>(InboxClock::now() - began);
+    if (stage_ == Stage::handling && own_lock_timeout_ && took >= *own_lock_timeout_) {
+      failure.possible_lock_wait = took;
+    }
+    if (spoils_session(failure.sqlstate)) session().disconnect();
+    if (stage_ == Stage::connecting) refused_at_ = InboxClock::now();
+    return failure;
   }
 
-  /// Returns the type under which the event's handler was given, or else the empty name.
-  std::string_view handler_name(const InboxEvent& event) const {
-    // The default topic ends with the type, but another may look alike. So a topic can select a
-    // handler, and never gets an event ignored.
-    constexpr std::string_view kPrefix = "outbox.event.";
-    std::optional<std::string_view> type = type_of(event);
-    if (!type && event.topic.substr(0, kPrefix.size()) == kPrefix) {
-      type = event.topic.substr(kPrefix.size());
-    }
-    const auto found = handlers_.find(type.value_or(""));
-    return found == handlers_.end() ? std::string_view() : std::string_view(found->first);
+  /// Whether an attempt has failed to connect within that time.
+  bool was_refused_within(std::chrono::milliseconds time) const {
+    return refused_at_ && InboxClock::now() - *refused_at_ < time;
   }
 
   void connect() {
-    if (session_->is_connected()) return;
+    if (session().is_connected()) return;
     try {
-      session_->connect(conninfo_);
-      on_connect_();
+      session().connect(conninfo_);
+      dispatcher_.run_connect_hook();
       // Else a crash of the server could take back what Kafka believes to be done.
-      run_alone(*session_,
+      run_alone(session(),
                 "SELECT set_config('synchronous_commit', 'on', false) "
                 "WHERE current_setting('synchronous_commit') = 'off'");
+      limits_lock_waits_ = !run_alone(session(),
+                                      "SELECT FROM pg_catalog.pg_settings "
+                                      "WHERE name = 'lock_timeout' AND source = 'default'")
+                                .empty();
     } catch (...) {
-      session_->disconnect();
+      session().disconnect();
       throw;
     }
   }
 
-  Stage stage() const { return stage_; }
-  Session& session() { return *session_; }
+  const Dispatcher& dispatcher() const { return dispatcher_; }
+  Session& session() { return dispatcher_.session(); }
+  LetterTable& letters() { return letters_; }
 
  private:
-  using BoundHandler = std::function<void(const InboxEvent&)>;
-
-  struct Task {
-    std::size_t event;
-    const BoundHandler* handler;
-    std::string identity;
+  /// The events that have a handler, in parallel vectors.
+  struct Tasks {
+    std::vector<std::size_t> indexes;
+    std::vector<const InboxEvent*> events;
+    std::vector<std::string> identities;
   };
 
   /// A handler's own COMMIT would store the ids of events that have not been handled yet. COMMIT
@@ -118,63 +150,99 @@ class Processor {
   static constexpr const char* kCommitGuard =
       "DECLARE outrider_commit_guard CURSOR WITH HOLD FOR SELECT 1 / (0 * pg_catalog.random())";
 
-  std::vector<Task> tasks_of(const std::vector<InboxEvent>& events) const {
-    std::vector<Task> tasks;
-    for (std::size_t i = 0; i < events.size(); ++i) {
-      const auto handler = handlers_.find(handler_name(events[i]));
-      if (handler != handlers_.end()) {
-        tasks.push_back({i, &handler->second, identity_of(events[i])});
-      } else if (!type_of(events[i])) {
-        throw std::runtime_error(
-            "the record has no header with its event type: add a handler with otherwise(), or name "
-            "the header that has the type with type_header()");
+  /// Does all but commit. Returns false if all events are ignored, so that no transaction is open.
+  bool apply(const std::vector<InboxEvent>& events, std::chrono::milliseconds lock_timeout,
+             std::vector<InboxDisposition>& results) {
+    stage_ = Stage::checking;
+    const Tasks tasks = tasks_of(events);
+    if (tasks.events.empty()) return false;
+    begin(lock_timeout);
+    IdTable::Noted noted =
+        parks_keys_ ? ids_.note(tasks.identities, tasks.events) : ids_.note(tasks.identities);
+    const bool is_guarded = noted.fresh.size() > 1;
+    if (is_guarded) session().query(kCommitGuard, {});
+    for (std::size_t i = 0; i < tasks.events.size(); ++i) {
+      const InboxEvent& event = *tasks.events[i];
+      InboxDisposition& result = results[tasks.indexes[i]];
+      if (noted.fresh.erase(tasks.identities[i]) == 0) {
+        result = InboxDisposition::duplicate;
+      } else if (noted.parked.count(i) > 0) {
+        letters_.store(event, {tasks.identities[i], dispatcher_.likely_type_of(event)}, true);
+        result = InboxDisposition::parked;
+      } else {
+        stage_ = Stage::handling;
+        dispatcher_.handle(event);
+        result = InboxDisposition::processed;
       }
+    }
+    if (is_guarded) session().query("CLOSE outrider_commit_guard", {});
+    return true;
+  }
+
+  Tasks tasks_of(const std::vector<InboxEvent>& events) const {
+    Tasks tasks;
+    for (std::size_t i = 0; i < events.size(); ++i) {
+      const InboxEvent& event = events[i];
+      if (dispatcher_.ignores(event)) continue;
+      if (event.id.empty()) throw std::runtime_error("the record has no header \"id\"");
+      if (event.id.find('\0') != std::string::npos) {
+        throw std::runtime_error("the record's header \"id\" contains a NUL byte");
+      }
+      tasks.indexes.push_back(i);
+      tasks.events.push_back(&event);
+      tasks.identities.push_back(identity_of(event));
     }
     return tasks;
   }
 
-  /// Ids of different outboxes may be equal, so the outbox is a part of what is stored where the
-  /// relay names one (outbox.source_headers).
-  static std::string identity_of(const InboxEvent& event) {
-    if (event.id.empty()) throw std::runtime_error("the record has no header \"id\"");
-    if (event.id.find('\0') != std::string::npos) {
-      throw std::runtime_error("the record's header \"id\" contains a NUL byte");
-    }
-    const auto schema = event.header("outrider.schema");
-    const auto table = event.header("outrider.table");
-    if (!schema || !table) return event.id;
-    return std::string(*schema) + "." + std::string(*table) + "/" + event.id;
+  bool store_with_id(const InboxEvent& event, const LetterNotes& notes) {
+    bool is_fresh = false;
+    transact([&] {
+      is_fresh = ids_.note(notes.identity);
+      if (is_fresh) letters_.store(event, notes, parks_keys_);
+    });
+    return is_fresh;
   }
 
-  /// Stores the ids, and returns those that were not there.
-  std::set<std::string> note(const std::vector<Task>& tasks) {
-    // One event needs only the privilege INSERT, which may be all that a consumer has.
-    if (tasks.size() == 1) {
-      const Rows noted = session_->query(
-          "INSERT INTO outrider.processed_events (event_id, consumer) VALUES ($1, $2) "
-          "ON CONFLICT DO NOTHING RETURNING 1",
-          {tasks[0].identity, consumer_});
-      return noted.empty() ? std::set<std::string>() : std::set<std::string>{tasks[0].identity};
-    }
-    ArrayLiteral identities;
-    for (const Task& task : tasks) identities.add(task.identity);
-    std::set<std::string> fresh;
-    for (auto& row :
-         session_->query("INSERT INTO outrider.processed_events (event_id, consumer) "
-                         "SELECT unnest($1::text[]), $2 ON CONFLICT DO NOTHING RETURNING event_id",
-                         {identities.text(), consumer_})) {
-      fresh.insert(std::move(*row[0]));
-    }
-    return fresh;
+  void begin(std::chrono::milliseconds lock_timeout) {
+    stage_ = Stage::connecting;
+    connect();
+    stage_ = Stage::noting;
+    session().begin(limit_lock_waits(lock_timeout));
   }
 
-  std::string consumer_;
+  /// Returns the statement that sets the limit, if any. It is local to the transaction, because a
+  /// pooler would pass a session's setting on to other clients.
+  std::string limit_lock_waits(std::chrono::milliseconds lock_timeout) {
+    own_lock_timeout_.reset();
+    if (lock_timeout != kNoLockWait) {
+      if (!limits_lock_waits_) return {};
+      own_lock_timeout_ = lock_timeout;
+    }
+    return "SET LOCAL lock_timeout = " + std::to_string(lock_timeout.count());
+  }
+
+  Failure failure_of(const std::exception& error) {
+    const SqlError described = session().describe(error);
+    Failure failure{described.what(), described.sqlstate()};
+    if (const auto* later = dynamic_cast<const RetryLater*>(&error)) {
+      failure.request = Failure::Request::retry_later;
+      failure.delay = later->delay();
+    } else if (dynamic_cast<const RejectEvent*>(&error) != nullptr) {
+      failure.request = Failure::Request::reject;
+    }
+    return failure;
+  }
+
   std::string conninfo_;
-  std::string type_header_;
-  std::unique_ptr<Session> session_;
-  std::map<std::string, BoundHandler, std::less<>> handlers_;
-  std::function<void()> on_connect_;
+  Dispatcher dispatcher_;
+  IdTable ids_;
+  LetterTable letters_;
+  bool parks_keys_ = false;
+  bool limits_lock_waits_ = false;  ///< The user has not set lock_timeout.
+  std::optional<std::chrono::milliseconds> own_lock_timeout_;  ///< Of the last transaction.
   Stage stage_ = Stage::checking;
+  std::optional<InboxClock::time_point> refused_at_;
 };
 
 }  // namespace outrider::client_detail

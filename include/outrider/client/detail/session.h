@@ -21,7 +21,8 @@ class Session {
   virtual void connect(const std::string& conninfo) = 0;
   virtual bool is_connected() const = 0;
   virtual void disconnect() noexcept = 0;
-  virtual void begin() = 0;
+  /// `setting` is a SET LOCAL statement, or empty.
+  virtual void begin(const std::string& setting) = 0;
   virtual Rows query(const char* sql, std::initializer_list<SqlValue> values) = 0;
   /// Throws unless the transaction of begin() was committed.
   virtual void commit() = 0;
@@ -43,7 +44,7 @@ struct Rollback {
 /// Runs a statement in a transaction of its own.
 inline Rows run_alone(Session& session, const char* sql) {
   const Rollback unless_committed{session};
-  session.begin();
+  session.begin({});
   Rows rows = session.query(sql, {});
   session.commit();
   return rows;
@@ -102,7 +103,12 @@ class LibpqSession final : public Session {
 
   bool is_connected() const override { return PQstatus(connection_.get()) == CONNECTION_OK; }
   void disconnect() noexcept override { connection_.reset(); }
-  void begin() override { run_sql(connection(), "BEGIN"); }
+
+  void begin(const std::string& setting) override {
+    // Only a query without parameters may have two statements, which saves a round trip.
+    const std::string statements = "BEGIN; " + setting;
+    client_detail::checked(connection(), PQexec(connection(), statements.c_str()));
+  }
 
   Rows query(const char* sql, std::initializer_list<SqlValue> values) override {
     return Sql<PGconn*>::query(transaction(), sql, values);

@@ -1,0 +1,90 @@
+// Dispatcher: finds an event's handler, and owns the session on which the handlers run.
+//
+// It hides from the rest of the inbox which database library the handlers use. Thread: the inbox's.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "outrider/client/handlers.h"
+
+namespace outrider::client_detail {
+
+class Dispatcher {
+ public:
+  template <typename LibrarySession>
+  explicit Dispatcher(BasicInboxHandlers<LibrarySession> handlers)
+      : type_header_(std::move(handlers.type_header_)),
+        rejects_others_(handlers.rejects_others_),
+        session_(std::make_unique<LibrarySession>()) {
+    if (handlers.by_type_.empty()) throw std::invalid_argument("an inbox needs a handler");
+    auto* library = static_cast<LibrarySession*>(session_.get());
+    for (auto& each : handlers.by_type_) {
+      handlers_[each.first] = [library, handler = std::move(each.second)](const InboxEvent& event) {
+        handler(library->transaction(), event);
+      };
+    }
+    on_connect_ = [library, hook = std::move(handlers.on_connect_)] {
+      if (hook) hook(library->connection());
+    };
+  }
+
+  /// The type that a header names.
+  std::optional<std::string_view> type_of(const InboxEvent& event) const {
+    const auto named = type_header_.empty() ? std::nullopt : event.header(type_header_.c_str());
+    return named ? named : event.type();
+  }
+
+  /// The default topic ends with the type, but another may look alike. So a topic can select a
+  /// handler, and never gets an event ignored.
+  std::optional<std::string_view> likely_type_of(const InboxEvent& event) const {
+    constexpr std::string_view kPrefix = "outbox.event.";
+    const std::optional<std::string_view> type = type_of(event);
+    if (type || event.topic.substr(0, kPrefix.size()) != kPrefix) return type;
+    return event.topic.substr(kPrefix.size());
+  }
+
+  /// Returns the type under which the event's handler was given, or else the empty name.
+  std::string_view handler_name(const InboxEvent& event) const {
+    const auto found = handlers_.find(likely_type_of(event).value_or(""));
+    return found == handlers_.end() ? std::string_view() : std::string_view(found->first);
+  }
+
+  /// Throws if the event has neither a handler nor a type.
+  bool ignores(const InboxEvent& event) const {
+    if (rejects_others_ || handlers_.count(handler_name(event)) > 0) return false;
+    if (type_of(event)) return true;
+    throw std::runtime_error(
+        "the record has no header with its event type: add a handler with otherwise(), or name "
+        "the header that has the type with type_header()");
+  }
+
+  /// Runs the event's handler in the open transaction, or rejects an event that has none.
+  void handle(const InboxEvent& event) const {
+    const auto found = handlers_.find(handler_name(event));
+    if (found == handlers_.end()) {
+      throw RejectEvent("no handler for type " + std::string(likely_type_of(event).value_or("")));
+    }
+    found->second(event);
+  }
+
+  Session& session() { return *session_; }
+  void run_connect_hook() const { on_connect_(); }
+
+ private:
+  using BoundHandler = std::function<void(const InboxEvent&)>;
+
+  std::string type_header_;
+  bool rejects_others_;
+  std::unique_ptr<Session> session_;
+  std::map<std::string, BoundHandler, std::less<>> handlers_;
+  std::function<void()> on_connect_;
+};
+
+}  // namespace outrider::client_detail
