@@ -25,6 +25,19 @@ BASE = {
     ROUTE + "type": "io.debezium.transforms.outbox.EventRouter",
 }
 NAMED = {"name": "sales", **BASE}
+TERRAFORM = """resource "confluent_connector" "outbox" {
+  environment {
+    id = var.environment
+  }
+  kafka_cluster {
+    id = var.cluster
+  }
+  config_nonsensitive = {
+    "connector.class" = "PostgresCdcSourceV2"
+    "database.dbname" = "sales"
+  }
+}
+"""
 VERSION_1 = {"topic.prefix": None, "database.server.name": "sales"}
 
 
@@ -334,6 +347,10 @@ def test_the_drivers_settings_reach_the_dsn(imported, settings, part):
         (filtered("route,drop", "outbox.event.A.*", **NEGATED), "transforms.drop.type"),
         (yaml.safe_dump_all([resource("a"), resource("b")]), 'outbox connectors: "a", "b"'),
         ("// the outbox\n" + json.dumps(BASE, indent=1), "before its JSON"),
+        (TERRAFORM, "it is a Terraform file"),
+        (TERRAFORM.replace('" = "', '": "'), "it is a Terraform file"),
+        ('config = {\n  "connector.class" = var.class\n}\n', "lines of key=value"),
+        ({"connector.class": "PostgresCdcSourceV2"}, "set connector.class to io.debezium."),
         (properties({key: f'"{value}"' for key, value in BASE.items()}), "is in quotes"),
         ("spec:\n  config: [\n", "not valid YAML"),
         (
@@ -345,6 +362,20 @@ def test_the_drivers_settings_reach_the_dsn(imported, settings, part):
 def test_what_cannot_be_followed_is_refused_by_name(imported, content, reason):
     made = imported(content)
     assert made.code == EXIT_CONFIGURATION and reason in made.told, made.told
+
+
+def test_the_way_on_from_confluent_cloud(imported):
+    login = PLAIN + 'username="key" password="secret";'
+    copy = {
+        "after.state.only": "false",
+        "tasks.max": "1",
+        "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+        "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+        "producer.override.security.protocol": "SASL_SSL",
+        "producer.override.sasl.mechanism": "PLAIN",
+        "producer.override.sasl.jaas.config": login,
+    }
+    assert imported(copy)["route/router"] == "debezium"
 
 
 def test_null_is_not_set_and_latin_1_keeps_its_letters(imported):

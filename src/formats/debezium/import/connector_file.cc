@@ -120,7 +120,32 @@ bool has_json_within(std::string_view text) {
   return key != std::string_view::npos && text.rfind('{', key) != std::string_view::npos;
 }
 
+/// Whether a line opens one of the blocks in which Terraform's files have a connector.
+bool is_terraform_text(std::string_view text) {
+  return std::ranges::any_of(split_at(text, '\n'), [](std::string_view line) {
+    const std::string_view block = line.substr(0, line.find_first_of(" {"));
+    return line.find('{') != std::string_view::npos &&
+           (block == "resource" || block == "module" || block == "locals" || block == "variable");
+  });
+}
+
+Error settings_in_code(const std::string& language) {
+  Error error = not_a_connector("it is " + language + ", which Outrider cannot evaluate");
+  error.hint =
+      "save the deployed settings from Kafka Connect's GET /connectors/NAME/config, or copy them "
+      "into a file as lines of key=value, without quotes and with their variables filled in";
+  return error;
+}
+
+/// As in a file of Terraform's variables, or in a program. JSON has a colon there.
+bool assigns_class_in_code(std::string_view text) {
+  constexpr std::string_view kKey = "\"connector.class\"";
+  const std::size_t key = text.find(kKey);
+  return key != std::string_view::npos && !trimmed(text.substr(key + kKey.size())).starts_with(':');
+}
+
 Error no_connector_in(std::string_view text, const std::string& why) {
+  if (has_json_within(text) && assigns_class_in_code(text)) return settings_in_code("source code");
   return not_a_connector(has_json_within(text) ? "there is a comment or a command before its JSON"
                                                : why);
 }
@@ -165,7 +190,10 @@ Result<ConnectorSettings> read_setting_lines(const std::string& text) {
 
 Result<ConnectorFile> read_connector_file(const std::string& file, const ImportRequest& request) {
   std::vector<std::string> notices;
-  OUTRIDER_TRY(ConnectorFile read, read_any_form(to_utf8(file, notices), request));
+  const std::string text = to_utf8(file, notices);
+  Result<ConnectorFile> any = read_any_form(text, request);
+  if (!any && is_terraform_text(text)) return fail(settings_in_code("a Terraform file"));
+  OUTRIDER_TRY(ConnectorFile read, std::move(any));
   read.notices.insert(read.notices.end(), notices.begin(), notices.end());
   read.is_of_server = is_of_debezium_server(read.settings);
   if (read.is_of_server) {

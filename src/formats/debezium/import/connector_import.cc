@@ -32,7 +32,13 @@ std::string comment_line(std::string text) {
 }
 
 /// For keys on which every record depends; empty for those that can be left out.
-std::string_view advice_for(std::string_view key) {
+std::string_view advice_for(std::string_view key, std::string_view value) {
+  if (key == "connector.class" && is_confluent_cloud_class(value)) {
+    return "in a copy of the file, set connector.class to "
+           "io.debezium.connector.postgresql.PostgresConnector, and replace output.key.format, "
+           "output.data.format and the kafka.* login by key.converter, value.converter and "
+           "producer.override.*; see \"From Confluent Cloud\" in docs/guides/migrating.md";
+  }
   if (key == "connector.class") {
     return "leave this connector to Debezium";
   }
@@ -188,7 +194,8 @@ class Importer {
                              ? take_avro_key(draft_, setting.key, setting.value)
                              : apply(*found.rule, found.key, setting.value);
     if (verdict.note.empty()) verdict.note = note_of(*found.rule);
-    return {setting.written, verdict.bin, verdict.note, verdict.matters, advice_for(found.key)};
+    return {setting.written, verdict.bin, verdict.note, verdict.matters,
+            advice_for(found.key, setting.value)};
   }
 
   // One key of Debezium Server may stand for three; the one that says most is told.

@@ -112,4 +112,9 @@ bool is_unread_converter_key(std::string_view key);
 /// The rule for a key without its section's prefix, or null.
 const KeyRule* find_rule(std::span<const KeyRule> rules, std::string_view key);
 
+/// PostgresCdcSourceV2, or the version before it.
+inline bool is_confluent_cloud_class(std::string_view name) {
+  return name.starts_with("PostgresCdcSource");
+}
+
 }  // namespace outrider

@@ -12,6 +12,11 @@ KeyVerdict take_class(ImportDraft& /*draft*/, const std::string& value) {
   if (value == "io.debezium.connector.postgresql.PostgresConnector") {
     return {};
   }
+  if (is_confluent_cloud_class(value)) {
+    return {kRejected,
+            "is Confluent Cloud's edition of Debezium's PostgreSQL connector, which has keys and "
+            "defaults of its own"};
+  }
   return {kRejected, "is not Debezium's PostgreSQL connector, the only one supported"};
 }
 
