@@ -85,6 +85,12 @@ Error WalsenderState::hold_up(int pid) const {
                      transient(walsender + " waits for a lock of process " + lock_holders,
                                "end that transaction", kLockNotAvailable));
   }
+  // No view tells a process that computes from one that was stopped meanwhile.
+  if (activity == WalsenderActivity::working) {
+    return transient(walsender + " is busy decoding, perhaps a transaction with many savepoints",
+                     "wait while it uses CPU, since a new one would start that work again",
+                     "NO_PROGRESS");
+  }
   return transient(
       walsender + (activity == WalsenderActivity::blocked ? " waits for " + wait_event
                                                           : " neither sends nor answers"),

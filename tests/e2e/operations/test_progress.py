@@ -226,6 +226,33 @@ def test_a_walsender_that_freezes_within_a_large_transaction(site):
 
 
 @full
+def test_a_walsender_that_decodes_many_savepoints_is_not_called_hung(site):
+    """A pause in the middle of its computing stands for a machine that is too busy for it."""
+    rig = site(plugin="wal2json")
+    rig.sql(f"ALTER ROLE {rig.slot} SET logical_decoding_work_mem = '64kB'")
+    walsender = flowing(rig).slot_state()["active_pid"]
+    with frozen(walsender):
+        rig.sql(
+            """DO $$ BEGIN FOR i IN 1..45000 LOOP
+              BEGIN INSERT INTO bulk VALUES (i); EXCEPTION WHEN unique_violation THEN NULL; END;
+            END LOOP; END $$"""
+        )
+        rig.write("2")
+
+    def caught_computing():
+        with frozen(walsender):
+            wait = "SELECT wait_event FROM pg_stat_activity WHERE pid = %s"
+            if rig.sql(wait, (walsender,)) != [(None,)]:
+                return False
+            assert_stopped(rig, rf"walsender \(process {walsender}\) is busy decoding")
+            assert "pg_terminate_backend" not in rig.relay.get("/readyz")[1]
+            return True
+
+    wait_until(caught_computing, 30, "the walsender to compute")
+    assert_recovers(rig)
+
+
+@full
 def test_a_lock_on_a_catalog_that_the_walsender_reads(site):
     rig = site().start()
     with transaction(rig, "LOCK pg_publication_rel") as holder:

@@ -87,5 +87,14 @@ TEST(WalsenderActivity, IsReadFromItsWaitEvent) {
   EXPECT_EQ(activity_of(true, "relation", "Lock"), WalsenderActivity::blocked);
 }
 
+TEST(WalsenderState, OnlyASenderThatDoesNotWorkIsToBeEnded) {
+  const auto advises_ending = [](WalsenderActivity activity) {
+    return WalsenderState{activity}.hold_up(7).hint.find("pg_terminate_backend") !=
+           std::string::npos;
+  };
+  EXPECT_FALSE(advises_ending(WalsenderActivity::working));
+  EXPECT_TRUE(advises_ending(WalsenderActivity::waiting));
+}
+
 }  // namespace
 }  // namespace outrider
