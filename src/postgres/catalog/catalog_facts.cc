@@ -129,7 +129,7 @@ LEFT JOIN pg_type ty ON ty.oid = c.reltype LEFT JOIN pg_publication p ON p.pubna
 LEFT JOIN LATERAL (SELECT xmin, xmax, cmin, * FROM pg_publication_rel
   WHERE prrelid = c.oid OFFSET 0) pr ON pr.prpubid = p.oid
 LEFT JOIN {schemas} pn ON pn.pnpubid = p.oid AND pn.pnnspid = c.relnamespace
-LEFT JOIN pg_class k ON k.oid = (ARRAY[{known_oids}]::oid[])[t.number],
+LEFT JOIN pg_class k ON k.oid = ({known_oids}::oid[])[t.number],
 LATERAL (SELECT greatest(ty.cmin::text::int8, max(x.cmin::text::int8)) AS type_command,
     bool_or(x.cmin = ty.cmin) AS written_with_indexes, {created_by} AS created_xmin,
     {moved_by} AS schema_xmin, age(n.xmin) < age({created_by}) AS schema_is_newer
@@ -304,7 +304,6 @@ std::string catalog_statement(const CatalogQuestion& question) {
       "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = off; DO {}; COMMIT; ",
       quote_literal("BEGIN PERFORM outrider_ddl.resume(" + slot +
                     "); EXCEPTION WHEN OTHERS OR query_canceled THEN NULL; END"));
-  const auto as_oid = [](const std::string& oid) { return oid + "::pg_catalog.oid"; };
   return fmt::format(
       kLook, arg("resume", reads_log && question.resume_log ? resume : ""), arg("slot", slot),
       arg("position", position_sql(question, "s")), arg("asks_for_slot", question.asks_for_slot),
@@ -313,7 +312,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
       arg("filter", since_15 ? "pr.prqual" : "NULL"), arg("list", since_15 ? "pr.prattrs" : "NULL"),
       arg("asks_for_rows", question.asks_for_rows), arg("tree", tree),
       arg("tables", tables_sql(question)), arg("publication", publication), arg("schemas", schemas),
-      arg("known_oids", join(question.known_oids, ", ", as_oid)), arg("history", history),
+      arg("known_oids", array_literal(question.known_oids)), arg("history", history),
       arg("created_by", tied_by("pg_type", "c.reltype")), arg("members", members),
       arg("suspect_facts", suspect_facts_sql(question)),
       arg("moved_by", tied_by("pg_class", "c.oid", "refclassid = 'pg_namespace'::regclass")));

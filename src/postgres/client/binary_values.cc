@@ -67,8 +67,13 @@ std::string_view BinaryArray::bytes() {
 }
 
 std::string binary_bytea_array(const std::vector<std::optional<std::string_view>>& items) {
+  return binary_array(kByteaOid, items);
+}
+
+std::string binary_array(std::uint32_t item_oid,
+                         const std::vector<std::optional<std::string_view>>& items) {
   const bool has_null = std::ranges::any_of(items, [](const auto& item) { return !item; });
-  std::string out = array_head(kByteaOid, items.size(), has_null);
+  std::string out = array_head(item_oid, items.size(), has_null);
   for (const auto& item : items) {
     if (!item) {
       append(out, 0xffffffffU, 4);

@@ -17,18 +17,22 @@ namespace outrider {
 
 /// OIDs that only parameters need (server source: pg_type.dat); the others are in model/change.h.
 enum ParameterOid : std::uint32_t {
+  kBoolArrayOid = 1000,
   kByteaArrayOid = 1001,
   kInt4ArrayOid = 1007,
   kTextArrayOid = 1009,
   kInt8ArrayOid = 1016,
   kTimestamptzArrayOid = 1185,
   kPgLsnOid = 3220,
+  kPgLsnArrayOid = 3221,
 };
 
 std::string binary_int4(std::int32_t value);
 std::string binary_int8(std::int64_t value);
 std::string binary_bool(bool value);
 std::string binary_timestamptz(WallTime time);
+std::string binary_array(std::uint32_t item_oid,
+                         const std::vector<std::optional<std::string_view>>& items);
 std::string binary_bytea_array(const std::vector<std::optional<std::string_view>>& items);
 std::string binary_int8_array(const std::vector<std::int64_t>& items);
 

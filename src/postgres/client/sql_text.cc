@@ -15,6 +15,11 @@ std::string quote_literal(std::string_view text) {
 
 std::string quote_replication_literal(std::string_view text) { return quote_doubling(text, '\''); }
 
+std::string set_for_transaction_sql(std::string_view name, std::string_view value_sql) {
+  return "pg_catalog.set_config(" + quote_literal(name) + ", (" + std::string(value_sql) +
+         ")::text, true)";
+}
+
 std::string quote_always(std::string_view name) { return quote_doubling(name, '"'); }
 
 std::vector<std::string> split_setting_list(std::string_view text) {

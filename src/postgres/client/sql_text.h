@@ -5,6 +5,7 @@
 // must be valid UTF-8 without zero bytes, which configuration and catalogue guarantee.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,20 @@ std::string quote_literal(std::string_view text);
 
 /// 'text' for a replication command.
 std::string quote_replication_literal(std::string_view text);
+
+/// '{"a","b"}', for a cast to any array type. pg_stat_statements takes it for one value, whereas
+/// a list after IN, ARRAY or VALUES makes a new entry for each length.
+template <typename Items, typename TextOf = std::identity>
+std::string array_literal(const Items& items, TextOf text_of = {}) {
+  const auto element = [&text_of](const auto& item) {
+    return quote_escaping(std::invoke(text_of, item), '"');
+  };
+  return quote_literal("{" + join(items, ",", element) + "}");
+}
+
+/// An expression that gives a setting this value until the transaction ends. pg_stat_statements
+/// keeps the values in SET, DO and DECLARE, so those that vary have to come this way.
+std::string set_for_transaction_sql(std::string_view name, std::string_view value_sql);
 
 /// "name", always quoted (replication commands want it for every name that is not plain).
 std::string quote_always(std::string_view name);

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
 #include "base/large_buffers.h"
 #include "base/text.h"
 #include "core/model/change.h"
@@ -123,6 +125,80 @@ std::string with_fence(Statement& statement, const SlotIdentity& identity, Holde
          std::to_string(*fence) + ") AS fenced), ";
 }
 
+using ColumnValues = std::vector<std::optional<std::string_view>>;
+
+std::uint32_t array_type_of(std::uint32_t item_oid) {
+  switch (item_oid) {
+    case kBoolOid:
+      return kBoolArrayOid;
+    case kInt4Oid:
+      return kInt4ArrayOid;
+    case kInt8Oid:
+      return kInt8ArrayOid;
+    case kTextOid:
+      return kTextArrayOid;
+    case kTimestamptzOid:
+      return kTimestamptzArrayOid;
+    case kPgLsnOid:
+      return kPgLsnArrayOid;
+    default:
+      OUTRIDER_CHECK(item_oid == kByteaOid, "a letter's column has a known type");
+      return kByteaArrayOid;
+  }
+}
+
+/// An expression for a select list that gives one row for each value.
+std::string unnested(Statement& statement, std::uint32_t type_oid, const ColumnValues& values) {
+  return "pg_catalog.unnest(" +
+         statement.own(array_type_of(type_oid), binary_array(type_oid, values)) + ")";
+}
+
+std::string unnested(Statement& statement, std::uint32_t type_oid,
+                     const std::vector<std::string>& values) {
+  return unnested(statement, type_oid, ColumnValues(values.begin(), values.end()));
+}
+
+/// An array cannot hold arrays of different lengths, so each row takes its slice of all items.
+std::string unnested_arrays(Statement& statement, const ColumnValues& arrays) {
+  std::vector<std::optional<std::string>> items;
+  std::vector<std::string> firsts;
+  std::vector<std::string> lasts;
+  for (const std::optional<std::string_view>& array : arrays) {
+    auto read = read_bytea_array(array.value_or(""));
+    OUTRIDER_CHECK(read.has_value(), "encode_letter() has made this array");
+    firsts.push_back(binary_int4(static_cast<std::int32_t>(items.size() + 1)));
+    std::ranges::move(*read, std::back_inserter(items));
+    lasts.push_back(binary_int4(static_cast<std::int32_t>(items.size())));
+  }
+  const std::string all =
+      statement.own(kByteaArrayOid, binary_bytea_array(ColumnValues(items.begin(), items.end())));
+  const std::string first = unnested(statement, kInt4Oid, firsts);
+  const std::string last = unnested(statement, kInt4Oid, lasts);
+  return fmt::format("{}[{}:{}]", all, first, last);
+}
+
+/// A select list for the first `columns` of the letters. Its text is the same for any number of
+/// them, except for a single one, which may be huge and so is not copied into arrays.
+std::string letter_columns_sql(Statement& statement, const std::vector<LetterToInsert>& letters,
+                               std::size_t columns) {
+  std::vector<std::string> list;
+  for (std::size_t i = 0; i < columns; ++i) {
+    const auto [name, type_oid] = kLetterColumns[i];
+    ColumnValues values;
+    for (const LetterToInsert& each : letters) values.emplace_back(each.letter->columns[i]);
+    std::string expression;
+    if (letters.size() == 1) {
+      expression = statement.refer(type_oid, values.front());
+    } else if (type_oid == kByteaArrayOid) {
+      expression = unnested_arrays(statement, values);
+    } else {
+      expression = unnested(statement, type_oid, values);
+    }
+    list.push_back(fmt::format("{} AS {}", expression, name));
+  }
+  return join(list, ", ");
+}
+
 }  // namespace
 
 bool is_fenced(const QueryResult& rows) {
@@ -208,28 +284,35 @@ EncodedLetter encode_letter(const DeadLetter& letter) {
 Statement insert_statement(const SlotIdentity& identity, const std::vector<LetterToInsert>& letters,
                            std::chrono::milliseconds retry_first, HolderFence fence) {
   Statement statement;
-  const std::string names = "system_id, slot, " + join(kLetterColumns, ", ", &LetterColumn::name);
   const std::string system_id = statement.own(kTextOid, identity.system_id);
   const std::string slot = statement.own(kTextOid, identity.slot);
   const std::string retry = statement.own(kTextOid, interval_text(retry_first));
-  std::string rows;
+  const std::string columns = letter_columns_sql(statement, letters, kLetterColumns.size());
+  std::vector<std::string> waits;
+  std::vector<std::string> retries;
   for (const LetterToInsert& each : letters) {
-    rows += (rows.empty() ? "(" : ", (") + system_id + ", " + slot;
-    for (std::size_t i = 0; i < kLetterColumns.size(); ++i) {
-      rows += ", " + statement.refer(kLetterColumns[i].type_oid, each.letter->columns[i]);
-    }
-    const std::string failed = "statement_timestamp() - " +
-                               statement.own(kTextOid, interval_text(each.waited)) + "::interval";
-    rows += ", " + failed + ", " + failed + ", ";
-    rows += each.letter->retried ? "statement_timestamp() + " + retry + "::interval)"
-                                 : "NULL::timestamptz)";
+    waits.push_back(interval_text(each.waited));
+    retries.push_back(binary_bool(each.letter->retried));
   }
-  statement.sql = with_fence(statement, identity, fence) +
-                  "stored AS (INSERT INTO outrider.dead_letters (" + names +
-                  ", first_failure, last_failure, retry_after) SELECT * FROM (VALUES " + rows +
-                  ") AS given WHERE NOT (TABLE fence) ON CONFLICT ON CONSTRAINT dead_letters_row "
-                  "DO NOTHING RETURNING 1) "
-                  "SELECT pg_catalog.count(*) AS letters, (TABLE fence) AS fenced FROM stored";
+  const std::string waited = unnested(statement, kTextOid, waits);
+  const std::string retried = unnested(statement, kBoolOid, retries);
+  const std::string with = with_fence(statement, identity, fence);
+  statement.sql = fmt::format(
+      R"({with}stored AS (
+  INSERT INTO outrider.dead_letters (
+    system_id, slot, {names}, first_failure, last_failure, retry_after)
+  SELECT {system_id}, {slot}, {names},
+    statement_timestamp() - waited::interval,
+    statement_timestamp() - waited::interval,
+    CASE WHEN retried THEN statement_timestamp() + {retry}::interval END
+  FROM (SELECT {columns}, {waited} AS waited, {retried} AS retried) AS given
+  WHERE NOT (TABLE fence)
+  ON CONFLICT ON CONSTRAINT dead_letters_row DO NOTHING
+  RETURNING 1)
+SELECT pg_catalog.count(*) AS letters, (TABLE fence) AS fenced FROM stored)",
+      fmt::arg("with", with), fmt::arg("names", join(kLetterColumns, ", ", &LetterColumn::name)),
+      fmt::arg("system_id", system_id), fmt::arg("slot", slot), fmt::arg("retry", retry),
+      fmt::arg("columns", columns), fmt::arg("waited", waited), fmt::arg("retried", retried));
   return statement;
 }
 
@@ -237,21 +320,17 @@ Statement missing_statement(const SlotIdentity& identity,
                             const std::vector<LetterToInsert>& letters) {
   Statement statement;
   const std::string own = own_letters(statement, identity);
-  std::string rows;
-  for (const LetterToInsert& each : letters) {
-    rows += rows.empty() ? "(" : ", (";
-    for (std::size_t i = 0; i < kRowColumns; ++i) {
-      rows += (i == 0 ? "" : ", ") +
-              statement.refer(kLetterColumns[i].type_oid, each.letter->columns[i]);
-    }
-    rows += ")";
-  }
-  statement.sql = "SELECT pg_catalog.count(*) AS letters FROM (VALUES " + rows +
-                  ") AS wanted (commit_lsn, index_in_transaction, commit_time) WHERE NOT EXISTS "
-                  "(SELECT FROM outrider.dead_letters AS d WHERE " +
-                  own +
-                  " AND d.commit_lsn = wanted.commit_lsn AND d.index_in_transaction = "
-                  "wanted.index_in_transaction AND d.commit_time = wanted.commit_time)";
+  const std::string columns = letter_columns_sql(statement, letters, kRowColumns);
+  statement.sql = fmt::format(
+      R"(SELECT pg_catalog.count(*) AS letters
+FROM (SELECT {columns}) AS wanted
+WHERE NOT EXISTS (
+  SELECT FROM outrider.dead_letters AS d
+  WHERE {own}
+    AND d.commit_lsn = wanted.commit_lsn
+    AND d.index_in_transaction = wanted.index_in_transaction
+    AND d.commit_time = wanted.commit_time))",
+      fmt::arg("columns", columns), fmt::arg("own", own));
   return statement;
 }
 

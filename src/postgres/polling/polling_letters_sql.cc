@@ -50,10 +50,10 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   }
   if (!filter.numbers.empty()) {
     const auto text = [](std::int64_t each) { return std::to_string(each); };
-    sql += " AND " + number() + " IN (" + join(filter.numbers, ", ", text) + ")";
+    sql += " AND " + number() + " = ANY (" + array_literal(filter.numbers, text) + "::bigint[])";
   }
   if (!filter.event_ids.empty()) {
-    sql += " AND o." + id_ + "::text IN (" + join(filter.event_ids, ", ", quote_literal) + ")";
+    sql += " AND o." + id_ + "::text = ANY (" + array_literal(filter.event_ids) + "::text[])";
   }
   // A row of unknown age matches no time, or a discard of the old rows would take all of them.
   const bool by_time = filter.older_than || filter.since_ms || filter.until_ms;

@@ -14,10 +14,6 @@
 namespace outrider {
 namespace {
 
-std::string at_places(const std::vector<std::string>& tids) {
-  return fmt::format("o.ctid = ANY ('{{\"{}\"}}'::tid[])", join(tids, "\",\""));
-}
-
 /// Replaces characters that PostgreSQL rejects in a text value with "?". An error message can
 /// contain them, since it may quote a row's raw bytes.
 std::string storable_text(std::string_view text, bool only_ascii) {
@@ -30,14 +26,26 @@ std::string storable_text(std::string_view text, bool only_ascii) {
   return stored;
 }
 
-/// Returns a DO block that tries the statements in order until one violates no CHECK constraint.
+/// Returns SQL that tries the statements in order until one violates no CHECK constraint. The
+/// column's name tells marks_progress() that the marks have not been committed yet.
 std::string first_that_passes(const std::vector<std::string>& statements) {
-  std::string block = "BEGIN ";
-  for (std::size_t i = 0; i + 1 < statements.size(); ++i) {
-    block += fmt::format("BEGIN {}; RETURN; EXCEPTION WHEN check_violation THEN NULL; END; ",
-                         statements[i]);
-  }
-  return "DO " + quote_literal(block + statements.back() + "; END");
+  return fmt::format(
+      R"(SELECT {set_tries} IS NULL AS marked;
+DO $outrider$
+DECLARE
+  tries text[] := pg_catalog.current_setting('outrider.tries')::text[];
+  final integer := pg_catalog.cardinality(tries);
+BEGIN
+  FOR try IN 1..final - 1 LOOP
+    BEGIN
+      EXECUTE tries[try];
+      RETURN;
+    EXCEPTION WHEN check_violation THEN NULL;
+    END;
+  END LOOP;
+  EXECUTE tries[final];
+END $outrider$)",
+      fmt::arg("set_tries", set_for_transaction_sql("outrider.tries", array_literal(statements))));
 }
 
 /// The current schema and name of the table `c`. A cast to regclass would not do: within a
@@ -85,20 +93,24 @@ noted AS (
 
 std::string PollingSql::publish(const std::string& target, const PolledOutcomes& outcomes) const {
   std::vector<std::string> tids;
-  std::vector<std::string> members;
+  std::vector<std::string> relations;
   for (const auto& [relation, places] : outcomes.published) {
     tids.insert(tids.end(), places.begin(), places.end());
-    members.push_back(
-        fmt::format("o.tableoid = '{}'{}", relation,
-                    outcomes.published.size() > 1 ? " AND " + at_places(places) : ""));
+    relations.resize(tids.size(), relation);
   }
+  const std::string in_members = outcomes.published.size() == 1
+                                     ? fmt::format("o.tableoid = '{}'", relations.front())
+                                     : fmt::format(R"(((o.tableoid, o.ctid) IN (
+  SELECT pg_catalog.unnest({relations}::oid[]), pg_catalog.unnest({tids}::tid[]))) IS TRUE)",
+                                                   fmt::arg("relations", array_literal(relations)),
+                                                   fmt::arg("tids", array_literal(tids)));
   // If the number of changed rows is wrong, fail the statement with a division by zero. A row that
   // silently stayed unprocessed would be republished forever.
-  return fmt::format(
-      "{} SELECT 1 / (pg_catalog.count(*) = {})::integer AS marked FROM marked",
-      finish_rows("marked", target,
-                  fmt::format("{} AND ({})", at_places(tids), join(members, " OR "))),
-      tids.size());
+  return fmt::format("{} SELECT 1 / (pg_catalog.count(*) = {})::integer AS marked FROM marked",
+                     finish_rows("marked", target,
+                                 fmt::format("o.ctid = ANY ({}::tid[]) AND ({})",
+                                             array_literal(tids), in_members)),
+                     tids.size());
 }
 
 // Returns SQL that records a row's failed delivery. If a CHECK constraint rejects the update, the

@@ -303,6 +303,9 @@ std::string PollingSql::choose_rows(const Turn& turn, const std::string& wanted)
   const std::string from = in_lanes && !turn.many_due ? " FROM " + due_part_of(table_) : from_;
   const std::string in_order =
       table_.due && !in_lanes ? earliest_due_first(*table_.due) : " ORDER BY " + order();
+  const std::string rows_max = turn.in_parts
+                                   ? "pg_catalog.current_setting('outrider.rows_max')::bigint"
+                                   : std::to_string(turn.rows_max);
   // The sum of integers is far cheaper than that of bigints, which is a numeric.
   return fmt::format(
       "SELECT s.*, pg_catalog.sum(s.size) OVER (ROWS UNBOUNDED PRECEDING) - s.size AS before FROM "
@@ -310,7 +313,7 @@ std::string PollingSql::choose_rows(const Turn& turn, const std::string& wanted)
       "{})::integer AS size{} o WHERE (SELECT {} NOT IN ('', 'paused', 'log', 'changed')) AND {}{}"
       "{} LIMIT {}{}) s",
       queue(), stored_size_sql(table_.table.columns), polling_.batch_bytes_max, from, mine, wanted,
-      in_lanes ? in_mine : "", in_order, turn.rows_max, in_lanes ? "" : row_lock());
+      in_lanes ? in_mine : "", in_order, rows_max, in_lanes ? "" : row_lock());
 }
 
 // A row may be updated between its choice and its lock. The server then locks the new version, and
@@ -352,13 +355,25 @@ std::string PollingSql::read_batch(const Turn& turn, const std::string& wanted) 
 }
 
 std::string PollingSql::take(const Turn& turn, const std::vector<std::string>& held_up) const {
-  const std::string wanted =
-      open(true) + (held_up.empty() ? std::string()
-                                    : " AND " + queue() + " NOT IN (" + join(held_up, ",") + ")");
-  const std::string rows = read_batch(turn, wanted);
-  if (!turn.in_parts) return gate(turn, wanted) + "; " + rows;
-  return fmt::format("{}; DECLARE outrider_batch NO SCROLL CURSOR FOR {}; {}", gate(turn, wanted),
-                     rows, next_part_sql());
+  const auto all_but = [&](const std::string& queues) {
+    if (held_up.empty()) return open(true);
+    return fmt::format("{} AND {} <> ALL ({}::integer[])", open(true), queue(), queues);
+  };
+  const std::string queues = array_literal(held_up);
+  const std::string wanted = all_but(queues);
+  if (!turn.in_parts) return gate(turn, wanted) + "; " + read_batch(turn, wanted);
+  return fmt::format(
+      R"({gate}, {set_rows_max}, {set_held_up};
+DECLARE outrider_batch NO SCROLL CURSOR FOR {rows};
+{first_part})",
+      fmt::arg("gate", gate(turn, wanted)),
+      fmt::arg("set_rows_max",
+               set_for_transaction_sql("outrider.rows_max", std::to_string(turn.rows_max))),
+      fmt::arg("set_held_up", set_for_transaction_sql("outrider.held_up", queues)),
+      fmt::arg("rows",
+               read_batch(turn, all_but("(SELECT pg_catalog.current_setting('outrider.held_up')"
+                                        "::integer[])"))),
+      fmt::arg("first_part", next_part_sql()));
 }
 
 std::string next_part_sql() { return fmt::format("FETCH {} FROM outrider_batch", kPartRows); }
@@ -395,13 +410,20 @@ PollingLook take_look(const QueryResult& rows) {
   return look;
 }
 
+// Each table has a statement of its own, or pg_stat_statements would get an entry for each set of
+// tables that were ever quiet together.
 std::string survey_sql(const std::vector<const PolledTable*>& tables, const std::string& slot) {
-  const auto pending = [](const PolledTable* table) {
-    return fmt::format("EXISTS (SELECT FROM {}{} WHERE {}) OR {}", due_part_of(*table),
-                       table->due ? " o" : "", table->waits(), has_changed(*table));
+  constexpr char kSoFar[] = "pg_catalog.current_setting('outrider.pending')";
+  const auto note = [](const std::string& letters) {
+    return "SELECT " + set_for_transaction_sql("outrider.pending", letters) + "; ";
   };
-  return fmt::format("SELECT pg_catalog.array_to_string(ARRAY[{}], '') AS pending, {} AS by_log",
-                     join(tables, ", ", pending), polled_slot_exists(slot));
+  std::string sql = note("''");
+  for (const PolledTable* table : tables) {
+    sql += note(fmt::format(
+        "{} || CASE WHEN EXISTS (SELECT FROM {}{} WHERE {}) OR {} THEN 't' ELSE 'f' END", kSoFar,
+        due_part_of(*table), table->due ? " o" : "", table->waits(), has_changed(*table)));
+  }
+  return sql + fmt::format("SELECT {} AS pending, {} AS by_log", kSoFar, polled_slot_exists(slot));
 }
 
 PollingSurvey take_survey(const QueryResult& rows) {

@@ -29,20 +29,27 @@ void PendingPoints::find_first_fence() {
 
 std::string PendingPoints::take_passed_sql(Lsn position, const std::string& slot,
                                            const std::string& condition) {
-  std::vector<std::string> values;
+  std::vector<std::string> tables;
+  std::vector<std::string> lasts;
+  std::vector<std::string> nexts;
   for (const auto& [table, change] : changes_) {
     if (change.fence > position) continue;
-    values.push_back(fmt::format("({}, {}, {})", quote_literal(table), quote_literal(change.from),
-                                 quote_literal(change.to)));
+    tables.push_back(table);
+    lasts.push_back(change.from);
+    nexts.push_back(change.to);
   }
   std::erase_if(changes_, [position](const auto& each) { return each.second.fence <= position; });
   find_first_fence();
   return fmt::format(
       R"(UPDATE outrider.receipt_tables t
 SET definition = c.next
-FROM (VALUES {values}) c (outbox, last, next)
+FROM (
+  SELECT pg_catalog.unnest({tables}::text[]) AS outbox,
+    pg_catalog.unnest({lasts}::text[]) AS last,
+    pg_catalog.unnest({nexts}::text[]) AS next) c
 WHERE t.slot = {slot} AND t.outbox = c.outbox AND t.definition = c.last AND {condition})",
-      fmt::arg("values", join(values, ", ")), fmt::arg("slot", quote_literal(slot + kPointSuffix)),
+      fmt::arg("tables", array_literal(tables)), fmt::arg("lasts", array_literal(lasts)),
+      fmt::arg("nexts", array_literal(nexts)), fmt::arg("slot", quote_literal(slot + kPointSuffix)),
       fmt::arg("condition", condition));
 }
 

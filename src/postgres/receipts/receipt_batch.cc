@@ -86,12 +86,11 @@ std::string ReceiptBatch::with_sql(const std::string& slot, const std::string& s
     sql += fmt::format(
         R"(uncovered AS (
   INSERT INTO outrider.receipt_tables AS t (slot, outbox)
-  SELECT {slot}, pg_catalog.unnest(ARRAY[{tables}])
+  SELECT {slot}, pg_catalog.unnest({tables}::text[])
   ON CONFLICT (slot, outbox) DO UPDATE
   SET first_second = NULL
   WHERE t.first_second IS NOT NULL), )",
-        fmt::arg("slot", quote_literal(slot)),
-        fmt::arg("tables", join(uncovered_, ", ", quote_literal)));
+        fmt::arg("slot", quote_literal(slot)), fmt::arg("tables", array_literal(uncovered_)));
   }
   return sql;
 }

@@ -125,6 +125,10 @@ LIMIT {limit})",
       fmt::arg("limit", FoundEvents::kShownMax + 1));
 }
 
+std::string limit_statements_sql(std::chrono::milliseconds time) {
+  return "SELECT " + set_for_transaction_sql("statement_timeout", std::to_string(time.count()));
+}
+
 }  // namespace
 
 KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end,
@@ -155,9 +159,8 @@ Result<> KeyRows::read_receipts(Now now) {
   };
   const auto read = [this, take](const Answer& readable, Now at) {
     if (readable.error || readable.rows.rows.empty()) return list_tables(at);
-    const std::string sql =
-        fmt::format("SET LOCAL statement_timeout = {}; {}", time_left(at).count(),
-                    registered_tables_sql(config_.source.slot));
+    const std::string sql = fmt::format("{}; {}", limit_statements_sql(time_left(at)),
+                                        registered_tables_sql(config_.source.slot));
     return runner_.submit(sql, at, time_left(at) + kCancelWait, take);
   };
   return runner_.submit("SELECT 1 WHERE " + receipts_installed_sql(true), now,
@@ -183,9 +186,9 @@ Result<> KeyRows::next_table(Now now) {
       R"(BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY;
 SET LOCAL row_security = off;
 SET LOCAL max_parallel_workers_per_gather = 0;
-SET LOCAL statement_timeout = {timeout_ms};
+{limit_statements};
 {describe})",
-      fmt::arg("timeout_ms", time_left(now).count()),
+      fmt::arg("limit_statements", limit_statements_sql(time_left(now))),
       fmt::arg("describe", polled_table_sql(tables_.back())));
   return runner_.submit(sql, now, time_left(now) + kCancelWait, then(&KeyRows::search_table));
 }

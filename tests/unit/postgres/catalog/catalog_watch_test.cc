@@ -501,7 +501,7 @@ TEST_F(CatalogWatchTest, AsksForTheSlotAtTheFirstLookOnlyAndNotForANewSlot) {
   begin(Plugin::pgoutput);
   look(healthy());
   EXPECT_THAT(watch_.statement(), HasSubstr("WHERE false AND slot_name"));
-  EXPECT_THAT(watch_.statement(), HasSubstr("16400::pg_catalog.oid"));
+  EXPECT_THAT(watch_.statement(), HasSubstr(R"('{"16400"}'::oid[])"));
 }
 
 TEST_F(CatalogWatchTest, AsksFourteenOnlyForWhatItHas) {

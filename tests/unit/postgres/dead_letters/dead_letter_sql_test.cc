@@ -52,8 +52,11 @@ TEST(DeadLetterSql, InsertsAllLettersWithOneStatementThatKnowsTheirNames) {
   const Statement statement = insert_statement(
       kIdentity, {{&mapped, std::chrono::milliseconds(70)}, {&raw, {}}}, std::chrono::seconds(5));
   EXPECT_THAT(statement.sql, HasSubstr("ON CONSTRAINT dead_letters_row DO NOTHING"));
-  EXPECT_THAT(statement.sql, HasSubstr("NULL::timestamptz)"));
-  EXPECT_EQ(statement.parameters.size(), 3 + 2 * (mapped.columns.size() + 1));
+  EXPECT_THAT(statement.sql, HasSubstr("CASE WHEN retried THEN"));
+  EXPECT_EQ(*statement.parameters.back().bytes,
+            binary_array(kBoolOid, {binary_bool(true), binary_bool(false)}));
+  EXPECT_EQ(statement.sql,
+            insert_statement(kIdentity, {{&raw, {}}, {&raw, {}}, {&raw, {}}}, {}).sql);
   EXPECT_THAT(statement.sql, HasSubstr("$" + std::to_string(statement.parameters.size())));
   EXPECT_THAT(statement.sql, Not(HasSubstr("$" + std::to_string(statement.parameters.size() + 1))));
   EXPECT_EQ(*statement.parameters[2].bytes, "5000 milliseconds");

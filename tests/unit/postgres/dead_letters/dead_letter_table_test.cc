@@ -62,11 +62,23 @@ class TableModel {
     return read_int8(statement.parameters.at(parameter).value()).value();
   }
 
+  /// The parameter is one number, or an array with a length before each.
+  static std::vector<std::int64_t> numbers_at(const FakeStatement& statement,
+                                              std::size_t parameter) {
+    const std::string bytes = statement.parameters.at(parameter).value();
+    if (const std::optional<std::int64_t> only = read_int8(bytes)) return {*only};
+    std::vector<std::int64_t> numbers;
+    for (std::size_t at = 24; at < bytes.size(); at += 12) {
+      numbers.push_back(read_int8(bytes.substr(at, 8)).value());
+    }
+    return numbers;
+  }
+
   Answer insert(const FakeStatement& statement) {
-    const std::size_t per_row = encode_letter({}).columns.size() + 1;
     std::int64_t stored = 0;
-    for (std::size_t i = 3; i < statement.parameters.size() && !drops_inserts; i += per_row) {
-      const bool is_new = rows.try_emplace(number_at(statement, i)).second;
+    for (const std::int64_t number : numbers_at(statement, 3)) {
+      if (drops_inserts) break;
+      const bool is_new = rows.try_emplace(number).second;
       EXPECT_TRUE(is_new || statement.has("DO NOTHING"));
       stored += is_new ? 1 : 0;
     }
@@ -75,8 +87,8 @@ class TableModel {
 
   Answer count_missing(const FakeStatement& statement) const {
     std::int64_t missing = 0;
-    for (std::size_t i = 2; i < statement.parameters.size(); i += 3) {
-      missing += rows.contains(number_at(statement, i)) ? 0 : 1;
+    for (const std::int64_t number : numbers_at(statement, 2)) {
+      missing += rows.contains(number) ? 0 : 1;
     }
     return rows_answer({"letters"}, {{binary_int8(missing)}});
   }

@@ -76,7 +76,8 @@ class OutboxModel {
 
   Answer take(const FakeStatement& statement) {
     // As if batch_bytes_max ended a batch there.
-    const auto limit = std::min<std::size_t>(number_behind(statement.sql, "LIMIT"), 2'500);
+    const char* before_limit = statement.has("DECLARE") ? "'outrider.rows_max', (" : "LIMIT";
+    const auto limit = std::min<std::size_t>(number_behind(statement.sql, before_limit), 2'500);
     cursor_.clear();
     for (const Row& each : rows) {
       if (waits(each) && cursor_.size() < limit) cursor_.push_back(each.number);
@@ -128,7 +129,7 @@ class OutboxModel {
   Answer command(const FakeStatement& statement) {
     int count = 0;
     for (Row& each : rows) {
-      const bool meant = statement.has(" IN (" + std::to_string(each.number) + ")");
+      const bool meant = statement.has("ANY ('{\"" + std::to_string(each.number) + "\"}'");
       if (!meant || each.processed || each.attempts == 0) continue;
       ++count;
       each.processed = statement.has("WITH gone");

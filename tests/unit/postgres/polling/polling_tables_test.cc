@@ -177,7 +177,7 @@ class TenantsModel {
       if (statement.has("WITH again")) {
         row.dead = false;
         ++count;
-      } else if (statement.has(fmt::format(" IN ({})", letter_number(tenant, row)))) {
+      } else if (statement.has(fmt::format("ANY ('{{\"{}\"}}'", letter_number(tenant, row)))) {
         row.processed = true;
       }
     }

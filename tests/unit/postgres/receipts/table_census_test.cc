@@ -55,8 +55,8 @@ TEST(PendingPoints, AreStoredOnlyBehindTheStream) {
   points.put("late", {"a", "b", Lsn::from_wire(20)});
   EXPECT_FALSE(points.has_passed(Lsn::from_wire(9)));
   const std::string sql = points.take_passed_sql(Lsn::from_wire(10), "outrider", "true");
-  EXPECT_THAT(sql, ::testing::HasSubstr("'early'"));
-  EXPECT_THAT(sql, ::testing::Not(::testing::HasSubstr("'late'")));
+  EXPECT_THAT(sql, ::testing::HasSubstr("\"early\""));
+  EXPECT_THAT(sql, ::testing::Not(::testing::HasSubstr("\"late\"")));
   EXPECT_FALSE(points.has_passed(Lsn::from_wire(19)));
   EXPECT_TRUE(points.has_passed(Lsn::from_wire(20)));
 }
