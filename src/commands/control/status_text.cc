@@ -41,6 +41,7 @@ bool needs_attention(const JsonDom& pipeline) {
   const auto is_urgent = [](const JsonDom& verdict) { return verdict["concern"].text() == "act"; };
   return std::ranges::any_of(pipeline["slot_verdicts"].elements(), is_urgent) ||
          !pipeline["table_problems"]["first"].elements().empty() ||
+         !pipeline["connections"]["message"].text().empty() ||
          pipeline["stuck_event"].has("event_id");
 }
 
@@ -234,6 +235,11 @@ std::string problem_rows(const JsonDom& problems, const char* label, const char*
   return out;
 }
 
+std::string connection_rows(const JsonDom& connections) {
+  return status_row("connections", connections["message"].text()) +
+         status_row("  remedy", connections["hint"].text());
+}
+
 /// `shown_remedy` stands above already, and is not repeated.
 std::string gap_rows(const std::vector<JsonDom>& gaps, const std::string& shown_remedy) {
   std::string out;
@@ -250,6 +256,7 @@ std::string pipeline_rows(const JsonDom& pipeline) {
   return source_rows(pipeline) + backlog_rows(pipeline) + counter_rows(pipeline["counters"]) +
          dead_letter_row(pipeline["dead_letters"], pipeline["mode"].text() == "polling") +
          trouble_rows(pipeline) + stuck_event_rows(pipeline["stuck_event"]) +
+         connection_rows(pipeline["connections"]) +
          gap_rows(pipeline["gaps"].elements(), pipeline["fault"]["remedy"].text()) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
                       " in all; see outrider doctor") +

@@ -54,6 +54,7 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
   if (!pipelines) return report_error(pipelines.error());
   int code = kExitOk;
   std::vector<NumberedOutbox> numbered;
+  std::optional<CapacitySurvey> capacity;
   const auto claims = claim_polled_tables(report->loaded.config);
   for (const PipelineConfig& pipeline : *pipelines) {
     if (!flags.json) {
@@ -64,6 +65,10 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
                                    problems_of(*report, pipeline));
     read_relay(input, config_file_of(request).value_or(""));
     input.config_name = report->loaded.config_name;
+    if (input.has_server()) {
+      if (!capacity) capacity = survey_capacity(report->loaded.config.pipelines);
+      input.capacity = *capacity;
+    }
     input.numbered_before = numbered;
     numbered.insert(numbered.end(), input.numbered.begin(), input.numbered.end());
     const std::vector<Check> checks = judge_all(input);

@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_ids.h"
+#include "commands/doctor/server_capacity.h"
 #include "config/config.h"
 #include "core/ports/position.h"
 #include "postgres/client/query_result.h"
@@ -28,6 +29,7 @@
 namespace outrider {
 
 class SqlSession;
+struct ServerSetting;
 
 /// What the session to the dead-letter table's database said.
 struct LetterFacts {
@@ -107,6 +109,7 @@ struct DoctorInput {
   Result<std::optional<StoredPosition>> checkpoint;
   /// Of the source's database, then of those that hold dead letters or checkpoints.
   std::vector<Neighbours> neighbours;
+  CapacitySurvey capacity;  ///< Of all pipelines of the file.
 
   std::vector<Check> sink_checks;  ///< Already evaluated by the sink's driver.
 
@@ -134,6 +137,14 @@ Outcome failed(const std::vector<Error>& faults, const std::string& for_the_rest
 Outcome failed(std::string found, std::string advice);
 Outcome warned(std::string found, std::string advice);
 Outcome as_warning(Outcome outcome);
+
+/// How to change a setting of the source's server, on its platform.
+Fix setting_fix(const DoctorInput& in, const ServerSetting& change, const std::string& note);
+
+/// Check 23, and what checks 15 and 16 find for the file as a whole (doctor_capacity.cc).
+Outcome check_connections(const DoctorInput& in);
+std::optional<Outcome> lack_of_senders(const DoctorInput& in);
+std::optional<Outcome> lack_of_slots(const DoctorInput& in);
 
 /// Checks 34, 36 and 38: whether the slot survives a failover (doctor_failover.cc).
 Outcome check_failover_slot(const DoctorInput& in);

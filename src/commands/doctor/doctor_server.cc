@@ -1,4 +1,4 @@
-// Checks 1 to 22: the configuration, the PostgreSQL server and its settings.
+// Checks 1 to 23: the configuration, the PostgreSQL server and its settings.
 #include <fmt/core.h>
 #include <algorithm>
 
@@ -22,15 +22,6 @@ constexpr std::int64_t kKeepSmallMb = 1'024;
 constexpr std::int64_t kKeepAdvisedGb = 10;
 constexpr std::int64_t kSenderTimeoutLongMs = 300'000;
 constexpr int kHasIdleTimeout = 180000;
-
-Fix setting_fix(const DoctorInput& in, const ServerSetting& change, const std::string& note) {
-  const std::string command = setting_command(in.server, change);
-  if (command.empty()) {
-    const std::string more = change.needs_restart || note.empty() ? "" : "; " + note;
-    return {FixKind::none, {}, setting_hint(in.server, change).text() + more};
-  }
-  return {in.server.platform == Platform::patroni ? FixKind::shell : FixKind::sql, command, note};
-}
 
 // Configuration --------------------------------------------------------------------------------
 
@@ -197,6 +188,7 @@ Outcome walsender(const DoctorInput& in) {
 }
 
 Outcome senders(const DoctorInput& in) {
+  if (const std::optional<Outcome> lack = lack_of_senders(in)) return *lack;
   const std::int64_t most = in.server.senders_max;
   const std::string used = std::to_string(in.server.senders_used) + " of " + std::to_string(most) +
                            " walsenders are in use";
@@ -207,6 +199,7 @@ Outcome senders(const DoctorInput& in) {
 }
 
 Outcome slots(const DoctorInput& in) {
+  if (const std::optional<Outcome> lack = lack_of_slots(in)) return *lack;
   const std::int64_t most = in.server.slots_max;
   const std::string used = std::to_string(in.server.slots_used) + " of " + std::to_string(most) +
                            " replication slots are in use";
@@ -357,9 +350,19 @@ constexpr std::array kServerRows = {
     CheckRow{20, kSettings, "max_slot_wal_keep_size", keep_size, Needs::server},
     CheckRow{21, kSettings, "idle slot timeout", idle_timeout, Needs::server},
     CheckRow{22, kSettings, "wal_sender_timeout", sender_timeout, Needs::server},
+    CheckRow{23, kSettings, "room for connections", check_connections, Needs::server},
 };
 
 }  // namespace
+
+Fix setting_fix(const DoctorInput& in, const ServerSetting& change, const std::string& note) {
+  const std::string command = setting_command(in.server, change);
+  if (command.empty()) {
+    const std::string more = change.needs_restart || note.empty() ? "" : "; " + note;
+    return {FixKind::none, {}, setting_hint(in.server, change).text() + more};
+  }
+  return {in.server.platform == Platform::patroni ? FixKind::shell : FixKind::sql, command, note};
+}
 
 std::span<const CheckRow> configuration_checks() { return kConfigurationRows; }
 std::span<const CheckRow> server_checks() { return kServerRows; }

@@ -95,7 +95,8 @@ void Connection::close() {
     conn_ = nullptr;
   }
   state_ = State::closed;
-  pinning_ = pooled_ = settings_first_ = copy_both_seen_ = large_values_ = false;
+  pinning_.reset();
+  pooled_ = settings_first_ = copy_both_seen_ = large_values_ = false;
   deadline_.reset();
   answer_.reset();
   pending_ = Answer{};
@@ -286,10 +287,34 @@ Result<> Connection::on_connected(Now now) {
     deadline_.reset();
     return {};
   }
-  pinning_ = true;
-  // A pooler makes up the process id that it names at login. It never shares a walsender.
-  const auto own_pid = options_.replication ? std::nullopt : std::optional(backend_pid());
-  return begin_statement(pin_settings_sql(options_, own_pid), now, options_.connect_timeout);
+  pinning_.emplace(convenient_settings(options_));
+  return pin_settings(now);
+}
+
+Result<> Connection::pin_settings(Now now) {
+  state_ = State::connecting;
+  return begin_statement(pin_settings_sql(options_, pinning_->left_out(), backend_pid()), now,
+                         options_.connect_timeout);
+}
+
+Result<> Connection::on_pinned(Now now) {
+  const Answer answer = take_answer().value_or(Answer{});
+  const SessionSetup::Step step = pinning_->take(answer.error.has_value());
+  if (step == SessionSetup::Step::ask_again) return pin_settings(now);
+  if (step == SessionSetup::Step::failed) {
+    Error error = classify_server_error("cannot apply the session's settings", *answer.error);
+    close();
+    return fail(std::move(error));
+  }
+  pinning_.reset();
+  PinnedSettings pinned = take_pinned_settings(options_, answer.rows);
+  pooled_ = pinned.is_pooled;
+  missing_settings_ = std::move(pinned.missing);
+  if (pooled_ && options_.replication) {
+    close();
+    return fail(pooler_in_stream_error());
+  }
+  return {};
 }
 
 bool Connection::needs_local_settings() const {
@@ -306,7 +331,7 @@ bool Connection::send_with_settings(Send send) {
   copy_both_seen_ = false;
   state_ = State::querying;
   if (!needs_local_settings()) return send() != 0;
-  const std::string sql = local_settings_sql(options_, server_version());
+  const std::string sql = local_settings_sql(options_, missing_settings_);
   settings_first_ = true;
   return PQenterPipelineMode(conn_) != 0 &&
          PQsendQueryParams(conn_, sql.c_str(), 0, nullptr, nullptr, nullptr, nullptr, 0) != 0 &&
@@ -320,7 +345,7 @@ Result<> Connection::begin_statement(const std::string& sql, Now now,
   snapshot_notices_ = {};
   const int sent =
       needs_local_settings() && !is_concurrent_ddl(sql)
-          ? PQsendQuery(conn_, (set_local_sql(options_, server_version()) + sql).c_str())
+          ? PQsendQuery(conn_, (set_local_sql(options_, missing_settings_) + sql).c_str())
           : PQsendQuery(conn_, sql.c_str());
   return after_send(sent != 0, now, timeout);
 }
@@ -435,20 +460,7 @@ Result<> Connection::drive_query(Now now) {
   }
   if (complete) {
     finish_statement();
-    if (pinning_) {
-      pinning_ = false;
-      std::optional<Answer> pinned = take_answer();
-      if (pinned && pinned->error) {
-        Error error = classify_server_error("cannot apply the session's settings", *pinned->error);
-        close();
-        return fail(std::move(error));
-      }
-      pooled_ = pinned && pinned->rows.rows.empty();
-      if (pooled_ && options_.replication) {
-        close();
-        return fail(pooler_in_stream_error());
-      }
-    }
+    if (pinning_) return on_pinned(now);
   }
   return {};
 }

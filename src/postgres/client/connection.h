@@ -30,6 +30,7 @@
 #include "postgres/client/libpq_heap.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/query_result.h"
+#include "postgres/client/session_setup.h"
 #include "postgres/client/snapshot_notices.h"
 #include "postgres/client/sqlstate.h"
 
@@ -140,6 +141,8 @@ class SqlConnection {
   virtual std::optional<MonoTime> deadline() const = 0;
   virtual int backend_pid() const = 0;
   virtual int server_version() const = 0;
+  /// The convenient settings that this server lacks or refuses.
+  virtual SettingNames missing_settings() const { return {}; }
 };
 
 class Connection final : public SqlConnection {
@@ -165,6 +168,7 @@ class Connection final : public SqlConnection {
   std::optional<MonoTime> deadline() const override;
   int backend_pid() const override;
   int server_version() const override;
+  SettingNames missing_settings() const override { return missing_settings_; }
   std::string host() const;
   /// The server's process is not the one that was named at login. Known with pin_settings only.
   bool pooled() const { return pooled_; }
@@ -207,6 +211,8 @@ class Connection final : public SqlConnection {
   Result<> drive_connecting(Now now);
   Result<> poll_connect(Now now);
   Result<> on_connected(Now now);
+  Result<> pin_settings(Now now);
+  Result<> on_pinned(Now now);
   Result<> watch_locks(Now now);
   Result<> drive_query(Now now);
   Result<> drive_idle();
@@ -231,7 +237,8 @@ class Connection final : public SqlConnection {
   State state_ = State::closed;
   std::unique_ptr<LockWatch> lock_watch_;
   std::chrono::milliseconds lock_watch_delay_ = kLockWatchDelay;
-  bool pinning_ = false;
+  std::optional<SessionSetup> pinning_;
+  SettingNames missing_settings_;
   bool pooled_ = false;
   bool settings_first_ = false;  ///< The next result is that of the settings, not the statement's.
   bool copy_both_seen_ = false;
@@ -250,16 +257,24 @@ class Connection final : public SqlConnection {
 /// The fields of an error result.
 ServerError server_error_of(const pg_result* result);
 
-/// The statement that pins whatever changes the text of values, plus timeouts; settings that a
-/// server does not know are passed over. With `only_pid` it sets nothing and returns no row in any
-/// other process.
-std::string pin_settings_sql(const ConnectionOptions& options,
-                             std::optional<int> only_pid = std::nullopt);
+/// The settings without which a session may go on.
+SettingNames convenient_settings(const ConnectionOptions& options);
 
-/// The same for one transaction, as its first statement.
-std::string local_settings_sql(const ConnectionOptions& options, int server_version);
+/// The statement that pins whatever changes the text of values, plus timeouts; settings that a
+/// server does not know are passed over. In a session that a pooler shares it only tries them.
+std::string pin_settings_sql(const ConnectionOptions& options, const SettingNames& left_out = {},
+                             int pid_at_login = 0);
+
+struct PinnedSettings {
+  bool is_pooled = false;
+  SettingNames missing;
+};
+PinnedSettings take_pinned_settings(const ConnectionOptions& options, const QueryResult& rows);
+
+/// The settings for one transaction, as its first statement.
+std::string local_settings_sql(const ConnectionOptions& options, const SettingNames& missing);
 
 /// The same as SET LOCAL statements. These take no snapshot, so SET TRANSACTION may follow.
-std::string set_local_sql(const ConnectionOptions& options, int server_version);
+std::string set_local_sql(const ConnectionOptions& options, const SettingNames& missing);
 
 }  // namespace outrider

@@ -128,8 +128,11 @@ Result<> LockWatch::advance(Now now) {
 
 Result<> LockWatch::ask_for_waiters(Now now) {
   if (!gives_way_) return {};
+  // Without that check the server would go on with the statement after its socket is closed.
+  const bool cancels = runner_.connection().missing_settings().contains(kClientCheckSetting);
   const std::string sql =
-      fmt::format("SELECT w.pid FROM pg_stat_activity w WHERE {} AND {}", watched_backend_sql(pid_),
+      fmt::format("SELECT {} FROM pg_stat_activity w WHERE {} AND {}",
+                  cancels ? "pg_cancel_backend(w.pid)" : "w.pid", watched_backend_sql(pid_),
                   blocks_others_sql(Held::table, "w.pid"));
   return runner_.submit(sql, now, kBlockerLookTimeout, [this](const Answer& answer, Now) {
     is_in_the_way_ = !answer.error && !answer.rows.rows.empty();

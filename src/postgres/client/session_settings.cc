@@ -1,5 +1,5 @@
 // What a session or a transaction is set to, so that values have one text everywhere.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>
@@ -27,10 +27,14 @@ std::chrono::milliseconds server_statement_timeout(const ConnectionOptions& opti
 struct SessionSetting {
   const char* name;
   std::string value;
-  int since = 0;  ///< Server version that brought it, where that is younger than the oldest one.
+  /// No event's text or safety depends on it, so a session goes on if the server refuses it.
+  bool is_convenience = false;
 };
 
-std::vector<SessionSetting> settings_of(const ConnectionOptions& options) {
+constexpr bool kConvenience = true;
+
+std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
+                                        const SettingNames& left_out = {}) {
   std::vector<SessionSetting> settings = {
       {"datestyle", "ISO, MDY"},
       {"intervalstyle", "postgres"},
@@ -42,30 +46,36 @@ std::vector<SessionSetting> settings_of(const ConnectionOptions& options) {
       {"search_path", "pg_catalog"},     // So does this.
       {"standard_conforming_strings", "on"},
       // A walsender names its consistent point only at this level.
-      {"client_min_messages", options.replication ? "log" : "warning"},
-      {"jit", "off"},  // Compiling a query of the catalog takes far longer than running it.
+      {"client_min_messages", options.replication ? "log" : "warning", !options.replication},
+      // Compiling a query of the catalog takes far longer than running it.
+      {"jit", "off", kConvenience},
       {"default_transaction_isolation", "read committed"},
       {"statement_timeout", std::to_string(server_statement_timeout(options).count())},
-      {"transaction_timeout", "0", 170'000},
+      {"transaction_timeout", "0", kConvenience},
       {"idle_in_transaction_session_timeout", std::to_string(options.hold_max.count())},
-      {"idle_session_timeout", "0", 140'000},
+      {"idle_session_timeout", "0", kConvenience},
       {"lock_timeout", std::to_string(options.lock_timeout.count())},
       // A backend that waits for a lock notices that its client is gone, so that a slot half made
       // by a killed relay does not come to life later.
-      {"client_connection_check_interval", "1000", 140'000},
+      {kClientCheckSetting, "1000", kConvenience},
   };
   // No timeout of PostgreSQL applies while a backend waits to write, so the kernel has to end that.
   // A walsender waits so under ordinary backpressure.
   if (options.hold_max.count() > 0 && !options.replication) {
-    settings.push_back({"tcp_user_timeout", std::to_string(options.hold_max.count())});
+    settings.push_back(
+        {"tcp_user_timeout", std::to_string(options.hold_max.count()), kConvenience});
   }
   if (options.durable_writes) {
     settings.push_back({"synchronous_commit", "on"});
   }
   if (options.local_writes) {
     settings.push_back({"synchronous_commit", "local"});
-    settings.push_back({"default_transaction_read_only", "off"});
+    settings.push_back({"default_transaction_read_only", "off", kConvenience});
   }
+  if (options.replication && options.wal_sender_timeout.count() > 0) {
+    settings.push_back({"wal_sender_timeout", std::to_string(options.wal_sender_timeout.count())});
+  }
+  std::erase_if(settings, [&](const SessionSetting& each) { return left_out.contains(each.name); });
   return settings;
 }
 
@@ -87,48 +97,58 @@ ConnectionOptions source_connection(const SourceConfig& source, const DsnProvide
   return options;
 }
 
+SettingNames convenient_settings(const ConnectionOptions& options) {
+  SettingNames names;
+  for (const SessionSetting& setting : settings_of(options)) {
+    if (setting.is_convenience) names.insert(setting.name);
+  }
+  return names;
+}
+
 // As SELECT, not SET: one statement is all that a walsender before 15 takes, and a setting that
 // this version does not have drops out of the join instead of failing.
-std::string pin_settings_sql(const ConnectionOptions& options, std::optional<int> only_pid) {
-  std::vector<SessionSetting> settings = settings_of(options);
-  if (options.replication && options.wal_sender_timeout.count() > 0) {
-    settings.push_back({"wal_sender_timeout", std::to_string(options.wal_sender_timeout.count())});
-  }
-  std::string sql = "SELECT pg_catalog.set_config(s.name, v.value, false) FROM (VALUES ";
-  sql += join(settings, ", ", [](const SessionSetting& setting) {
+std::string pin_settings_sql(const ConnectionOptions& options, const SettingNames& left_out,
+                             int pid_at_login) {
+  // A pooler makes up the process id that it names at login. It never shares a walsender, but may
+  // ignore the request for one.
+  const std::string own_process =
+      options.replication ? "IN (SELECT pid FROM pg_catalog.pg_stat_replication)"
+                          : fmt::format("= {}", pid_at_login);
+  const auto row = [](const SessionSetting& setting) {
     return fmt::format("('{}', '{}')", setting.name, setting.value);
-  });
-  sql +=
-      ") AS v(name, value) JOIN pg_catalog.pg_settings s "
-      "ON pg_catalog.lower(s.name) = v.name WHERE s.context = 'user'";
-  if (only_pid) {
-    sql += fmt::format(" AND pg_catalog.pg_backend_pid() = {}", *only_pid);
+  };
+  return fmt::format(
+      R"(SELECT v.name, p.is_own, pg_catalog.set_config(s.name, v.value, NOT p.is_own)
+FROM (VALUES {settings}) AS v(name, value)
+JOIN pg_catalog.pg_settings s ON pg_catalog.lower(s.name) = v.name
+CROSS JOIN (SELECT pg_catalog.pg_backend_pid() {own_process} AS is_own) p
+WHERE s.context = 'user')",
+      fmt::arg("settings", join(settings_of(options, left_out), ", ", row)),
+      fmt::arg("own_process", own_process));
+}
+
+PinnedSettings take_pinned_settings(const ConnectionOptions& options, const QueryResult& rows) {
+  PinnedSettings pinned;
+  pinned.is_pooled = rows.rows.empty() || !rows.is_true(0, "is_own");
+  pinned.missing = convenient_settings(options);
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    pinned.missing.erase(rows.text(row, "name"));
   }
-  if (options.replication) {
-    // A pooler may ignore the request for replication, and hand out a session that others share.
-    sql += " AND pg_catalog.pg_backend_pid() IN (SELECT pid FROM pg_catalog.pg_stat_replication)";
-  }
-  return sql;
+  return pinned;
 }
 
 // Comes with each transaction, so it does without the join.
-std::string local_settings_sql(const ConnectionOptions& options, int server_version) {
-  std::vector<std::string> calls;
-  for (const SessionSetting& setting : settings_of(options)) {
-    if (server_version >= setting.since) {
-      calls.push_back(
-          fmt::format("pg_catalog.set_config('{}', '{}', true)", setting.name, setting.value));
-    }
-  }
-  return "SELECT " + join(calls, ", ");
+std::string local_settings_sql(const ConnectionOptions& options, const SettingNames& missing) {
+  return "SELECT " + join(settings_of(options, missing), ", ", [](const SessionSetting& setting) {
+           return fmt::format("pg_catalog.set_config('{}', '{}', true)", setting.name,
+                              setting.value);
+         });
 }
 
-std::string set_local_sql(const ConnectionOptions& options, int server_version) {
+std::string set_local_sql(const ConnectionOptions& options, const SettingNames& missing) {
   std::string sql;
-  for (const SessionSetting& setting : settings_of(options)) {
-    if (server_version >= setting.since) {
-      sql += fmt::format("SET LOCAL {} = '{}'; ", setting.name, setting.value);
-    }
+  for (const SessionSetting& setting : settings_of(options, missing)) {
+    sql += fmt::format("SET LOCAL {} = '{}'; ", setting.name, setting.value);
   }
   return sql;
 }

@@ -5,6 +5,8 @@
 #include <chrono>
 #include <utility>
 
+#include "postgres/client/connection_share.h"
+
 namespace outrider {
 namespace {
 
@@ -21,19 +23,14 @@ constexpr char kIsRelaySessionSql[] =
 
 }  // namespace
 
-// The type of another role's backend is hidden, but a client has both a database and a role.
 std::string ShutdownWatch::ask() const {
   if (!may_ask_) return ", false AS only_relays";
   return fmt::format(
       R"(,
   NOT EXISTS (
-    SELECT FROM pg_catalog.pg_stat_get_activity(NULL) a
-    WHERE a.datid IS NOT NULL
-      AND a.usesysid IS NOT NULL
-      AND NOT {is_relay}
-      AND a.pid NOT IN (
-        SELECT pid FROM pg_catalog.pg_stat_get_wal_senders())) AS only_relays)",
-      fmt::arg("is_relay", kIsRelaySessionSql));
+    SELECT {sessions}
+      AND NOT {is_relay}) AS only_relays)",
+      fmt::arg("sessions", kClientSessionsSql), fmt::arg("is_relay", kIsRelaySessionSql));
 }
 
 void ShutdownWatch::take(const Answer& answer, Now asked) {

@@ -206,8 +206,10 @@ Result<> PollingSource::watch_shutdown(Now now) {
   }
   if (!clients_due_ || now.mono < *clients_due_) return {};
   clients_due_ = now.mono + kClientsExaminedEvery;
-  return runner_.send("SELECT 1" + shutdown_.ask(), now, [this](const Answer& answer, Now at) {
+  const std::string sql = "SELECT 1" + shutdown_.ask() + share_.ask(now.mono);
+  return runner_.send(sql, now, [this](const Answer& answer, Now at) {
     shutdown_.take(answer, at);
+    share_.take(answer);
     return Result<>();
   });
 }
@@ -340,12 +342,13 @@ Result<> PollingSource::on_unfit(Error error, Now now) {
 Result<> PollingSource::on_connected(Now now) {
   ++opens_;
   shutdown_.connection_lost();
+  share_.connection_lost();
   // A batch may follow a COMMIT in the same message, so it brings its settings along.
   ConnectionOptions of_batch = options_;
   of_batch.hold_max = 2 * hold_max_;
   // The row of `begun` tells marks_progress() that this COMMIT has succeeded.
   begin_ = fmt::format("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SELECT 1 AS begun; {}{}; ",
-                       set_local_sql(of_batch, runner_.connection().server_version()),
+                       set_local_sql(of_batch, runner_.connection().missing_settings()),
                        PollingSql::plan_settings());
   marking_ = false;
   slot_is_due_ = true;

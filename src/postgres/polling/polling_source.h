@@ -31,6 +31,7 @@
 #include "core/ports/source.h"
 #include "postgres/catalog/near_matches.h"
 #include "postgres/client/notes.h"
+#include "postgres/client/connection_share.h"
 #include "postgres/client/shutdown_watch.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/polling/batch_hold.h"
@@ -112,6 +113,7 @@ class PollingSource final : public ChangeSource {
   MonoTime empty_at() const { return tables_.empty_at(); }
   /// The last look found nothing to publish.
   bool caught_up() const { return tables_.caught_up(); }
+  const ConnectionShare& connection_share() const { return share_; }
   /// Rows were given back for want of an acknowledgement, and may still wait in the table.
   bool rows_overdue() const { return overdue_at_ && empty_at() < *overdue_at_ && !stands_by(); }
   std::uint64_t opens() const { return opens_; }
@@ -187,6 +189,7 @@ class PollingSource final : public ChangeSource {
   SideConnection runner_;
   BatchHold hold_{runner_};
   ShutdownWatch shutdown_;
+  ConnectionShare share_{note_};
   std::mt19937_64 random_;
   TableRotation tables_;
   NearMatchWatch near_matches_;

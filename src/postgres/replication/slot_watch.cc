@@ -80,6 +80,7 @@ std::string SlotWatch::ask(int server_version, Now now) {
   next_ = now.mono + interval_;
   std::string more_columns = peers != nullptr ? peers->ask() : "";
   if (shutdown != nullptr) more_columns += shutdown->ask();
+  if (share != nullptr) more_columns += share->ask(now.mono);
   if (wal_only != nullptr) more_columns += wal_only->ask();
   return slot_health_sql(slot_, server_version, more_columns);
 }
@@ -96,6 +97,7 @@ std::optional<PeerWatch::Request> SlotWatch::next_request() const {
 void SlotWatch::take(const Answer& answer, bool sender_works, bool at_one_commit) {
   if (peers != nullptr) peers->take(answer);
   if (shutdown != nullptr) shutdown->take(answer, asked_);
+  if (share != nullptr) share->take(answer);
   if (!answer.error) {
     trouble_.clear();
     if (wal_only != nullptr) wal_only->take(answer.rows);
@@ -134,6 +136,7 @@ void SlotWatch::tell_delay() {
 
 void SlotWatch::lost() {
   if (shutdown != nullptr) shutdown->connection_lost();
+  if (share != nullptr) share->connection_lost();
   if (peers != nullptr) peers->connection_lost();
   health_.reset();
   next_ = MonoTime{};

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "core/model/slot_health.h"
 #include "postgres/client/connection.h"
+#include "postgres/client/connection_share.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/shutdown_watch.h"
 #include "postgres/peers/peer_watch.h"
@@ -51,6 +52,7 @@ class SlotWatch {
   WalOnlyWatch* wal_only = nullptr;
   PeerWatch* peers = nullptr;
   ShutdownWatch* shutdown = nullptr;
+  ConnectionShare* share = nullptr;
   /// A statement that one of them wants to have sent now.
   std::optional<PeerWatch::Request> next_request() const;
 

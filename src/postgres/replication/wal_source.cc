@@ -85,6 +85,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
   slot_watch_.wal_only = &wal_only_;
   slot_watch_.peers = &peers_;
   slot_watch_.shutdown = &shutdown_;
+  slot_watch_.share = &share_;
   watch_.near_matches = &near_matches_;
   watch_.on_look = [this] {
     problems_.update(catalog_, settings_);

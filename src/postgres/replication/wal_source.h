@@ -170,6 +170,7 @@ class WalSource final : public SlotSource {
   /// waiting; nothing while there is no control connection.
   const std::optional<SlotHealth>& slot_health() const { return slot_watch_.health(); }
   WalOnlyRisk wal_only_risk() const;
+  const ConnectionShare& connection_share() const { return share_; }
   const std::map<std::string, Error>& unread_slots() const { return unread_.found(); }
   /// Whether the server streams open transactions now, and the memory that they take here.
   bool streams_open_transactions() const { return stream_ && stream_->commit_gate(); }
@@ -219,6 +220,7 @@ class WalSource final : public SlotSource {
   ReplicationStream replication_;
   SlotClaim claim_;
   ShutdownWatch shutdown_;
+  ConnectionShare share_{settings_.note};
   UnreadSlotWatch unread_;
   CatalogWatch catalog_;
   SlotGaps slot_gaps_;

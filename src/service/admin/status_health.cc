@@ -126,6 +126,22 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
   json.close_array();
 }
 
+void append_connections(JsonWriter& json, const Pipeline& pipeline) {
+  const std::optional<ConnectionShare::Count>& count =
+      pipeline.wal() != nullptr ? pipeline.wal()->connection_share().count()
+                                : pipeline.polling()->connection_share().count();
+  json.name("connections");
+  if (!count || pipeline.released() || pipeline.source_trouble()) {
+    json.null();
+    return;
+  }
+  const Trouble warning = count->warning();
+  json.open_object().name("of_relays").number(count->of_relays);
+  json.name("usable").number(count->usable);
+  json.name("message").text(warning ? warning->message : std::string());
+  json.name("hint").text(warning ? warning->hint : std::string()).close_object();
+}
+
 void append_catch_up(JsonWriter& json, const Pipeline& pipeline, bool is_ready, Now now) {
   CatchUp::View view = pipeline.meter().catch_up().view();
   HealthVerdict verdict = catch_up_verdict(view);

@@ -12,6 +12,8 @@ namespace outrider {
 
 /// slot_health, slot_verdicts
 void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now);
+/// connections
+void append_connections(JsonWriter& json, const Pipeline& pipeline);
 /// catch_up, unpublished_age
 void append_catch_up(JsonWriter& json, const Pipeline& pipeline, bool is_ready, Now now);
 /// limits, pending_records

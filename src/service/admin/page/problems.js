@@ -134,6 +134,12 @@ function slotProblems(p, run) {
   }
   return problems;
 }
+function connectionProblems({ connections }, run) {
+  if (!connections?.message) return [];
+  return [{ level: "watch", title: "Few connections are left", side: "database",
+    text: connections.message, hint: connections.hint,
+    steps: [["Compare the pipelines' needs with the server's limits", run.offline("doctor")]] }];
+}
 // Of the process, so it names no pipeline.
 function fileProblems({ config_file: file, control_socket: socket }) {
   if (file?.state === "invalid") {
@@ -152,7 +158,7 @@ function fileProblems({ config_file: file, control_socket: socket }) {
 function problemsOf(status, p) {
   const run = commandsFor(status, p);
   return [flowProblems, gapProblems, stuckProblems, tableProblems, letterProblems, slotProblems,
-          cleanupProblems]
+          cleanupProblems, connectionProblems]
     .flatMap((find) => find(p, run));
 }
 const levelOf = (problems) => problems.length === 0 ? "good"
