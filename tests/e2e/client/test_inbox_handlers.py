@@ -8,90 +8,10 @@ import time
 
 import pytest
 
-from support.cleanup import wait_until
-from support.clients.consumer import Consumer
-from support.clients.inbox import EFFECTS, InboxConsumer, service_driver
+from support.clients.inbox import EFFECTS, service_driver
+from support.clients.inbox_service import BOTH_LIBRARIES, Service
 from support.rigs.shipped_sql import run_file
 from support.servers.kafka_broker import KafkaBroker
-
-BOTH_LIBRARIES = pytest.mark.parametrize("library", ["libpq", "libpqxx"])
-
-
-class Service:
-    """service_driver.cc on a topic of one partition. Event ids count from 0."""
-
-    def __init__(self, postgres, database, kafka, topic):
-        from confluent_kafka import Producer
-
-        self.postgres, self.database, self.kafka, self.topic = postgres, database, kafka, topic
-        run_file(postgres, database, "inbox.sql")
-        self.sql(EFFECTS)
-        kafka.create_topics(topic, f"{topic}.dead", partitions=1)
-        self._producer = Producer(
-            {
-                "bootstrap.servers": kafka.bootstrap_servers,
-                "message.max.bytes": 10_000_000,
-                "enable.idempotence": True,
-            }
-        )
-        self._sent = 0
-        self.process = None
-
-    def sql(self, text):
-        return self.postgres.query(text, dbname=self.database)
-
-    def start(self, topics=None, **more):
-        self.process = InboxConsumer(
-            self.postgres.dsn(self.database),
-            self.kafka.bootstrap_servers,
-            topics or self.topic,
-            consumer=self.topic,
-            dead_letters=f"{self.topic}.dead",
-            driver=service_driver(),
-            fetch_wait_max_ms=50,
-            **more,
-        ).start()
-
-    def send(self, *payloads, headers=None, topic=None):
-        given = {"outrider.event_type": "Placed"} if headers is None else headers
-        # This waits for the leader. Without one, a new topic refuses a batch and takes the next.
-        self.kafka.end_offsets(topic or self.topic)
-        for payload in payloads:
-            sent = {"id": str(self._sent), **given}
-            self._producer.produce(topic or self.topic, payload, "k", headers=sent)
-            self._sent += 1
-        assert self._producer.flush(60) == 0
-
-    def stats(self):
-        lines = re.findall(r"^stats (.*)\n", self.process.log_text(), re.M) or [""]
-        return {name: int(value) for name, value in re.findall(r"(\w+)=(\d+)", lines[-1])}
-
-    def reach(self, **least):
-        """Waits until the counters are at least so high, and returns all."""
-
-        def reached():
-            assert self.process.running()
-            stats = self.stats()
-            return all(stats.get(name, 0) >= value for name, value in least.items()) and stats
-
-        return wait_until(reached, 30, str(least))
-
-    def effects(self):
-        return [event for (event,) in self.sql("SELECT event_id::int FROM effects ORDER BY number")]
-
-    def letters(self, count):
-        return Consumer(self.kafka.bootstrap_servers).read_until(f"{self.topic}.dead", count)
-
-    def close(self):
-        if self.process:
-            print(self.process.log_text()[-3000:])
-            self.process.kill()
-
-
-@pytest.fixture
-def service(postgres, database, kafka, topic):
-    with contextlib.closing(Service(postgres, database, kafka, topic)) as made:
-        yield made
 
 
 def test_a_handler_is_chosen_by_type_and_an_event_without_one_is_not_ignored(service):

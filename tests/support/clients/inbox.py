@@ -22,9 +22,9 @@ CREATE TABLE effects (number bigint GENERATED ALWAYS AS IDENTITY, event_id text 
 """
 
 
-def program(name="inbox_driver", compiler="g++", flags=()):
+def program(name="inbox_driver", compiler="g++", flags=(), variant=""):
     """The driver's path; compiled if it is older than what it is made from."""
-    path = os.path.join(ROOT, "build", f"{name}-{compiler}")
+    path = os.path.join(ROOT, "build", f"{name}-{compiler}{variant}")
     source = os.path.join(ROOT, "tests", "e2e", "client", f"{name}.cc")
     sources = [source, *glob.glob(f"{_HEADERS}/**/*.h", recursive=True)]
     with open(f"{path}.lock", "w", encoding="utf-8") as lock:
@@ -69,6 +69,10 @@ class InboxConsumer(OwnedProcess):
     def start(self):
         self._process = start_server(self._command, self.log_path)
         return self
+
+    @property
+    def pid(self):
+        return self._process.pid
 
     def stop(self):
         """SIGTERM; returns the exit code."""

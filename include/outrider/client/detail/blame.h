@@ -63,16 +63,15 @@ class Judge {
 
   /// Weighs a failed try, and prepares `tries` for the next one.
   Ruling rule(Tries& tries, const Failure& failure) {
-    Ruling ruling;
-    ruling.pause = failure.delay.value_or(backoff(tries));
-    if (const char* excuse = excuse_for(tries, failure)) {
-      ruling.note = excuse;
-      return ruling;
-    }
-    ruling.counts = true;
-    ruling.is_final =
-        ++tries.attempts >= options_.attempts_max || failure.request == Failure::Request::reject;
-    return ruling;
+    const char* excuse = excuse_for(tries, failure);
+    if (excuse == nullptr) return count_attempt(tries, failure);
+    return {false, false, failure.delay.value_or(backoff(tries)), excuse};
+  }
+
+  /// Holds the failure against the event.
+  Ruling count_attempt(Tries& tries, const Failure& failure) const {
+    const bool is_rejected = failure.request == Failure::Request::reject;
+    return {true, ++tries.attempts >= options_.attempts_max || is_rejected, backoff(tries)};
   }
 
   /// Returns the pause before the next try, which doubles with each call.

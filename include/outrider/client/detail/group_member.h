@@ -197,19 +197,27 @@ class GroupMember {
   }
 
   void look_at_error(const rd_kafka_message_t& message) {
+    has_overstayed_ |= message.err == RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED;
     char text[512];
     const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(client_.get(), text, sizeof text);
     if (fatal == RD_KAFKA_RESP_ERR_NO_ERROR) {
       news_.note_error(message.err, rd_kafka_message_errstr(&message));
     } else if (static_cast<int>(fatal) == kInstanceIdInUse) {
-      news_.note_error(fatal,
-                       "the group still has a member with this group.instance.id; the inbox waits "
-                       "until that one's session has timed out, so stop it if it still runs");
-      polled_.moved = positions_->assigned();
-      rejoin_at_ = InboxClock::now() + std::chrono::seconds(2);
+      plan_rejoin(fatal,
+                  "the group still has a member with this group.instance.id; the inbox waits until "
+                  "that one's session has timed out, so stop it if it still runs");
+    } else if (fatal == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID && has_overstayed_) {
+      // A static member that has left the group is fenced by its own last commit.
+      plan_rejoin(fatal, "a try took longer than max.poll.interval.ms, so the inbox joins again");
     } else {
       throw std::runtime_error(std::string("the Kafka client has given up: ") + text);
     }
+  }
+
+  void plan_rejoin(rd_kafka_resp_err_t error, const char* reason) {
+    news_.note_error(error, reason);
+    for (const TopicPartition& place : positions_->assigned()) polled_.moved.push_back(place);
+    rejoin_at_ = InboxClock::now() + std::chrono::seconds(2);
   }
 
   /// Runs within poll() or the destructor, so never while an event is processed.
@@ -219,6 +227,7 @@ class GroupMember {
     const char* protocol = rd_kafka_rebalance_protocol(client);
     const bool assigns = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
     member.has_joined_ |= assigns;
+    if (assigns) member.has_overstayed_ = false;
     if (protocol == nullptr || std::strcmp(protocol, "COOPERATIVE") != 0) {
       rd_kafka_assign(client, assigns ? list : nullptr);
     } else if (rd_kafka_error_t* error = assigns ? rd_kafka_incremental_assign(client, list)
@@ -260,6 +269,7 @@ class GroupMember {
   InboxOptions options_;  ///< A copy, without the service's log, since this may outlive the inbox.
   bool may_lack_topics_;
   bool has_joined_ = false;
+  bool has_overstayed_ = false;  ///< It has lost its partitions by polling too late.
   bool has_met_own_letters_ = false;
   std::optional<InboxClock::time_point> rejoin_at_;
   std::size_t taken_bytes_ = 0;

@@ -99,10 +99,12 @@ class LetterRetries {
   }
 
   Result note_failure(const StoredLetter& letter, Tries& tries, const Failure& failure) {
-    const Ruling ruling = judge_.rule(tries, failure);
+    Ruling ruling = judge_.rule(tries, failure);
     // A letter that has used up its attempts needs no new evidence to fail again.
-    const bool is_final =
-        ruling.is_final || (tries.lacks_evidence && tries.attempts >= options_.attempts_max);
+    if (tries.lacks_evidence && tries.attempts >= options_.attempts_max) {
+      ruling = judge_.count_attempt(tries, failure);
+    }
+    const bool is_final = ruling.is_final;
     board_.count(ruling.counts ? &InboxStats::failures : &InboxStats::postponed);
     options_.log("dead letter " + letter.number + " of " + place_of(letter.event()) + ": " +
                  failure.message +

@@ -1,0 +1,164 @@
+"""An inbox that is stuck, cut off or missing records says so, in its log and its statistics."""
+
+import contextlib
+import random
+import subprocess
+
+import pytest
+
+from support import cleanup
+from support.cleanup import wait_until
+from support.clients.inbox_service import BOTH_LIBRARIES, Service, driver_with_shipped_librdkafka
+from support.downloads import promtool
+from support.process import memory_kb
+from support.proxies import kafka_wire
+from support.servers.kafka_broker import KafkaBroker
+
+#: These cases lie in the Kafka client, which both libraries share.
+MAINLY_LIBPQ = pytest.mark.parametrize(
+    "library", ["libpq", pytest.param("libpqxx", marks=pytest.mark.full)]
+)
+
+
+@BOTH_LIBRARIES
+def test_work_returns_behind_a_lock(service, library):
+    service.sql("CREATE TABLE migrated (n int)")
+    service.start(library=library)
+    with service.open_transaction("CREATE INDEX ON migrated (n)"):
+        service.send("INSERT INTO migrated VALUES (1)")
+        assert service.reach(postponed=1, blocked=1)["failures"] == 0
+    assert service.reach(processed=1)["blocked"] == 0
+
+
+@BOTH_LIBRARIES
+def test_another_thread_sees_a_wait_that_the_user_has_not_limited(service, library):
+    service.sql("CREATE TABLE migrated (n int)")
+    service.start_with_metrics(library=library, dsn="options='-c lock_timeout=0'")
+    with service.open_transaction("CREATE INDEX ON migrated (n)"):
+        service.send("INSERT INTO migrated VALUES (1)", "")
+        seen = service.reach(service.metrics, blocked_seconds=2.5, lag=2)
+        assert seen["postponed_total"] == 0
+    service.reach(processed=2)
+    check = [promtool.fetch(), "check", "metrics"]
+    subprocess.run(check, input=service.metrics_text(), text=True, check=True)
+
+
+@MAINLY_LIBPQ
+def test_a_broker_that_cannot_be_reached_is_reported(service, library):
+    service.start_with_metrics(library=library, brokers=f"127.0.0.1:{cleanup.free_port()}")
+    service.reach(service.metrics, kafka_errors_total=2, kafka_silent_seconds=1)
+    log = service.process.log_text()
+    assert "inbox: Kafka: " in log and "Connection refused" in log and "%3|" not in log
+
+
+@pytest.mark.full
+def test_a_broker_that_hangs_is_reported_until_it_answers(service):
+    service.send("")
+    service.start_with_metrics()
+    service.reach(processed=1)
+    service.kafka.freeze()
+    try:
+        service.reach(service.metrics, kafka_errors_total=1, kafka_silent_seconds=1)
+    finally:
+        service.kafka.thaw()
+    wait_until(lambda: service.metrics()["kafka_silent_seconds"] == 0, 30, "an answer")
+    assert "Kafka answers again" in service.process.log_text()
+
+
+@MAINLY_LIBPQ
+def test_records_that_are_gone_behind_a_blocked_event_are_reported(service, library):
+    service.send("SELECT FROM migrated", *[""] * 7)
+    service.start_with_metrics(library=library)
+    service.reach(postponed=2)
+    service.send("")
+    # This does at once what the retention does at its next check.
+    expired = [{"Name": service.topic, "Partitions": [{"PartitionIndex": 0, "Offset": 8}]}]
+    kafka_wire.call(service.kafka.port, "DeleteRecords", 1, Topics=expired, TimeoutMs=10_000)
+    service.sql("CREATE TABLE migrated ()")
+    service.reach(service.metrics, offset_resets_total=1, processed_total=2)
+    assert service.effects() == [0, 8]
+    assert "inbox: EVENTS MAY BE MISSING" in service.process.log_text()
+
+
+def test_an_idle_inbox_has_no_lag_behind_transaction_markers(service):
+    from confluent_kafka import Producer
+
+    settings = {"bootstrap.servers": service.kafka.bootstrap_servers}
+    producer = Producer({**settings, "transactional.id": service.topic})
+    producer.init_transactions(30)
+    service.sql("CREATE SEQUENCE tries")
+    service.start_with_metrics()
+    # The retry pauses the partition, which then goes on at the marker.
+    once = "DO $$ BEGIN IF nextval('tries') < 3 THEN RAISE deadlock_detected; END IF; END $$"
+    for event, end in enumerate((producer.commit_transaction, producer.abort_transaction)):
+        producer.begin_transaction()
+        producer.produce(service.topic, once, "k", headers={"id": str(event), "kind": "Paid"})
+        producer.flush(30)
+        end(30)
+        service.reach(service.metrics, processed_total=1)
+        wait_until(lambda: service.metrics()["lag"] == 0, 30, "no lag")
+    assert service.effects() == [0]
+
+
+@MAINLY_LIBPQ
+def test_a_topic_that_was_made_anew_is_read_from_its_beginning(service, library):
+    service.send(*[""] * 10)
+    service.start_with_metrics(library=library, driver=driver_with_shipped_librdkafka())
+    service.reach(processed=10)
+    # The lag of a blocked partition shows that the inbox has asked the broker about the topic.
+    service.send("SELECT FROM migrated")
+    service.reach(postponed=3)
+    service.send(*[""] * 4)
+    service.reach(lag=5)
+    service.sql("CREATE TABLE migrated ()")
+    service.reach(processed=15)
+
+    service.process.freeze()
+    service.kafka.delete_topics(service.topic)
+    wait_until(lambda: service.topic not in service.kafka.topics(), 30, "the topic to go")
+    service.kafka.create_topics(service.topic, partitions=1)
+    service.send(*[""] * 40)
+    service.process.thaw()
+    service.reach(service.metrics, remade_topics_total=1, processed_total=55)
+    assert sorted(service.effects()) == list(range(55))
+    assert "was deleted and made anew" in service.process.log_text()
+
+
+@MAINLY_LIBPQ
+def test_the_new_group_protocol_takes_a_prefix_and_a_killed_static_member(
+    postgres, database, topic, library
+):
+    limits = {"session.timeout": 4_000, "heartbeat.interval": 300}
+    settings = {
+        f"group.consumer.{bound}{name}.ms": value
+        for name, value in limits.items()
+        for bound in ("", "min.")
+    }
+    options = {"group_protocol": "consumer", "driver": driver_with_shipped_librdkafka()}
+    with (
+        KafkaBroker(settings=settings) as kafka,
+        contextlib.closing(Service(postgres, database, kafka, topic)) as service,
+    ):
+        for _life in range(2):
+            service.send("")
+            service.start(f"^{topic[:-1]}", library=library, **options)
+            service.reach(processed=1)
+            service.process.kill()
+        assert service.effects() == [0, 1]
+        assert "still has a member with this group.instance.id" in service.process.log_text()
+
+
+@MAINLY_LIBPQ
+def test_a_backlog_stays_at_the_broker(service, library):
+    """A handler that waits lets the client fetch all that it is willing to hold."""
+    topic = f"{service.topic}.wide"
+    service.kafka.create_topics(topic, partitions=12)
+    waits = "SELECT pg_advisory_xact_lock(1) -- " + random.Random(1).randbytes(15_000).hex()
+    service.send(*[waits] * 3_000, topic=topic, key=None)
+    with service.open_transaction("SELECT pg_advisory_xact_lock(1)"):
+        # The sanitizers of the usual driver need more memory than the backlog has.
+        driver = driver_with_shipped_librdkafka()
+        dsn = "options='-c lock_timeout=0'"
+        service.start_with_metrics(topic, library=library, driver=driver, dsn=dsn, batch=100)
+        service.reach(service.metrics, blocked_seconds=2)
+        assert memory_kb(service.process.pid)[1] < 48 * 1024
