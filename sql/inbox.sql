@@ -89,24 +89,28 @@ CREATE OR REPLACE FUNCTION outrider.list_inbox_letters()
 RETURNS TABLE (
   number bigint, consumer text, state text, event_id text, event_type text, key text,
   attempts integer, error text, error_code text, stored_at timestamptz, failed_at timestamptz,
-  retry_at timestamptz, topic text, partition integer, record_offset bigint, payload_bytes integer
+  retry_at timestamptz, topic text, partition integer, record_offset bigint, payload_bytes integer,
+  waits_for bigint
 )
 LANGUAGE sql STABLE AS $function$
   SELECT letter.number, letter.consumer,
          CASE
            WHEN letter.retry_at IS NULL THEN 'failed'
-           WHEN letter.in_order AND letter.number > (
-             SELECT min(earlier.number)
-             FROM outrider.inbox_dead_letters earlier
-             WHERE earlier.consumer = letter.consumer AND earlier.topic = letter.topic
-               AND sha256(earlier.key) = sha256(letter.key)) THEN 'parked'
+           WHEN letter.waits_for IS NOT NULL THEN 'parked'
            ELSE 'due'
          END,
          letter.event_id, outrider.inbox_text(letter.event_type), outrider.inbox_text(letter.key),
          letter.attempts, outrider.inbox_text(letter.error), letter.error_code, letter.stored_at,
          letter.failed_at, letter.retry_at, letter.topic, letter.partition, letter.record_offset,
-         octet_length(letter.payload)
-  FROM outrider.inbox_dead_letters letter
+         octet_length(letter.payload), letter.waits_for
+  FROM (SELECT stored.*,
+               CASE WHEN stored.in_order AND stored.retry_at IS NOT NULL THEN nullif(
+                 (SELECT min(first.number)
+                  FROM outrider.inbox_dead_letters first
+                  WHERE first.consumer = stored.consumer AND first.topic = stored.topic
+                    AND sha256(first.key) = sha256(stored.key)), stored.number)
+               END AS waits_for
+        FROM outrider.inbox_dead_letters stored) letter
   ORDER BY letter.number
 $function$;
 
@@ -153,12 +157,13 @@ BEGIN
 END
 $procedure$;
 
--- Whoever may prune has to see which ids belong to a letter.
+-- Whoever prunes has to see which ids belong to a letter. SELECT is the right to go by, because
+-- pruning needs it and it shows those ids anyway, while DELETE may come from pg_write_all_data.
 SELECT 'GRANT SELECT (event_id, consumer) ON outrider.inbox_dead_letters TO '
        || CASE granted.grantee WHEN 0 THEN 'PUBLIC' ELSE granted.grantee::regrole::text END
 FROM pg_catalog.pg_class ids,
      pg_catalog.aclexplode(coalesce(ids.relacl, pg_catalog.acldefault('r', ids.relowner))) granted
-WHERE ids.oid = 'outrider.processed_events'::regclass AND granted.privilege_type = 'DELETE'
+WHERE ids.oid = 'outrider.processed_events'::regclass AND granted.privilege_type = 'SELECT'
   AND NOT pg_catalog.has_column_privilege(
     CASE granted.grantee WHEN 0 THEN 'public' ELSE pg_catalog.pg_get_userbyid(granted.grantee) END,
     'outrider.inbox_dead_letters', 'event_id', 'SELECT') \gexec
@@ -167,4 +172,7 @@ WHERE ids.oid = 'outrider.processed_events'::regclass AND granted.privilege_type
 GRANT USAGE ON SCHEMA outrider TO :"app";
 GRANT SELECT, INSERT, DELETE ON outrider.processed_events TO :"app";
 GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.inbox_dead_letters TO :"app";
+GRANT EXECUTE ON ROUTINE outrider.list_inbox_letters(), outrider.inbox_text(bytea),
+  outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint),
+  outrider.prune_processed_events(interval, integer) TO :"app";
 \endif

@@ -13,8 +13,8 @@
 -- Cost:  events that were committed and not yet relayed are never relayed once the slot is gone.
 --        drop_table=on also deletes the rows; the default keeps them. A dead-letter table that holds
 --        letters stays, unless drop_dead_letters=on: its rows were never delivered. So does an inbox
---        with ids, unless drop_inbox=on: its consumers would process repeated events again. Without
---        the slot the server keeps no more WAL.
+--        with ids, unless drop_inbox=on: its consumers would process repeated events again. An inbox
+--        with dead letters goes only if both are on. Without the slot the server keeps no more WAL.
 \set ON_ERROR_STOP on
 \if :{?slot} \else \set slot outrider \endif
 \if :{?publication} \else \set publication outrider \endif
@@ -138,7 +138,14 @@ WHERE EXISTS (SELECT FROM pg_catalog.pg_proc WHERE oid = to_regproc('outrider.uu
 \gexec
 
 SELECT to_regclass('outrider.processed_events') IS NOT NULL AS has_inbox \gset
-\if :has_inbox
+SELECT to_regclass('outrider.inbox_dead_letters') IS NOT NULL
+       AND NOT (:'drop_inbox'::boolean AND :'drop_dead_letters'::boolean) AS keep_letters \gset
+\if :keep_letters
+SELECT EXISTS (SELECT FROM outrider.inbox_dead_letters) AS keep_letters \gset
+\endif
+\if :keep_letters
+\echo kept: outrider.inbox_dead_letters holds events that never took effect (drop_inbox=on with drop_dead_letters=on drops them)
+\elif :has_inbox
 SELECT :'drop_inbox'::boolean OR NOT EXISTS (SELECT FROM outrider.processed_events)
   AS drop_inbox \gset
 \if :drop_inbox

@@ -21,6 +21,7 @@
 #include "commands/documentation/documentation_flags.h"
 #include "commands/forget_position/forget_command.h"
 #include "commands/import_debezium/import_command.h"
+#include "commands/inbox/inbox_command.h"
 #include "commands/init/init_command.h"
 #include "commands/repair/repair_command.h"
 #include "commands/run/run_command.h"
@@ -43,7 +44,7 @@ std::vector<CommandGroup> command_groups() {
       {"Control a running relay",
        {add_pause, add_resume, add_reload, add_restart, add_log_level, add_skip}},
       {"Find events and send them again",
-       {add_trace, add_tail, add_verify, add_gaps, add_republish}},
+       {add_trace, add_tail, add_verify, add_gaps, add_republish, add_inbox}},
       {"Replace Debezium", {add_import, add_take_over}},
       {"Move or remove a pipeline", {add_adopt, add_change_over, add_forget, add_teardown}},
       {"Documentation", {add_documentation}},

@@ -39,14 +39,6 @@ constexpr std::array<Column, 8> kColumns = {{
     {"MESSAGE", "message", 0},
 }};
 
-std::string table_cell(std::string text, std::size_t width) {
-  const std::size_t columns = count_characters(text);  // Of a terminal, roughly.
-  if (width > 0) {
-    text.append(columns + 2 > width ? 2 : width - columns, ' ');
-  }
-  return text;
-}
-
 std::string line_of(const char* name, const std::string& value) {
   return "  " + table_cell(name, 20) + value + "\n";
 }
@@ -289,11 +281,9 @@ void ControlText::row(const JsonDom& tree) {
     out += "\n";
   }
   for (const Column& column : kColumns) {
-    std::string text = shown_text(tree[column.member].text());
-    std::size_t size = column.width > 0 ? kCellBytesMax : text.size();
-    while (size < text.size() && is_continuation(text[size])) ++size;
-    if (size < text.size()) text.replace(size, text.size(), "...");
-    out += table_cell(text, column.width);
+    const std::string text = tree[column.member].text();
+    out += table_cell(column.width > 0 ? shown_start(text, kCellBytesMax) : shown_text(text),
+                      column.width);
   }
   out.erase(out.find_last_not_of(' ') + 1);
   std::puts(out.c_str());

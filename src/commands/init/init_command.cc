@@ -179,11 +179,20 @@ class StepRunner {
     }
     if (!statement.installed.empty() && flags_.only.empty()) {
       OUTRIDER_TRY(const QueryResult rows, session_.query(statement.installed));
-      if (!rows.rows.empty()) return "kept as it is: this role may not replace it";
+      if (!rows.rows.empty()) return keep(statement);
     }
     extra_refused_ |= statement.is_extra && !refusal_;
     if (!refusal_ && !statement.is_extra) refusal_ = done.error();
     return leave(statement);
+  }
+
+  /// A helper that lacks later additions still does what it did, so that is no failure.
+  Result<const char*> keep(const InitStatement& statement) {
+    if (!statement.additions.empty()) {
+      OUTRIDER_TRY(const QueryResult rows, session_.query(statement.additions));
+      if (rows.rows.empty()) return leave(statement);
+    }
+    return "kept as it is: this role may not replace it";
   }
 
   /// Whether a privilege is missing, or a role, table, schema or function that was left before.

@@ -203,9 +203,11 @@ Result<PartitionMap::Layout> PartitionMap::judge(const Relation& relation) const
     }
     return Layout{{Member{alike, Lsn::max(), 0, {}, {}}}};
   }
-  // A stream of all tables carries our dead letters, which have most columns of an outbox.
+  // A stream of all tables carries the dead letters of relays and inboxes, which have most columns
+  // of an outbox.
   const bool fits = (alike != nullptr || (rule_.has_patterns() && fits_(relation))) &&
-                    relation.name != QualifiedName{"outrider", "dead_letters"};
+                    relation.name != QualifiedName{"outrider", "dead_letters"} &&
+                    relation.name != QualifiedName{"outrider", "inbox_dead_letters"};
   Layout layout{.otherwise =
                     fits && !is_rebuild_copy(relation.name) ? Kind::unknown : Kind::foreign};
   if (rule_.matches(relation.name)) {

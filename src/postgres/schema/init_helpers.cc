@@ -236,8 +236,10 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
   if (options.helpers.contains("inbox")) {
     PsqlVariables variables;
     if (!options.app_role.empty()) variables["app"] = options.app_role;
-    statements.push_back(script_statement("inbox", "inbox table outrider.processed_events",
-                                          std::move(variables), "processed_events"));
+    statements.push_back(
+        script_statement("inbox", "inbox table outrider.processed_events, and its dead letters",
+                         std::move(variables), "processed_events"));
+    statements.back().additions = relation_present("outrider", "inbox_dead_letters");
   }
   // Pipelines that read the WAL skip outbox_notify and polling_refusals, which serve only polling.
   const bool polls = pipeline.source.mode == SourceMode::polling || options.helpers_only;

@@ -104,6 +104,7 @@ struct InitStatement {
   PsqlVariables variables = {};  ///< For `script`.
   std::vector<NewTable> tables = {};  ///< What it creates, if that is missing.
   std::string installed = {};         ///< As `present`, for a helper that is always replaced.
+  std::string additions = {};         ///< As `installed`, for what a later release has added.
   /// The pipeline works without it, so init does not fail if it is left for an administrator.
   bool is_extra = false;
   /// Set if it assumes our layout of that table. A migration runs it only if it made the table.

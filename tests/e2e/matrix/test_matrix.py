@@ -41,9 +41,9 @@ COMMANDS = {
     "dead-letters retry": lambda setup: not parks(setup),
     "dead-letters release": lambda setup: parks(setup),
 }
-#: These start from a connector's file or from nothing, not from what init has set up.
+#: These start from a connector's file, a consumer or nothing, not from what init has set up.
 OTHER_COMMANDS = """import-debezium take-over sql demo options config-docs metrics-docs
-    debezium-docs completion man""".split()
+    debezium-docs completion man inbox""".split()
 
 
 def parks(setup):

@@ -11,6 +11,7 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
+from support.clients.inbox_letters import InboxLetters
 from support.rigs.help_texts import all_commands, commands_in, examples_in, help_text
 from support.rigs.relay import EXIT_CONFIGURATION, binary, environment
 from support.servers.postgres_cluster import PostgresCluster
@@ -123,6 +124,18 @@ def handle_dead_letters(shell, cluster, kafka, topic):
     assert cluster.scalar("SELECT count(*) FROM outrider.dead_letters", dbname="shop") == 0
 
 
+def handle_an_inbox(shell, cluster):
+    cluster.create_database("mail")
+    cluster.query("CREATE ROLE mailer LOGIN")
+    shell.run(f"outrider init --only inbox --app-role mailer --apply --dsn '{cluster.dsn('mail')}'")
+    letters = InboxLetters(cluster, "mail")
+    for key in (b"1", b"2", b"3"):
+        letters.store(key=key)
+    for verb in ("list", "discard", "retry"):
+        shell.examples(f"inbox {verb}")
+    assert letters.states() == {1: "due", 3: "due"}
+
+
 def repair_a_lost_slot(shell, cluster):
     emit(cluster, "order-19")
     cluster.query("SELECT pg_drop_replication_slot('outrider')")
@@ -198,6 +211,7 @@ def test_the_examples_work(kafka, consumer, topic):
             shell.examples(command)
         change_over_a_new_pipeline(shell, cluster)
         replace_debezium(shell, cluster)
+        handle_an_inbox(shell, cluster)
     examples = {line for words in all_commands() for line in examples_in(help_text(*words))}
     assert examples - shell.typed == set(examples_in(help_text("demo")))
 

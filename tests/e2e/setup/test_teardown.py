@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
+from support.clients.inbox_letters import InboxLetters
 from support.rigs.relay import binary, environment
 from support.rigs.shipped_sql import run_file
 
@@ -120,8 +121,11 @@ def test_what_applications_use_is_left_alone(postgres, database, made):
     postgres.install_dead_letters(database)
     run_file(postgres, database, "emit.sql")
     run_file(postgres, database, "inbox.sql")
+    letters = InboxLetters(postgres, database)
+    letters.store()
     done = run_teardown(dsn, name, "--yes", "--tables")
     assert done.returncode == 0, done.stderr
+    assert letters.states() == {1: "failed"}
     assert "outrider.emit(), inboxes" in done.stdout
     assert postgres.query("SELECT to_regclass('outrider.processed_events') IS NOT NULL,"
                           " to_regclass('outrider.dead_letters') IS NULL", None, database) == [

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.cleanup import wait_until
+from support.clients.inbox_letters import InboxLetters
 from support.rigs.footprint import COLUMNS, Installed
 from support.rigs.neighbours import outrider
 from support.rigs.relay import EXIT_CONFIGURATION
@@ -125,6 +126,23 @@ def test_a_publication_of_all_tables_from_init_to_teardown(make, trigger):
     assert not [line for line in r.complaints() if "outrider.dead_letters" in line]
     as_admin(r, "teardown", "--yes")
     assert r.sql("SELECT 1 FROM pg_publication") == [] and r.slot_state() is None
+
+
+def test_an_inboxs_dead_letters_are_never_taken_for_events(cluster, kafka):
+    table = """CREATE TABLE outbox (event_id uuid PRIMARY KEY DEFAULT gen_random_uuid(), key text,
+      event_type text DEFAULT 'made', payload text, created_at timestamptz DEFAULT now())"""
+    over = {"outbox": {"columns": {"id": "event_id", "aggregate_id": "key"}}, **FAST}
+
+    class Everything(Installed):
+        def init(self):
+            return super().init("--all-tables", "--with", "inbox")
+
+    with contextlib.closing(Everything(cluster, kafka, table, ["*.*box*"], over=over)) as r:
+        r.start()
+        InboxLetters(cluster, r.dbname).store()
+        r.sql("INSERT INTO outbox (key, payload) VALUES ('k', '1')")
+        r.expect([1])
+        assert not [line for line in r.complaints() if "inbox_dead_letters" in line]
 
 
 def test_init_replaces_no_publication_and_its_advice_loses_no_event(make):

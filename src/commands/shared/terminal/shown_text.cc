@@ -19,4 +19,20 @@ std::string shown_text(const std::string& text) {
   return quoted.substr(1, quoted.size() - 2);
 }
 
+std::string shown_start(const std::string& text, std::size_t bytes_max) {
+  std::string shown = shown_text(text);
+  std::size_t size = bytes_max;
+  while (size < shown.size() && is_continuation(shown[size])) ++size;
+  if (size < shown.size()) shown.replace(size, shown.size(), "...");
+  return shown;
+}
+
+std::string table_cell(std::string text, std::size_t width) {
+  const std::size_t columns = count_characters(text);  // Of a terminal, roughly.
+  if (width > 0) {
+    text.append(columns + 2 > width ? 2 : width - columns, ' ');
+  }
+  return text;
+}
+
 }  // namespace outrider
