@@ -12,6 +12,7 @@
 #include "service/admin/http_routes.h"
 #include "service/pipeline/pipeline_check.h"
 #include "service/pipeline/polled_overlap.h"
+#include "service/pipeline/table_list_check.h"
 
 namespace outrider {
 namespace {
@@ -23,6 +24,13 @@ std::string named(const PipelineConfig& pipeline, const std::string& message) {
 void warn_missing(const Error& error) {
   std::fprintf(stderr, "outrider: warning: %s, run would stop here\n  hint: %s\n",
                error.message.c_str(), error.hint.c_str());
+}
+
+void warn_of_impossible_entries(const PipelineConfig& pipeline) {
+  for (const Error& cause : check_table_list(pipeline).value_or(std::vector<Error>())) {
+    std::fprintf(stderr, "outrider: warning: %s\n  hint: %s\n",
+                 named(pipeline, cause.message).c_str(), cause.hint.c_str());
+  }
 }
 
 /// Where nobody answers, or `run` would only wait, nothing is wrong.
@@ -66,6 +74,8 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
     for (const Error& error : check.problems) {
       add_problem({error.kind, named(pipeline, error.message), error.hint, error.code});
     }
+    // A connector's file has had these warnings in its own words.
+    if (!request.translate) warn_of_impossible_entries(pipeline);
     missing += check.missing_secrets.size();
     for (const Error& error : check.missing_secrets) {
       warn_missing(Error{error.kind, named(pipeline, error.message), error.hint, {}});

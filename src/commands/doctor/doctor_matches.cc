@@ -26,20 +26,6 @@ Outcome faulty_matches(const std::vector<Error>& faults) {
   return outcome;
 }
 
-std::vector<std::string> patterns_without_match(const DoctorInput& in) {
-  std::vector<std::string> idle;
-  OutboxConfig one = in.pipeline.outbox;
-  for (const std::string& entry : in.pipeline.outbox.tables) {
-    one.tables = {entry};
-    const Result<TableRule> rule = TableRule::create(one);
-    const auto matches = [&rule](const OutboxFacts& table) { return rule->matches(table.name); };
-    if (rule && rule->has_patterns() && std::ranges::none_of(in.server.tables, matches)) {
-      idle.push_back(entry);
-    }
-  }
-  return idle;
-}
-
 }  // namespace
 
 Outcome check_matches(const DoctorInput& in) {
@@ -56,11 +42,8 @@ Outcome check_matches(const DoctorInput& in) {
   }
   faults.insert(faults.begin(), in.near_matches.begin(), in.near_matches.end());
   if (!faults.empty()) return faulty_matches(faults);
-  if (const std::vector<std::string> idle = patterns_without_match(in); !idle.empty()) {
-    return warned(
-        fmt::format("no table of database \"{}\" matches {}", facts.database, join(idle, ", ")),
-        "the relay waits for the first one; if there should be one already, check "
-        "outbox.tables and outbox.exclude_tables");
+  if (const std::vector<Error> idle = idle_patterns(in.pipeline, facts); !idle.empty()) {
+    return as_warning(failed(idle, ""));
   }
   const bool is_polled = in.pipeline.source.mode == SourceMode::polling;
   return passed(fmt::format("{} found; {}", facts.wanted.size() - facts.rule.names().size(),

@@ -42,6 +42,7 @@
 #include "postgres/schema/receipt_state.h"
 #include "postgres/schema/schema_upgrade.h"
 #include "service/pipeline/polled_overlap.h"
+#include "service/pipeline/table_list_check.h"
 
 namespace outrider {
 namespace {
@@ -812,6 +813,11 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
   OUTRIDER_TRY(check_polled_tables_apart(loaded.config));
   OUTRIDER_TRY(std::vector<InitTarget> targets, init_targets(loaded.config, flags));
   OUTRIDER_TRY(check_targets(targets, options, flags));
+  for (const InitTarget& target : targets) {
+    OUTRIDER_TRY(const std::vector<Error> impossible, check_table_list(target.pipeline));
+    if (is_connector) continue;  // Its import has warned in the connector's own words.
+    for (const Error& cause : impossible) warn_from_init(cause.message, cause.hint);
+  }
   // First, so that a file which cannot be written leaves no slot behind.
   bool created = false;
   if (!flags.write_config.empty()) {

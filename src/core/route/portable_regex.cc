@@ -156,4 +156,34 @@ Result<std::string> portable_regex(std::string_view java) {
   return PortableRegex(java).translate();
 }
 
+std::size_t regex_atom_length(std::string_view regex) {
+  int depth = 0;
+  bool in_class = false;
+  std::size_t at = 0;
+  while (at < regex.size()) {
+    const char c = regex[at];
+    at += c == '\\' ? 2 : 1;
+    if (in_class || c == '[') {
+      in_class = c != ']';
+    } else if (c == '(' || c == ')') {
+      depth += c == '(' ? 1 : -1;
+    }
+    if (depth <= 0 && !in_class) break;
+  }
+  while (at < regex.size() && (regex[at] & 0xC0) == 0x80) ++at;  // The rest of a UTF-8 character.
+  return std::min(at, regex.size());
+}
+
+std::vector<std::string_view> regex_alternatives(std::string_view regex) {
+  std::vector<std::string_view> alternatives;
+  std::size_t begin = 0;
+  for (std::size_t at = 0; at < regex.size(); at += regex_atom_length(regex.substr(at))) {
+    if (regex[at] != '|') continue;
+    alternatives.push_back(regex.substr(begin, at - begin));
+    begin = at + 1;
+  }
+  alternatives.push_back(regex.substr(begin));
+  return alternatives;
+}
+
 }  // namespace outrider

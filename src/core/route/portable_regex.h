@@ -4,8 +4,10 @@
 // Pure. Errors: `configuration`, quoting the unsupported construct.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 
@@ -17,5 +19,11 @@ std::string regex_literal(std::string_view text);
 /// Translates a Java regular expression into syntax that PCRE2 and PostgreSQL share. The result
 /// ignores ASCII case, as Debezium's table lists do.
 Result<std::string> portable_regex(std::string_view java);
+
+/// Returns the length of the character, escape, class or group that `regex` begins with.
+std::size_t regex_atom_length(std::string_view regex);
+
+/// Splits a regular expression at each "|" outside groups and character classes.
+std::vector<std::string_view> regex_alternatives(std::string_view regex);
 
 }  // namespace outrider

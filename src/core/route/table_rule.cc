@@ -14,9 +14,6 @@
 namespace outrider {
 namespace {
 
-/// Table patterns never match PostgreSQL's schemas, temporary tables or Outrider's own tables.
-constexpr char kReservedSchemas[] = R"((?:pg_|(?:information_schema|outrider|outrider_ddl)\.).*)";
-
 /// Table patterns reuse TopicPattern, which does regex replacement. A table name matches if the
 /// replacement turns it into this text.
 constexpr char kMatched[] = "";
@@ -156,6 +153,11 @@ bool TableRule::matches(const QualifiedName& table) const {
 bool is_table_pattern(const std::string& entry) {
   const Result<TableEntry> parsed = parse_table_entry(entry);
   return parsed && !parsed->is_name();
+}
+
+std::optional<std::string> table_entry_regex(const std::string& entry) {
+  const Result<TableEntry> parsed = parse_table_entry(entry);
+  return parsed ? std::optional(parsed->regex) : std::nullopt;
 }
 
 }  // namespace outrider

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -19,6 +20,10 @@
 namespace outrider {
 
 class TopicPattern;
+
+/// Table patterns never match PostgreSQL's schemas, temporary tables or Outrider's own tables.
+inline constexpr char kReservedSchemas[] =
+    R"((?:pg_|(?:information_schema|outrider|outrider_ddl)\.).*)";
 
 class TableRule {
  public:
@@ -52,5 +57,8 @@ class TableRule {
 
 /// Whether an entry of outbox.tables is a pattern rather than a name. A malformed entry is neither.
 bool is_table_pattern(const std::string& entry);
+
+/// Returns what one entry matches, in the syntax of portable_regex(); nothing if it is malformed.
+std::optional<std::string> table_entry_regex(const std::string& entry);
 
 }  // namespace outrider

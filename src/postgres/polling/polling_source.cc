@@ -108,6 +108,7 @@ PollingSource::PollingSource(EventLoop& loop, const PipelineConfig& config, cons
       random_(std::random_device{}()),
       tables_(rule, milliseconds(config.source.polling.interval_ms), note_, random_()),
       near_matches_(rule, config.source, note_),
+      idle_patterns_(config.outbox),
       claim_(config.name, rule, dsn ? dsn().value_or(config.source.dsn.raw) : "") {}
 
 void PollingSource::note(LogLevel level, std::string message, std::string hint) const {
@@ -369,6 +370,9 @@ Result<> PollingSource::list(Now now) {
 Result<> PollingSource::on_listed(QueryResult& rows, Now now) {
   OUTRIDER_TRY(const TableListing listing, take_table_listing(rows, source_.polling));
   tables_.on_listed(listing.tables, now);
+  std::vector<QualifiedName> names;
+  for (const ListedTable& table : listing.tables) names.push_back(table.name);
+  idle_patterns_.update(names, now.wall, note_);
   return prepared_ ? Result<>() : listen(listing.backend_pid, now);
 }
 

@@ -29,6 +29,7 @@
 #include "base/loop/event_loop.h"
 #include "config/config.h"
 #include "core/ports/source.h"
+#include "postgres/catalog/idle_patterns.h"
 #include "postgres/catalog/near_matches.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/connection_share.h"
@@ -96,7 +97,9 @@ class PollingSource final : public ChangeSource {
   const TableRotation& tables() const { return tables_; }
   /// The tables have been examined, at least once.
   bool knows_tables() const { return knows_tables_; }
-  std::vector<Error> table_problems() const { return near_matches_.added_to(tables_.problems()); }
+  std::vector<Error> table_problems() const {
+    return near_matches_.added_to(idle_patterns_.added_to(tables_.problems()));
+  }
   const ConnectionOptions& options() const { return options_; }
   /// A slot says that the log is relayed instead: this relay only waits.
   bool stands_by() const { return slot_ != PollingSlot::none && slot_ != PollingSlot::foreign; }
@@ -193,6 +196,7 @@ class PollingSource final : public ChangeSource {
   std::mt19937_64 random_;
   TableRotation tables_;
   NearMatchWatch near_matches_;
+  IdlePatterns idle_patterns_;
   OldSnapshotWatch old_snapshot_;
   PolledBatch batch_;
   PolledBatch::IsSettled is_settled_;

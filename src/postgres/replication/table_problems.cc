@@ -1,5 +1,6 @@
 #include "postgres/replication/table_problems.h"
 
+#include <chrono>
 #include <map>
 #include <set>
 #include <string>
@@ -8,6 +9,19 @@
 #include "core/route/outbox_layout.h"
 
 namespace outrider {
+namespace {
+
+std::vector<QualifiedName> existing_outboxes(const CatalogFacts& facts) {
+  std::vector<QualifiedName> names;
+  for (const auto* tables : {&facts.tables, &facts.matches}) {
+    for (const CatalogTable& table : *tables) {
+      if (!table.oid.empty()) names.push_back(table.name);
+    }
+  }
+  return names;
+}
+
+}  // namespace
 
 Result<> check_event_columns(std::span<const Column> columns, const WalSettings& settings) {
   if (settings.route.router == RouterKind::debezium) {
@@ -20,6 +34,8 @@ Result<> check_event_columns(std::span<const Column> columns, const WalSettings&
 
 void TableProblems::update(const CatalogWatch& catalog, const WalSettings& settings) {
   constexpr char kOrExclude[] = "; if it is not an outbox, add it to outbox.exclude_tables";
+  const WallTime now{std::chrono::milliseconds(catalog.facts()->time_ms)};
+  idle_.update(existing_outboxes(*catalog.facts()), now, settings.note);
   std::set<std::string> told;
   for (const Error& problem : std::exchange(problems_, {})) told.insert(problem.message);
   for (const CatalogFinding& flaw : catalog.unrelayed()) {

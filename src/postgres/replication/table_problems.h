@@ -9,6 +9,7 @@
 
 #include "base/result.h"
 #include "postgres/catalog/catalog_watch.h"
+#include "postgres/catalog/idle_patterns.h"
 #include "postgres/preflight/wal_context.h"
 
 namespace outrider {
@@ -18,11 +19,14 @@ Result<> check_event_columns(std::span<const Column> columns, const WalSettings&
 
 class TableProblems {
  public:
+  explicit TableProblems(const OutboxConfig& outbox) : idle_(outbox) {}
+
   /// Rebuilds the list of problems and logs new ones. Call it after each successful catalog check.
   void update(const CatalogWatch& catalog, const WalSettings& settings);
-  const std::vector<Error>& all() const { return problems_; }
+  std::vector<Error> all() const { return idle_.added_to(problems_); }
 
  private:
+  IdlePatterns idle_;
   std::vector<Error> problems_;
 };
 

@@ -229,7 +229,7 @@ class WalSource final : public SlotSource {
   SlotWatch slot_watch_;
   PartitionMap partitions_;
   StreamWatch watch_;
-  TableProblems problems_;
+  TableProblems problems_{settings_.outbox};
   NearMatchWatch near_matches_{TableRule::create(settings_.outbox).value_or(TableRule()),
                                settings_.source, settings_.note};
   std::unique_ptr<Decoder> decoder_;

@@ -19,6 +19,7 @@
 #include "service/control/automatic_socket.h"
 #include "service/daemon/exit_note.h"
 #include "service/pipeline/polled_overlap.h"
+#include "service/pipeline/table_list_check.h"
 
 namespace outrider {
 namespace {
@@ -86,6 +87,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
                                                          const RunRequest& request, Log& log,
                                                          const Clock& clock) {
   OUTRIDER_TRY(check_polled_tables_apart(config));
+  OUTRIDER_TRY(check_some_pipeline_has_events(config));
   raise_open_files_limit();
   OUTRIDER_TRY(auto loop, EventLoop::create());
   std::unique_ptr<Application> app(new Application(config, request, log, clock, std::move(loop)));

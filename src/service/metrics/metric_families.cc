@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "service/pipeline/table_list_check.h"
 #include "sinks/keyed/keyed_sink.h"
 
 namespace outrider {
@@ -305,9 +306,9 @@ const Metrics kRelayMetrics = {
      },
      {"kind"}},
     {gauge, "outbox_table_problems",
-     "Outbox tables that cannot be read, have other columns or have lost a polling index; outrider "
-     "status names them",
-     [](S s) { s.put(s.pipeline.table_problems().size()); }},
+     "Outbox tables that cannot be read, have other columns or have lost a polling index, and "
+     "patterns while no table matches any; outrider status names them",
+     [](S s) { s.put(count_alarming(s.pipeline.table_problems(), s.pipeline.config())); }},
     {gauge, "outbox_paused_by_operator", "1 while outrider pause is in force",
      [](S s) { s.put(s.relay().paused_by_operator()); }},
     {histogram, "outbox_commit_to_ack_seconds",

@@ -9,6 +9,7 @@
 #include "postgres/client/conninfo.h"
 #include "postgres/receipts/receipt_registry.h"
 #include "service/pipeline/pipeline.h"
+#include "service/pipeline/table_list_check.h"
 
 namespace outrider {
 namespace {
@@ -19,6 +20,7 @@ class PipelineChecker {
 
   PipelineCheck run() {
     rows();
+    add(check_table_list(config_));
     add(check_receipts_option(config_));
     registry();
     dsn(config_.source.dsn, "source.dsn");

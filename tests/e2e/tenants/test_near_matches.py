@@ -7,7 +7,7 @@ import re
 import pytest
 
 from support.cleanup import wait_until
-from support.rigs.footprint import COLUMNS, Installed, many_tenants
+from support.rigs.footprint import COLUMNS, NO_MATCH_YET, Installed, many_tenants
 from support.rigs.neighbours import outrider
 from support.rigs.tenants import Tenants
 
@@ -15,7 +15,9 @@ FAST = {"watch_interval_ms": 100}
 
 
 def problems(r):
-    return json.loads(r.relay.get("/status", 10)[1])["pipelines"][0]["table_problems"]["first"]
+    """Those of single tables. No table matches the pattern itself in these tests."""
+    found = json.loads(r.relay.get("/status", 10)[1])["pipelines"][0]["table_problems"]["first"]
+    return [one for one in found if NO_MATCH_YET not in one["message"]]
 
 
 def matches(r):

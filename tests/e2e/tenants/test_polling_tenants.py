@@ -8,6 +8,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.rigs.control import command, obeyed, socket_in
+from support.rigs.footprint import NO_MATCH_YET
 from support.rigs.relay import binary, environment
 from support.rigs.rig import Rig, first_appearances, merged
 from support.servers.pgbouncer import PgBouncer
@@ -88,9 +89,9 @@ class Tenants(Rig):
         return wait_until(counted, 60, f"{count} table problems")["first"]
 
     def warnings(self):
-        """Without those of the Kafka client, which a broker that has just started causes."""
+        """Without those that a new broker causes, or a start before the first tenant."""
         lines = re.findall(r".* (?:warn|error) .*", self.relay.log_text())
-        return [line for line in lines if "librdkafka" not in line]
+        return [line for line in lines if "librdkafka" not in line and NO_MATCH_YET not in line]
 
     def doctor(self):
         checks = json.loads(self.outrider("doctor", "--json").stdout)["checks"]

@@ -19,9 +19,11 @@ _RECEIPT_TABLES_QUERY = "%AS has_time_index%"
 _RECONCILED_AT = """SELECT state_change FROM pg_stat_activity
   WHERE datname = current_database() AND application_name = 'outrider_reconcile'"""
 
+NO_MATCH_YET = "no table matches the pattern"
 _USUAL = (
     "max_slot_wal_keep_size",
     "wal2json sends the inserts",
+    NO_MATCH_YET,  # The relay may start before the first tenant.
     "librdkafka: GETPID",  # The coordinator loads, or ends a killed relay's transaction.
 )
 

@@ -7,6 +7,7 @@
 
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/debezium_mapper.h"
+#include "postgres/catalog/idle_patterns.h"
 
 namespace outrider {
 namespace {
@@ -55,6 +56,13 @@ std::vector<std::string> match_fault_lines(const std::vector<Error>& faults) {
     lines.push_back(fmt::format("{}; {}", fault.message, fault.hint));
   }
   return lines;
+}
+
+std::vector<Error> idle_patterns(const PipelineConfig& pipeline, const ServerFacts& facts) {
+  std::vector<QualifiedName> tables;
+  tables.reserve(facts.tables.size());
+  for (const OutboxFacts& table : facts.tables) tables.push_back(table.name);
+  return IdlePatterns(pipeline.outbox).update(tables);
 }
 
 }  // namespace outrider

@@ -24,4 +24,7 @@ std::vector<std::string> match_fault_lines(const std::vector<Error>& faults);
 /// At most this many faults are printed in full.
 inline constexpr std::size_t kMatchFaultsShown = 5;
 
+/// Returns a warning for each pattern that matches none of the database's tables.
+std::vector<Error> idle_patterns(const PipelineConfig& pipeline, const ServerFacts& facts);
+
 }  // namespace outrider

@@ -8,6 +8,7 @@
 #include "commands/shared/start/match_faults.h"
 #include "commands/shared/start/polling_check.h"
 #include "formats/debezium/outbox_columns.h"
+#include "postgres/catalog/idle_patterns.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/preflight_judge.h"
@@ -93,6 +94,9 @@ Result<std::vector<std::string>> check_start(const PipelineConfig& config) {
   }
   OUTRIDER_TRY(open_dsn(pipeline.source.dsn, {.application_name = kName, .replication = true}));
   std::vector<std::string> lines = match_fault_lines(match_faults(pipeline, facts, plan.plugin));
+  for (const Error& idle : idle_patterns(pipeline, facts)) {
+    if (idle.code == kNoTablesCode) lines.push_back(idle.message + "; " + idle.hint);
+  }
   for (const std::string& warning : plan.warnings) {
     if (warning == kReplicatedRowsSent) lines.push_back(warning);
   }

@@ -16,7 +16,6 @@
 #include "core/route/portable_regex.h"
 #include "core/route/table_rule.h"
 #include "formats/debezium/import/import_transforms.h"
-#include "formats/debezium/import/regex_rest.h"
 #include "formats/debezium/pattern_list.h"
 
 namespace outrider {
@@ -395,18 +394,24 @@ Result<ImportedTables> import_tables(ImportDraft& draft, const ImportRequest& re
                                draft.value_of("slot.name", "debezium"),
                                draft.value_of("publication.name", "dbz_publication")});
   }
-  if (!all && named.empty()) return fail(std::move(all).error());
+  const bool has_messages = decodes_messages(draft.values);
+  const ImpossibleItems impossible = find_impossible_items(draft);
+  const std::optional<Error> refusal = has_messages ? std::nullopt : impossible.refusal;
+  if (!all && named.empty()) return fail(refusal.value_or(all.error()));
   std::vector<FoundTable> found = all.value_or(std::vector<FoundTable>());
   drop_unpublished_twins(draft, found, named);
   // Debezium passes over a name that matches nothing: a signal table that was never made or, where
   // the events are messages, a made-up name. That is a mistake only if it leaves no events at all.
   const bool has_outbox = !sort_tables(found, captured).outboxes.empty();
-  const bool has_messages = decodes_messages(draft.values);
   const bool may_be_missing = all && (has_messages || has_outbox) && !request.makes_tables;
   found = with_named_tables(draft, std::move(found), named, may_be_missing);
   SortedTables sorted = sort_tables(found, captured);
   // The start then says which column is missing.
   if (sorted.outboxes.empty() && !named.empty()) std::swap(sorted.outboxes, sorted.unfit);
+  if (refusal && sorted.outboxes.empty()) return fail(*refusal);
+  for (const Error& cause : impossible.uncaptured) {
+    draft.notices.push_back(cause.message + "; " + cause.hint);
+  }
   const OpenItems open = open_items(draft, found);
   const Result<TableEntries> entries = with_patterns(draft, open, found, sorted);
   // A pattern may wait for its first match, unless all that it matches so far speaks against it.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "core/route/portable_regex.h"
 #include "core/route/topic_pattern.h"
 
 namespace outrider {
@@ -18,24 +19,6 @@ constexpr std::size_t kRestsMax = 32;
 constexpr std::size_t kRestLengthMax = 1000;
 
 using Rests = std::set<std::string>;
-
-/// Returns the length of the character, escape, class or group that `regex` begins with.
-std::size_t atom_length(std::string_view regex) {
-  int depth = 0;
-  bool in_class = false;
-  std::size_t at = 0;
-  while (at < regex.size()) {
-    const char c = regex[at];
-    at += c == '\\' ? 2 : 1;
-    if (in_class || c == '[') {
-      in_class = c != ']';
-    } else if (c == '(' || c == ')') {
-      depth += c == '(' ? 1 : -1;
-    }
-    if (depth <= 0 && !in_class) break;
-  }
-  return std::min(at, regex.size());
-}
 
 std::optional<bool> atom_matches(std::string_view atom, std::string_view text) {
   Result<TopicPattern> pattern = TopicPattern::create(std::string(atom), "");
@@ -65,7 +48,7 @@ bool add_atom_rests(std::string_view atom, char c, Rests& rests) {
 /// Returns false for unsupported syntax.
 bool add_sequence_rests(std::string_view regex, char c, Rests& rests) {
   while (!regex.empty() && regex != "$") {
-    const std::string_view atom = regex.substr(0, atom_length(regex));
+    const std::string_view atom = regex.substr(0, regex_atom_length(regex));
     regex.remove_prefix(atom.size());
     const auto take = [&regex](char sign) {
       const bool found = regex.starts_with(sign);
@@ -96,18 +79,6 @@ bool add_rests(std::string_view regex, char c, Rests& rests) {
 }
 
 }  // namespace
-
-std::vector<std::string_view> regex_alternatives(std::string_view regex) {
-  std::vector<std::string_view> alternatives;
-  std::size_t begin = 0;
-  for (std::size_t at = 0; at < regex.size(); at += atom_length(regex.substr(at))) {
-    if (regex[at] != '|') continue;
-    alternatives.push_back(regex.substr(begin, at - begin));
-    begin = at + 1;
-  }
-  alternatives.push_back(regex.substr(begin));
-  return alternatives;
-}
 
 std::optional<std::vector<std::string>> regex_rest(std::string_view regex, std::string_view start) {
   Rests rests;

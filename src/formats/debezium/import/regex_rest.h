@@ -11,9 +11,6 @@
 
 namespace outrider {
 
-/// Splits a regular expression at each "|" outside groups and character classes.
-std::vector<std::string_view> regex_alternatives(std::string_view regex);
-
 /// Returns expressions that together match exactly the texts T for which `regex` matches `start`
 /// followed by T. Returns nothing if matching `start` involves a {n,m} quantifier, a look-around or
 /// a flag.

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "core/route/impossible_entries.h"
+#include "core/route/portable_regex.h"
 #include "formats/debezium/import/import_transforms.h"
 #include "formats/debezium/import/regex_rest.h"
 #include "formats/debezium/pattern_list.h"
@@ -52,6 +54,41 @@ Result<Regexes> tables_of_topics(const ImportDraft& draft, const TopicMatch& top
   return std::move(*rests);
 }
 
+std::string entry_for_all_but(const Regexes& regexes) {
+  return fmt::format("/(?!(?:{})$).*/", join(regexes, "|"));
+}
+
+TableExclusion exclusion_of(std::string words, const Regexes& regexes) {
+  TableExclusion exclusion{std::move(words), {}};
+  for (const std::string& regex : regexes) exclusion.entries.push_back(as_entry(regex));
+  return exclusion;
+}
+
+/// A list that cannot be converted leaves nothing out here.
+std::vector<TableExclusion> list_exclusions(const ImportDraft& draft) {
+  const auto schemas = [&draft](const char* key) {
+    return tables_in_schemas(draft, key).value_or(Regexes());
+  };
+  std::vector<TableExclusion> exclusions = {
+      exclusion_of("table.exclude.list", pattern_list_items(draft.value_of("table.exclude.list"))),
+      exclusion_of("schema.exclude.list", schemas("schema.exclude.list"))};
+  if (const Regexes included = schemas("schema.include.list"); !included.empty()) {
+    exclusions.push_back({"schema.include.list", {entry_for_all_but(included)}});
+  }
+  return exclusions;
+}
+
+Result<TableExclusion> predicate_exclusion(const ImportDraft& draft) {
+  OUTRIDER_TRY(const std::optional<TopicMatch> topics, router_topics(draft));
+  if (!topics) return TableExclusion{};
+  OUTRIDER_TRY(const Regexes routed, tables_of_topics(draft, *topics));
+  const std::string words =
+      fmt::format(R"(the router's predicate "{}", which is compared with "{}.schema.table")",
+                  topics->text, topic_prefix_of(draft));
+  return topics->negate ? exclusion_of(words, routed)
+                        : TableExclusion{words, {entry_for_all_but(routed)}};
+}
+
 }  // namespace
 
 Result<TableEntries> table_entries(const ImportDraft& draft, const Regexes& included) {
@@ -78,9 +115,34 @@ Result<TableEntries> table_entries(const ImportDraft& draft, const Regexes& incl
   for (const std::string& regex : conditions.front()) entries.tables.push_back(as_entry(regex));
   for (const std::string& regex : excluded) entries.exclude_tables.push_back(as_entry(regex));
   for (auto other = conditions.begin() + 1; other != conditions.end(); ++other) {
-    entries.exclude_tables.push_back(fmt::format("/(?!(?:{})$).*/", join(*other, "|")));
+    entries.exclude_tables.push_back(entry_for_all_but(*other));
   }
   return entries;
+}
+
+ImpossibleItems find_impossible_items(const ImportDraft& draft) {
+  const std::vector<TableExclusion> lists = list_exclusions(draft);
+  std::vector<TableExclusion> with_predicate = lists;
+  with_predicate.push_back(predicate_exclusion(draft).value_or(TableExclusion{}));
+  const Regexes written = pattern_list_items(draft.value_of("table.include.list"));
+  const Regexes items = written.empty() ? Regexes{".*"} : written;
+  ImpossibleItems found;
+  std::vector<Error> causes;
+  for (const std::string& item : items) {
+    const std::string words = written.empty()
+                                  ? "the default of table.include.list"
+                                  : fmt::format("the entry \"{}\" of table.include.list", item);
+    std::optional<Error> cause = why_entry_cannot_match(as_entry(item), words, lists);
+    // A table may be captured for another purpose, so the predicate alone causes no warning.
+    if (cause) {
+      found.uncaptured.push_back(*cause);
+    } else if (!with_predicate.back().entries.empty()) {
+      cause = why_entry_cannot_match(as_entry(item), words, with_predicate);
+    }
+    if (cause) causes.push_back(std::move(*cause));
+  }
+  if (causes.size() == items.size()) found.refusal = no_table_can_match(causes);
+  return found;
 }
 
 }  // namespace outrider

@@ -4,6 +4,7 @@
 // `configuration`, for an expression that cannot be converted.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,5 +21,13 @@ struct TableEntries {
 /// Router and that match `included` (empty: all tables).
 Result<TableEntries> table_entries(const ImportDraft& draft,
                                    const std::vector<std::string>& included);
+
+/// What the connector's settings alone show about the items of table.include.list.
+struct ImpossibleItems {
+  std::vector<Error> uncaptured;  ///< Why an item can never capture a table.
+  std::optional<Error> refusal;   ///< Set if no item can bring a table to the router.
+};
+
+ImpossibleItems find_impossible_items(const ImportDraft& draft);
 
 }  // namespace outrider
