@@ -166,6 +166,10 @@ Outcome plugin_usable(const DoctorInput& in) {
              "or run, as a superuser, SHOW output_plugin_libraries: it lists wal2json, or the "
              "server does not know the setting"}};
   }
+  if (const auto cost = wal2json_sends_other_tables(in.known());
+      cost && plan.plugin == Plugin::wal2json) {
+    return as_warning(failed(*cost));
+  }
   return passed(name + ": " + plan.plugin_reason);
 }
 

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "base/parse_number.h"
+#include "base/text.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/preflight/preflight_judge.h"
 
@@ -46,6 +47,7 @@ void PartitionMap::begin(const StartPlan& plan) {
   has_filter_ = false;
   by_layout_.clear();
   filter_.clear();
+  left_out_.clear();
   all_tables_ = plan.follows_all_tables;
   for (const auto& [name, columns] : plan.event_columns) {
     tables_[name] = columns;
@@ -73,6 +75,28 @@ void PartitionMap::extend_filter(StartPlan& plan) {
   }
 }
 
+void PartitionMap::leave_out(const std::vector<Relation>& settled, StartPlan& plan) {
+  for (const Relation& table : settled) {
+    const Result<Layout> layout = judge(table);
+    // wal2json could take an asterisk or a backslash in its list for a wildcard or an escape.
+    const bool is_plain =
+        (table.name.schema + table.name.table).find_first_of("*\\") == std::string::npos;
+    if (is_plain && layout && layout->otherwise == Kind::foreign && layout->memberships.empty()) {
+      left_out_.insert(table.name);
+    }
+  }
+  if (left_out_.empty()) return;
+  const std::string names = join(left_out_, ",", [](const QualifiedName& name) {
+    return wal2json_name(name.schema) + "." + wal2json_name(name.table);
+  });
+  for (auto& [option, value] : plan.plugin_options) {
+    if (option != "filter-tables") continue;
+    value += "," + names;
+    return;
+  }
+  plan.plugin_options.emplace_back("filter-tables", names);
+}
+
 Result<> PartitionMap::learn(const CatalogFacts& facts) {
   const std::set<MemberKey> found = update_members(facts);
   const auto has_joined = [&found](const MemberKey& each) {
@@ -91,7 +115,9 @@ Result<> PartitionMap::learn(const CatalogFacts& facts) {
   inherits_ = inherits_ || has_trace(now.traces, TraceKind::children) ||
               has_trace(now.traces, TraceKind::children_gone);
   for (const auto& [key, member] : members_) {
-    const bool excluded = all_tables_ && member.until == Lsn::max() && foreign_.contains(key.first);
+    const bool excluded =
+        left_out_.contains(key.first) ||
+        (all_tables_ && member.until == Lsn::max() && foreign_.contains(key.first));
     if (excluded || (has_filter_ && !filter_.contains(key.first) && !rule_.matches(key.first))) {
       return outdated(key.first);
     }

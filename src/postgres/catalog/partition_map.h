@@ -59,8 +59,12 @@ class PartitionMap {
   void begin(const StartPlan& plan);
   /// After begin(): adds the other names of members to wal2json's list of tables.
   void extend_filter(StartPlan& plan);
+  /// After begin(): has wal2json leave out those of `settled` whose rows place() would skip.
+  void leave_out(const std::vector<Relation>& settled, StartPlan& plan);
   /// Whether the server leaves out tables by a list of names that DDL can outdate.
-  bool is_filtered() const { return has_filter_ || (all_tables_ && !foreign_.empty()); }
+  bool is_filtered() const {
+    return has_filter_ || !left_out_.empty() || (all_tables_ && !foreign_.empty());
+  }
   bool has_strangers() const { return !strangers_.empty(); }
 
   /// Takes a good look. Errors: `transient` if the stream has to be reopened with a wider filter.
@@ -129,6 +133,7 @@ class PartitionMap {
   std::function<bool(const Relation&)> fits_;
   bool has_filter_ = false;  ///< wal2json has add-tables: the rule's tables, and `filter_`.
   std::set<QualifiedName> filter_;
+  std::set<QualifiedName> left_out_;  ///< What leave_out() has added to filter-tables.
   std::set<MemberKey> strangers_;
   Lsn last_stranger_;  ///< The last transaction with a row of one.
   std::set<QualifiedName> told_;

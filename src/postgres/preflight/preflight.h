@@ -70,6 +70,7 @@ struct StartPlan {
   std::map<QualifiedName, std::vector<std::string>> event_columns;
   std::set<std::string> used_columns;  ///< What a publication's column list must not omit.
   bool follows_all_tables = false;     ///< wal2json sends every table: an outbox is partitioned.
+  bool leaves_out_unrelated = false;   ///< But for those that PartitionMap::leave_out() names.
 
   std::vector<std::string> warnings;  ///< Worth a log line each.
   /// Those among them that concern only a pipeline's first slot.

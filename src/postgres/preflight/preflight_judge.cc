@@ -92,19 +92,36 @@ Result<std::vector<QualifiedName>> foreign_tables(const Case& known) {
   return names;
 }
 
+/// Behind any filter, each batch of events waits for a probe of the catalog. Without the event
+/// trigger that reads an entry for every table and partition, so it pays only while they are few.
+bool can_afford_filter(const ServerFacts& facts) {
+  constexpr std::size_t kProbedTablesMax = 200;
+  std::size_t probed = 0;
+  for (const OutboxFacts& table : facts.tables) probed += 1 + table.partitions.size();
+  return (facts.has_event_trigger && !facts.in_recovery) || probed <= kProbedTablesMax;
+}
+
+Error all_tables_cost(std::string_view cause) {
+  return {ErrorKind::configuration,
+          std::string(cause) +
+              " wal2json sends the inserts of other tables too, so that no partition is missed; "
+              "one large row there can cost the relay four times its size in memory",
+          "list the tables that get large rows in source.foreign_tables, or use pgoutput, which "
+          "sends only the outbox (set source.plugin, then run outrider take-over)",
+          {}};
+}
+
 // wal2json's lists are fixed at the start and hold names. A leaf that is attached later, or was
 // dropped with rows that still have to come, may have any name in any schema; with a list its rows
-// would be left out and the position would pass them. So everything is sent and placed here.
-Result<> plan_partitions(const Case& known, StartPlan& plan, const std::string& cause) {
+// would be left out and the position would pass them. So the list names what is not to be sent.
+Result<> plan_partitions(const Case& known, StartPlan& plan, const Error& cost) {
   plan.follows_all_tables = true;
+  plan.leaves_out_unrelated = can_afford_filter(known.facts);
   OUTRIDER_TRY(const std::vector<QualifiedName> foreign, foreign_tables(known));
   if (!foreign.empty()) {
     plan.plugin_options.emplace_back("filter-tables", wal2json_tables(foreign));
   }
-  plan.warnings.emplace_back(
-      cause +
-      " wal2json sends the inserts of all tables of the database, so that no partition is missed; "
-      "pgoutput (source.plugin, then outrider take-over) costs less");
+  plan.warnings.push_back(cost.message + "; " + cost.hint);
   return {};
 }
 
@@ -134,21 +151,13 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
       plan.partition_roots[partition.name] = table.facts->name;
     }
   }
-  const auto has_members = [](const OutboxFacts& table) {
-    return table.kind == 'p' || !table.partitions.empty();
-  };
-  if (std::ranges::any_of(known.facts.tables, has_members) ||
-      !known.source.former_partitions.empty()) {
-    return plan_partitions(known, plan, "with a partitioned outbox");
-  }
-  // Only the trigger's log knows the partitions of a match that was dropped with pending rows.
-  if (rule.has_patterns() && (!known.facts.has_event_trigger || known.facts.in_recovery)) {
-    return plan_partitions(known, plan, "with a table pattern and without the event trigger");
+  if (const std::optional<Error> cost = wal2json_sends_other_tables(known)) {
+    return plan_partitions(known, plan, *cost);
   }
   if (rule.has_patterns() && !known.facts.log_knows_matches) {
     return plan_partitions(known, plan,
-                           "the event trigger's log does not cover the slot's backlog, so until "
-                           "the next reconnect");
+                           all_tables_cost("the event trigger's log does not cover the slot's "
+                                           "backlog, so until the next reconnect"));
   }
   std::vector<QualifiedName> sent = rule.names();
   sent.insert(sent.end(), rule.scopes().begin(), rule.scopes().end());
@@ -157,6 +166,22 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
 }
 
 }  // namespace
+
+std::optional<Error> wal2json_sends_other_tables(const Case& known) {
+  const auto has_members = [](const OutboxFacts& table) {
+    return table.kind == 'p' || !table.partitions.empty();
+  };
+  const ServerFacts& facts = known.facts;
+  if (facts.rule.empty()) return std::nullopt;
+  if (std::ranges::any_of(facts.tables, has_members) || !known.source.former_partitions.empty()) {
+    return all_tables_cost("with a partitioned outbox");
+  }
+  // Only the trigger's log knows the partitions of a match that was dropped with pending rows.
+  if (facts.rule.has_patterns() && (!facts.has_event_trigger || facts.in_recovery)) {
+    return all_tables_cost("with a table pattern and without the event trigger");
+  }
+  return std::nullopt;
+}
 
 std::string wal2json_name(const std::string& name) {
   std::string escaped;

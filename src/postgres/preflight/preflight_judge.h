@@ -101,6 +101,8 @@ std::vector<OutboxTable> listed_tables(const Case& known, std::vector<OutboxTabl
 /// Why the rows of a table that matches a pattern would not arrive with this plugin.
 std::optional<Error> match_obstacle(const Case& known, const OutboxTable& table, Plugin plugin);
 
+/// Returns the cause, cost and remedy if, in this set-up, wal2json cannot be limited to the outbox.
+std::optional<Error> wal2json_sends_other_tables(const Case& known);
 /// wal2json or pgoutput options, partition roots, follows_all_tables.
 Result<> plan_stream(const Case& known, const std::vector<OutboxTable>& tables, StartPlan& plan);
 

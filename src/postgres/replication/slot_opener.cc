@@ -10,6 +10,7 @@
 #include "base/parse_number.h"
 #include "base/text.h"
 #include "core/model/remedy.h"
+#include "postgres/catalog/settled_tables.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
@@ -392,7 +393,13 @@ Result<> SlotOpener::prepare(Now now) {
   partitions_.begin(plan);
   partitions_.extend_filter(plan);
   phase_ = Phase::preparing;
-  return run_statement(0, now);
+  if (!plan.leaves_out_unrelated) return run_statement(0, now);
+  // The filter only saves traffic and memory, so the stream opens without it if the query fails.
+  const auto on_answer = [this](const Answer& answer, Now at) {
+    if (!answer.error) partitions_.leave_out(take_settled_tables(answer.rows), slot_.plan);
+    return run_statement(0, at);
+  };
+  return control_.submit(settled_tables_sql(source_.slot), now, kQueryTimeout, on_answer);
 }
 
 /// Runs the set-up SQL that preflight planned, from `index` on, then connects for replication.

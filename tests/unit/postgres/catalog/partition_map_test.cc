@@ -250,6 +250,25 @@ TEST_F(PartitionMapTest, AsksForANewStreamUntilTheFilterNamesEveryMember) {
   EXPECT_EQ(narrow.plugin_options.front().second, "public.outbox,o\\'brien.t");
 }
 
+TEST_F(PartitionMapTest, LeavesOutUnrelatedTablesUntilAMemberTakesTheNameOfOne) {
+  make();
+  const std::vector<Column> unrelated = {{"body", kJsonbOid}};
+  const std::vector<Relation> settled = {relation(0, "files", unrelated), relation(0, "staging"),
+                                         relation(0, "outbox_2024", unrelated),
+                                         relation(0, "*", unrelated)};
+  StartPlan first = plan();
+  map_->leave_out(settled, first);
+  EXPECT_EQ(first.plugin_options.at(0).second, "public.files");
+  EXPECT_TRUE(map_->is_filtered());
+  EXPECT_FALSE(map_->learn(look_with({{2, {"public", "files"}}})));
+
+  StartPlan second = plan();
+  map_->begin(second);
+  map_->leave_out(settled, second);
+  EXPECT_TRUE(second.plugin_options.empty());
+  EXPECT_TRUE(map_->learn(look_with({{2, {"public", "files"}}})));
+}
+
 TEST_F(PartitionMapTest, RefusesAFormerPartitionThatIsNoName) {
   EXPECT_FALSE(PartitionMap::create({"a.b.c.d"}));
 }
