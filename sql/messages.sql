@@ -57,7 +57,8 @@ BEGIN
   FOR types IN
     SELECT ARRAY['text', key, 'jsonb', 'jsonb'] FROM unnest(keys) AS key
     UNION ALL SELECT ARRAY[other_text, key, 'json', 'json'] FROM unnest('text'::text || keys) AS key
-    UNION ALL VALUES (ARRAY[other_text, 'anycompatible', 'json', 'jsonb']),
+    UNION ALL VALUES (ARRAY['text', 'anycompatible', 'jsonb', 'jsonb']),
+                     (ARRAY[other_text, 'anycompatible', 'json', 'jsonb']),
                      (ARRAY[other_text, 'anycompatible', 'jsonb', 'json']),
                      (ARRAY['anyelement', 'anycompatible', 'json', 'json'])  -- For TG_TABLE_NAME.
   LOOP

@@ -118,7 +118,7 @@ WHERE n.nspname = :'schema'
 SELECT format('DROP FUNCTION %s', p.oid::regprocedure)
 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
 WHERE n.nspname = 'outrider'
-  AND p.proname IN ('emit', 'emit_bytes', 'emit_message', 'annotate') \gexec
+  AND p.proname IN ('emit', 'emit_bytes', 'emit_binary_key', 'emit_message', 'annotate') \gexec
 
 DROP TABLE IF EXISTS outrider.polling_refusals;
 DROP TABLE IF EXISTS outrider.pauses, outrider.discards, outrider.active_relays;

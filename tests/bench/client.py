@@ -10,6 +10,7 @@ import sys
 import time
 import uuid
 
+from bench import emit_cost
 from support import cleanup
 from support.downloads.released import FIFTH
 from support.packaging.client_project import run
@@ -17,8 +18,6 @@ from support.rigs.relay import ROOT
 from support.rigs.shipped_sql import run_file
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
-
-EMIT_GOALS = {"emit_event": 1.3, "function": 1.5, "emit_events": 0.4}
 
 
 def compile_loops(level):
@@ -39,8 +38,7 @@ class Bench:
 
         self.options, self.programs, self.cluster, self.kafka = options, programs, cluster, kafka
         self.producer = Producer({"bootstrap.servers": kafka.bootstrap_servers, "linger.ms": 0})
-        for file in ("outbox_table.sql", "emit.sql", "inbox.sql"):
-            run_file(cluster, "postgres", file, headers_column="headers")
+        run_file(cluster, "postgres", "inbox.sql")
         cluster.query("CREATE TABLE effects (event_id text)")
         kafka.create_topics("backlog")
         for _event in range(options.events):
@@ -58,11 +56,6 @@ class Bench:
         found = {way: statistics.median(each[way] for each in rounds) for way in ways}
         print(f"{title}: " + ", ".join(f"{way} {found[way]:,.2f}" for way in ways), flush=True)
         return found
-
-    def write(self, way):
-        self.cluster.query("TRUNCATE outbox")
-        count = str(self.options.events)
-        return float(run(self.programs["inbox"], "write", way, count, self.cluster.dsn()))
 
     def consume(self, way, topic, count, paced=0):
         self.cluster.query("TRUNCATE effects, outrider.processed_events")
@@ -99,26 +92,33 @@ def goal(name, ratio, *, most=None, least=None):
     return met
 
 
+def emit_goals(program, events):
+    with PostgresCluster(fsync=True, dead_letters=False) as cluster:
+        for file in ("outbox_table.sql", "emit.sql"):
+            run_file(cluster, "postgres", file, headers_column="headers")
+        outcomes = emit_cost.compare(program, cluster, events)
+    return [goal(name, ratio, most=most) for name, ratio, most in outcomes]
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench client", description=__doc__)
     parser.add_argument("--events", type=int, default=20_000, help="a multiple of 100")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=5, help="of each round for latency")
     parser.add_argument("--optimise", choices="02", default="2", help="the compiler's level")
+    parser.add_argument("--emit-only", action="store_true", help="leave out the inbox")
     options = parser.parse_args()
     if options.events % 100 or min(options.events, options.rounds, options.seconds) < 1:
         parser.error("the numbers must be positive, and --events a multiple of 100")
     programs = compile_loops(options.optimise)
+    met = emit_goals(programs["inbox"], options.events)
+    if options.emit_only:
+        return 0 if all(met) else 1
     with PostgresCluster(fsync=True, dead_letters=False) as cluster, KafkaBroker() as kafka:
         bench = Bench(options, programs, cluster, kafka)
-        cost = bench.medians("server's µs an event", bench.write, ["INSERT", *EMIT_GOALS])
         rate = bench.medians("events a second", bench.drain, list(programs))
         late = bench.medians("median ms at 100 a second", bench.latency, ["inbox", "0.4.0"])
         del bench  # Its producer would complain when the broker stops.
-    met = [
-        goal(f"{way} against INSERT", cost[way] / cost["INSERT"], most=most)
-        for way, most in EMIT_GOALS.items()
-    ]
     met += [
         goal("inbox against 0.4.0", rate["inbox"] / rate["0.4.0"], least=4),
         goal("inbox against a bare loop", rate["inbox"] / rate["bare"], least=0.8),

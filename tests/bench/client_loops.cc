@@ -1,9 +1,11 @@
 // The loops that bench/client.py times: ways to write events, and ways to consume them.
 //
-// Usage: client_loops write WAY COUNT DSN prints the server's CPU time an event, in microseconds.
+// Usage: client_loops write WAY COUNT DSN EVENTS_PER_TRANSACTION prints the server's CPU time an
+// event, in microseconds.
 // client_loops consume WAY COUNT DSN KAFKA TOPIC GROUP prints events a second, the median latency
 // in milliseconds and its peak memory in KiB. With RELEASED it builds against the headers of 0.4.0.
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdio>
 #include <fstream>
@@ -40,27 +42,41 @@ double server_microseconds(PGconn* database) {
   return nanoseconds / 1000;
 }
 
-/// Every way commits after a hundred events, so that commits neither hide nor cause a difference.
-void write_events(const std::string& way, std::size_t count, PGconn* database) {
+constexpr char kInsertSql[] =
+    "INSERT INTO outbox (event_type, aggregate_id, payload, headers, aggregate_type) "
+    "VALUES ($1, $2, $3, $4, $5) RETURNING id";
+
+/// Writes one transaction with `count` events.
+void write_transaction(const std::string& way, std::size_t count, PGconn* database) {
   const std::string payload = R"({"text": ")" + std::string(288, 'x') + "\"}";
   const outrider::OutgoingEvent event{"OrderPlaced", "17", payload, {{"tenant", "acme"}}, "order"};
-  const char* sql = way == "function"
-                        ? "SELECT outrider.emit($1, $2, $3, $4, $5)"
-                        : "INSERT INTO outbox (event_type, aggregate_id, payload, headers, "
-                          "aggregate_type) VALUES ($1, $2, $3, $4, $5) RETURNING id";
-  double began = 0;
-  for (std::size_t round = 0; round <= count / kBatch; ++round) {
-    run_sql(database, "BEGIN");
-    if (way == "emit_events") outrider::emit_events(database, std::vector(kBatch, event));
-    for (std::size_t i = 0; way != "emit_events" && i < kBatch; ++i) {
-      if (way == "emit_event") {
-        outrider::emit_event(database, event);
-      } else {
-        run_sql(database, sql, {"OrderPlaced", "17", payload, R"({"tenant":"acme"})", "order"});
-      }
+  const std::array values{"OrderPlaced", "17", payload.c_str(), R"({"tenant":"acme"})", "order"};
+  run_sql(database, "BEGIN");
+  if (way == "emit_events") outrider::emit_events(database, std::vector(count, event));
+  for (std::size_t i = 0; way != "emit_events" && i < count; ++i) {
+    if (way == "emit_event") {
+      outrider::emit_event(database, event);
+    } else if (way == "prepared") {
+      const outrider::SqlResult result(
+          PQexecPrepared(database, "insert", values.size(), values.data(), nullptr, nullptr, 0),
+          &PQclear);
+      if (PQntuples(result.get()) != 1) throw std::runtime_error(PQerrorMessage(database));
+    } else {
+      run_sql(database, way == "function" ? "SELECT outrider.emit($1, $2, $3, $4, $5)" : kInsertSql,
+              {values[0], values[1], values[2], values[3], values[4]});
     }
-    run_sql(database, "COMMIT");
-    if (round == 0) began = server_microseconds(database);  // That round fills the caches.
+  }
+  run_sql(database, "COMMIT");
+}
+
+/// The time covers whole transactions, with BEGIN and COMMIT.
+void write_events(const std::string& way, std::size_t count, std::size_t per_transaction,
+                  PGconn* database) {
+  PQclear(PQprepare(database, "insert", kInsertSql, 0, nullptr));
+  write_transaction(way, kBatch, database);  // Fills the caches.
+  const double began = server_microseconds(database);
+  for (std::size_t written = 0; written < count; written += per_transaction) {
+    write_transaction(way, per_transaction, database);
   }
   std::printf("%f\n", (server_microseconds(database) - began) / static_cast<double>(count));
 }
@@ -157,7 +173,7 @@ int main(int count, char** arguments) {
   outrider::InboxOptions options;
 #ifndef RELEASED
   options.batch_events_max = kBatch;
-  if (words[1] == "write") write_events(words[2], events, database);
+  if (words[1] == "write") write_events(words[2], events, std::stoul(words.at(5)), database);
 #endif
   if (words[1] == "consume") {
     options.dsn = words[4];

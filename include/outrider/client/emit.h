@@ -48,14 +48,16 @@ Rows run_emit(Transaction& transaction, const char* sql, std::initializer_list<S
 
 }  // namespace client_detail
 
-/// Returns the event's id. `transaction` is a PGconn* or a libpqxx transaction, whose exceptions
-/// pass through. Throws std::logic_error outside of a transaction.
+/// Returns the event's id, which is empty if the table numbers its events and the role may not read
+/// them. `transaction` is a PGconn* or a libpqxx transaction, whose exceptions pass through. Throws
+/// std::logic_error outside of a transaction.
 template <typename Transaction>
 std::string emit_event(Transaction&& transaction, const OutgoingEvent& event) {
-  return *client_detail::run_emit(
+  const client_detail::Rows rows = client_detail::run_emit(
       transaction, "SELECT outrider.emit_bytes($1, $2, $3, $4, $5, $6)",
       {event.event_type, event.aggregate_id, client_detail::bytea_literal(event.payload),
-       client_detail::json_object(event.headers), event.aggregate_type, event.id})[0][0];
+       client_detail::json_object(event.headers), event.aggregate_type, event.id});
+  return rows[0][0].value_or("");
 }
 
 /// Writes the events in their order, in one round trip, and returns their ids.
@@ -78,7 +80,7 @@ std::vector<std::string> emit_events(Transaction&& transaction,
       {types.text(), keys.text(), payloads.text(), headers.text(), aggregates.text(),
        given_ids.text()});
   std::vector<std::string> ids;
-  for (auto& row : rows) ids.push_back(std::move(*row[0]));
+  for (auto& row : rows) ids.push_back(std::move(row[0]).value_or(""));
   return ids;
 }
 

@@ -21,16 +21,24 @@
 namespace outrider {
 namespace client_detail {
 
-/// sql/emit.sql appends each event to this setting. So a rollback takes an event back, and one
-/// whose row is deleted at once is seen too.
-inline constexpr char kRecordEventsSql[] = "SET outrider.emitted = '[]'";
+/// sql/emit.sql appends each event to the JSON array in this setting. So a rollback takes an event
+/// back, and one whose row is deleted at once is seen too. An append copies the array, so the array
+/// is only one page of the record, and begins with the page's number N. The function moves a full
+/// page to the setting outrider.emitted_N; that of an earlier release never does.
+inline constexpr char kRecordEventsSql[] = "SET outrider.emitted = '[0]'";
 inline constexpr char kIsRecordingSql[] =
     "SELECT 1 WHERE current_setting('outrider.emitted', true) <> ''";
-inline constexpr char kRecordedEventsSql[] =
-    "SELECT n, e ->> 'event_type', e ->> 'aggregate_id', e ->> 'payload', e ->> 'aggregate_type', "
-    "e ->> 'id', key, value "
-    "FROM jsonb_array_elements(current_setting('outrider.emitted')::jsonb) WITH ORDINALITY r(e, n) "
-    "LEFT JOIN jsonb_each_text(e -> 'headers') ON true ORDER BY n, key COLLATE \"C\"";
+inline constexpr char kRecordedEventsSql[] = R"(
+WITH recorded AS (
+  SELECT e, row_number() OVER (ORDER BY page, place) AS n
+  FROM CAST(current_setting('outrider.emitted')::jsonb ->> 0 AS integer) AS last_page,
+    generate_series(0, last_page) AS page,
+    concat('outrider.emitted', '_' || nullif(page, last_page)) AS setting,
+    jsonb_array_elements(current_setting(setting)::jsonb - 0) WITH ORDINALITY AS r(e, place))
+SELECT n, e ->> 'event_type', e ->> 'aggregate_id', e ->> 'payload', e ->> 'aggregate_type',
+  e ->> 'id', key, value
+FROM recorded LEFT JOIN jsonb_each_text(e -> 'headers') ON true
+ORDER BY n, key COLLATE "C")";
 
 inline std::vector<OutgoingEvent> events_of(const Rows& rows) {
   std::vector<OutgoingEvent> events;

@@ -22,6 +22,7 @@
 #include "postgres/preflight/slot_trial.h"
 #include "postgres/recovery/recovery_forecast.h"
 #include "postgres/schema/doctor_facts.h"
+#include "postgres/schema/emit_settings.h"
 #include "postgres/schema/neighbours.h"
 #include "postgres/schema/receipt_state.h"
 #include "postgres/snapshot/table_pages.h"
@@ -90,7 +91,7 @@ struct DoctorInput {
   std::vector<OutboxAccess> access;
   std::optional<Error> other_slots;  ///< What the clean-up waits for in vain, or fails to heed.
   std::vector<Error> near_matches;
-  std::optional<Error> emit_fault;      ///< How outrider.emit() loses this pipeline's events.
+  EmitFindings emit;
   std::vector<Error> overlooked;        ///< See existing_outbox.h.
   std::optional<Error> snapshot_fault;  ///< Why a snapshot that is due cannot read a listed table.
   std::vector<NumberedOutbox> numbered;

@@ -310,8 +310,9 @@ Error sent_twice(const MovingKey& key) {
 }
 
 Outcome events_arrive(const DoctorInput& in) {
-  if (in.emit_fault) return failed(*in.emit_fault);
+  if (in.emit.fault) return failed(*in.emit.fault);
   std::vector<Error> warnings = event_warnings(in.known());
+  if (in.emit.outdated) warnings.push_back(*in.emit.outdated);
   warnings.insert(warnings.end(), in.overlooked.begin(), in.overlooked.end());
   if (std::optional<Error> unsent = unsent_header_column(in)) warnings.push_back(*unsent);
   for (const MovingKey& key : in.more.moving_keys) warnings.push_back(sent_twice(key));

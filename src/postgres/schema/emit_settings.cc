@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/json.h"
 #include "base/text.h"
 #include "core/route/outbox_layout.h"
@@ -11,36 +13,66 @@
 namespace outrider {
 namespace {
 
-/// Functions of 0.4.0 and earlier have no settings.
-constexpr char kFromEmitFunctions[] =
-    "FROM pg_catalog.pg_proc, "
-    "CAST(pg_catalog.substring(prosrc, '(?n)^-- settings: (.*)$') AS pg_catalog.jsonb) settings "
-    "WHERE proname IN ('emit', 'emit_bytes') "
-    "AND pronamespace = pg_catalog.to_regnamespace('outrider')";
+/// The version in the settings that sql/emit.sql records. Those of 0.5.0 have none.
+constexpr int kEmitVersion = 2;
 
-/// Returns the column by which polling tells sent rows, unless every emit() protects it.
-std::string named_mark_column(const SourceConfig& source) {
+/// The settings are the first line of a function, which a migration tool may have indented.
+/// Functions of 0.4.0 and earlier have none.
+constexpr char kFromEmitFunctions[] = R"(FROM pg_catalog.pg_proc,
+  pg_catalog.ltrim(prosrc, ' ' || pg_catalog.chr(9) || pg_catalog.chr(10) || pg_catalog.chr(13)) b,
+  CAST(pg_catalog.substring(pg_catalog.split_part(b, pg_catalog.chr(10), 1), '^-- settings. (.*)')
+       AS pg_catalog.jsonb) settings
+WHERE proname IN ('emit', 'emit_bytes')
+  AND pronamespace = pg_catalog.to_regnamespace('outrider'))";
+
+constexpr char kReinstallEmitHint[] =
+    "run outrider init --with emit --apply with this configuration";
+
+/// Returns the column by which polling may tell sent rows, besides processed_at, which every emit()
+/// protects.
+std::string mark_column(const SourceConfig& source) {
   if (source.mode != SourceMode::polling) return {};
   const MarkConfig& marks = source.polling;
+  if (!marks.is_named()) return "processed";
   const std::string& column = marks.status_column.empty() ? marks.sent_column : marks.status_column;
   return column == "processed_at" ? std::string() : column;
 }
 
-/// Returns an array literal of the columns that decide whether and when a row is sent.
-std::string reserved_emit_columns(const PipelineConfig& pipeline) {
-  const PollingConfig& polling = pipeline.source.polling;
-  std::vector<std::string> columns = {polling.sent_column, polling.status_column,
-                                      polling.sent_time_column, polling.due_column};
+/// Whether a table's sent rows are in fact marked in mark_column().
+bool uses_mark_column(const SourceConfig& source, const ServerFacts& facts) {
+  if (mark_column(source).empty()) return false;
+  return source.polling.is_named() || std::ranges::any_of(facts.tables, [](const auto& table) {
+           return find_column(table.columns, "processed") &&
+                  !find_column(table.columns, "processed_at");
+         });
+}
+
+std::string column_array_literal(std::vector<std::string> columns) {
   std::erase(columns, std::string());
   const auto element = [](const std::string& name) { return quote_escaping(name, '"'); };
   return "{" + join(columns, ",", element) + "}";
+}
+
+/// Returns an array literal of the columns that decide whether and when a row is sent.
+std::string reserved_emit_columns(const SourceConfig& source) {
+  const PollingConfig& polling = source.polling;
+  return column_array_literal({mark_column(source), polling.sent_column, polling.status_column,
+                               polling.sent_time_column, polling.due_column});
+}
+
+/// Returns an array literal of the columns by which the relay sorts and dates rows. The function
+/// itself finds the counters that the relay would choose in their place.
+std::string order_emit_columns(const PipelineConfig& pipeline) {
+  const bool polls = pipeline.source.mode == SourceMode::polling;
+  return column_array_literal({polls ? pipeline.source.polling.order_by : "",
+                               pipeline.delivery.order_by, pipeline.cleanup.time_column});
 }
 
 /// Returns a JSON object with the values of the mark that leave a row waiting. An application may
 /// have to set one by a header, because the column has no such default.
 std::string waiting_emit_marks(const SourceConfig& source,
                                const std::vector<PolledTable>& known = {}) {
-  const std::string column = named_mark_column(source);
+  const std::string column = mark_column(source);
   if (column.empty()) return "{}";
   JsonWriter json;
   json.open_object().name(column).open_array();
@@ -56,34 +88,52 @@ std::string waiting_emit_marks(const SourceConfig& source,
 struct InstalledEmit {
   bool deletes = false;
   std::optional<Error> mark_fault;  ///< A header can leave a row that polling never takes.
+  std::optional<Error> outdated;
 };
+
+Error outdated_emit_warning(bool is_current) {
+  return {ErrorKind::configuration,
+          fmt::format("outrider.emit() was installed {}, so a header that is named like a column "
+                      "for the order or time of rows can fill that column and reorder events",
+                      is_current ? "with another configuration" : "by an earlier release"),
+          kReinstallEmitHint,
+          {}};
+}
 
 Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts& facts,
                                           const PipelineConfig& pipeline) {
   InstalledEmit installed;
   if (facts.wanted.empty()) return installed;
-  const std::string mark = named_mark_column(pipeline.source);
+  const std::string mark = mark_column(pipeline.source);
   const std::string tables = join(facts.wanted, ", ", [](const QualifiedName& name) {
     return fmt::format("({}, {})", quote_literal(name.schema), quote_literal(name.table));
   });
   const std::string sql = fmt::format(
       R"(SELECT settings -> 'delete_at_once' = 'true' AS deletes,
+  (settings ->> 'version')::pg_catalog.int4 >= {version} AS is_current,
+  (settings -> 'order_columns') || (settings -> 'reserved_columns')
+    @> pg_catalog.to_jsonb({order}::pg_catalog.text[]) AS knows_order,
   settings -> 'reserved_columns' ? {mark} AS protects,
   settings -> 'waiting_marks' @> {marks} AND settings -> 'waiting_marks' <@ {marks} AS knows_marks
 {from_functions}
   AND EXISTS (
     SELECT FROM (VALUES {tables}) o(s, t)
     WHERE pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', s, t)) > 0))",
-      fmt::arg("mark", quote_literal(mark)),
+      fmt::arg("version", kEmitVersion), fmt::arg("mark", quote_literal(mark)),
+      fmt::arg("order", quote_literal(order_emit_columns(pipeline))),
       fmt::arg("marks", quote_literal(waiting_emit_marks(pipeline.source))),
       fmt::arg("from_functions", kFromEmitFunctions), fmt::arg("tables", tables));
   OUTRIDER_TRY(const QueryResult functions, session.query(sql));
   for (std::size_t i = 0; i < functions.rows.size(); ++i) {
     installed.deletes |= functions.is_true(i, "deletes");
+    const bool is_current = functions.is_true(i, "is_current");
+    if (!is_current || !functions.is_true(i, "knows_order")) {
+      installed.outdated = outdated_emit_warning(is_current);
+    }
     const bool protects = functions.is_true(i, "protects");
     const bool marks_differ =
         !functions.is_true(i, "knows_marks") && !pipeline.source.polling.status_column.empty();
-    if (mark.empty() || (protects && !marks_differ)) continue;
+    if (!uses_mark_column(pipeline.source, facts) || (protects && !marks_differ)) continue;
     installed.mark_fault = Error{
         ErrorKind::configuration,
         protects
@@ -94,7 +144,7 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
             : fmt::format("outrider.emit() writes a header \"{}\" into the column that marks sent "
                           "rows, so an event with that header is never sent",
                           mark),
-        "run outrider init --with emit --apply with this configuration",
+        kReinstallEmitHint,
         {}};
   }
   return installed;
@@ -104,8 +154,9 @@ Result<InstalledEmit> read_installed_emit(SqlSession& session, const ServerFacts
 Result<> warn_of_required_headers(SqlSession& session, const QualifiedName& table,
                                   const OutboxConfig& outbox, std::vector<Error>& warnings) {
   const ColumnMapping columns = emit_columns(outbox);
-  const std::vector<std::string> mapped = {columns.id, columns.event_type, columns.aggregate_id,
-                                           columns.aggregate_type, columns.payload};
+  const std::vector<std::string> mapped = {columns.id,           columns.event_type,
+                                           columns.aggregate_id, columns.aggregate_type,
+                                           columns.payload,      columns.headers};
   // A BEFORE INSERT trigger for each row may fill any column.
   const std::string sql = fmt::format(
       R"(SELECT attname
@@ -175,11 +226,12 @@ Result<> check_rows_may_go(const PipelineConfig& pipeline) {
 
 }  // namespace
 
-Result<std::optional<Error>> find_emit_fault(SqlSession& session, const ServerFacts& facts,
-                                             const PipelineConfig& pipeline) {
+Result<EmitFindings> examine_emit(SqlSession& session, const ServerFacts& facts,
+                                  const PipelineConfig& pipeline) {
   OUTRIDER_TRY(const InstalledEmit installed, read_installed_emit(session, facts, pipeline));
   const Result<> safe = installed.deletes ? check_rows_may_go(pipeline) : Result<>();
-  return safe ? installed.mark_fault : std::optional(safe.error());
+  return EmitFindings{safe ? installed.mark_fault : std::optional(safe.error()),
+                      installed.outdated};
 }
 
 Error polled_rows_must_stay() {
@@ -211,9 +263,9 @@ Result<> follow_installed_emit(SqlSession& session, const ServerFacts& facts,
                                const PipelineConfig& pipeline, InitOptions& options,
                                std::vector<Error>& warnings) {
   OUTRIDER_TRY(const InstalledEmit installed, read_installed_emit(session, facts, pipeline));
-  if (installed.mark_fault && !options.helpers.contains("emit")) {
-    warnings.push_back(*installed.mark_fault);
-  }
+  const std::optional<Error>& fault =
+      installed.mark_fault ? installed.mark_fault : installed.outdated;
+  if (fault && !options.helpers.contains("emit")) warnings.push_back(*fault);
   if (options.helpers.contains("emit") && !facts.tables.empty()) {
     const QualifiedName& table = facts.tables.front().name;
     OUTRIDER_TRY(warn_of_required_headers(session, table, pipeline.outbox, warnings));
@@ -241,7 +293,8 @@ PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitO
   const auto word = [](bool is_on) { return is_on ? "on" : "off"; };
   const bool encodes = pipeline.outbox.payload_encoding == PayloadEncoding::base64;
   // An empty value keeps what is installed: --only is often run without the configuration.
-  return {{"reserved_columns", reserved_emit_columns(pipeline)},
+  return {{"reserved_columns", reserved_emit_columns(pipeline.source)},
+          {"order_columns", order_emit_columns(pipeline)},
           {"waiting_marks", waiting_emit_marks(pipeline.source, options.polled_tables)},
           {"base64", encodes || !options.helpers_only ? word(encodes) : ""},
           {"delete_at_once", options.delete_at_once ? word(*options.delete_at_once) : ""},

@@ -16,9 +16,14 @@ namespace outrider {
 
 class SqlSession;
 
-/// Returns how the installed functions lose events of the pipeline, if they do.
-Result<std::optional<Error>> find_emit_fault(SqlSession& session, const ServerFacts& facts,
-                                             const PipelineConfig& pipeline);
+/// What is wrong with the installed functions that write to one of a pipeline's tables.
+struct EmitFindings {
+  std::optional<Error> fault;     ///< They lose events.
+  std::optional<Error> outdated;  ///< They are of an earlier release, or lack an order column.
+};
+
+Result<EmitFindings> examine_emit(SqlSession& session, const ServerFacts& facts,
+                                  const PipelineConfig& pipeline);
 
 /// The refusal of --delete-at-once for a table that another configuration polls.
 Error polled_rows_must_stay();

@@ -35,7 +35,16 @@ def test_a_name_that_lacks_its_quotes_makes_no_second_table(starter):
 
 
 @pytest.mark.parametrize("id_type", ["bigserial", "int GENERATED ALWAYS AS IDENTITY"])
-def test_emit_is_refused_for_numeric_event_ids(starter, id_type):
+def test_emit_serves_an_outbox_that_numbers_its_events(starter, consumer, id_type):
+    starter.sql(f"CREATE TABLE outbox (id {id_type} PRIMARY KEY, {COLUMNS})")
+    starter.init("--with", "emit")
+    assert starter.as_app("SELECT outrider.emit('Paid', 17, '{}')") == [(1,)]
+    starter.start()
+    assert consumer.read_until(starter.name, 1, 120)[0].header("id") == b"1"
+
+
+@pytest.mark.parametrize("id_type", ["bigint", "varchar(26)"])
+def test_emit_is_refused_if_neither_it_nor_the_table_can_make_an_id(starter, id_type):
     starter.sql(f"CREATE TABLE outbox (id {id_type} PRIMARY KEY, {COLUMNS})")
     assert "write events with INSERT" in starter.init("--with", "emit", code=78).stderr
     assert starter.cluster.slot(starter.name) is None

@@ -4,7 +4,7 @@
 // librdkafka's properties it takes those in kOwnOptions. A payload is a statement to run, or one of
 // the words in obey(). It prints its statistics whenever they change, and with metrics=FILE another
 // thread keeps them in that file.
-// `service_driver emit|deliver|receive LIBRARY DSN` checks emit.h and testing.h, without Kafka.
+// `service_driver emit|record|deliver|receive LIBRARY DSN` checks emit.h and testing.h.
 #include <atomic>
 #include <csignal>
 #include <cstdio>
@@ -221,6 +221,47 @@ void emit_with(const std::string& library, const char* dsn) {
   emit_a_key_with_nul(pqxx::work(connection));
 }
 
+/// Prints the size of the setting that the next event would copy, after each 500 events.
+template <typename Transaction>
+void record_many(Transaction&& transaction) {
+  using Sql = outrider::client_detail::Sql<std::decay_t<Transaction>>;
+  const auto event = [](std::size_t number) {
+    return outrider::OutgoingEvent{"Paid", std::to_string(number), "]", {{"a", "ü"}, {"b", "]"}}};
+  };
+  constexpr std::size_t kCount = 1'000;
+  outrider::record_events(transaction);
+  for (std::size_t number = 0; number < kCount; ++number) {
+    outrider::emit_event(transaction, event(number));
+    if (number % 500 != 499) continue;
+    execute(transaction, "SAVEPOINT before");
+    outrider::emit_events(transaction, std::vector(100, event(kCount)));
+    execute(transaction, "ROLLBACK TO before");
+    const char* size = "SELECT octet_length(current_setting('outrider.emitted'))";
+    std::puts(Sql::query(transaction, size, {})[0][0]->c_str());
+  }
+  const auto seen = outrider::recorded_events(transaction);
+  expect(seen.size() == kCount, "all events that were not rolled back");
+  for (std::size_t number = 0; number < kCount; ++number) {
+    expect(seen[number].aggregate_id == std::to_string(number) &&
+               seen[number].headers == event(number).headers,
+           "the events in their order");
+  }
+  outrider::record_events(transaction);
+  expect(outrider::recorded_events(transaction).empty(), "a new record is empty");
+}
+
+void record_with(const std::string& library, const char* dsn) {
+  if (library == "libpq") {
+    PGconn* connection = PQconnectdb(dsn);
+    execute(connection, "BEGIN");
+    record_many(connection);
+    PQfinish(connection);
+    return;
+  }
+  pqxx::connection connection(dsn);
+  record_many(pqxx::work(connection));
+}
+
 void deliver_samples(outrider::TestInbox inbox) {
   using Outcome = outrider::InboxOutcome;
   outrider::OutgoingEvent event{"Paid", "k", "reject", {{"traceparent", "t"}, {"x", "y"}}, {}, "1"};
@@ -270,6 +311,8 @@ int main(int count, char** arguments) try {
     return 64;
   } else if (std::string(arguments[1]) == "emit") {
     emit_with(arguments[2], arguments[3]);
+  } else if (std::string(arguments[1]) == "record") {
+    record_with(arguments[2], arguments[3]);
   } else if (std::string(arguments[2]) == "libpq") {
     feed<outrider::InboxHandlers>(arguments[1], arguments[3]);
   } else {

@@ -1,0 +1,71 @@
+"""sql/emit.sql installs the same functions through any tool, and under any session settings."""
+
+import re
+import textwrap
+
+import pytest
+
+from support.downloads import released
+from support.rigs.shipped_sql import SQL, run_file
+
+TABLE = """
+CREATE TYPE kind AS ENUM ('e');
+CREATE FUNCTION make_id(text) RETURNS uuid LANGUAGE sql AS 'SELECT gen_random_uuid()';
+CREATE TABLE outbox (id uuid DEFAULT make_id(E'a\\\\b'), event_type kind, aggregate_id bytea,
+                     payload jsonb, headers jsonb)"""
+FUNCTIONS = """SELECT pg_get_functiondef(oid) FROM pg_proc
+WHERE pronamespace = 'outrider'::regnamespace ORDER BY 1"""
+PARAMETER = re.compile(r"[?%]|\$\{|(?<!:):\w")
+
+
+def test_nothing_looks_like_a_parameter(postgres, database):
+    postgres.query(TABLE, dbname=database)
+    run_file(postgres, database, "emit.sql", headers_column="headers", delete_at_once="on")
+    with open(f"{SQL}/emit.sql", encoding="utf-8") as file:
+        block = file.read().split("$install$")[1]
+    assert "\\" not in block
+    for (text,) in [(block,), *postgres.query(FUNCTIONS, dbname=database)]:
+        assert PARAMETER.findall(text) == []
+
+
+def test_session_settings_change_no_function(postgres, database, monkeypatch):
+    postgres.query(TABLE, dbname=database)
+    postgres.query(
+        "CREATE FUNCTION quote_ident(text) RETURNS text LANGUAGE sql AS 'SELECT NULL'",
+        dbname=database,
+    )
+    run_file(
+        postgres, database, "emit.sql", headers_column="headers", reserved_columns='{"a\\\\b"}'
+    )
+    usual = postgres.query(FUNCTIONS, dbname=database)
+    for options in (
+        "-c search_path=",
+        "-c search_path=public,pg_catalog",
+        "-c standard_conforming_strings=off -c backslash_quote=off",
+        "-c quote_all_identifiers=on -c transform_null_equals=on -c array_nulls=off",
+        "-c plpgsql.extra_errors=all -c plpgsql.variable_conflict=use_column",
+    ):
+        with monkeypatch.context() as patch:
+            patch.setenv("PGOPTIONS", options)
+            run_file(postgres, database, "emit.sql", redirect="off")
+        assert postgres.query(FUNCTIONS, dbname=database) == usual, options
+
+
+def migration(starter, *flags, program=None):
+    """As a tool on Windows might keep it in a file of its own."""
+    printed = starter.run("init", "--migration", *flags, program=program).stdout
+    return textwrap.indent(printed, "\t  ").replace("\n", "\r\n")
+
+
+@pytest.mark.parametrize("first", ["this build", "0.5.0"])
+def test_an_indented_migration_remembers_to_delete_at_once(starter, first):
+    starter.init()
+    program = released.binary("e99f0e9d") if first == "0.5.0" else None
+    starter.sql(migration(starter, "--with", "emit", "--delete-at-once", program=program))
+    polled = ("--set", "pipelines.0.source.mode=polling")
+    assert "deletes at once" in str(starter.doctor(45, *polled))
+    settings = "SELECT current_setting('search_path'), current_setting('quote_all_identifiers')"
+    before = "SET LOCAL search_path = mine; SET LOCAL quote_all_identifiers = on;"
+    assert starter.sql(before + migration(starter, "--only", "emit") + settings) == [("mine", "on")]
+    starter.sql("SELECT outrider.emit('e', 1, '1')")
+    assert starter.sql("SELECT FROM outbox") == []
