@@ -7,6 +7,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/schema/plpgsql_writer.h"
+#include "postgres/schema/sealed_text.h"
 
 namespace outrider {
 namespace {
@@ -19,23 +20,50 @@ constexpr char kMigrationHeading[] =
 --     outrider init --apply --dsn ADMINISTRATOR   (with the same configuration and flags)
 -- That adds what the pipeline still needs: the relay's role and grants, the event trigger, the
 -- slot and its receipts, and indexes on a table that has rows.
+--
+-- The steps stand behind a margin, so that indenting changes nothing. What a driver may take for a
+-- parameter is written as a byte in octal: #045 is a percent sign, and #077 a question mark.
 )";
 
-// The tool's transaction goes on after the block, so the settings are put back.
+// The steps are compiled only after the settings are pinned. The tool's transaction goes on after
+// the block, so the settings are put back. An error is raised anew, because its context would quote
+// all the steps.
 constexpr char kMigrationBlock[] = R"(
 DECLARE
-  former_path CONSTANT text := pg_catalog.current_setting('search_path');
-  former_jit CONSTANT text := pg_catalog.current_setting('jit');
-  former_tables CONSTANT oid[] := ARRAY(
-    SELECT oid FROM pg_catalog.pg_class WHERE relkind IN ('r', 'p'));
-  -- What an administrator has installed is upgraded in the second step.
-  installed_by_other CONSTANT boolean := EXISTS (SELECT FROM pg_catalog.pg_namespace
-    WHERE nspname = 'outrider' AND NOT pg_catalog.pg_has_role(nspowner, 'USAGE'));
+  pinned CONSTANT pg_catalog.json := '{{
+    "search_path": "pg_catalog, pg_temp", "standard_conforming_strings": "on",
+    "quote_all_identifiers": "off", "array_nulls": "on", "transform_null_equals": "off",
+    "datestyle": "ISO, MDY", "intervalstyle": "postgres", "timezone": "UTC",
+    "bytea_output": "hex", "extra_float_digits": "3", "check_function_bodies": "on",
+    "plpgsql.extra_errors": "none", "plpgsql.extra_warnings": "none", "jit": "off",
+    "client_min_messages": "warning"}}';
+  former CONSTANT pg_catalog.json := (
+    SELECT pg_catalog.json_object_agg(key, pg_catalog.current_setting(key))
+    FROM pg_catalog.json_each_text(pinned));
+  error_detail pg_catalog.text;
+  error_hint pg_catalog.text;
+  error_context pg_catalog.text;
 BEGIN
-SET LOCAL search_path = pg_catalog, pg_temp;
-SET LOCAL jit = off;
+  PERFORM pg_catalog.set_config(key, value, true) FROM pg_catalog.json_each_text(pinned);
+  EXECUTE 'DO ' || quote_literal({steps});
+  PERFORM set_config(key, value, true) FROM json_each_text(former);
+EXCEPTION WHEN OTHERS THEN
+  GET STACKED DIAGNOSTICS error_detail = PG_EXCEPTION_DETAIL, error_hint = PG_EXCEPTION_HINT,
+    error_context = PG_EXCEPTION_CONTEXT;
+  RAISE USING ERRCODE = SQLSTATE, MESSAGE = SQLERRM,
+    DETAIL = coalesce(nullif(error_detail, ''), split_part(error_context, chr(10), 1)),
+    HINT = coalesce(nullif(error_hint, ''), 'Nothing was changed, so this can be run again.');
+END
+)";
+
+constexpr char kMigrationSteps[] = R"(
+DECLARE
+  former_tables CONSTANT oid[] := ARRAY(SELECT oid FROM pg_class WHERE relkind IN ('r', 'p'));
+  -- What an administrator has installed is upgraded in the second step.
+  installed_by_other CONSTANT boolean := EXISTS (SELECT FROM pg_namespace
+    WHERE nspname = 'outrider' AND NOT pg_has_role(nspowner, 'USAGE'));
+BEGIN
 {}
-PERFORM set_config('search_path', former_path, true), set_config('jit', former_jit, true);
 END
 )";
 
@@ -123,8 +151,9 @@ Result<std::string> migration_sql(const std::vector<InitStatement>& statements,
     return fail(ErrorKind::configuration, "nothing of this can be installed by a migration",
                 "leave out --migration, and run init as an administrator");
   }
-  return fmt::format("{}DO {};\n", kMigrationHeading,
-                     dollar_quoted("migration", fmt::format(kMigrationBlock, steps)));
+  const std::string block = fmt::format(
+      kMigrationBlock, fmt::arg("steps", sealed_text_sql(fmt::format(kMigrationSteps, steps))));
+  return fmt::format("{}DO {};\n", kMigrationHeading, dollar_quoted("migration", block));
 }
 
 }  // namespace outrider
