@@ -59,15 +59,22 @@ CREATE TABLE IF NOT EXISTS outrider.dead_letters (
     UNIQUE (system_id, slot, commit_lsn, index_in_transaction, commit_time)
 );
 
-CREATE INDEX IF NOT EXISTS dead_letters_own
-  ON outrider.dead_letters (system_id, slot, number);
-
-CREATE INDEX IF NOT EXISTS dead_letters_parked
-  ON outrider.dead_letters (system_id, slot, sha256(parked_key), number)
-  WHERE parked_key IS NOT NULL;
-
-CREATE INDEX IF NOT EXISTS dead_letters_due
-  ON outrider.dead_letters (system_id, slot, retry_after);
+-- Even with IF NOT EXISTS, CREATE INDEX would first lock the table against its writers.
+DO $indexes$
+BEGIN
+  IF to_regclass('outrider.dead_letters_own') IS NULL THEN
+    CREATE INDEX dead_letters_own ON outrider.dead_letters (system_id, slot, number);
+  END IF;
+  IF to_regclass('outrider.dead_letters_parked') IS NULL THEN
+    CREATE INDEX dead_letters_parked
+      ON outrider.dead_letters (system_id, slot, sha256(parked_key), number)
+      WHERE parked_key IS NOT NULL;
+  END IF;
+  IF to_regclass('outrider.dead_letters_due') IS NULL THEN
+    CREATE INDEX dead_letters_due ON outrider.dead_letters (system_id, slot, retry_after);
+  END IF;
+END
+$indexes$;
 
 CREATE OR REPLACE FUNCTION outrider.utf8_or_null(bytes bytea) RETURNS text
 LANGUAGE plpgsql IMMUTABLE STRICT SET search_path = pg_catalog AS $function$
@@ -79,7 +86,13 @@ EXCEPTION
 END
 $function$;
 
-CREATE OR REPLACE VIEW outrider.outbox_dead_letters AS
+-- Replacing the view would wait for everybody who has read it.
+DO $view$
+BEGIN
+IF to_regclass('outrider.outbox_dead_letters') IS NOT NULL THEN
+  RETURN;
+END IF;
+CREATE VIEW outrider.outbox_dead_letters AS
 SELECT number,
        date_trunc('second', now() - first_failure) AS age,
        reason,
@@ -108,10 +121,19 @@ SELECT number,
        slot,
        system_id
 FROM outrider.dead_letters;
+END
+$view$;
 
 INSERT INTO outrider.schema_version (part, version) VALUES ('dead_letters', 1)
 ON CONFLICT (part) DO NOTHING;
-ALTER TABLE outrider.schema_version SET LOGGED;
+DO $logged$
+BEGIN
+  IF EXISTS (SELECT FROM pg_catalog.pg_class
+             WHERE oid = 'outrider.schema_version'::regclass AND relpersistence = 'u') THEN
+    ALTER TABLE outrider.schema_version SET LOGGED;
+  END IF;
+END
+$logged$;
 -- end of objects
 
 SELECT format(statement, :'role')

@@ -95,8 +95,6 @@ CREATE UNLOGGED TABLE IF NOT EXISTS outrider_ddl.log (
   inserted numeric,               -- into the counted tables, by this transaction so far
   PRIMARY KEY (watched, id)
 );
-CREATE INDEX IF NOT EXISTS log_xid ON outrider_ddl.log (xid);
-CREATE INDEX IF NOT EXISTS log_at ON outrider_ddl.log (at);
 
 -- Each outbox's members, their schemas and its publication: what the trigger looks a command up in.
 CREATE UNLOGGED TABLE IF NOT EXISTS outrider_ddl.objects (
@@ -105,7 +103,20 @@ CREATE UNLOGGED TABLE IF NOT EXISTS outrider_ddl.objects (
 -- The rows of pg_publication_rel that the trigger added. Those of children name no session.
 CREATE UNLOGGED TABLE IF NOT EXISTS outrider_ddl.added (
   membership oid NOT NULL, relid oid, pid integer DEFAULT 0, xid xid8 DEFAULT pg_current_xact_id());
-CREATE INDEX IF NOT EXISTS added_by ON outrider_ddl.added (pid, xid);
+
+-- Even with IF NOT EXISTS, CREATE INDEX would first lock these tables, and so block others' DDL.
+DO $$
+BEGIN
+  IF pg_catalog.to_regclass('outrider_ddl.log_xid') IS NULL THEN
+    CREATE INDEX log_xid ON outrider_ddl.log (xid);
+  END IF;
+  IF pg_catalog.to_regclass('outrider_ddl.log_at') IS NULL THEN
+    CREATE INDEX log_at ON outrider_ddl.log (at);
+  END IF;
+  IF pg_catalog.to_regclass('outrider_ddl.added_by') IS NULL THEN
+    CREATE INDEX added_by ON outrider_ddl.added (pid, xid);
+  END IF;
+END $$;
 
 -- This sequence counts DDL that was not recorded. It takes no row lock and is not decoded.
 CREATE SEQUENCE IF NOT EXISTS outrider_ddl.unrecorded;

@@ -50,22 +50,46 @@ CREATE TABLE IF NOT EXISTS :"schema".:"table" (
 );
 
 \if :polling
--- The second one holds the refused rows alone; a healthy row has no entry there.
-SELECT format('CREATE INDEX IF NOT EXISTS %I ON %I.%I (%s) WHERE processed_at IS NULL%s',
-              left(:'table', 55) || suffix, :'schema', :'table', columns, refused)
-FROM (VALUES ('_pending', 'number', ''),
-             ('_refused', 'aggregate_id', ' AND attempts > 0')) AS i(suffix, columns, refused)
-\gexec
+-- The names made of `base` and `suffix`. The first is the one to use: where it would exceed 63 bytes,
+-- a digest replaces the end of `base`. The others are those that earlier releases made. Each script
+-- that needs this expression has the same text, and the program reads it from outbox_table.sql.
+SELECT $derived_names$(
+  SELECT (array_agg(stem || digest || suffix ORDER BY kept DESC)
+            FILTER (WHERE octet_length(stem || digest || suffix) <= 63))[1]
+         || array_agg(stem || suffix)
+            FILTER (WHERE kept >= 50 OR octet_length(convert_to(stem, 'UTF8')) = 50)
+  FROM generate_series(0, 63) AS kept, left(base, kept) AS stem,
+       concat(CASE WHEN stem <> base
+         THEN '_' || left(encode(sha256(convert_to(base, 'UTF8')), 'hex'), 8) END) AS digest
+  WHERE CASE getdatabaseencoding() WHEN 'SQL_ASCII'  -- It would cut within a character.
+    THEN ascii(substr(base, kept + 1)) NOT BETWEEN 128 AND 191 ELSE true END
+)::name[]$derived_names$ AS derived_names \gset
 
-SELECT format('%I.%I', :'schema', :'table') AS view_table, view,
+-- The second one holds the refused rows alone; a healthy row has no entry there.
+SELECT format('CREATE INDEX %I ON %I.%I (%s) WHERE processed_at IS NULL%s',
+              names[1], :'schema', :'table', columns, refused)
+FROM (VALUES (:'table', '_pending', 'number', ''),
+             (:'table', '_refused', 'aggregate_id', ' AND attempts > 0'))
+       AS i(base, suffix, columns, refused),
+     LATERAL (SELECT :derived_names) AS derived(names)
+WHERE to_regclass(format('%I.%I', :'schema', names[1])) IS NULL AND NOT EXISTS (
+  SELECT FROM pg_catalog.pg_index JOIN pg_catalog.pg_class c ON c.oid = indexrelid
+  WHERE indrelid = format('%I.%I', :'schema', :'table')::regclass AND relname = ANY (names)) \gexec
+
+SELECT outbox AS view_table, quote_literal(view) AS view_name,
        'o.processed_at IS NULL' AS view_waits,
-       format('SELECT WHERE to_regclass(%L) IS NOT NULL', view) AS view_present
-FROM format('%I.%I', :'schema', left(:'table', 50) || '_dead_letters') AS view \gset
+       format('SELECT WHERE %L', to_regclass(view) IS NOT NULL OR EXISTS (
+         SELECT FROM pg_catalog.pg_depend JOIN pg_catalog.pg_rewrite r ON r.oid = objid
+         JOIN pg_catalog.pg_class v ON v.oid = ev_class AND relkind = 'v' AND relname = ANY (names)
+         WHERE classid = r.tableoid AND refobjid = outbox::regclass)) AS view_present
+FROM (VALUES (:'table', '_dead_letters')) AS v(base, suffix),
+     LATERAL (SELECT :derived_names) AS derived(names),
+     format('%I.%I', :'schema', base) AS outbox, format('%I.%I', :'schema', names[1]) AS view \gset
 -- begin of objects
 -- What was refused for good; the relay sets retry_after to infinity then. PostgreSQL refuses to
 -- alter a column that a view names, so this view hands the whole row to two functions. It names
 -- only attempts and retry_after, which can therefore be updated through it.
-SELECT NOT EXISTS (:view_present) AS view_is_missing \gset
+SELECT NOT EXISTS (:view_present) AS view_is_missing, :view_name AS view \gset
 \if :view_is_missing
 -- The planner inlines this function, and so finds the index of the refused rows.
 SELECT format('CREATE OR REPLACE FUNCTION %s(o anyelement) RETURNS boolean LANGUAGE sql STABLE '

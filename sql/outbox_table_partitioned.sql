@@ -72,8 +72,24 @@ WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
   -- PostgreSQL 12 has no such triggers on partitioned tables, and is polled only.
   AND current_setting('server_version_num')::integer >= 130000 \gexec
 
+-- The names made of `base` and `suffix`. The first is the one to use: where it would exceed 63 bytes,
+-- a digest replaces the end of `base`. The others are those that earlier releases made. Each script
+-- that needs this expression has the same text, and the program reads it from outbox_table.sql.
+SELECT $derived_names$(
+  SELECT (array_agg(stem || digest || suffix ORDER BY kept DESC)
+            FILTER (WHERE octet_length(stem || digest || suffix) <= 63))[1]
+         || array_agg(stem || suffix)
+            FILTER (WHERE kept >= 50 OR octet_length(convert_to(stem, 'UTF8')) = 50)
+  FROM generate_series(0, 63) AS kept, left(base, kept) AS stem,
+       concat(CASE WHEN stem <> base
+         THEN '_' || left(encode(sha256(convert_to(base, 'UTF8')), 'hex'), 8) END) AS digest
+  WHERE CASE getdatabaseencoding() WHEN 'SQL_ASCII'  -- It would cut within a character.
+    THEN ascii(substr(base, kept + 1)) NOT BETWEEN 128 AND 191 ELSE true END
+)::name[]$derived_names$ AS derived_names \gset
+
 SELECT format('CREATE TABLE IF NOT EXISTS %I.%I PARTITION OF %I.%I DEFAULT',
-              :'schema', left(:'table', 54) || '_default', :'schema', :'table')
+              :'schema', (:derived_names)[1], :'schema', :'table')
+FROM (VALUES (:'table', '_default')) AS given(base, suffix)
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_partitioned_table
                   WHERE partrelid = format('%I.%I', :'schema', :'table')::regclass
                     AND partdefid <> 0) \gexec
@@ -86,13 +102,19 @@ WHERE p.partrelid = format('%I.%I', :'schema', :'table')::regclass \gset
 
 SELECT format('CREATE TABLE IF NOT EXISTS %I.%I PARTITION OF %I.%I '
               'FOR VALUES FROM (%L) TO (%L)',
-              :'schema', left(:'table', 53) || to_char(day, '_YYYYMMDD'), :'schema', :'table',
+              :'schema', (:derived_names)[1], :'schema', :'table',
               to_char(day, 'YYYY-MM-DD 00:00:00+00'),
               to_char(day + interval '1 day', 'YYYY-MM-DD 00:00:00+00'))
 FROM generate_series(date_trunc('day', now() AT TIME ZONE 'UTC'),
                      date_trunc('day', now() AT TIME ZONE 'UTC')
                        + :'days_ahead'::integer * interval '1 day',
-                     interval '1 day') AS day
+                     interval '1 day') AS day,
+     LATERAL (VALUES (:'table', to_char(day, '_YYYYMMDD'))) AS given(base, suffix)
 WHERE NOT EXISTS (SELECT FROM :default_partition
                   WHERE :"time_column" >= day AT TIME ZONE 'UTC'
-                    AND :"time_column" < (day + interval '1 day') AT TIME ZONE 'UTC') \gexec
+                    AND :"time_column" < (day + interval '1 day') AT TIME ZONE 'UTC')
+  -- A day that is there may have another name, as from an earlier release.
+  AND NOT EXISTS (SELECT FROM pg_catalog.pg_inherits JOIN pg_catalog.pg_class c ON c.oid = inhrelid
+                  WHERE inhparent = format('%I.%I', :'schema', :'table')::regclass
+                    AND split_part(pg_get_expr(relpartbound, c.oid), '''', 2)
+                        IN ((day AT TIME ZONE 'UTC')::text, day::text, day::date::text)) \gexec

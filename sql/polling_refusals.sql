@@ -22,15 +22,20 @@ CREATE TABLE IF NOT EXISTS outrider.polling_refusals (
   PRIMARY KEY (relation, tid)
 );
 
-COMMENT ON TABLE outrider.polling_refusals IS
-  'Rows that Kafka refused, by table and place. retry_after is infinity for those that were given up.';
+-- COMMENT would wait for a VACUUM of the table, so none is repeated.
+SELECT format('COMMENT ON TABLE outrider.polling_refusals IS %L',
+              'Rows that Kafka refused, by table and place. '
+              'retry_after is infinity for those that were given up.')
+WHERE obj_description('outrider.polling_refusals'::regclass, 'pg_class') IS NULL \gexec
 
 -- This comment lists the polled tables. outrider init makes no slot for them, because a slot would
 -- not see their waiting rows. Unlike a row, a comment is in schema dumps and reaches no subscriber.
 SELECT format('COMMENT ON COLUMN outrider.polling_refusals.relation IS %L',
-              string_agg(DISTINCT name, chr(10) ORDER BY name))
-FROM unnest(:'polled'::text[] || string_to_array(
-  col_description('outrider.polling_refusals'::regclass, 1), chr(10))) AS name \gexec
+              concat_ws(chr(10), listed, string_agg(DISTINCT name, chr(10) ORDER BY name)))
+FROM col_description('outrider.polling_refusals'::regclass, 1) AS listed,
+     unnest(:'polled'::text[]) AS name
+WHERE strpos(concat(chr(10), listed, chr(10)), chr(10) || name || chr(10)) = 0
+GROUP BY listed \gexec
 
 SELECT format(statement, :'role')
 FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),

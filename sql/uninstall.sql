@@ -104,9 +104,30 @@ WHERE a.grantee = (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = :'role') 
 
 -- In this order, for the table's ids may come from outrider.uuidv7(), and those of emit() with them.
 \if :drop_table
+-- The names made of `base` and `suffix`. The first is the one to use: where it would exceed 63 bytes,
+-- a digest replaces the end of `base`. The others are those that earlier releases made. Each script
+-- that needs this expression has the same text, and the program reads it from outbox_table.sql.
+SELECT $derived_names$(
+  SELECT (array_agg(stem || digest || suffix ORDER BY kept DESC)
+            FILTER (WHERE octet_length(stem || digest || suffix) <= 63))[1]
+         || array_agg(stem || suffix)
+            FILTER (WHERE kept >= 50 OR octet_length(convert_to(stem, 'UTF8')) = 50)
+  FROM generate_series(0, 63) AS kept, left(base, kept) AS stem,
+       concat(CASE WHEN stem <> base
+         THEN '_' || left(encode(sha256(convert_to(base, 'UTF8')), 'hex'), 8) END) AS digest
+  WHERE CASE getdatabaseencoding() WHEN 'SQL_ASCII'  -- It would cut within a character.
+    THEN ascii(substr(base, kept + 1)) NOT BETWEEN 128 AND 191 ELSE true END
+)::name[]$derived_names$ AS derived_names \gset
 SELECT format('DROP VIEW IF EXISTS %1$s; '
-              'DROP FUNCTION IF EXISTS %1$s(anyelement), %1$s(anyelement, text)',
-              format('%I.%I', :'schema', left(:'table', 50) || '_dead_letters')) \gexec
+              'DROP FUNCTION IF EXISTS %1$s(anyelement), %1$s(anyelement, text)', view)
+FROM (VALUES (:'table', '_dead_letters')) AS v(base, suffix),
+     LATERAL (SELECT :derived_names) AS derived(names),
+     LATERAL (SELECT format('%I.%I', :'schema', names[1])
+              UNION SELECT format('%I.%I', :'schema', relname)
+              FROM pg_catalog.pg_depend JOIN pg_catalog.pg_rewrite r ON r.oid = objid
+              JOIN pg_catalog.pg_class c ON c.oid = ev_class AND relkind = 'v'
+              WHERE classid = r.tableoid AND relname = ANY (names)
+                AND refobjid = to_regclass(format('%I.%I', :'schema', base))) AS ours(view) \gexec
 DROP TABLE IF EXISTS :"schema".:"table";
 \endif
 SELECT format('DROP FUNCTION %s', p.oid::regprocedure)

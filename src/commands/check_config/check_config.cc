@@ -9,6 +9,9 @@
 #include "commands/shared/start/start_check.h"
 #include "commands/shared/terminal/report_error.h"
 #include "config/secrets.h"
+#include "core/route/outbox_layout.h"
+#include "core/route/table_rule.h"
+#include "postgres/table/long_names.h"
 #include "service/admin/http_routes.h"
 #include "service/pipeline/pipeline_check.h"
 #include "service/pipeline/polled_overlap.h"
@@ -30,6 +33,18 @@ void warn_of_impossible_entries(const PipelineConfig& pipeline) {
   for (const Error& cause : check_table_list(pipeline).value_or(std::vector<Error>())) {
     std::fprintf(stderr, "outrider: warning: %s\n  hint: %s\n",
                  named(pipeline, cause.message).c_str(), cause.hint.c_str());
+  }
+}
+
+/// Such a name may fit in a database of another encoding, so only the server can refuse it.
+void warn_of_long_names(const PipelineConfig& pipeline) {
+  const TableRule rule = TableRule::create(pipeline.outbox).value_or(TableRule());
+  for (const QualifiedName& table : rule.names()) {
+    const std::string hint = cut_name_hint(table);
+    if (hint.empty()) continue;
+    const std::string message =
+        "if the database is in UTF-8, it cannot have a table " + quote_table_name(table);
+    warn_missing({ErrorKind::configuration, named(pipeline, message), hint, {}});
   }
 }
 
@@ -77,6 +92,7 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
     // A connector's file has had these warnings in its own words.
     if (!request.translate) warn_of_impossible_entries(pipeline);
     missing += check.missing_secrets.size();
+    if (!asks_database) warn_of_long_names(pipeline);
     for (const Error& error : check.missing_secrets) {
       warn_missing(Error{error.kind, named(pipeline, error.message), error.hint, {}});
     }

@@ -5,6 +5,7 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "base/identifier_limit.h"
 #include "base/text.h"
 #include "core/route/column_plan.h"
 #include "core/route/role_names.h"
@@ -232,7 +233,7 @@ bool find_roles(const OutboxConfig& outbox, const RouteConfig& route, ColumnFind
 
 std::optional<std::size_t> find_column(std::span<const Column> columns, std::string_view name) {
   for (std::size_t i = 0; i < columns.size(); ++i) {
-    if (columns[i].name == name) {
+    if (is_stored_as(name, columns[i].name)) {
       return i;
     }
   }

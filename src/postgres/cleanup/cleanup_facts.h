@@ -133,6 +133,7 @@ struct CleanupTable {
 struct TimeRange {
   std::string begins;
   std::string ends;
+  std::string partition;  ///< The name that it is to get.
 };
 
 struct CleanupFacts {

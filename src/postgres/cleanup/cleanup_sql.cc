@@ -17,6 +17,7 @@
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/table_parts.h"
+#include "postgres/table/long_names.h"
 #include "postgres/table/table_description.h"
 
 namespace outrider {
@@ -27,7 +28,6 @@ constexpr char kShortLock[] = "SET LOCAL lock_timeout = '100ms'; ";
 constexpr const char* kColumnListSql =
     "(SELECT pg_catalog.string_agg(atttypid || ' ' || attname, E'\\n' ORDER BY attnum) FROM "
     "pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)";
-constexpr std::size_t kPartitionNameBytesMax = 62;
 
 /// Fails as a lock timeout would if one transaction keeps a lock on any of these tables for 200 ms,
 /// as pg_dump does. Unlike a wait for the lock, it makes no writer queue.
@@ -56,13 +56,10 @@ std::string default_partition_sql(const CleanupTable& table) {
 }
 
 /// outbox_20260131, or outbox_20260131150000 for a partition that does not begin at midnight.
-QualifiedName partition_name(const QualifiedName& root, std::string begins) {
-  if (begins.ends_with(" 00:00:00")) begins.erase(begins.find(' '));
-  std::erase_if(begins, [](char c) { return c < '0' || c > '9'; });
-  return {root.schema,
-          fmt::format("{}_{}", root.table.substr(0, kPartitionNameBytesMax - 1 - begins.size()),
-                      begins)};
-}
+constexpr char kPartitionSuffixSql[] =
+    "pg_catalog.to_char(r.begins, CASE WHEN r.begins = pg_catalog.date_trunc('day', r.begins) "
+    "THEN '_YYYYMMDD' WHEN r.begins = pg_catalog.date_trunc('second', r.begins) "
+    "THEN '_YYYYMMDDHH24MISS' ELSE '_YYYYMMDDHH24MISSUS' END)";
 
 /// From the text of a partition's bounds.
 std::string bound(const char* which) {
@@ -368,7 +365,7 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows, bool remove
     facts.missing =
         fail(ErrorKind::configuration,
              "outbox table " + quote_table_name(name) + " does not exist, or has no partition",
-             "correct outbox.tables, or make the table")
+             cut_name_hint(name, "correct outbox.tables, or make the table"))
             .value();
   }
   return facts;
@@ -578,7 +575,7 @@ std::string CleanupSql::missing_ranges(const CleanupFacts& facts, std::size_t ta
     SELECT partdefid FROM pg_catalog.pg_partitioned_table WHERE partrelid = i.inhparent)),
 days AS (SELECT pg_catalog.date_trunc('day', pg_catalog.now()) + n * interval '1 day' AS at
   FROM pg_catalog.generate_series(0, {ahead}) n)
-SELECT r.begins::timestamp AS begins, r.ends::timestamp AS ends FROM (
+SELECT r.begins::timestamp AS begins, r.ends::timestamp AS ends, {name} AS name FROM (
   SELECT at AS begins, least(pg_catalog.date_trunc('day', at) + interval '1 day',
     (SELECT pg_catalog.min(begins) FROM made WHERE begins > at)) AS ends
   FROM (SELECT at FROM days UNION SELECT ends FROM made
@@ -587,13 +584,15 @@ SELECT r.begins::timestamp AS begins, r.ends::timestamp AS ends FROM (
 ORDER BY 1)",
       fmt::arg("from", bound("FROM")), fmt::arg("to", bound("TO")),
       fmt::arg("root", quote_literal(quote_table_name(facts.tables[table].name))),
+      fmt::arg("name",
+               derive_name_sql(quote_literal(facts.tables[table].name.table), kPartitionSuffixSql)),
       fmt::arg("ahead", cleanup_.days_ahead), fmt::arg("rows_there", rows_there));
 }
 
 std::vector<TimeRange> CleanupSql::take_ranges(const QueryResult& rows) {
   std::vector<TimeRange> ranges;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    ranges.push_back({rows.text(row, "begins"), rows.text(row, "ends")});
+    ranges.push_back({rows.text(row, "begins"), rows.text(row, "ends"), rows.text(row, "name")});
   }
   return ranges;
 }
@@ -603,7 +602,7 @@ std::string CleanupSql::make_partition(const CleanupFacts& facts, std::size_t ta
                                        const TimeRange& range) const {
   const CleanupTable& root = facts.tables[table];
   const std::string root_name = quote_table_name(root.name);
-  const std::string leaf = quote_table_name(partition_name(root.name, range.begins));
+  const std::string leaf = quote_table_name({root.name.schema, range.partition});
   const std::string zone = root.time.lacks_zone() ? "" : "+00";
   // Where only the partitions have a primary key, the new one takes that of the newest.
   const std::string add_key = fmt::format(

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "base/identifier_limit.h"
 #include "base/text.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/advice.h"
@@ -65,7 +66,7 @@ Result<> choose_polled_order(PolledTable& polled, const PipelineConfig& pipeline
   if (order == nullptr && names_time && !names_order(polling)) {
     return fail(naming_table(no_time_column("it", time), polled.table.name));
   }
-  if (order == nullptr || (names_order(polling) && order->name != polling.order_by)) {
+  if (order == nullptr || (names_order(polling) && !is_stored_as(polling.order_by, order->name))) {
     const std::string name = quote_table_name(polled.table.name);
     return fail(ErrorKind::configuration,
                 fmt::format("outbox table {} cannot be polled in order: it has no column \"{}\" "

@@ -4,6 +4,7 @@
 #include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/preflight_judge.h"
+#include "postgres/table/long_names.h"
 
 namespace outrider {
 
@@ -12,12 +13,14 @@ namespace {
 Error missing_table(const Case& known, const QualifiedName& name) {
   const std::string near = join(known.facts.near_names, ", ", quote_table_name);
   const std::string create = "create it with outrider init or sql/outbox_table.sql";
+  const std::string hint = near.empty()
+                               ? "correct outbox.tables if the table was renamed, or " + create
+                               : "set outbox.tables to one that exists (" + near +
+                                     "; names with capitals need double quotes), or " + create;
   return {ErrorKind::configuration,
           "outbox table " + quote_table_name(name) + " does not exist in database \"" +
               known.facts.database + "\"",
-          near.empty() ? "correct outbox.tables if the table was renamed, or " + create
-                       : "set outbox.tables to one that exists (" + near +
-                             "; names with capitals need double quotes), or " + create,
+          cut_name_hint(name, hint),
           {}};
 }
 

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <map>
 
+#include "base/identifier_limit.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "core/route/outbox_layout.h"
@@ -44,7 +45,7 @@ Result<ReceiptDefinition> define_receipts(const std::string& table, const JsonDo
         Column{facts[0].text(), static_cast<std::uint32_t>(facts[1].as_uint64().value_or(0))});
     const bool is_key = facts[3].is_true();
     const bool is_time =
-        column.name == config.cleanup.time_column && is_timestamp_type(column.type_oid);
+        is_stored_as(config.cleanup.time_column, column.name) && is_timestamp_type(column.type_oid);
     if ((is_key || is_time) && !facts[4].is_true()) {
       return fail(no_receipts(
           fmt::format("the stream does not carry column \"{}\" of {}", column.name, table),

@@ -7,6 +7,7 @@
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/publish_matches.h"
+#include "postgres/table/long_names.h"
 #include "postgres/table/table_description.h"
 
 namespace outrider {
@@ -119,7 +120,7 @@ constexpr char kShareOwnership[] = R"(  DECLARE
       keeper := outbox.owner;
       IF NOT pg_catalog.pg_has_role({role}, keeper, 'USAGE') THEN
         IF NOT pg_catalog.starts_with(keeper, 'outrider_for_') THEN
-          keeper := 'outrider_for_' || keeper;
+          keeper := {keeper};
         END IF;
         IF NOT EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = keeper) THEN
           EXECUTE pg_catalog.format('CREATE ROLE %I', keeper);
@@ -161,6 +162,7 @@ InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& r
           "it shares with the present owner",
           do_block(fmt::format(kShareOwnership, fmt::arg("unmanaged", unmanaged),
                                fmt::arg("role", quote_literal(role)),
+                               fmt::arg("keeper", derive_name_sql("'outrider_for_' || keeper", "''")),
                                fmt::arg("tree", table_tree_sql("outbox.oid")))),
           holds_for_role(role, is_shared)};
 }

@@ -20,11 +20,11 @@ std::string regclass_of(const QualifiedName& table) {
 
 /// Returns the expression for the first of NAME, NAME2 and so on that is free, or belongs to an
 /// index of this table whose row of pg_index is `reusable`.
-std::string free_index_name(const QualifiedName& table, const std::string& name,
+std::string free_index_name(const QualifiedName& table, const DerivedName& name,
                             std::string_view reusable) {
   return fmt::format(
       "(SELECT candidate "
-      "FROM generate_series(1, 999) k, concat({name}, nullif(k, 1)) candidate "
+      "FROM concat({name}) first_choice, generate_series(1, 999) k, concat({numbered}) candidate "
       "WHERE NOT EXISTS ("
       "SELECT FROM pg_catalog.pg_class c "
       "WHERE relname = candidate::name "
@@ -35,7 +35,8 @@ std::string free_index_name(const QualifiedName& table, const std::string& name,
       "WHERE indrelid = {table} AND {reusable})) "
       "ORDER BY k "
       "LIMIT 1)",
-      fmt::arg("name", quote_literal(name)),
+      fmt::arg("name", name.name),
+      fmt::arg("numbered", numbered_name_sql("first_choice", "nullif(k, 1)")),
       fmt::arg("schema", quote_literal(quote_identifier(table.schema))),
       fmt::arg("table", regclass_of(table)), fmt::arg("reusable", reusable));
 }
@@ -48,10 +49,10 @@ std::string create_index_plpgsql(const QualifiedName& table, const std::string& 
       quote_literal(quote_table_name(table)), definition);
 }
 
-InitStatement index_statement(const QualifiedName& table, const std::string& name,
+InitStatement index_statement(const QualifiedName& table, const DerivedName& name,
                               const std::string& body, std::string present) {
   return {InitPart::index,
-          fmt::format("index {} of rows that wait in {}", name, quote_table_name(table)),
+          fmt::format("index {} of rows that wait in {}", name.label, quote_table_name(table)),
           do_block(body), std::move(present)};
 }
 
@@ -71,41 +72,52 @@ Result<QueryResult> run_without_timeout(SqlSession& session, const std::string& 
 
 }  // namespace
 
-InitStatement index_of_new_table(const QualifiedName& table, const std::string& name,
+std::string named_index_sql(const QualifiedName& table, const std::string& names) {
+  return fmt::format(
+      R"(SELECT 1
+FROM pg_catalog.pg_index i
+JOIN pg_catalog.pg_class c ON c.oid = i.indexrelid
+WHERE i.indrelid IN (
+    SELECT t.oid FROM pg_catalog.pg_class t JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace
+    WHERE n.nspname = {schema} AND t.relname = {table})
+  AND c.relname = ANY ({names}))",
+      fmt::arg("schema", quote_literal(table.schema)),
+      fmt::arg("table", quote_literal(table.table)), fmt::arg("names", names));
+}
+
+InitStatement index_of_new_table(const QualifiedName& table, const DerivedName& name,
                                  const std::string& definition) {
   const std::string chosen = free_index_name(table, name, "indisvalid");
-  InitStatement statement =
-      index_statement(table, name, create_index_plpgsql(table, chosen, definition),
-                      fmt::format("{present} "
-                                  "AND c.oid IN ("
-                                  "SELECT indexrelid "
-                                  "FROM pg_catalog.pg_index "
-                                  "WHERE indisvalid AND indrelid = {table})",
-                                  fmt::arg("present", relation_present(table.schema, name)),
-                                  fmt::arg("table", regclass_of(table))));
+  const std::string present =
+      named_index_sql(table, fmt::format("{} || {}::name", name.known_names, chosen)) +
+      " AND i.indisvalid";
+  // Even with IF NOT EXISTS, CREATE INDEX would first lock the table against its writers.
+  const std::string body = fmt::format("  IF EXISTS ({}) THEN\n    RETURN;\n  END IF;\n{}", present,
+                                       create_index_plpgsql(table, chosen, definition));
+  InitStatement statement = index_statement(table, name, body, present);
   statement.new_table = table;
   return statement;
 }
 
-InitStatement index_of_existing_table(const QualifiedName& table, const std::string& name,
+InitStatement index_of_existing_table(const QualifiedName& table, const DerivedName& name,
                                       const std::string& definition, const std::string& present) {
   const std::string target = quote_table_name(table);
-  const std::string postponed =
-      fmt::format("outrider: left for outrider init --apply: CREATE INDEX CONCURRENTLY {} ON {} {}",
-                  quote_identifier(name), target, definition);
+  const std::string postponed = fmt::format(
+      "format('outrider: left for outrider init --apply: CREATE INDEX CONCURRENTLY %I ON %s',\n"
+      "      {}, {})",
+      name.name, quote_literal(target + " " + definition));
   const std::string if_empty = fmt::format(
       R"(  IF (SELECT sum(pg_relation_size(part)) FROM unnest({tree}) part) > 0 THEN
     RAISE WARNING USING MESSAGE = {message};
     RETURN;
   END IF;
 {create})",
-      fmt::arg("tree", table_tree_sql(regclass_of(table))),
-      fmt::arg("message", quote_literal(postponed)),
+      fmt::arg("tree", table_tree_sql(regclass_of(table))), fmt::arg("message", postponed),
       fmt::arg("create", create_index_plpgsql(table, free_index_name(table, name, "false"),
                                               quote_literal(definition))));
   InitStatement statement = index_statement(table, name, if_empty, present);
   statement.alone = true;
-  statement.installed = relation_present(table.schema, name);
+  statement.installed = named_index_sql(table, name.known_names);
   statement.script = kConcurrentIndexSql;
   statement.variables = {{"index_table", target},
                          {"index_definition", definition},

@@ -9,18 +9,22 @@
 
 #include "postgres/client/sql_session.h"
 #include "postgres/schema/init_sql.h"
+#include "postgres/table/long_names.h"
 
 namespace outrider {
 
+/// Returns a query with a row for each index `i` of the table whose name is in the array `names`.
+std::string named_index_sql(const QualifiedName& table, const std::string& names);
+
 /// For a table that init creates, or cannot look at. `definition` is an SQL expression for the part
 /// of CREATE INDEX behind the table's name.
-InitStatement index_of_new_table(const QualifiedName& table, const std::string& name,
+InitStatement index_of_new_table(const QualifiedName& table, const DerivedName& name,
                                  const std::string& definition);
 
 /// Here `definition` is that part itself. `present` is a query with a row if some index serves.
 /// The statement's `script` builds concurrently, and its `sql` is for a migration: that indexes
 /// only an empty table.
-InitStatement index_of_existing_table(const QualifiedName& table, const std::string& name,
+InitStatement index_of_existing_table(const QualifiedName& table, const DerivedName& name,
                                       const std::string& definition, const std::string& present);
 
 /// Runs the script of index_of_existing_table(), outside any transaction.

@@ -20,8 +20,6 @@
 namespace outrider {
 namespace {
 
-constexpr std::size_t kStemBytesMax = 50;  ///< What names of 63 bytes leave beside a suffix.
-
 /// What the index of the refused rows begins with; empty if the key's column is to be recognised.
 std::string refused_index_key(const PipelineConfig& pipeline) {
   const std::string& mapped = pipeline.outbox.columns.aggregate_id;
@@ -38,10 +36,9 @@ std::string recognised_key(const std::string& table) {
   return "pg_catalog.quote_ident(coalesce((" + column + "), 'aggregate_id'))";
 }
 
-std::string polling_index_name(const QualifiedName& table, PollingIndex kind) {
-  const std::string stem = table.table.substr(0, kStemBytesMax);
-  if (kind == PollingIndex::due) return stem + "_pending_due";
-  return stem + (kind == PollingIndex::refused ? "_refused" : "_pending");
+DerivedName polling_index_name(const QualifiedName& table, PollingIndex kind) {
+  if (kind == PollingIndex::due) return {table, "_pending_due"};
+  return {table, kind == PollingIndex::refused ? "_refused" : "_pending"};
 }
 
 /// The condition of a waiting row in a table as init would create it.
@@ -110,21 +107,19 @@ Result<PolledTable> take_table_for_init(QueryResult& rows, const QualifiedName& 
 
 }  // namespace
 
-QualifiedName refused_view(const QualifiedName& table) {
-  return {table.schema, table.table.substr(0, kStemBytesMax) + "_dead_letters"};
-}
-
 // Any of three traces of `init` counts, because a team may bring its own indexes: our index, our
 // view (which has a function of the same name), or the list in sql/polling_refusals.sql.
 std::string polled_present_sql(const QualifiedName& table) {
-  const QualifiedName view = refused_view(table);
   return fmt::format(
-      "{} UNION ALL {} AND (c.relname, c.relnamespace) IN (SELECT proname, pronamespace FROM "
-      "pg_catalog.pg_proc) UNION ALL {} AND EXISTS ({} AND {} = ANY (pg_catalog.string_to_array("
-      "pg_catalog.col_description(c.oid, 1), pg_catalog.chr(10))))",
-      relation_present(table.schema, polling_index_name(table, PollingIndex::pending)),
-      relation_present(view.schema, view.table), relation_present(table.schema, table.table),
-      relation_present("outrider", "polling_refusals"), quote_literal(quote_table_name(table)));
+      "{} UNION ALL SELECT 1 FROM ({}) v JOIN pg_catalog.pg_proc ON proname = v.relname JOIN "
+      "pg_catalog.pg_namespace n ON n.oid = pronamespace AND n.nspname = {} "
+      "UNION ALL {} AND EXISTS ({} AND pg_catalog.strpos(pg_catalog.chr(10) || "
+      "pg_catalog.col_description(c.oid, 1) || pg_catalog.chr(10), {}) > 0)",
+      named_index_sql(table, polling_index_name(table, PollingIndex::pending).known_names),
+      refused_view_present_sql(table), quote_literal(table.schema),
+      relation_present(table.schema, table.table),
+      relation_present("outrider", "polling_refusals"),
+      quote_literal("\n" + quote_table_name(table) + "\n"));
 }
 
 Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,

@@ -26,6 +26,8 @@
 #include "postgres/schema/init_receipts.h"
 #include "postgres/schema/plpgsql_writer.h"
 #include "postgres/schema/schema_upgrade.h"
+#include "postgres/table/long_names.h"
+#include "postgres/table/usable_index.h"
 
 namespace outrider {
 
@@ -301,8 +303,12 @@ Result<> add_tables(const PipelineConfig& pipeline, const std::vector<QualifiedN
     if (options.helpers.contains("outbox_table_simple") && options.receipts.registers &&
         options.receipts.is_examined && pipeline.cleanup.time_column == "created_at" &&
         std::ranges::count(options.existing, table) == 0) {
+      const std::string indexed = fmt::format(
+          "SELECT FROM {} WHERE {}",
+          usable_indexes_sql(quote_literal(quote_table_name(table)) + "::pg_catalog.regclass"),
+          index_begins_with_sql(pipeline.cleanup.time_column));
       statements.push_back({InitPart::table, "index on the time of " + quote_table_name(table),
-                            create_time_index(table, pipeline), ""});
+                            do_block(if_missing(indexed, create_time_index(table, pipeline))), ""});
     }
     if (partitioned) statements.push_back(partitions_statement(table, pipeline.cleanup));
     if (pipeline.source.mode == SourceMode::polling) {
@@ -427,6 +433,17 @@ InitStatement create_publication(const SourceConfig& source, const TableRule& ru
           do_block(body), present};
 }
 
+/// The server would create the table under another name, which the relay would never find.
+InitStatement check_name_length(const QualifiedName& table) {
+  const std::string name = quote_table_name(table);
+  const std::string fits = "SELECT 1 WHERE " + name_fits_sql(table);
+  const Error error = cut_name_error(table);
+  const std::string refusal = fmt::format("RAISE name_too_long USING MESSAGE = {}, HINT = {}",
+                                          quote_literal(error.message), quote_literal(error.hint));
+  return {InitPart::table, "the name " + name + " fits in this database's encoding",
+          do_block(if_missing(fits, refusal)), fits};
+}
+
 InitStatement create_slot(const SourceConfig& source, const InitOptions& options) {
   Plugin plugin = options.plugin;
   if (source.plugin != PluginChoice::automatic) {
@@ -472,6 +489,9 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   }
   const bool polling = pipeline.source.mode == SourceMode::polling;
   std::vector<InitStatement> statements;
+  for (const QualifiedName& table : tables) {
+    if (may_be_cut(table)) statements.push_back(check_name_length(table));
+  }
   if (!options.role.empty() && options.wants("least_privilege_role", true)) {
     statements.push_back(create_role(options.role, !polling));
     if (!options.database.empty()) {

@@ -124,9 +124,6 @@ std::string do_block(const std::string& body);
 std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions& options,
                               bool partitioned);
 
-/// The view of a polled table's dead rows.
-QualifiedName refused_view(const QualifiedName& table);
-
 /// A query with a row if the table was prepared for polling.
 std::string polled_present_sql(const QualifiedName& table);
 

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/identifier_limit.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
@@ -14,7 +15,6 @@ namespace outrider {
 namespace {
 
 constexpr int kSchemaPublicationsSince = 150'000;
-constexpr std::size_t kIdentifierBytesMax = 63;
 
 constexpr char kDatabaseOwnerSql[] =
     R"(SELECT d.datname,

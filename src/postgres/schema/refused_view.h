@@ -13,6 +13,9 @@ namespace outrider {
 /// `waits` is the condition that the row `o` is not sent yet.
 InitStatement refused_view_statement(const QualifiedName& table, const std::string& waits);
 
+/// Returns a query for the view's `relname`, which may be the one that an earlier release gave it.
+std::string refused_view_present_sql(const QualifiedName& table);
+
 /// Drops the view and its functions, if they exist.
 std::string drop_refused_view_sql(const QualifiedName& table);
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/identifier_limit.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/client/sql_text.h"
@@ -200,7 +201,8 @@ Result<> SnapshotReader::on_looked(const QueryResult& rows, Now now) {
 /// Notes the table's conditions, and adds their checks to those that are due.
 Result<> SnapshotReader::prepare(std::size_t index) {
   PagedTable& table = tables_[index];
-  const auto first = std::ranges::find(table.columns, order_by_, &Column::name);
+  const auto first = std::ranges::find_if(
+      table.columns, [this](const Column& column) { return is_stored_as(order_by_, column.name); });
   if (first != table.columns.end()) {
     table.key.insert(table.key.begin(), static_cast<std::size_t>(first - table.columns.begin()));
   }

@@ -10,6 +10,7 @@
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/row_identity.h"
+#include "postgres/table/long_names.h"
 #include "postgres/table/row_key.h"
 
 namespace outrider {
@@ -38,7 +39,7 @@ std::string where(const PagedTable& table, const PageRange& range) {
 tl::unexpected<Error> no_table(const QualifiedName& name) {
   return fail(ErrorKind::configuration,
               "outbox table " + quote_table_name(name) + " does not exist",
-              "correct outbox.tables, or make the table");
+              cut_name_hint(name, "correct outbox.tables, or make the table"));
 }
 
 Result<> check_readable(const QueryResult& rows, std::size_t row, const QualifiedName& name) {

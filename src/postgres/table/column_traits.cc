@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/identifier_limit.h"
 #include "base/parse_number.h"
 #include "base/text.h"
 
@@ -70,7 +71,8 @@ std::string is_real_time_sql(const std::string& time) {
 }
 
 const ColumnTraits* find_traits(std::span<const ColumnTraits> columns, std::string_view name) {
-  const auto found = std::ranges::find(columns, name, &ColumnTraits::name);
+  const auto found = std::ranges::find_if(
+      columns, [name](const ColumnTraits& column) { return is_stored_as(name, column.name); });
   return found == columns.end() ? nullptr : &*found;
 }
 

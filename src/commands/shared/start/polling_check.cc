@@ -17,6 +17,7 @@
 #include "postgres/polling/polling_claim.h"
 #include "postgres/polling/polling_slot.h"
 #include "postgres/polling/table_listing.h"
+#include "postgres/table/long_names.h"
 
 namespace outrider {
 namespace {
@@ -93,6 +94,13 @@ Result<PollingFindings> find_polling_faults(SqlSession& session, const PipelineC
   if (!listing) {
     found.fault = listing.error();
     return found;
+  }
+  for (const QualifiedName& name : rule->names()) {
+    // The listing has each name as the server keeps it.
+    if (may_be_cut(name) && std::ranges::count(listing->tables, name, &ListedTable::name) == 0) {
+      found.fault = cut_name_error(name);
+      return found;
+    }
   }
   std::vector<Error> faults;
   std::vector<Error> warnings;

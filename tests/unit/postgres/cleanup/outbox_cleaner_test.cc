@@ -146,9 +146,9 @@ class CleanupRig {
       EXPECT_EQ(std::erase_if(missing_days, [&](auto& day) { return statement.has(day); }), 1U);
       return {};
     }
-    Answer answer = rows_answer({"begins", "ends"}, {});
+    Answer answer = rows_answer({"begins", "ends", "name"}, {});
     for (const std::string& day : missing_days) {
-      answer.rows.rows.push_back({day + " 00:00:00", day + " 12:00:00"});
+      answer.rows.rows.push_back({day + " 00:00:00", day + " 12:00:00", "outbox_" + day});
     }
     return answer;
   }
