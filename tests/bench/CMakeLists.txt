@@ -19,11 +19,13 @@ foreach(program paced_reader probe producer_limit delay_line)
 endforeach()
 add_custom_target(bench_programs DEPENDS paced_reader probe producer_limit delay_line)
 
-# ./dev bench client compiles this itself, also against released headers. Lint needs its flags.
-add_executable(client_loops EXCLUDE_FROM_ALL client_loops.cc)
-target_include_directories(client_loops PRIVATE ${PROJECT_SOURCE_DIR}/include)
-target_link_libraries(client_loops PRIVATE PkgConfig::bench_pq PkgConfig::bench_kafka
+# ./dev bench client compiles these itself, also against released headers. Lint needs their flags.
+foreach(program client_loops inbox_drain)
+  add_executable(${program} EXCLUDE_FROM_ALL ${program}.cc)
+  target_include_directories(${program} PRIVATE ${PROJECT_SOURCE_DIR}/include)
+  target_link_libraries(${program} PRIVATE PkgConfig::bench_pq PkgConfig::bench_kafka
                                            Threads::Threads)
+endforeach()
 
 # The bare clients of ./dev bench sinks, and its HTTP endpoint.
 find_package(CURL REQUIRED)

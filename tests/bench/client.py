@@ -1,5 +1,7 @@
 """What the C++ client costs: emitting against an INSERT, and the inbox against two other loops.
 
+The inbox also drains backlogs with its table of dead letters and parked keys, beside 0.5.0's.
+
 Each figure is the median of alternating rounds, with fsync on. Exits with 1 if a goal is missed.
 """
 
@@ -10,7 +12,7 @@ import sys
 import time
 import uuid
 
-from bench import emit_cost
+from bench import emit_cost, inbox_backlogs
 from support import cleanup
 from support.downloads.released import FIFTH
 from support.packaging.client_project import run
@@ -100,6 +102,15 @@ def emit_goals(program, events):
     return [goal(name, ratio, most=most) for name, ratio, most in outcomes]
 
 
+def backlog_goals(options):
+    figures = inbox_backlogs.measure(options)
+    met = [goal("parked keys against 0.5.0", figures[inbox_backlogs.SMALL].ratio, least=0.9)]
+    return met + [
+        goal(f"MB for a backlog of {backlog.name}", figures[backlog].memory, most=64)
+        for backlog in inbox_backlogs.LARGE
+    ]
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench client", description=__doc__)
     parser.add_argument("--events", type=int, default=20_000, help="a multiple of 100")
@@ -107,9 +118,12 @@ def main():
     parser.add_argument("--seconds", type=int, default=5, help="of each round for latency")
     parser.add_argument("--optimise", choices="02", default="2", help="the compiler's level")
     parser.add_argument("--emit-only", action="store_true", help="leave out the inbox")
+    parser.add_argument("--only-backlogs", action="store_true", help="leave out the other loops")
     options = parser.parse_args()
     if options.events % 100 or min(options.events, options.rounds, options.seconds) < 1:
         parser.error("the numbers must be positive, and --events a multiple of 100")
+    if options.only_backlogs:
+        return 0 if all(backlog_goals(options)) else 1
     programs = compile_loops(options.optimise)
     met = emit_goals(programs["inbox"], options.events)
     if options.emit_only:
@@ -124,6 +138,7 @@ def main():
         goal("inbox against a bare loop", rate["inbox"] / rate["bare"], least=0.8),
         goal("latency against 0.4.0, with 10 % for noise", late["inbox"] / late["0.4.0"], most=1.1),
     ]
+    met += backlog_goals(options)
     return 0 if all(met) else 1
 
 

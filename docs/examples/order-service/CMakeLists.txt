@@ -12,19 +12,22 @@ endif()
 find_package(Protobuf REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(PQXX REQUIRED IMPORTED_TARGET libpqxx)
+# libpqxx 7.10 deprecates exec_params(), which is all that 6.4 has.
+add_compile_options(-Wno-deprecated-declarations)
 
 protobuf_generate_cpp(event_sources event_headers events.proto)
 add_library(events STATIC ${event_sources} ${event_headers})
 target_include_directories(events SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(events PUBLIC Outrider::emit PkgConfig::PQXX protobuf::libprotobuf-lite)
-# libpqxx 7.10 deprecates exec_params(), which is all that 6.4 has.
-target_compile_options(events PUBLIC -Wno-deprecated-declarations)
 
 add_executable(order_service order_service.cc)
 target_link_libraries(order_service PRIVATE events)
 
 add_executable(mail_service mail_service.cc)
 target_link_libraries(mail_service PRIVATE events Outrider::inbox)
+
+add_executable(account_service account_service.cc)
+target_link_libraries(account_service PRIVATE Outrider::inbox PkgConfig::PQXX)
 
 add_executable(service_test service_test.cc)
 target_link_libraries(service_test PRIVATE events)

@@ -20,3 +20,18 @@ CREATE TABLE mails (
 );
 
 CREATE INDEX mails_to_send ON mails (due_at, number) WHERE sent_at IS NULL;
+
+-- The account service's tables, which may be in a third database. All amounts are cents.
+CREATE TABLE accounts (
+  id        text   PRIMARY KEY,
+  balance   bigint NOT NULL DEFAULT 0,
+  overdraft bigint NOT NULL DEFAULT 0,
+  CONSTRAINT covered CHECK (balance + overdraft >= 0)
+);
+
+CREATE TABLE entries (
+  number   bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+  event_id text   NOT NULL,
+  account  text   NOT NULL REFERENCES accounts,
+  cents    bigint NOT NULL
+);

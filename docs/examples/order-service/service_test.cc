@@ -1,13 +1,15 @@
-// Tests of both services, which need neither Kafka nor a relay.
+// Tests of the services, which need neither Kafka nor a relay.
 //
-// Usage: service_test DSN, of a database for tests: its mails are deleted.
+// Usage: service_test DSN, of a database for tests: its mails, accounts and dead letters go.
 #include <outrider/client/testing.h>
 
+#include <cstdint>
 #include <exception>
 #include <iostream>
 #include <string>
 #include <vector>
 
+#include "accounts.h"
 #include "mails.h"
 #include "orders.h"
 
@@ -65,6 +67,35 @@ void a_refused_address_holds_up_no_other(pqxx::connection& database, outrider::T
   expect(tried == std::vector<std::string>{"refused", "bob@example.com"}, "one try for each");
 }
 
+std::int64_t balance(pqxx::connection& database) {
+  return pqxx::work(database).exec("SELECT balance FROM accounts")[0][0].as<std::int64_t>();
+}
+
+outrider::OutgoingEvent of_anna(const char* type, const char* cents) {
+  return {type, "anna", cents, {}, "account"};
+}
+
+void a_credit_waits_until_a_refused_debit_is_retried(pqxx::connection& database,
+                                                     outrider::TestInbox& inbox) {
+  using outrider::InboxDisposition;
+  expect(inbox.receive(of_anna("Debited", "10")) == InboxDisposition::dead_letter, "a letter");
+  expect(inbox.receive(of_anna("Credited", "100")) == InboxDisposition::parked, "a parked credit");
+  const auto debit = inbox.letters().at(0).number;
+  expect(inbox.retry(debit) == 0 && balance(database) == 0, "the debit to fail again");
+
+  pqxx::nontransaction(database).exec("UPDATE accounts SET overdraft = 10");
+  expect(inbox.retry(debit) == 2 && balance(database) == 90, "both events to take effect");
+  expect(inbox.letters().empty(), "no letter");
+}
+
+void an_unknown_type_is_kept_until_it_is_discarded(pqxx::connection& database,
+                                                   outrider::TestInbox& inbox) {
+  inbox.receive(of_anna("Refunded", "5"));
+  inbox.receive(of_anna("Credited", "100"));
+  expect(inbox.letters().size() == 2, "a dead letter and a parked one");
+  expect(inbox.discard(inbox.letters()[0].number) == 1 && balance(database) == 100, "the credit");
+}
+
 }  // namespace
 
 int main(int count, char** arguments) try {
@@ -75,6 +106,15 @@ int main(int count, char** arguments) try {
                           a_bad_payload_is_rejected, a_refused_address_holds_up_no_other}) {
     pqxx::nontransaction(database).exec("DELETE FROM mails");
     test(database, inbox);
+  }
+  outrider::TestInbox accounts(arguments[1], "account-service", shop::account_handlers());
+  accounts.park_keys();
+  for (const auto test : {a_credit_waits_until_a_refused_debit_is_retried,
+                          an_unknown_type_is_kept_until_it_is_discarded}) {
+    pqxx::nontransaction(database).exec(
+        "TRUNCATE accounts, entries, outrider.inbox_dead_letters;"
+        "INSERT INTO accounts VALUES ('anna')");
+    test(database, accounts);
   }
   std::cout << "all tests passed\n";
   return 0;

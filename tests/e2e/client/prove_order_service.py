@@ -14,7 +14,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from support import cleanup
-from support.clients.consumer import Consumer
 from support.packaging import order_service
 from support.packaging.client_project import run, working_tree_repository
 from support.process import start_server
@@ -23,7 +22,6 @@ from support.rigs.relay import binary, environment
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_majors import INSTALLED, MajorCluster, Standby
 
-DEAD_LETTERS = "mail-service.dead-letters"
 DELETING = ["--delete-at-once", "--set", "pipelines.0.source.plugin=wal2json"]
 
 
@@ -43,7 +41,7 @@ class Shop:
         both = f"host=127.0.0.1,127.0.0.1 port={self.server.port},{self.standby.port}"
         both += " dbname=postgres target_session_attrs=read-write"
         brokers, file = self.kafka.bootstrap_servers, f"{self.folder}/outrider.yaml"
-        self.kafka.create_topics("outbox.event.order", DEAD_LETTERS)
+        self.kafka.create_topics("outbox.event.order")
         self.server.psql(
             f"{order_service.SCHEMA} CREATE ROLE shop LOGIN; GRANT ALL ON orders, mails TO shop"
         )
@@ -152,8 +150,8 @@ class Shop:
     def judge(self):
         self.write(100)  # Behind whatever is still to be repeated, in each partition.
         self.wait_for_mails(len(self.expected))
-        letters = Consumer(self.kafka.bootstrap_servers).read(DEAD_LETTERS)
-        assert {each.header("id").decode() for each in letters} == self.poisoned
+        letters = self.server.query("SELECT event_id, state FROM outrider.list_inbox_letters()")
+        assert sorted(letters) == [(event, "failed") for event in sorted(self.poisoned)]
         assert self.expected == self.server.query(
             "SELECT event_id, recipient, body, traceparent FROM mails"
             " ORDER BY substr(subject, 7)::bigint, number"

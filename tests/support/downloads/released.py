@@ -26,6 +26,7 @@ FIRST = "4cbaf54"
 SECOND = "3226b44"
 LAST_WITHOUT_RECEIPTS = "1cc161b1"
 FIFTH = FIRST_WITH_RECEIPTS = "13f0b04d"
+SIXTH = "e99f0e9d"
 #: What each commit calls itself, oldest first. A new release needs only its line here.
 VERSIONS = {
     FIRST: "0.1.0-4cbaf54",
@@ -33,7 +34,7 @@ VERSIONS = {
     "6409c65": "0.2.0+g6409c65",
     LAST_WITHOUT_RECEIPTS: "0.3.0+g1cc161b1",
     FIRST_WITH_RECEIPTS: "0.4.0+g13f0b04d",
-    "e99f0e9d": "0.5.0+ge99f0e9d",
+    SIXTH: "0.5.0+ge99f0e9d",
 }
 LATEST = list(VERSIONS)[-1]
 _FOLDER = BUILD / "released"

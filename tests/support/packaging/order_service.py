@@ -19,13 +19,13 @@ def installed_headers():
     return f"-DCMAKE_PREFIX_PATH={folder}/prefix"
 
 
-def build(*flags):
+def build(*flags, source=SOURCE, targets=("all",)):
     """Returns the folder with the programs."""
     copy = pathlib.Path(cleanup.temporary_directory("outrider-example-"), "shop")
-    shutil.copytree(SOURCE, copy)
+    shutil.copytree(source, copy)
     strict = "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror"
     run("cmake", "-GNinja", "-S", copy, "-B", copy / "build", strict, *flags)
-    run("cmake", "--build", copy / "build")
+    run("cmake", "--build", copy / "build", "--target", *targets)
     return copy / "build"
 
 

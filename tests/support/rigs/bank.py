@@ -1,0 +1,191 @@
+"""The example's account service in two processes behind a relay, and what it should have booked."""
+
+import collections
+import pathlib
+import random
+import select
+import threading
+import time
+from typing import NamedTuple
+
+from support import cleanup
+from support.packaging import order_service
+from support.packaging.client_project import run
+from support.process import start_server
+from support.rigs.relay import binary, environment
+
+TOPIC = "outbox.event.account"
+GROUP = "account-service"
+CONSUMERS = ("one", "two")
+PARTITIONS = 6
+
+_SETUP = """
+CREATE ROLE bank LOGIN;
+GRANT SELECT, UPDATE ON accounts TO bank;
+GRANT INSERT ON entries TO bank;
+"""
+# A notification comes as its transaction commits, and names the process that made the change.
+_TELL_OF_LETTERS = """
+CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  PERFORM pg_notify('letters', concat_ws(
+    ' ', TG_NAME, coalesce(NEW.event_id, OLD.event_id), current_setting('application_name')));
+  RETURN NULL;
+END $$;
+CREATE TRIGGER failed AFTER INSERT OR UPDATE ON outrider.inbox_dead_letters
+  FOR EACH ROW WHEN (NEW.retry_at IS NULL) EXECUTE FUNCTION tell();
+CREATE TRIGGER removed AFTER DELETE ON outrider.inbox_dead_letters
+  FOR EACH ROW WHEN (OLD.error IS NOT NULL) EXECUTE FUNCTION tell();
+"""
+_EMIT = """
+SELECT outrider.emit_bytes(type, account, convert_to(payload, 'UTF8'), NULL, 'account')::text
+FROM unnest(%s, %s, %s) AS event(type, account, payload)
+"""
+
+
+class Event(NamedTuple):
+    id: str
+    account: str
+    cents: int  #: What it adds to the balance if it takes effect.
+
+
+class Bank:
+    def __init__(self, stack, server, kafka, program, accounts):
+        self.server, self.kafka, self.program = server, kafka, program
+        self.folder = pathlib.Path(cleanup.temporary_directory("outrider-bank-"))
+        self.accounts = [f"account-{number}" for number in range(accounts)]
+        self.sent = []  #: In the order of their commits.
+        self.set_aside = set()  #: The ids of all events that were ever a failed letter.
+        self.running = {}
+        self._dice = random.Random(accounts)
+        self._covered = collections.Counter()
+        self._writing = threading.Lock()
+        self._install()
+        self._writer, self._listener = server.connect(), server.connect()
+        self._listener.cursor().execute("LISTEN letters")
+        stack.callback(self._close)
+        for name in ("relay", *CONSUMERS):
+            self.start(name)
+
+    def _install(self):
+        self.kafka.create_topics(TOPIC, partitions=PARTITIONS)
+        self.server.psql(order_service.SCHEMA + _SETUP)
+        self.server.query("INSERT INTO accounts SELECT unnest(%s)", (self.accounts,))
+        run(
+            *(binary(), "init", "--dsn", self.server.dsn(), "--apply", "--app-role", "bank"),
+            *("--with", "emit,inbox", "--payload-type", "bytea"),
+            *("--write-config", self.folder / "outrider.yaml"),
+            *("--bootstrap-servers", self.kafka.bootstrap_servers),
+            *("--set", "pipelines.0.route.by=aggregate_type", "--set", "http.listen="),
+            *("--set", f"pipelines.0.source.dsn={self.server.dsn(user='outrider_relay')}"),
+            env=environment(),
+        )
+        self.server.psql(_TELL_OF_LETTERS)
+
+    def _close(self):
+        for process in self.running.values():
+            process.kill()
+            process.wait()
+        self._writer.close()
+        self._listener.close()
+
+    # Processes --------------------------------------------------------------------------------
+
+    def start(self, name):
+        if name == "relay":
+            command = [binary(), "run", "-c", f"{self.folder}/outrider.yaml"]
+        else:
+            dsn = self.server.dsn(user="bank", application_name=name)
+            metrics = self.folder / f"{name}.prom"
+            metrics.unlink(missing_ok=True)
+            command = [str(self.program), dsn, self.kafka.bootstrap_servers, str(metrics)]
+        self.running[name] = start_server(command, self.folder / f"{name}.log", env=environment())
+
+    def stop(self, name):
+        # A consumer that has only just started has no handler for the signal yet.
+        self.wait((self.folder / f"{name}.prom").exists, f"{name} to start")
+        self.running[name].terminate()
+        assert self.running[name].wait(60) == 0, self.log_tail(name)
+
+    def kill_and_start(self, name):
+        self.check_alive()
+        self.running[name].kill()
+        self.running[name].wait(60)
+        self.start(name)
+
+    def log_tail(self, name):
+        lines = run("tail", "-20", self.folder / f"{name}.log")
+        return f"{name}, with exit code {self.running[name].poll()}:\n{lines}"
+
+    def check_alive(self):
+        for name, process in self.running.items():
+            assert process.poll() is None, self.log_tail(name)
+
+    def metric(self, name):
+        """Its value in each consumer's file."""
+        files = (self.folder / f"{consumer}.prom" for consumer in CONSUMERS)
+        lines = [line for file in files if file.exists() for line in file.read_text().splitlines()]
+        return [float(line.split()[-1]) for line in lines if line.startswith(name + "{")]
+
+    def wait(self, condition, what, interval_s=0.2):
+        def holds():
+            self.check_alive()
+            return condition()
+
+        try:
+            return cleanup.wait_until(holds, 90, what, interval_s)
+        except TimeoutError as error:
+            raise TimeoutError("\n".join([str(error), *map(self.log_tail, CONSUMERS)])) from None
+
+    # Events -----------------------------------------------------------------------------------
+
+    def emit(self, *events):
+        """Commits events of the form (type, account, payload, cents), and returns the last."""
+        types, accounts, payloads, amounts = map(list, zip(*events, strict=True))
+        with self._writing, self._writer.cursor() as cursor:
+            cursor.execute(_EMIT, (types, accounts, payloads))
+            self.sent += map(Event, [row[0] for row in cursor], accounts, amounts)
+            return self.sent[-1]
+
+    def pay(self, accounts):
+        """Emits a healthy event for each. A debit needs every earlier credit of its account."""
+        events = []
+        for account in accounts:
+            covered = self._covered[account]
+            debits = covered > 0 and self._dice.random() < 0.5
+            cents = -covered if debits else self._dice.randint(1, 10_000)
+            self._covered[account] += cents
+            events.append(("Debited" if debits else "Credited", account, str(abs(cents)), cents))
+        self.emit(*events)
+
+    def trade(self, count):
+        """Emits healthy events for about two seconds."""
+        rounds = 20
+        for _round in range(rounds):
+            self.pay(self._dice.choices(self.accounts, k=count // rounds))
+            time.sleep(0.1)
+
+    def wait_until_all_are_known(self):
+        known = "SELECT count(*) FROM outrider.processed_events"
+        self.wait(lambda: self.server.scalar(known) >= len(self.sent), "each event's id")
+
+    # Letters ----------------------------------------------------------------------------------
+
+    def news(self, wait_s=0):
+        """Returns {(what happened, event id): process} since the last call."""
+        select.select([self._listener], [], [], wait_s)
+        self._listener.cursor().execute("SELECT")  # What was committed comes before the answer.
+        told = [each.payload.split() for each in self._listener.notifies]
+        self._listener.notifies.clear()
+        self.set_aside |= {event for what, event, _process in told if what == "failed"}
+        return {(what, event): process for what, event, process in told}
+
+    def wait_for_news(self, what, event):
+        """Returns the process at once, when it has committed that to the event's letter."""
+        return self.wait(lambda: self.news(0.2).get((what, event.id)), f"{event} {what}", 0)
+
+    def failed_letter(self, event):
+        """Waits until the event is a failed letter, and returns its number."""
+        sql = "SELECT number FROM outrider.inbox_dead_letters WHERE event_id = %s"
+        sql += " AND retry_at IS NULL"
+        return self.wait(lambda: self.server.scalar(sql, (event.id,)), f"{event} to fail")
