@@ -192,6 +192,10 @@ const std::vector<Option> kOptions = {
      "Timestamp before which a row is not sent, by the server's clock. Later rows of its key "
      "overtake it meanwhile. NULL is due at once.",
      {.may_be_empty = true}},
+    {PIPELINE_OPTION(source.polling.due_zone),
+     "Time zone of a `due_column` that has none, such as `Europe/Berlin`. Empty: UTC. `init` "
+     "proposes it.",
+     {.may_be_empty = true}},
     {PIPELINE_OPTION(source.polling.channel),
      "Channel that your own trigger or application notifies, spelt as in `pg_notify()`. The relay "
      "also listens on `outrider`.",

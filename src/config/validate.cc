@@ -202,10 +202,24 @@ class Validator {
     }
   }
 
+  // PostgreSQL reads a bare offset as POSIX does, where +07 lies west of Greenwich.
+  void polled_due_zone(const PollingConfig& polling) {
+    const std::string& zone = polling.due_zone;
+    if (zone.find_first_of("+-0123456789") == 0) {
+      problem(at_ + ".source.polling.due_zone",
+              "is an offset, whose sign PostgreSQL would reverse: name a zone, such as "
+              "Asia/Jakarta");
+    } else if (!zone.empty() && polling.due_column.empty()) {
+      problem(at_ + ".source.polling.due_zone",
+              "needs due_column: without it every row is sent at once");
+    }
+  }
+
   // What a table that is polled cannot give; silence would promise it.
   void polling(const PipelineConfig& config) {
     polled_status(config.source.polling);
     polled_flag(config.source.polling);
+    polled_due_zone(config.source.polling);
     if (config.source.mode != SourceMode::polling) {
       return;
     }

@@ -18,6 +18,7 @@
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/catalog/near_matches.h"
 #include "postgres/cleanup/other_slots.h"
+#include "postgres/client/brief_look.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/login_warnings.h"
 #include "postgres/client/sql_session.h"
@@ -27,12 +28,25 @@
 #include "postgres/replication/replication_protocol.h"
 #include "postgres/schema/emit_settings.h"
 #include "postgres/snapshot/table_pages.h"
+#include "postgres/table/row_sample.h"
 #include "service/control/automatic_socket.h"
 #include "service/pipeline/file_neighbours.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {
+
+/// A new table has no statistics yet that would show its headers.
+void sample_headers(SqlSession& session, const ServerFacts& server, std::vector<TableUse>& tables) {
+  constexpr std::size_t kTablesSampledForHeaders = 20;
+  for (TableUse& use : std::span(tables).first(std::min(tables.size(), kTablesSampledForHeaders))) {
+    const OutboxFacts* table = server.find_table(use.name);
+    if (use.fills_headers || table == nullptr || !find_column(table->columns, "headers")) continue;
+    const std::string sample = row_sample_sql(use.name, "headers IS NOT NULL AS is_set");
+    use.fills_headers =
+        !brief_look(session, "SELECT 1 FROM " + sample + " s WHERE is_set LIMIT 1").rows.empty();
+  }
+}
 
 constexpr char kName[] = "outrider_doctor";
 /// Patroni holds its copy of the slot while it advances it.
@@ -144,6 +158,7 @@ Result<> Reader::source_facts(SqlSession& session) {
   }
   if (!server.wanted.empty()) {
     OUTRIDER_TRY(more(session, doctor_tables_statement(server.rule), take_doctor_tables));
+    sample_headers(session, server, in_.more.tables);
     OUTRIDER_TRY(access(session));
   }
   if (reads_wal() && server.version_num >= kHasFailoverSlots) {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "commands/init/headers_column.h"
 #include "commands/init/init_failover.h"
 #include "commands/init/init_migration.h"
 #include "commands/init/init_notice.h"
@@ -573,6 +574,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
                             std::vector<Error>& warnings) {
   PipelineConfig pipeline = target.pipeline;
   options.all_tables = flags.all_tables && suits_all_tables(pipeline);
+  options.offers_headers = offers_headers_column(target, flags);
   if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
     options.receipts = plan_receipts(pipeline, options);

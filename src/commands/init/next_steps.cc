@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "base/text.h"
+#include "commands/init/headers_column.h"
 #include "commands/init/starter_config.h"
 #include "commands/shared/database/admin_session.h"
 #include "config/secrets.h"
@@ -83,8 +84,16 @@ SetupProgress read_progress(const InitTarget& target, const InitOptions& options
           server && server->slot && server->slot->active};
 }
 
+bool has_headers_column(const InitTarget& target, const InitOptions& options) {
+  const auto session = open_admin_session(target.conninfo, "outrider_init", "--dsn");
+  ServerFacts facts;
+  return session && read_catalogue(**session, target.pipeline, facts) &&
+         can_map_headers(target.pipeline, facts, options.helpers);
+}
+
 /// The settings that init was given, or has assumed, and that no file holds yet.
-std::string missing_settings(const PipelineConfig& pipeline, const InitFlags& flags) {
+std::string missing_settings(const PipelineConfig& pipeline, const InitFlags& flags,
+                             bool has_headers_to_send) {
   const SourceConfig& source = pipeline.source;
   const std::string user = source_user(pipeline);
   const bool has_other_user = !user.empty() && !flags.role.empty() && user != flags.role;
@@ -106,14 +115,18 @@ std::string missing_settings(const PipelineConfig& pipeline, const InitFlags& fl
     const auto as_yaml = [](const std::string& table) { return quote_doubling(table, '\''); };
     settings.push_back("outbox.tables: [" + join(pipeline.outbox.tables, ", ", as_yaml) + "]");
   }
+  if (has_headers_to_send) {
+    settings.push_back(fmt::format("outbox.columns.headers: {}", kHeadersColumn));
+  }
   return join(settings, ", ");
 }
 
 void add_configuration_steps(const std::vector<InitTarget>& targets, const InitFlags& flags,
-                             std::vector<std::string>& steps) {
+                             const InitOptions& options, std::vector<std::string>& steps) {
   const PipelineConfig& first = targets.front().pipeline;
   if (flags.write_config.empty()) {
-    const std::string settings = missing_settings(first, flags);
+    const std::string settings = missing_settings(
+        first, flags, !flags.has_file && has_headers_column(targets.front(), options));
     if (!settings.empty()) steps.push_back("in the configuration: " + settings);
   } else if (first.source.dsn.empty() && std::getenv(kRelayPasswordVariable) == nullptr) {
     steps.push_back(
@@ -171,7 +184,7 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
                                 lacks_password ? "" : " if it has none yet,",
                                 quote_identifier(flags.role)));
   }
-  add_configuration_steps(targets, flags, steps);
+  add_configuration_steps(targets, flags, options, steps);
   if (lacks_writer) {
     steps.emplace_back(
         "let the application write events: run init again with --app-role ROLE added");

@@ -28,11 +28,6 @@ struct AdminLogin {
 Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& flags,
                                         const AdminLogin& admin);
 
-/// True if the generated configuration should take record headers from the column `headers`: every
-/// outbox table has that jsonb column or will be created with it, and no other option uses it.
-bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
-                     const HelperNames& helpers);
-
 bool file_has_text(const std::string& path, const std::string& text);
 
 /// Creates the file and returns true. If the file exists, returns false if it holds exactly `text`,

@@ -152,10 +152,9 @@ class TableScan {
     plan.selected.columns.push_back({mark ? mark->name : "xmin"});
     OUTRIDER_TRY(plan_time_range(plan, table.description));
     // A row that is not yet due is no backlog, but a trace of its id should still find it.
-    if (const std::string& due = config_.source.polling.due_column;
-        polls(config_) && !due.empty() && !options_.event_ids) {
-      plan.conditions.push_back(
-          fmt::format("NOT ({}) OR {}", plan.book.waits(), DueTime{{due}}.has_come()));
+    if (const DueTime due = DueTime::named_in(config_.source.polling);
+        polls(config_) && !due.column.name.empty() && !options_.event_ids) {
+      plan.conditions.push_back(fmt::format("NOT ({}) OR {}", plan.book.waits(), due.has_come()));
     }
     if (options_.republish_missing) {
       OUTRIDER_TRY(plan.order_column, RowOrder::of(config_).column_of(table));

@@ -6,23 +6,22 @@
 #include <string>
 
 #include "core/route/outbox_layout.h"
+#include "postgres/client/brief_look.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/polling/mark_proposal.h"
+#include "postgres/polling/time_proposal.h"
 #include "postgres/polling/usual_names.h"
 
 namespace outrider {
 namespace {
 
 /// Returns the SQL for the time at which a row was written, which is NULL if that is unknown.
-std::string backlog_time_sql(const PolledTable& table) {
-  const ColumnTraits* time =
-      table.time ? &*table.time : likely_creation_time(table.table.description);
+std::string backlog_time_sql(const PolledTable& table, const ColumnTraits* time) {
   if (time == nullptr) return "NULL::timestamptz";
   const std::string name = quote_identifier(time->name);
-  return fmt::format("CASE WHEN {} THEN {} END", is_real_time_sql(name), name);
+  return fmt::format("CASE WHEN {} THEN {} END", is_real_time_sql(name), table.instant_sql(*time));
 }
 
-std::string backlog_counts_sql(const PolledTable& table) {
+std::string backlog_counts_sql(const PolledTable& table, const ColumnTraits* time) {
   const std::vector<ColumnTraits>& columns = table.table.description.columns;
   const auto attempts = std::ranges::find_if(columns, looks_like_attempts);
   const std::string given_up = given_up_sql(columns);
@@ -39,7 +38,7 @@ std::string backlog_counts_sql(const PolledTable& table) {
   max({attempts}) AS attempts
 FROM {table}
 WHERE {waits})",
-      fmt::arg("time", backlog_time_sql(table)),
+      fmt::arg("time", backlog_time_sql(table, time)),
       fmt::arg("given_up", given_up.empty() ? "false" : given_up),
       fmt::arg("attempts", attempts == columns.end() ? "0" : quote_identifier(attempts->name)),
       fmt::arg("table", quote_table_name(table.table.name)), fmt::arg("waits", waits));
@@ -47,7 +46,8 @@ WHERE {waits})",
 
 }  // namespace
 
-std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table) {
+std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table,
+                                    const PipelineConfig& pipeline) {
   const std::string name = quote_table_name(table.table.name);
   Error notice{
       ErrorKind::configuration,
@@ -56,7 +56,8 @@ std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& tabl
                   "FROM {} WHERE {}",
                   name, table.filter.empty() ? table.book.waits() : table.waits()),
       {}};
-  const QueryResult counts = brief_look(session, backlog_counts_sql(table));
+  const TimeProposal times(session, table.table.name, table.table.description, pipeline);
+  const QueryResult counts = brief_look(session, backlog_counts_sql(table, times.insertion_time()));
   if (counts.rows.empty()) return notice;
   const auto figure = [&counts](const char* column) { return counts.text(0, column); };
   if (figure("waiting") == "0") return std::nullopt;

@@ -11,6 +11,7 @@
 namespace outrider {
 
 /// Returns nothing if no row waits.
-std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table);
+std::optional<Error> backlog_notice(SqlSession& session, const PolledTable& table,
+                                    const PipelineConfig& pipeline);
 
 }  // namespace outrider

@@ -10,7 +10,10 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polled_table.h"
+#include "postgres/polling/proposed_setting.h"
+#include "postgres/polling/time_proposal.h"
 #include "postgres/polling/usual_names.h"
+#include "postgres/table/row_sample.h"
 
 namespace outrider {
 namespace {
@@ -49,6 +52,37 @@ MarkConfig guess_status(const ColumnTraits& status, const std::set<std::string>&
   }
   if (sent.size() == 1) marks.sent_value = sent.front();
   return marks;
+}
+
+/// Whether new rows get this mark from their default or their writer, so that none would be sent.
+bool is_set_at_insertion(SqlSession& session, const QualifiedName& table, const ColumnTraits& mark,
+                         const std::vector<ColumnTraits>& columns) {
+  MarkConfig marks;
+  marks.sent_column = mark.name;
+  if (!Bookkeeping::of(columns, marks).new_rows_wait()) return true;
+  const TableDescription description{columns};
+  const std::vector<const ColumnTraits*> times = creation_time_candidates(description);
+  if (!mark.is_time() || times.empty() || times.front()->type != mark.type) return false;
+  const std::string values = fmt::format("{} AS mark, {} AS written", quote_always(mark.name),
+                                         quote_always(times.front()->name));
+  const QueryResult rows = brief_look(
+      session, fmt::format(
+                   R"(SELECT bool_and({is_set} AND (mark <= written) IS TRUE) AS is_always_set
+FROM {sample} s)",
+                   fmt::arg("is_set", is_real_time_sql("mark")),
+                   fmt::arg("sample", row_sample_sql(table, values))));
+  return !rows.rows.empty() && rows.is_true(0, "is_always_set");
+}
+
+/// Leaves out the columns that are only named like a mark. Polling heeds processed_at anyway.
+std::vector<ColumnTraits> without_false_marks(SqlSession& session, const QualifiedName& table,
+                                              const std::vector<ColumnTraits>& columns) {
+  std::vector<ColumnTraits> kept = columns;
+  std::erase_if(kept, [&](const ColumnTraits& column) {
+    return looks_like_mark(column) && column.name != "processed_at" &&
+           is_set_at_insertion(session, table, column, columns);
+  });
+  return kept;
 }
 
 /// Where the marks are only guessed, a row waits unless one of the likely columns is set.
@@ -106,19 +140,10 @@ MarkConfig marks_around(const ColumnTraits& mark, const std::vector<ColumnTraits
   return marks;
 }
 
-std::string name_in_flags(const PipelineConfig& pipeline) {
-  return pipeline.name.empty() ? "0" : pipeline.name;
-}
-
-std::string set_flag(const std::string& pipeline, const std::string& option,
-                     const std::string& value) {
-  return "--set " + shell_word(fmt::format("pipelines.{}.{}={}", pipeline, option, value));
-}
-
 std::string hint_to_adopt(const MarkProposal& found, const PipelineConfig& pipeline) {
   return "if that is right, fill in any empty value and put these options in the configuration, or "
          "run init again with: " +
-         found.flags(name_in_flags(pipeline));
+         found.flags(pipeline);
 }
 
 Result<> check_marks_are_named(const QualifiedName& table, const Bookkeeping& book,
@@ -177,18 +202,10 @@ Result<> check_none_given_up(SqlSession& session, const QualifiedName& table,
 
 }  // namespace
 
-QueryResult brief_look(SqlSession& session, const std::string& sql) {
-  const char* const settings =
-      R"(SET LOCAL search_path = pg_catalog;
-SET LOCAL lock_timeout = '200ms';
-SET LOCAL statement_timeout = '5s'; )";
-  return session.query(settings + sql).value_or(QueryResult());
-}
-
-std::string MarkProposal::flags(const std::string& pipeline) const {
+std::string MarkProposal::flags(const PipelineConfig& pipeline) const {
   std::vector<std::string> words;
   const auto set = [&](const std::string& option, const std::string& value) {
-    words.push_back(set_flag(pipeline, "source.polling." + option, value));
+    words.push_back(proposed_setting(pipeline, "source.polling." + option, value));
   };
   if (!marks.status_column.empty()) {
     set("status_column", marks.status_column);
@@ -209,14 +226,15 @@ std::string MarkProposal::note_on_others() const {
 
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named) {
-  const auto columns = take_column_traits(brief_look(session, polled_table_sql(table)));
+  const auto all = take_column_traits(brief_look(session, polled_table_sql(table)));
+  const auto columns = named.is_named() ? all : without_false_marks(session, table, all);
   const auto status = named.is_named()
                           ? std::ranges::find(columns, named.status_column, &ColumnTraits::name)
                           : std::ranges::find_if(columns, looks_like_status);
   std::set<std::string> values;
   if (status != columns.end()) values = status_values(session, table, *status);
   MarkProposal found{named, {}};
-  found.columns = columns;
+  found.columns = all;
   MarkConfig& marks = found.marks;
   if (!named.is_named()) {
     if (status != columns.end()) marks = guess_status(*status, values);
@@ -244,47 +262,6 @@ MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
   return found;
 }
 
-Result<> check_due_time_is_heeded(const QualifiedName& table,
-                                  const std::vector<ColumnTraits>& columns,
-                                  const PipelineConfig& pipeline) {
-  const std::string& named = pipeline.source.polling.due_column;
-  const bool is_polled = pipeline.source.mode == SourceMode::polling;
-  const auto due = named.empty() ? std::ranges::find_if(columns, looks_like_due_time)
-                                 : std::ranges::find(columns, named, &ColumnTraits::name);
-  if (due == columns.end() || (is_polled && !named.empty())) return {};
-  const std::string message = fmt::format(
-      "column \"{}\" of {} seems to say when a row is due, but every row is sent at once",
-      due->name, quote_table_name(table));
-  if (!is_polled) {
-    return fail(ErrorKind::configuration, message,
-                "only polling can hold a row back: see docs/guides/scheduled-events.md");
-  }
-  return fail(ErrorKind::configuration, message,
-              "to have a row wait for that time, while later rows of its key overtake it, put this "
-              "option in the configuration and run init again: " +
-                  set_flag(name_in_flags(pipeline), "source.polling.due_column", due->name));
-}
-
-std::optional<Error> unnamed_time_warning(const QualifiedName& table,
-                                          const TableDescription& description,
-                                          const PipelineConfig& pipeline) {
-  const ColumnTraits* likely = likely_creation_time(description);
-  if (likely == nullptr || description.find(pipeline.cleanup.time_column) != nullptr) {
-    return std::nullopt;
-  }
-  return Error{
-      ErrorKind::configuration,
-      fmt::format(
-          "column \"{}\" of {} seems to say when a row was written, but is not named, so {}",
-          likely->name, quote_table_name(table),
-          pipeline.source.mode == SourceMode::polling
-              ? "metrics and alerts cannot tell the age of a backlog"
-              : "the table has no receipts, and a lost slot cannot be recovered by them"),
-      "if that is right, put this option in the configuration and run init again: " +
-          set_flag(name_in_flags(pipeline), "cleanup.time_column", likely->name),
-      {}};
-}
-
 std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,
                                    const Bookkeeping& book, const PipelineConfig& pipeline) {
   std::vector<Error> advice;
@@ -297,9 +274,11 @@ std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& tab
   if (book.skips_zero()) advice.push_back(skipped_zero_warning(table, book.processed->name));
   note(check_flag_has_its_time(table, book, found.columns, pipeline));
   note(check_none_given_up(session, table, book, found.columns));
-  note(check_due_time_is_heeded(table, found.columns, pipeline));
-  if (const auto unnamed = unnamed_time_warning(table, {found.columns}, pipeline))
-    advice.push_back(*unnamed);
+  const TimeProposal times(session, table, {found.columns}, pipeline);
+  for (const auto& each :
+       {times.advice_on_due_time(found.waits), times.advice_on_insertion_time()}) {
+    if (each) advice.push_back(*each);
+  }
   return advice;
 }
 

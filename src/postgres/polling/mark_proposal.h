@@ -1,22 +1,19 @@
 // MarkProposal: how an existing outbox seems to tell its sent rows from the waiting ones.
 //
-// It goes by the usual names of columns and status values. `init` and doctor only print it, since a
-// wrong guess would skip events or send the table's history again. Calls block. What cannot be read
-// within a few seconds is left out of the proposal.
+// It goes by the usual names of columns and status values, and tries them on a sample. `init` and
+// doctor only print it, since a wrong guess would skip events or send the table's history again.
+// Calls block. What cannot be read within a few seconds is left out of the proposal.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "postgres/client/sql_session.h"
+#include "postgres/client/brief_look.h"
 #include "postgres/polling/bookkeeping.h"
 #include "postgres/table/table_description.h"
 
 namespace outrider {
-
-/// Runs a query whose answer is only advice, and so is not worth a wait. An error gives no rows.
-QueryResult brief_look(SqlSession& session, const std::string& sql);
 
 struct MarkProposal {
   /// The column that would decide, or empty if the table seems to have no marks.
@@ -24,7 +21,7 @@ struct MarkProposal {
     return marks.status_column.empty() ? marks.sent_column : marks.status_column;
   }
   /// The options as flags. A value that is not known is left empty, which the loader refuses.
-  std::string flags(const std::string& pipeline) const;
+  std::string flags(const PipelineConfig& pipeline) const;
   /// A sentence about `other_values` that begins with "; ", or nothing.
   std::string note_on_others() const;
 
@@ -37,16 +34,6 @@ struct MarkProposal {
 /// If `named` names columns, they are taken as they are, and only the rest is found out.
 MarkProposal propose_marks(SqlSession& session, const QualifiedName& table,
                            const MarkConfig& named);
-
-/// Fails if the table seems to have due times that the pipeline does not heed.
-Result<> check_due_time_is_heeded(const QualifiedName& table,
-                                  const std::vector<ColumnTraits>& columns,
-                                  const PipelineConfig& pipeline);
-
-/// Proposes cleanup.time_column if the table lacks that column, but seems to have such a time.
-std::optional<Error> unnamed_time_warning(const QualifiedName& table,
-                                          const TableDescription& description,
-                                          const PipelineConfig& pipeline);
 
 /// Says where the configuration and the marks that the table seems to have differ, gravest first.
 std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& table,

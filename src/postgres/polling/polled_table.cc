@@ -126,7 +126,8 @@ Result<> check_mark_column(const PolledTable& polled, const PollingConfig& polli
 }
 
 Result<> choose_due_time(PolledTable& polled, const std::vector<ColumnTraits>& columns,
-                         const std::string& name) {
+                         const PollingConfig& polling) {
+  const std::string& name = polling.due_column;
   if (name.empty()) return {};
   const auto unfit = [&](const char* why) {
     return fail(
@@ -140,7 +141,7 @@ Result<> choose_due_time(PolledTable& polled, const std::vector<ColumnTraits>& c
   if (column == nullptr) return unfit("is missing");
   if (!column->is_time()) return unfit("is not a timestamp");
   if (polled.book.writes(name)) return unfit("is written by the relay");
-  polled.due = DueTime{*column};
+  polled.due = DueTime{*column, polling.due_zone};
   return {};
 }
 
@@ -239,7 +240,7 @@ Result<PolledTable> take_polled_table(const QueryResult& rows, const QualifiedNa
   polled.book = Bookkeeping::of(columns, source.polling);
   OUTRIDER_TRY(check_mark_column(polled, source.polling));
   OUTRIDER_TRY(choose_polled_order(polled, pipeline));
-  OUTRIDER_TRY(choose_due_time(polled, columns, source.polling.due_column));
+  OUTRIDER_TRY(choose_due_time(polled, columns, source.polling));
   const Result<OutboxLayout> found =
       find_outbox_layout(polled.table.columns, outbox, pipeline.route);
   if (!found) return fail(naming_table(found.error(), name));
@@ -276,8 +277,17 @@ std::string PolledTable::waits(std::string_view row) const {
   return sql;
 }
 
+// Unless its default names a zone, a time is taken to be in the zone of the due time beside it.
+std::string PolledTable::instant_sql(const ColumnTraits& column, std::string_view row) const {
+  std::string value = fmt::format("{}{}", row, quote_identifier(column.name));
+  if (column.type != kTimestampOid || !due || due->zone.empty()) return value;
+  const std::string own_zone = column.zone_of_default();
+  return fmt::format("({} AT TIME ZONE {})", value,
+                     quote_literal(own_zone.empty() ? due->zone : own_zone));
+}
+
 std::string PolledTable::time_sql() const {
-  return time ? "o." + quote_identifier(time->name) : "NULL::timestamptz";
+  return time ? instant_sql(*time, "o.") : "NULL::timestamptz";
 }
 
 std::string PolledTable::oid_sql() const {
@@ -312,10 +322,12 @@ Result<> check_has_marks(const PolledTable& table, std::string_view command) {
 
 std::string polling_facts_sql(const PolledTable& table, const SourceConfig& source) {
   const std::optional<ColumnTraits>& mark = table.book.decider();
-  const std::string has_due = table.due
-                                  ? fmt::format(" EXISTS ({}) AS has_due,",
-                                                polling_index_present_sql(table, PollingIndex::due))
-                                  : "";
+  // The clock is read only so that an unknown zone fails here, before the first poll.
+  const std::string has_due =
+      table.due ? fmt::format(" EXISTS ({}) AS has_due, {} AS local_clock,",
+                              polling_index_present_sql(table, PollingIndex::due),
+                              table.due->local_clock())
+                : "";
   return fmt::format(
       R"(SELECT f.*, n.nspname AS relative_schema, r.relname AS relative_table
 FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_recovery() AS recovery,

@@ -43,6 +43,8 @@ struct PolledTable {
 
   /// The SQL condition that a row is selected, due and not processed. No other row is touched.
   std::string waits(std::string_view row = {}) const;
+  /// The SQL for a time column of this table, converted from its zone if that is known.
+  std::string instant_sql(const ColumnTraits& column, std::string_view row = {}) const;
   /// The SQL for the `time` of the row `o`, which is NULL if the table has none.
   std::string time_sql() const;
   /// The SQL for the OID of the table that has its name now.

@@ -8,7 +8,7 @@
 
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/polling/mark_proposal.h"
+#include "postgres/polling/time_proposal.h"
 #include "postgres/preflight/event_warnings.h"
 #include "postgres/preflight/server_abilities.h"
 
@@ -75,6 +75,11 @@ WallTime earliest_creation(const TableRotation::Table& table, Now now) {
     return WallTime::min();
   }
   return now.wall - std::chrono::duration_cast<WallTime::duration>(now.mono - empty_at);
+}
+
+std::optional<DueZoneTrial> due_zone_trial(const PolledTable& table) {
+  if (!table.due || !table.due->lacks_zone()) return std::nullopt;
+  return DueZoneTrial(table.table.name, *table.due, table.time ? &*table.time : nullptr);
 }
 
 /// Drawn from the upper half, so that rows that failed together do not come back together.
@@ -225,6 +230,16 @@ Result<> PollingSource::watch_old_snapshot(Now now) {
                       });
 }
 
+Result<> PollingSource::watch_due_zone(Now now) {
+  return runner_.send(local_lock_timeout(kSharedLockPatience) + due_zone_.ask(now.mono), now,
+                      [this](const Answer& answer, Now) {
+                        if (const auto found = due_zone_.take(answer, config_)) {
+                          note(LogLevel::warn, found->message, found->hint);
+                        }
+                        return Result<>();
+                      });
+}
+
 /// `on_rows` may be null.
 Result<> PollingSource::send(const std::string& sql, OnRows on_rows, Now now,
                              OnRefusal on_refusal) {
@@ -273,7 +288,8 @@ Result<> PollingSource::on_answer(Answer& answer, OnRows on_rows, OnRefusal on_r
 }
 
 Error PollingSource::explain(const ServerError& refusal) const {
-  Error error = classify_server_error("cannot poll the outbox table", refusal);
+  Error error = with_due_zone_remedy(classify_server_error("cannot poll the outbox table", refusal),
+                                     source_.polling);
   if (prepared_ && refusal.sqlstate == kNoSuchColumn) {
     error.kind = ErrorKind::transient;  // They are read again, and judged then.
   }
@@ -304,7 +320,7 @@ Result<> PollingSource::on_table_refused(const ServerError& refusal, Now now) {
   const std::string name = quote_table_name(tables_.current().name);
   Error error = classify_server_error(fmt::format("cannot poll outbox table {}", name), refusal);
   if (refusal.sqlstate != kLockNotAvailable) {
-    return on_unfit(std::move(error), now);
+    return on_unfit(with_due_zone_remedy(std::move(error), source_.polling), now);
   }
   error.hint = "its rows wait until the transaction that has locked the table ends; see pg_locks";
   tables_.set_aside(std::move(error), now, milliseconds(source_.lock_timeout_ms));
@@ -424,6 +440,7 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
                               large_object_warning(table.name, table.columns, outbox_, route_)}) {
     if (warning) warnings.push_back(*warning);
   }
+  due_zone_.on_inspected(table.name, due_zone_trial(*inspected_));
   tables_.on_inspected(std::move(sql), Relation{next_polled_layout++, table.name, table.columns},
                        warnings, now);
   return tables_.several() ? Result<>() : listen(facts.backend_pid, now);
@@ -481,6 +498,7 @@ Result<> PollingSource::on_idle(Now now) {
     return runner_.send(std::exchange(eviction_, {}), now, {});
   }
   if (old_snapshot_.due(now.mono)) return watch_old_snapshot(now);
+  if (due_zone_.due(now.mono)) return watch_due_zone(now);
   if (near_matches_.due(now.mono)) {
     return runner_.send(near_matches_.ask(now), now, [this](const Answer& answer, Now at) {
       near_matches_.take(answer, at);
@@ -811,7 +829,8 @@ std::optional<MonoTime> PollingSource::deadline() const {
   if (!batch_.held()) {
     const std::optional<MonoTime> watch = earliest(clients_due_, shutdown_.deadline());
     if (!started_ || !reading_ || finishing_) return watch;
-    return earliest(earliest(watch, old_snapshot_.deadline()), tables_.due_at());
+    const std::optional<MonoTime> checks = earliest(old_snapshot_.deadline(), due_zone_.deadline());
+    return earliest(earliest(watch, checks), tables_.due_at());
   }
   if (give_back_) {
     return std::nullopt;

@@ -37,6 +37,7 @@
 #include "postgres/client/side_connection.h"
 #include "postgres/polling/batch_hold.h"
 #include "postgres/polling/batch_limit.h"
+#include "postgres/polling/due_zone.h"
 #include "postgres/polling/old_snapshot.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
@@ -157,6 +158,7 @@ class PollingSource final : public ChangeSource {
   Error give_back(Now now);
   Result<> watch_shutdown(Now now);
   Result<> watch_old_snapshot(Now now);
+  Result<> watch_due_zone(Now now);
   Result<> take(const std::string& before, Now now);
   Result<> mark_part(Now now);
   std::string marks_of_flushed(Now now);
@@ -198,6 +200,7 @@ class PollingSource final : public ChangeSource {
   NearMatchWatch near_matches_;
   IdlePatterns idle_patterns_;
   OldSnapshotWatch old_snapshot_;
+  DueZoneWatch due_zone_;
   PolledBatch batch_;
   PolledBatch::IsSettled is_settled_;
   PollingClaim claim_;

@@ -68,7 +68,7 @@ std::string waits_since_sql(const PolledTable& table) {
       "1000000)::bigint END",
       table.time_sql());
   if (!table.due) return created;
-  const std::string due = table.due->value("o.");
+  const std::string due = table.due->instant("o.");
   return fmt::format(
       "greatest({}, CASE WHEN {} THEN (pg_catalog.date_part('epoch', {}) * 1000000)::bigint END)",
       created, is_real_time_sql(due), due);

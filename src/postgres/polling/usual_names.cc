@@ -43,6 +43,12 @@ bool means_sent(std::string_view name) {
              {"utc", ""}});
 }
 
+bool is_time_named(std::string_view name, Spellings stems) {
+  return is_spelt(
+      name,
+      {{"date", ""}, stems, {"at", "on", "date", "timestamp", "time", "ts", ""}, {"utc", ""}});
+}
+
 }  // namespace
 
 bool means_success(std::string_view value) {
@@ -76,21 +82,30 @@ bool looks_like_flag_and_time(const ColumnTraits& flag, const ColumnTraits& time
          time.is_time_or_date() && plain_spelling(time.name).starts_with(stem);
 }
 
-// The time of an event may be long before that of its row, so it is the second choice.
-const ColumnTraits* likely_creation_time(const TableDescription& table) {
-  const auto find = [&table](Spellings stems) {
-    const auto found = std::ranges::find_if(table.columns, [&](const ColumnTraits& column) {
-      return column.is_time() &&
-             is_spelt(column.name, {{"date", ""},
-                                    stems,
-                                    {"at", "on", "date", "timestamp", "time", "ts", ""},
-                                    {"utc", ""}});
-    });
-    return found == table.columns.end() ? nullptr : &*found;
+bool means_creation(std::string_view name) {
+  return is_time_named(name, {"created", "create", "creation", "inserted", "added"});
+}
+
+// The time of an event may be long before that of its row, so it is a later choice. A time of
+// sending that no row can lack is that at which the application handed the event over.
+std::vector<const ColumnTraits*> creation_time_candidates(const TableDescription& table) {
+  std::vector<const ColumnTraits*> candidates;
+  const auto add = [&](auto fits) {
+    for (const ColumnTraits& column : table.columns) {
+      if (column.is_time() && fits(column)) candidates.push_back(&column);
+    }
   };
-  const ColumnTraits* written = find(
-      {"created", "create", "creation", "inserted", "added", "enqueued", "enqueue", "publication"});
-  return written != nullptr ? written : find({"occurred", "event", "timestamp"});
+  add([](const ColumnTraits& column) {
+    return means_creation(column.name) ||
+           is_time_named(column.name, {"enqueued", "enqueue", "publication"});
+  });
+  add([](const ColumnTraits& column) {
+    return is_time_named(column.name, {"occurred", "event", "timestamp"});
+  });
+  add([](const ColumnTraits& column) {
+    return column.not_null && is_time_named(column.name, {"sent"});
+  });
+  return candidates;
 }
 
 bool looks_like_due_time(const ColumnTraits& column) {

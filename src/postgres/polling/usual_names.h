@@ -13,6 +13,7 @@ namespace outrider {
 
 bool means_success(std::string_view value);
 bool means_waiting(std::string_view value);
+bool means_creation(std::string_view name);
 
 bool looks_like_status(const ColumnTraits& column);
 bool looks_like_mark(const ColumnTraits& column);
@@ -20,8 +21,8 @@ bool looks_like_mark(const ColumnTraits& column);
 bool looks_like_flag_and_time(const ColumnTraits& flag, const ColumnTraits& time);
 bool looks_like_due_time(const ColumnTraits& column);
 bool looks_like_attempts(const ColumnTraits& column);
-/// Returns the column that seems to say when a row was written, or null.
-const ColumnTraits* likely_creation_time(const TableDescription& table);
+/// Returns the columns that may say when a row was written, the likeliest first.
+std::vector<const ColumnTraits*> creation_time_candidates(const TableDescription& table);
 
 /// Returns the SQL condition that a row was cancelled or has failed for good, or nothing if no
 /// column seems to tell.

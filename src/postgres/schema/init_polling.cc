@@ -132,6 +132,10 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
     if (rows.rows.empty()) continue;
     const bool is_listed = facts.rule.lists(each.name);
     Result<PolledTable> table = take_table_for_init(rows, each.name, pipeline);
+    if (table && table->due && !table->due->zone.empty()) {
+      const Result<QueryResult> known = session.query("SELECT " + table->due->local_clock());
+      if (!known) return fail(with_due_zone_remedy(known.error(), pipeline.source.polling));
+    }
     // The matches of a pattern are alike, so one speaks for all.
     if (!options.helpers_only && (is_listed || !std::exchange(saw_match, true))) {
       const std::vector<ColumnTraits> columns = take_column_traits(rows);
@@ -141,7 +145,7 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
       }
       // A change-over from the WAL has yet to mark the rows that were streamed.
       if (table && !options.has_slot) {
-        const auto notice = backlog_notice(session, *table);
+        const auto notice = backlog_notice(session, *table, pipeline);
         if (notice) warnings.push_back(*notice);
       }
       if (table) {

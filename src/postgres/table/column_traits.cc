@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 
 #include "base/identifier_limit.h"
 #include "base/parse_number.h"
@@ -64,6 +65,24 @@ std::optional<std::string> ColumnTraits::constant_default() const {
   const std::size_t end = default_value.rfind("'::");
   if (!default_value.starts_with("'") || end == std::string::npos) return std::nullopt;
   return replace_all(default_value.substr(1, end - 1), "''", "'");
+}
+
+bool ColumnTraits::defaults_to_clock() const {
+  const std::string text = to_lower(default_value);
+  const auto occurs = [&text](const char* call) { return text.find(call) != std::string::npos; };
+  return std::ranges::any_of(
+      std::array{"now()", "_timestamp()", "current_timestamp", "localtimestamp"}, occurs);
+}
+
+// The server prints AT TIME ZONE as it was written, or as the function behind it.
+std::string ColumnTraits::zone_of_default() const {
+  for (const std::string_view opening : {"AT TIME ZONE '", "timezone('"}) {
+    const std::size_t at = default_value.find(opening);
+    if (at == std::string::npos) continue;
+    const std::string rest = default_value.substr(at + opening.size());
+    return rest.substr(0, rest.find('\''));
+  }
+  return {};
 }
 
 std::string is_real_time_sql(const std::string& time) {

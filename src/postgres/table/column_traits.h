@@ -34,6 +34,10 @@ struct ColumnTraits {
 
   /// The default without quotes and casts, or nullopt if it is NULL or not a constant.
   std::optional<std::string> constant_default() const;
+  /// Whether the default reads the clock, as now() does.
+  bool defaults_to_clock() const;
+  /// The zone that the default names with AT TIME ZONE; empty if it goes by the session's.
+  std::string zone_of_default() const;
   bool counts() const { return sequence_cache == 1; }
   bool can_hold_status() const { return is_text() || is_integer() || !labels.empty(); }
   bool is_integer() const { return type == kInt2Oid || type == kInt4Oid || type == kInt8Oid; }

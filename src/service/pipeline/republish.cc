@@ -92,9 +92,9 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
       type && !config.outbox.filter.empty()) {
     conditions.push_back(filter_sql(config.outbox.filter, *type, ""));
   }
-  if (const std::string& due = config.source.polling.due_column;
-      config.source.mode == SourceMode::polling && !due.empty()) {
-    conditions.push_back(DueTime{{due}}.has_come());
+  if (const PollingConfig& polling = config.source.polling;
+      config.source.mode == SourceMode::polling && !polling.due_column.empty()) {
+    conditions.push_back(DueTime::named_in(polling).has_come());
   }
   if (!order.where.empty()) {
     conditions.push_back(order.where);

@@ -1,7 +1,8 @@
 """Every pair of features, set up by `init` alone and run with the role that `init` made.
 
 Two rules are asserted. If doctor passes, everything that is configured works. If the relay is
-ready, committed rows arrive. TEST_SEED chooses other set-ups.
+ready, committed rows arrive, each when it is due. Every option that `init` proposes is adopted.
+TEST_SEED chooses other set-ups.
 """
 
 import itertools
@@ -22,8 +23,17 @@ from support.rigs.verify import EXIT_INCOMPLETE
 
 SEED = int(os.environ.get("TEST_SEED", "1"))
 PAIRWISE = covering(working(), SEED)
-#: ./dev check runs these, in which each value occurs.
-SOME = covering(PAIRWISE, SEED, size=1)
+
+
+def fewest_with_each_value(setups):
+    """Local due times count as a dimension, so that they occur both east and west of UTC."""
+    extended = [(*setup, setup.local_due_times) for setup in setups]
+    fewest = min((covering(extended, seed, size=1) for seed in range(50)), key=len)
+    return [Setup(*values[:-1]) for values in fewest]
+
+
+#: ./dev check runs these.
+SOME = fewest_with_each_value(PAIRWISE)
 
 POLLED_BATCH_ROWS = 200
 SNAPSHOT_PAGE_ROWS = 1_000
@@ -51,14 +61,29 @@ def parks(setup):
     return setup.on_poison == "park_key" and not setup.polls
 
 
+def assert_nothing_is_proposed(text):
+    """A hint with --table would offer a pipeline the other's table, and send its rows at once."""
+    assert not re.search("--set |--table |has no time zone", text), text
+
+
+def install_as_advised(s):
+    said = s.install().stderr
+    if s.follow_hints(said):
+        said = s.install().stderr
+    assert_nothing_is_proposed(said + str(s.doctor()))
+
+
 def begin(s):
-    s.install()
+    install_as_advised(s)
     s.run("check-config")
     if s.setup.source == "snapshot":
         # With random UUIDs a snapshot has no order.
         s.write(SNAPSHOT_PAGE_ROWS + 10, s.layout.oldest_time, 100, s.setup.key == "serial")
-    s.doctor()
+        s.doctor()
     s.start()
+    if s.schedule:
+        s.schedule.write()
+        s.schedule.expect_on_time(PATIENCE_S)
     s.expect_arrival()
 
 
@@ -245,6 +270,9 @@ def change_over(s):
 
 
 def tear_down(s):
+    if s.schedule:
+        s.schedule.write()
+        s.schedule.expect_on_time(PATIENCE_S)
     assert s.relay.stop() == 0
     s.expect_arrival()
     s.run("repair")
@@ -273,7 +301,7 @@ def test_what_init_sets_up_works(site, setup):
     operate(s)
     mend_dead_letters(s, *poison)
     republish(s)
-    s.doctor()
+    assert_nothing_is_proposed(str(s.doctor()))
     clean_up(s)
     if not setup.polls:
         expect_no_gap(s)
@@ -318,6 +346,7 @@ def test_every_pair_of_values_is_run_or_refused():
             is_refused = any(pair in parts(setup, 2) for setup in refused())
             assert pair in run or is_refused or (names.index("creator"), "init") in pair, pair
     assert {value for setup in SOME for value in setup} == set(sum(DIMENSIONS.values(), ()))
+    assert {setup.local_due_times for setup in SOME} == {None, "east", "west"}
 
 
 def test_the_matrix_knows_every_command():

@@ -194,7 +194,9 @@ def test_the_guide_beside_a_pipeline_on_the_wal(by_init):
         r.sql((insert + change).replace("42", order))
     r.insert("streamed")
     r.expect(["streamed"])
+    r.sql("""UPDATE scheduled_events SET headers = '{"tenant": "a"}'""")
     r.sql("UPDATE scheduled_events SET due_at = due_at - interval '30 minutes'")
     r.until("SELECT aggregate_id FROM scheduled_events WHERE processed_at IS NULL", [("1",)])
     assert [record.key for record in r.records(2)] == [b"k", b"3"]
+    assert dict(r.records(2)[1].headers)["tenant"] == b"a"
     assert "no index finds" not in r.relay.log_text()

@@ -3,6 +3,7 @@
 import collections
 import functools
 import itertools
+import random
 
 DIMENSIONS = {
     "source": ("wal2json", "pgoutput", "polling", "snapshot"),
@@ -19,7 +20,12 @@ DIMENSIONS = {
     "on_poison": ("dead_letter", "park_key"),
     "connection": ("direct", "pooler"),
     "receipts": ("receipts", "no_receipts"),
+    "second": ("one_pipeline", "scheduled", "scheduled_zoneless"),
+    "zone": ("utc", "east", "west"),
 }
+#: The last dimensions exclude no value of another.
+_FREE_DIMENSIONS = 2
+TIME_ZONES = {"utc": "UTC", "east": "Asia/Jakarta", "west": "America/Los_Angeles"}
 
 
 class Setup(collections.namedtuple("Setup", DIMENSIONS)):
@@ -41,6 +47,11 @@ class Setup(collections.namedtuple("Setup", DIMENSIONS)):
     @property
     def has_receipts(self):
         return self.receipts == "receipts" and not self.polls
+
+    @property
+    def local_due_times(self):
+        """The zone of due times that have none and are not in UTC, or None."""
+        return self.zone if self.second == "scheduled_zoneless" and self.zone != "utc" else None
 
     @property
     def ends_partitions(self):
@@ -69,8 +80,11 @@ class Setup(collections.namedtuple("Setup", DIMENSIONS)):
 
 @functools.cache
 def working():
-    """Every set-up that has to work."""
-    every = itertools.starmap(Setup, itertools.product(*DIMENSIONS.values()))
+    """Set-ups that have to work. The free dimensions are drawn, or there would be too many."""
+    values = list(DIMENSIONS.values())
+    free = list(itertools.product(*values[-_FREE_DIMENSIONS:]))
+    draw = random.Random(0).choice
+    every = (Setup(*bound, *draw(free)) for bound in itertools.product(*values[:-_FREE_DIMENSIONS]))
     return [setup for setup in every if setup.is_possible and not setup.refusal]
 
 

@@ -6,10 +6,16 @@ superuser's connection is used for `init` and `teardown`, and for the test's own
 
 import collections
 import json
+import re
+import shlex
+
+import yaml
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.rigs.control import socket_in
+from support.rigs.matrix_schedule import Schedule
+from support.rigs.matrix_setups import TIME_ZONES
 from support.rigs.matrix_tables import Layout, quoted
 from support.rigs.neighbours import outrider
 from support.rigs.rig import Rig, merged
@@ -20,6 +26,8 @@ SHORT_RETENTION_MS = 1_000
 LONG_RETENTION_MS = 30 * 86_400_000
 #: No sink takes a control character in a topic's name.
 _ILLEGAL_TOPIC = "no\ttopic"
+#: These are about the whole file unless the test names a pipeline.
+_OF_ALL_PIPELINES = ("init", "check-config", "doctor", "reload", "log-level")
 
 Event = collections.namedtuple("Event", "table key is_ordered")
 
@@ -73,6 +81,7 @@ class Site(Rig):
         )
         self._pooler = PgBouncer(cluster, [self.role]) if setup.connection == "pooler" else None
         self._create_application()
+        self.schedule = None if setup.second == "one_pipeline" else Schedule(self)
         socket_in(self.relay)
         self.configure(self._settings())
         self.use_source(setup.source)
@@ -85,16 +94,19 @@ class Site(Rig):
         super().close()
         if self._pooler:
             self._pooler.close()
+        if self.schedule:
+            self.schedule.close()
         self.destination.delete(self.topic)
 
     # The database -------------------------------------------------------------------------------
 
     def _create_application(self):
         owner, app = quoted(self.owner), quoted(self.app)
+        zone = TIME_ZONES[self.setup.zone]
         self.sql(
             f"CREATE ROLE {owner}; CREATE ROLE {app};"
             f" ALTER DATABASE {self.dbname} OWNER TO {owner}; ALTER SCHEMA public OWNER TO {owner};"
-            f" ALTER DATABASE {self.dbname} SET timezone = 'Etc/GMT-2'; SET timezone = 'Etc/GMT-2';"
+            f" ALTER DATABASE {self.dbname} SET timezone = '{zone}'; SET timezone = '{zone}';"
             f" REVOKE ALL ON DATABASE {self.dbname} FROM PUBLIC;"
             " REVOKE ALL ON SCHEMA public FROM PUBLIC"
         )
@@ -131,7 +143,31 @@ class Site(Rig):
 
         self.pipeline = without_none(merged(self.pipeline, over))
         self.relay.config["pipelines"] = [self.pipeline]
+        if self.schedule:
+            self.schedule.pipeline["source"]["dsn"] = self.pipeline["source"]["dsn"]
+            self.relay.config["pipelines"].append(self.schedule.pipeline)
         self.relay.write_config()
+
+    def follow_hints(self, text):
+        """Puts each option that `text` proposes into the file. Returns whether there was one."""
+        pipelines = {each["name"]: each for each in self.relay.config["pipelines"]}
+        flags = re.findall(r"--set ('[^']*'|\S+)", text)
+        for flag in flags:
+            path, value = shlex.split(flag)[0].split("=", 1)
+            _, name, *sections, option = path.split(".")
+            options = pipelines[name]
+            for section in sections:
+                options = options.setdefault(section, {})
+            options[option] = yaml.safe_load(value)
+        self.relay.write_config()
+        return bool(flags)
+
+    def sink_section(self, topic):
+        """A slow machine must not make the relay send again."""
+        sink = self.setup.sink
+        patient = "confirm_timeout_ms" if sink == "rabbitmq" else "timeout_ms"
+        section = self.destination.section(topic)
+        return section if sink == "kafka" else merged(section, {sink: {patient: 120_000}})
 
     def _settings(self):
         setup, columns = self.setup, self.layout.columns
@@ -149,9 +185,7 @@ class Site(Rig):
             settings["delivery"]["receipts"] = "off"
         if setup.cleanup != "no_cleanup":
             settings["cleanup"] |= {"method": setup.cleanup, "retention_ms": SHORT_RETENTION_MS}
-        # A slow machine must not make the relay send again.
-        patient = "confirm_timeout_ms" if setup.sink == "rabbitmq" else "timeout_ms"
-        return settings | ({} if setup.sink == "kafka" else {setup.sink: {patient: 120_000}})
+        return settings | ({} if setup.sink == "kafka" else self.sink_section(self.topic))
 
     def use_source(self, source):
         """A stream needs a direct source.dsn, so there only the other connections are pooled."""
@@ -178,6 +212,8 @@ class Site(Rig):
     def run(self, command, *flags, code=0):
         """The finished `outrider COMMAND` on this file, which has to end with `code`."""
         self.commands_run.add(command)
+        if self.schedule and command not in _OF_ALL_PIPELINES and "--pipeline" not in flags:
+            flags = (*flags, "--pipeline", self.pipeline["name"])
         words = [*command.split(), *flags, "-c", self.relay.config_path]
         return outrider(*words, code=code, env=self._env)
 
@@ -199,6 +235,9 @@ class Site(Rig):
             "range",
         ) and not setup.ends_partitions
         helpers = ["--with", "outbox_table_partitioned"] if partitioned else []
+        if self.schedule and helpers:
+            self.init("--app-role", self.app, "--pipeline", self.pipeline["name"], *helpers)
+            helpers = []
         done = self.init("--app-role", self.app, *helpers)
         if "dsn" in self.pipeline["dead_letters"]:
             self.init("--only", "dead_letters")
@@ -207,10 +246,12 @@ class Site(Rig):
         return done
 
     def doctor(self, code=0):
-        """{number: check} of those that neither pass nor are skipped."""
-        (report,) = self.json("doctor", "--topic", self.topic, code=code)
+        """{number: check} of those that neither pass nor are skipped; the first pipeline's wins."""
+        reports = self.json("doctor", "--topic", self.topic, code=code)
+        assert len(reports) == len(self.relay.config["pipelines"])
         return {
             check["number"]: check
+            for report in reversed(reports)
             for check in report["checks"]
             if check["verdict"] in ("warn", "fail")
         }

@@ -155,6 +155,9 @@ TEST(Options, RoundTripThroughTheEffectiveText) {
     if (option.key() == "sent_time_column") {
       request.sets.push_back("pipelines.0.source.polling.sent_column=flag");
     }
+    if (option.key() == "due_zone") {
+      request.sets.push_back("pipelines.0.source.polling.due_column=due");
+    }
     const std::vector<std::string> status = {"status_column=a", "waiting_values=[b]",
                                              "sent_value=c"};
     const auto is_own = [&](const std::string& set) {

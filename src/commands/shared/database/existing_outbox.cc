@@ -9,6 +9,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/mark_proposal.h"
+#include "postgres/polling/time_proposal.h"
 #include "postgres/receipts/receipt_registry.h"
 #include "service/pipeline/file_neighbours.h"
 
@@ -144,19 +145,18 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
   const bool was_relayed = sampled > 0 && has_relayed(session, source.slot);
   bool told_of_due_time = false;
   bool told_of_time = !wants_receipts(pipeline);
+  const auto tell_once = [&warnings](bool& told, auto advise) {
+    const std::optional<Error> advice = told ? std::nullopt : advise();
+    if (advice) warnings.push_back(*advice);
+    told = told || advice;
+  };
   for (std::size_t i = 0; i < std::min(facts.tables.size(), sampled); ++i) {
     const std::string name = quote_table_name(facts.tables[i].name);
     const auto& oid = facts.tables[i].oid;
     const MarkProposal found = propose_marks(session, facts.tables[i].name, source.polling);
-    if (const Result<> heeded =
-            check_due_time_is_heeded(facts.tables[i].name, found.columns, pipeline);
-        !heeded && !std::exchange(told_of_due_time, true)) {
-      warnings.push_back(heeded.error());
-    }
-    if (const auto unnamed = unnamed_time_warning(facts.tables[i].name, {found.columns}, pipeline);
-        unnamed && !std::exchange(told_of_time, true)) {
-      warnings.push_back(*unnamed);
-    }
+    const TimeProposal times(session, facts.tables[i].name, {found.columns}, pipeline);
+    tell_once(told_of_due_time, [&] { return times.advice_on_due_time(found.waits); });
+    tell_once(told_of_time, [&] { return times.advice_on_insertion_time(); });
     const std::string& waits = found.waits;
     const QueryResult rows = brief_look(
         session, fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits),

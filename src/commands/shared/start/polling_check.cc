@@ -47,8 +47,8 @@ Result<> examine_polled_table(SqlSession& session, const PipelineConfig& config,
                               std::vector<Error>& warnings) {
   const auto query = [&](const std::string& sql) -> Result<QueryResult> {
     Result<QueryResult> answer = session.query(sql);
-    if (!answer) return fail(naming_table(std::move(answer).error(), name));
-    return answer;
+    if (answer) return answer;
+    return fail(naming_table(with_due_zone_remedy(answer.error(), config.source.polling), name));
   };
   OUTRIDER_TRY(QueryResult rows, query(polled_table_sql(name)));
   OUTRIDER_TRY(const PolledTable table, take_polled_table(rows, name, config));
