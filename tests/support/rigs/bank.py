@@ -106,6 +106,7 @@ class Bank:
         self.wait((self.folder / f"{name}.prom").exists, f"{name} to start")
         self.running[name].terminate()
         assert self.running[name].wait(60) == 0, self.log_tail(name)
+        del self.running[name]
 
     def kill_and_start(self, name):
         self.check_alive()
@@ -135,7 +136,8 @@ class Bank:
         try:
             return cleanup.wait_until(holds, 90, what, interval_s)
         except TimeoutError as error:
-            raise TimeoutError("\n".join([str(error), *map(self.log_tail, CONSUMERS)])) from None
+            tails = map(self.log_tail, self.running)
+            raise TimeoutError("\n".join([str(error), *tails])) from None
 
     # Events -----------------------------------------------------------------------------------
 
