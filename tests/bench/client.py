@@ -102,6 +102,19 @@ def emit_goals(program, events):
     return [goal(name, ratio, most=most) for name, ratio, most in outcomes]
 
 
+def loop_goals(programs, options):
+    with PostgresCluster(fsync=True, dead_letters=False) as cluster, KafkaBroker() as kafka:
+        bench = Bench(options, programs, cluster, kafka)
+        rate = bench.medians("events a second", bench.drain, list(programs))
+        late = bench.medians("median ms at 100 a second", bench.latency, ["inbox", "0.4.0"])
+        del bench  # Its producer would complain when the broker stops.
+    return [
+        goal("inbox against 0.4.0", rate["inbox"] / rate["0.4.0"], least=4),
+        goal("inbox against a bare loop", rate["inbox"] / rate["bare"], least=0.8),
+        goal("latency against 0.4.0, with 10 % for noise", late["inbox"] / late["0.4.0"], most=1.1),
+    ]
+
+
 def backlog_goals(options):
     figures = inbox_backlogs.measure(options)
     met = [goal("parked keys against 0.5.0", figures[inbox_backlogs.SMALL].ratio, least=0.9)]
@@ -117,28 +130,18 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=5, help="of each round for latency")
     parser.add_argument("--optimise", choices="02", default="2", help="the compiler's level")
-    parser.add_argument("--emit-only", action="store_true", help="leave out the inbox")
-    parser.add_argument("--only-backlogs", action="store_true", help="leave out the other loops")
+    parser.add_argument("--only", choices=["emit", "backlogs"], help="measure nothing else")
     options = parser.parse_args()
     if options.events % 100 or min(options.events, options.rounds, options.seconds) < 1:
         parser.error("the numbers must be positive, and --events a multiple of 100")
-    if options.only_backlogs:
-        return 0 if all(backlog_goals(options)) else 1
-    programs = compile_loops(options.optimise)
-    met = emit_goals(programs["inbox"], options.events)
-    if options.emit_only:
-        return 0 if all(met) else 1
-    with PostgresCluster(fsync=True, dead_letters=False) as cluster, KafkaBroker() as kafka:
-        bench = Bench(options, programs, cluster, kafka)
-        rate = bench.medians("events a second", bench.drain, list(programs))
-        late = bench.medians("median ms at 100 a second", bench.latency, ["inbox", "0.4.0"])
-        del bench  # Its producer would complain when the broker stops.
-    met += [
-        goal("inbox against 0.4.0", rate["inbox"] / rate["0.4.0"], least=4),
-        goal("inbox against a bare loop", rate["inbox"] / rate["bare"], least=0.8),
-        goal("latency against 0.4.0, with 10 % for noise", late["inbox"] / late["0.4.0"], most=1.1),
-    ]
-    met += backlog_goals(options)
+    if options.only == "backlogs":
+        met = backlog_goals(options)
+    elif options.only == "emit":
+        met = emit_goals(compile_loops(options.optimise)["inbox"], options.events)
+    else:
+        programs = compile_loops(options.optimise)
+        met = emit_goals(programs["inbox"], options.events)
+        met += loop_goals(programs, options) + backlog_goals(options)
     return 0 if all(met) else 1
 
 
