@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <string_view>
 
+#include "base/identifier_limit.h"
 #include "base/text.h"
 #include "base/text_scanner.h"
 #include "core/route/outbox_layout.h"
@@ -155,6 +156,13 @@ tl::unexpected<Error> refuse(const std::string& text, const std::string& reason)
               "letters, dots or spaces");
 }
 
+/// Cuts a long name as the server does, if every encoding ends it at the same character.
+std::string as_every_server_cuts(const std::string& name) {
+  const std::string kept = name.substr(0, kIdentifierBytesMax);
+  const auto is_one_byte = [](char c) { return static_cast<unsigned char>(c) < 0x80U; };
+  return std::ranges::all_of(kept, is_one_byte) ? kept : name;
+}
+
 }  // namespace
 
 Result<QualifiedName> parse_table_name(const std::string& text) {
@@ -164,7 +172,7 @@ Result<QualifiedName> parse_table_name(const std::string& text) {
     return refuse(text, "it does not begin with an identifier");
   }
   if (reader.at_end()) {
-    return QualifiedName{"public", *first};
+    return QualifiedName{"public", as_every_server_cuts(*first)};
   }
   if (!reader.take(".")) {
     return refuse(text, "no dot follows the first part");
@@ -176,7 +184,7 @@ Result<QualifiedName> parse_table_name(const std::string& text) {
   if (!reader.at_end()) {
     return refuse(text, "something follows the table");
   }
-  return QualifiedName{*first, *second};
+  return QualifiedName{as_every_server_cuts(*first), as_every_server_cuts(*second)};
 }
 
 Result<std::vector<QualifiedName>> parse_table_names(const std::vector<std::string>& texts) {

@@ -6,9 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/identifier_limit.h"
 #include "base/text.h"
-#include "base/utf8.h"
 #include "core/route/outbox_layout.h"
 #include "core/route/portable_regex.h"
 #include "core/route/topic_pattern.h"
@@ -107,20 +105,6 @@ Result<TableEntry> parse_table_entry(const std::string& text) {
               "\"Tenant-\"*.outbox, or a regular expression between slashes");
 }
 
-/// Refuses a name that is too long in every encoding. Of the others only the server can tell.
-Result<> check_listed_length(const QualifiedName& name) {
-  if (count_characters(name.schema) <= kIdentifierBytesMax &&
-      count_characters(name.table) <= kIdentifierBytesMax) {
-    return {};
-  }
-  return fail(ErrorKind::configuration,
-              fmt::format("the name {} is longer than PostgreSQL's limit of {} bytes",
-                          quote_table_name(name), kIdentifierBytesMax),
-              "choose a shorter name, or list an existing table as the server has cut it: " +
-                  quote_table_name({std::string(stored_identifier(name.schema)),
-                                    std::string(stored_identifier(name.table))}));
-}
-
 }  // namespace
 
 Result<TableRule> TableRule::create(const OutboxConfig& outbox) {
@@ -129,7 +113,6 @@ Result<TableRule> TableRule::create(const OutboxConfig& outbox) {
   std::vector<std::string> schemas;
   for (const std::string& text : outbox.tables) {
     OUTRIDER_TRY(TableEntry entry, parse_table_entry(text));
-    if (entry.is_name()) OUTRIDER_TRY(check_listed_length(entry.scope));
     if (!entry.is_name()) {
       included.push_back(std::move(entry.regex));
       schemas.push_back(std::move(entry.schema_regex));

@@ -9,7 +9,7 @@ import pytest
 from support.cleanup import wait_until
 from support.downloads import released
 from support.paths import CHECKOUT
-from support.rigs.migrated import OWNER, POLLING, Team, ensure_role
+from support.rigs.migrated import POLLING, Team, ensure_role
 from support.upgrades import releases_since
 
 CYRILLIC = "я" + "_" + "ж" * 27  # Its 57 bytes have no character that ends at the 50th.
@@ -134,14 +134,27 @@ def test_a_view_whose_suffix_the_server_had_cut_is_found_and_uninstalled(team):
 
 
 @pytest.mark.parametrize("mode", ["wal", "polling"])
-@pytest.mark.parametrize("table", ["t" * 70, "ж" * 35, "s" * 70 + ".outbox"], ids=len)
-def test_a_table_name_that_the_server_would_cut_is_refused(team, mode, table):
+@pytest.mark.parametrize("table", ["t" * 70, "s" * 70 + ".outbox"], ids=len)
+def test_a_long_table_name_in_ascii_works_as_the_server_cuts_it(team, mode, table):
+    source = {"mode": mode, "watch_interval_ms": 100, "polling": {"interval_ms": 100}}
+    t = team({"source": source, "cleanup": {"retention_ms": 1000}, **listing(table)})
+    t.migrate(t.migration())
+    t.complete()
+    assert t.complete() == [] and t.failures() == []
+    write(t, table, 1)
+    t.start().expect([1])
+    wait_until(lambda: t.sql(f"TABLE {table}") == [], 60, "the clean-up")
+
+
+@pytest.mark.parametrize("mode", ["wal", "polling"])
+@pytest.mark.parametrize("table", ["ж" * 35, "ж" * 70 + ".outbox"], ids=len)
+def test_a_table_name_whose_cut_depends_on_the_encoding_is_refused(team, mode, table):
     t = team({"source": {"mode": mode}, **listing(table)})
     t.sql(f"CREATE ROLE {t.role} SUPERUSER LOGIN")
     for command in (["check-config", "--connect"], ["init", "--apply", "--dsn", t.dsn()], ["run"]):
         assert "63 bytes" in t.run(*command, code=78).stderr, command
     # Without the database, nobody knows its encoding.
-    assert "63 bytes" in t.run("check-config", code=78 if table.isascii() else 0).stderr
+    assert "63 bytes" in t.run("check-config", code=0).stderr
     with pytest.raises((psycopg2.errors.NameTooLong, AssertionError), match="63 bytes"):
         t.migrate(t.migration())
     assert t.sql(RELATIONS) == []
