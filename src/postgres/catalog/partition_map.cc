@@ -299,7 +299,7 @@ bool PartitionMap::needs_lineage(const QualifiedName& table, Lsn lsn) const {
 
 bool PartitionMap::is_of_other_pipeline(const QualifiedName& table, const Lineage& lineage) const {
   if (!lineage.tables.empty()) return !lineage.may_be_detached && others_.own(lineage.tables);
-  // Of a dropped table only the name is left. That proves nothing if our partitions have such names.
+  // A dropped table leaves only its name, which proves nothing if our partitions have such names.
   const auto is_named_alike = [this](const auto& each) { return others_.own(each.first.first); };
   return others_.own(table) && std::ranges::none_of(members_, is_named_alike);
 }

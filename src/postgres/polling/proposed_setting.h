@@ -3,8 +3,6 @@
 // Pure.
 #pragma once
 
-#include <fmt/core.h>
-
 #include <string>
 
 #include "base/text.h"
@@ -15,7 +13,7 @@ namespace outrider {
 inline std::string proposed_setting(const PipelineConfig& pipeline, const std::string& option,
                                     const std::string& value) {
   const std::string name = pipeline.name.empty() ? "0" : pipeline.name;
-  return "--set " + shell_word(fmt::format("pipelines.{}.{}={}", name, option, value));
+  return "--set " + shell_word("pipelines." + name + "." + option + "=" + value);
 }
 
 }  // namespace outrider

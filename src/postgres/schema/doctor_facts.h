@@ -24,7 +24,7 @@ struct TableUse {
   std::int64_t deleted = 0;  ///< Since the statistics began.
   bool partitioned = false;
   std::string privileges = {};  ///< Ours, as an array's text; empty without USAGE on the schema.
-  bool fills_headers = false;   ///< The last ANALYZE or a sample found values in a column "headers".
+  bool fills_headers = false;   ///< ANALYZE or a sample has found values in a column "headers".
 };
 
 /// A slot in synchronized_standby_slots.

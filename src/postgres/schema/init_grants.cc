@@ -157,12 +157,13 @@ InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& r
   for (const QualifiedName& table : rule.names()) {
     is_shared += fmt::format(" AND EXISTS ({})", relation_present(table.schema, table.table));
   }
+  const std::string keeper = derive_name_sql("'outrider_for_' || keeper", "''");
   return {InitPart::ownership,
           "the role may replace partitions: the outbox passes to a role outrider_for_OWNER, which "
           "it shares with the present owner",
           do_block(fmt::format(kShareOwnership, fmt::arg("unmanaged", unmanaged),
                                fmt::arg("role", quote_literal(role)),
-                               fmt::arg("keeper", derive_name_sql("'outrider_for_' || keeper", "''")),
+                               fmt::arg("keeper", keeper),
                                fmt::arg("tree", table_tree_sql("outbox.oid")))),
           holds_for_role(role, is_shared)};
 }

@@ -445,6 +445,14 @@ InitStatement check_name_length(const QualifiedName& table) {
           do_block(if_missing(fits, refusal)), fits};
 }
 
+std::vector<InitStatement> name_length_checks(const std::vector<QualifiedName>& tables) {
+  std::vector<InitStatement> checks;
+  for (const QualifiedName& table : tables) {
+    if (may_be_cut(table)) checks.push_back(check_name_length(table));
+  }
+  return checks;
+}
+
 InitStatement create_slot(const SourceConfig& source, const InitOptions& options) {
   Plugin plugin = options.plugin;
   if (source.plugin != PluginChoice::automatic) {
@@ -489,10 +497,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
                 "set outbox.tables to at least one table, or outbox.messages.prefixes");
   }
   const bool polling = pipeline.source.mode == SourceMode::polling;
-  std::vector<InitStatement> statements;
-  for (const QualifiedName& table : tables) {
-    if (may_be_cut(table)) statements.push_back(check_name_length(table));
-  }
+  std::vector<InitStatement> statements = name_length_checks(tables);
   if (!options.role.empty() && options.wants("least_privilege_role", true)) {
     statements.push_back(create_role(options.role, !polling));
     if (!options.database.empty()) {
