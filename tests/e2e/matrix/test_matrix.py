@@ -90,10 +90,9 @@ def begin(s):
 def add_tenant(s):
     """The event trigger does the rest, except for polling and for whole partitions."""
     table = s.layout.tables[1]
-    s.sql_as(
-        s.owner,
-        f"{s.layout.migration(table)}; GRANT USAGE ON SCHEMA {quoted(table.schema)} TO"
-        f" {quoted(s.app)}; "
+    s.sql_as(s.owner, s.layout.migration(table))
+    s.sql(
+        f"GRANT USAGE ON SCHEMA {quoted(table.schema)} TO {quoted(s.app)}; "
         + "; ".join(
             f"GRANT {right} IN SCHEMA {quoted(table.schema)} TO {quoted(s.app)}"
             for right in ("USAGE ON ALL SEQUENCES", "INSERT ON ALL TABLES")

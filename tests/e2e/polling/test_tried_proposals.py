@@ -7,6 +7,7 @@ import pytest
 
 from support.rigs.polled_by_init import UUID_EVENT
 
+EXIT_DECISION = 3
 WAL = {"source": {"mode": "wal"}}
 NEVER_ENQUEUED = '"EnqueueTime" timestamptz, "SentTime" timestamptz NOT NULL'
 MARKED = "created_at timestamptz NOT NULL DEFAULT now(), number bigserial, processed_at timestamptz"
@@ -116,7 +117,8 @@ def test_rows_without_their_named_time_are_warned_of_and_leave_a_gap(by_init, ea
     (pipeline,) = json.loads(r.outrider("status", "--json").stdout)["pipelines"]
     assert pipeline["gaps"]
     done = r.outrider("repair", "--apply")
-    assert done.returncode == 0, done.stdout + done.stderr
+    # Receipts do not cover the whole of a large table, so there the gap still needs a decision.
+    assert done.returncode == (EXIT_DECISION if earlier_rows else 0), done.stdout + done.stderr
     assert {int(value) for value in r.values()} >= set(range(51))
 
 

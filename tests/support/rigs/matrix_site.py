@@ -27,7 +27,7 @@ LONG_RETENTION_MS = 30 * 86_400_000
 #: No sink takes a control character in a topic's name.
 _ILLEGAL_TOPIC = "no\ttopic"
 #: These are about the whole file unless the test names a pipeline.
-_OF_ALL_PIPELINES = ("init", "check-config", "doctor", "reload", "log-level")
+_OF_ALL_PIPELINES = ("init", "check-config", "doctor", "reload", "restart", "log-level")
 
 Event = collections.namedtuple("Event", "table key is_ordered")
 

@@ -286,6 +286,7 @@ TEST(PollingTablesCutConnection, TenantsComeAndGoWithoutAWarning) {
   const auto statements = for_each_cut([](FakePostgres& server) {
     TenantsRig rig(server);
     ASSERT_TRUE(rig.rests());
+    EXPECT_THAT(std::exchange(rig.warnings, {}), ElementsAre(HasSubstr("no table matches")));
     rig.model.add("t_a", 3);
     rig.model.add("t_b", 1);
     ASSERT_TRUE(rig.drains("t_a") && rig.drains("t_b") && rig.runs_for(6s));
@@ -357,7 +358,8 @@ TEST(PollingTables, ATableThatIsDroppedWithADeadRowIsReported) {
   ASSERT_TRUE(rig.rests());
   rig.model.tenants.erase("t_a");
   ASSERT_TRUE(rig.runs_for(6s));
-  EXPECT_THAT(rig.warnings, ElementsAre(HasSubstr("had unpublished rows")));
+  EXPECT_THAT(rig.warnings,
+              ElementsAre(HasSubstr("had unpublished rows"), HasSubstr("no table matches")));
 }
 
 TEST(PollingTables, AnErrorOfTheServerIsChargedToNoTable) {
