@@ -32,7 +32,12 @@
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
-\if :{?app} \else \set app \endif
+-- The variable app stays unset, since a script that follows in this session would grant to it.
+\if :{?app}
+SELECT :'app' AS emit_app \gset
+\else
+\set emit_app
+\endif
 \if :{?id_column} \else \set id_column \endif
 \if :{?event_type_column} \else \set event_type_column \endif
 \if :{?aggregate_id_column} \else \set aggregate_id_column \endif
@@ -41,7 +46,7 @@
 \if :{?headers_column} \else \set headers_column \endif
 \if :{?redirect} \else \set redirect on \endif
 \if :{?reserved_columns} \else \set reserved_columns {} \endif
-\if :{?order_columns} \else \set order_columns {} \endif
+\if :{?order_columns} \else \set order_columns {created_at} \endif
 \if :{?waiting_marks} \else \set waiting_marks {} \endif
 \if :{?base64} \else \set base64 \endif
 \if :{?delete_at_once} \else \set delete_at_once \endif
@@ -51,7 +56,7 @@
 -- drivers, so it has no question mark, percent sign or backslash, and no colon before a name.
 SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
   'DECLARE given CONSTANT jsonb := ', pg_catalog.quote_literal(pg_catalog.jsonb_build_object(
-    'schema', :'schema', 'table', :'table', 'app', :'app',
+    'schema', :'schema', 'table', :'table', 'app', :'emit_app',
     'id', :'id_column', 'event_type', :'event_type_column', 'aggregate_id', :'aggregate_id_column',
     'aggregate_type', :'aggregate_type_column', 'payload', :'payload_column',
     'headers', :'headers_column', 'redirect', :'redirect', 'reserved_columns', :'reserved_columns',
@@ -482,6 +487,8 @@ BEGIN
     UNION ALL
     SELECT ARRAY[other_text, key, 'json', 'json'] FROM unnest('text'::text || key_types) AS key
     UNION ALL VALUES (ARRAY['text', 'anycompatible', 'jsonb', 'jsonb']),
+                     -- A "char" fits that version as well as the main one, so it needs its own.
+                     (ARRAY['text', '"char"', 'jsonb', 'jsonb']),
                      (ARRAY[other_text, 'anycompatible', 'json', 'jsonb']),
                      (ARRAY[other_text, 'anycompatible', 'jsonb', 'json']),
                      (ARRAY['anyelement', 'anycompatible', 'json', 'json'])  -- For TG_TABLE_NAME.

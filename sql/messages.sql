@@ -58,6 +58,8 @@ BEGIN
     SELECT ARRAY['text', key, 'jsonb', 'jsonb'] FROM unnest(keys) AS key
     UNION ALL SELECT ARRAY[other_text, key, 'json', 'json'] FROM unnest('text'::text || keys) AS key
     UNION ALL VALUES (ARRAY['text', 'anycompatible', 'jsonb', 'jsonb']),
+                     -- A "char" fits that version as well as the main one, so it needs its own.
+                     (ARRAY['text', '"char"', 'jsonb', 'jsonb']),
                      (ARRAY[other_text, 'anycompatible', 'json', 'jsonb']),
                      (ARRAY[other_text, 'anycompatible', 'jsonb', 'json']),
                      (ARRAY['anyelement', 'anycompatible', 'json', 'json'])  -- For TG_TABLE_NAME.
