@@ -5,7 +5,10 @@ import subprocess
 import pytest
 
 from support.clients.inbox_letters import InboxLetters
+from support.downloads import released
+from support.paths import CHECKOUT
 from support.rigs.shipped_sql import run_file
+from support.upgrades import releases_since
 
 PRUNE = "CALL outrider.prune_processed_events('1 day')"
 OLD_IDS = (
@@ -13,15 +16,14 @@ OLD_IDS = (
 )
 
 
-@pytest.fixture
-def old_inbox(postgres, make_database, release):
-    """A database whose inbox that release has installed for the role "mailer"."""
+@pytest.fixture(params=releases_since(released.FIRST))
+def old_inbox(request, postgres, make_database):
+    """A database whose inbox that release's script has installed for the role "mailer"."""
     database = make_database("old_inbox")
     postgres.query("CREATE ROLE mailer LOGIN")
-    script = subprocess.run([release, "sql", "inbox"], capture_output=True, text=True, check=False)
-    if "--only" not in subprocess.check_output([release, "init", "--help"], text=True):
-        pytest.skip("this release cannot print its inbox")
-    postgres.psql(f"\\set app mailer\n{script.stdout}\n{OLD_IDS}", database)
+    show = ["git", "show", f"{request.param}:sql/inbox.sql"]
+    script = subprocess.check_output(show, cwd=CHECKOUT, text=True)
+    postgres.psql(f"\\set app mailer\n{script}\n{OLD_IDS}", database)
     return database
 
 
