@@ -182,7 +182,7 @@ def test_commands_and_flags_exist(page):
             continue
         assert words[1] in known, f"{page}: {' '.join(words)}"
         flags = [word.partition("=")[0] for word in words[2:] if re.match(r"--?[a-z]", word)]
-        text = outrider_help(*words[1:3 if words[1] in ("dead-letters", "gaps") else 2])
+        text = outrider_help(*words[1:3 if words[1] in ("dead-letters", "gaps", "inbox") else 2])
         for flag in flags:
             assert re.search(rf"(^|[\s,]){re.escape(flag)}\b", text), f"{page}: {' '.join(words)}"
 
