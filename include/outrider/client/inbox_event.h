@@ -1,4 +1,4 @@
-// The event that a handler gets, and the exceptions by which a handler decides about it.
+// The event that an inbox's handler gets, and what becomes of it.
 //
 // Plain data that needs no Kafka library. An event's views are valid while its handler runs.
 #pragma once
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "outrider/client/emit.h"
+#include "outrider/client/handler_errors.h"
 
 struct rd_kafka_message_s;
 
@@ -51,26 +52,6 @@ struct InboxEvent {
     }
     return found;
   }
-};
-
-/// Thrown by a handler to get the event again. It uses up no attempt, and its partition waits.
-class RetryLater : public std::runtime_error {
- public:
-  /// Without a delay, the inbox's own backoff applies.
-  explicit RetryLater(const std::string& reason,
-                      std::optional<std::chrono::milliseconds> after = std::nullopt)
-      : std::runtime_error(reason), delay_(after) {}
-
-  std::optional<std::chrono::milliseconds> delay() const noexcept { return delay_; }
-
- private:
-  std::optional<std::chrono::milliseconds> delay_;
-};
-
-/// Thrown by a handler for an event that can never succeed. It becomes a dead letter at once.
-class RejectEvent : public std::runtime_error {
- public:
-  using std::runtime_error::runtime_error;
 };
 
 enum class InboxOutcome {
