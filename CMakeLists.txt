@@ -15,6 +15,7 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 
+option(OUTRIDER_EMBEDDED "Build Outrider::embedded, the relay as a shared library" ON)
 option(OUTRIDER_TESTS "Build the tests" OFF)
 option(OUTRIDER_FUZZ "Build the fuzzers with libFuzzer (clang)" OFF)
 option(OUTRIDER_SHIP "Harden and fully optimise, as for the packages" OFF)
@@ -45,6 +46,15 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 if(OUTRIDER_WERROR)
   add_compile_options(-Werror)
+endif()
+if(OUTRIDER_SHIP)
+  set(OUTRIDER_EMBEDDED OFF)  # The shipped program's flags suit no shared library.
+endif()
+if(OUTRIDER_EMBEDDED)
+  # The program and the library share their objects. The library exports only its API, so the
+  # compiler may treat all other functions as it does in a program.
+  set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+  add_compile_options(-fno-semantic-interposition)
 endif()
 if(OUTRIDER_SHIP)
   include(cmake/shipping.cmake)
@@ -89,6 +99,11 @@ foreach(folder base base/loop base/net base/aws base/crash
                commands)
   add_subdirectory(src/${folder})
 endforeach()
+
+if(OUTRIDER_EMBEDDED)
+  add_subdirectory(src/service/embedded)
+  unset(CMAKE_POSITION_INDEPENDENT_CODE)  # The tests' programs share precompiled headers.
+endif()
 
 include(cmake/packaging.cmake)
 

@@ -69,6 +69,7 @@ nav:
       - docs/guides/snapshots.md
       - docs/examples/README.md
       - docs/guides/cpp.md
+      - docs/guides/embedding.md
       - docs/examples/order-service/README.md
       - docs/guides/scheduled-events.md
       - docs/guides/polling.md

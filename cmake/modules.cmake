@@ -142,6 +142,19 @@ function(outrider_module name)
   set_property(GLOBAL APPEND PROPERTY OUTRIDER_MODULES ${folder})
 endfunction()
 
+# outrider_link_hot_objects(<target> [EXCEPT <module>...]): of an inline function the linker keeps
+# the first copy, so the fully optimised objects go before the archives.
+function(outrider_link_hot_objects target)
+  cmake_parse_arguments(PARSE_ARGV 1 hot "" "" EXCEPT)
+  foreach(module decode relay route postgres kafka keyed debezium base loop stdout rabbitmq sqs
+                 webhook nats handler net registry checkpoint pipeline observe)
+    if(TARGET outrider_${module} AND NOT module IN_LIST hot_EXCEPT)
+      target_sources(${target} PRIVATE
+                     $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)
+    endif()
+  endforeach()
+endfunction()
+
 # outrider_file_literal(<variable> <file>): the file's text as a C++ string literal. CMake runs again
 # when the file changes.
 function(outrider_file_literal variable file)

@@ -38,6 +38,7 @@ enum class ErrorCause : std::uint8_t {
   slot_lost,       ///< The slot is gone, or is not where the relay left it.
   frozen,          ///< This process did not run for a while.
   interrupted,     ///< A signal ended a command's wait.
+  hung_handler,    ///< A service's handler has events, and may still be working on them.
 };
 
 /// The part that failed. The innermost caller that knows it sets it, by on_side().

@@ -18,17 +18,10 @@ add_library(outrider_app STATIC main.cc)
 target_link_libraries(outrider_app PUBLIC outrider_commands outrider_crash)
 outrider_optimise(outrider_app -O0)
 
-# Of an inline function the linker keeps the first copy, so the fully optimised objects go first.
 add_executable(outrider)
 # Users' scripts and images take the program from this folder.
 set_target_properties(outrider PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/src/app)
-foreach(module decode relay route postgres kafka keyed debezium base loop stdout rabbitmq sqs
-               webhook nats net registry checkpoint pipeline observe)
-  if(TARGET outrider_${module})
-    target_sources(outrider PRIVATE
-                   $<FILTER:$<TARGET_OBJECTS:outrider_${module}>,EXCLUDE,unity_cold>)
-  endif()
-endforeach()
+outrider_link_hot_objects(outrider)
 target_link_libraries(outrider PRIVATE outrider_app)
 # malloc for the whole process, the libraries included (docs/internals/design/program.md).
 # Sanitizers bring their own.

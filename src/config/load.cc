@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -90,6 +91,16 @@ void note_written_options(LoadedConfig& loaded) {
   }
 }
 
+/// A service's ports are its own. The commands know of the service only by its sink.
+void keep_off_service_ports(const LoadRequest& request, LoadedConfig& loaded) {
+  const auto needs_service = [](const PipelineConfig& pipeline) {
+    return capabilities_of(pipeline.sink()).only_in_service;
+  };
+  Config& config = loaded.config;
+  if (!request.is_for_service && std::ranges::none_of(config.pipelines, needs_service)) return;
+  if (!loaded.origins.contains("http.listen")) config.http.listen.clear();
+}
+
 ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& problems,
                     const LoadRequest& request, std::string_view written) {
   loaded.config_name = std::filesystem::path(request.path.value_or("")).stem().string();
@@ -97,6 +108,7 @@ ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& pr
   expand_config_name(loaded, problems);
   note_written_options(loaded);
   validate(source, request.complete, loaded, problems);
+  keep_off_service_ports(request, loaded);
   return to_report(std::move(loaded), problems);
 }
 

@@ -52,6 +52,7 @@ struct LoadRequest {
   bool may_wait = true;
   /// For a file in another form: makes YAML of its text, each time the file is read.
   std::function<Result<std::string>(const std::string&)> translate = {};
+  bool is_for_service = false;  ///< The relay runs inside a service.
 };
 
 struct LoadedConfig {

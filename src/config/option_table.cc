@@ -24,7 +24,8 @@ const std::vector<Option> kOptions = {
      {.words = {"debug", "info", "warn", "error"}, .reloads = true}},
     {PROCESS_OPTION(log.format), "Format of the log lines.", {.words = {"text", "json"}}},
     {PROCESS_OPTION(http.listen),
-     "Address to listen on, as `host:port` or `[ipv6]:port`. Empty: no HTTP.",
+     "Address to listen on, as `host:port` or `[ipv6]:port`. Empty: no HTTP, which is the "
+     "default inside a C++ service.",
      {.may_be_empty = true}},
     {PROCESS_OPTION(http.token),
      "Bearer token that requests for the status, metrics and recent events must carry. /livez, "
@@ -211,8 +212,8 @@ const std::vector<Option> kOptions = {
      "How often an idle relay polls without a notification.",
      {.min = 10, .max = kHourMs}},
     {PIPELINE_OPTION(source.polling.hold_max_ms),
-     "Time after which unacknowledged rows are unlocked and tried again. For webhooks and SQS, "
-     "their `timeout_ms` is added to the default.",
+     "Time after which unacknowledged rows are unlocked and tried again. For webhooks, handlers "
+     "and SQS, their `timeout_ms` is added to the default.",
      {.min = 100, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(outbox.tables),
      "Outbox tables, each a name (`schema.table`, quoted as in SQL) or a pattern "

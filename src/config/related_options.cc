@@ -99,6 +99,7 @@ void cover_request_timeout(LoadedConfig& loaded, std::size_t pipeline) {
   const std::int64_t usual = PollingConfig{}.hold_max_ms;
   if (config.sink() == SinkKind::webhook) hold.give_way(usual + config.webhook.timeout_ms);
   if (config.sink() == SinkKind::sqs) hold.give_way(usual + config.sqs.timeout_ms);
+  if (config.sink() == SinkKind::handler) hold.give_way(usual + config.handler.timeout_ms);
 }
 
 }  // namespace

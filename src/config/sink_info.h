@@ -22,6 +22,8 @@ struct SinkCapabilities {
   bool deduplicates = false;
   /// True if topic names allow only letters, digits, '.', '_' and '-', not all printable UTF-8.
   bool strict_topic_names = false;
+  /// True if only a service that embeds the relay can open the sink, and so no command can send.
+  bool only_in_service = false;
 };
 
 struct SinkWords {

@@ -7,6 +7,7 @@
 #include <cstdint>
 
 #include "config/sink_info.h"
+#include "sinks/handler/config/settings.h"
 #include "sinks/kafka/config/settings.h"
 #include "sinks/nats/config/settings.h"
 #include "sinks/rabbitmq/config/settings.h"
@@ -20,7 +21,8 @@ namespace outrider {
   SINK(rabbitmq, RabbitMqConfig) \
   SINK(sqs, SqsConfig)           \
   SINK(webhook, WebhookConfig)   \
-  SINK(nats, NatsConfig)
+  SINK(nats, NatsConfig)         \
+  SINK(handler, HandlerConfig)
 
 #define OUTRIDER_SINK(name, Settings) name,
 enum class SinkKind : std::uint8_t { OUTRIDER_SINKS(OUTRIDER_SINK) };

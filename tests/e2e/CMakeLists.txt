@@ -9,5 +9,13 @@ add_executable(crash_driver operations/crash_driver.cc)
 outrider_unoptimised(crash_driver)
 target_link_libraries(crash_driver PRIVATE outrider_crash PkgConfig::rdkafka)
 
+if(TARGET outrider_embedded)
+  add_executable(scripted_service embedded/scripted_service.cc)
+  outrider_unoptimised(scripted_service)
+  set_target_properties(scripted_service PROPERTIES CXX_STANDARD 17)
+  target_link_libraries(scripted_service PRIVATE Outrider::embedded)
+  add_dependencies(suite scripted_service)
+endif()
+
 add_subdirectory(harness)
 include(receipts/blind_relay.cmake)

@@ -3,10 +3,14 @@
 
 #include <unistd.h>
 
+#include <array>
+#include <atomic>
 #include <cstdio>
+#include <mutex>
 #include <optional>
 #include <random>
 #include <sstream>
+#include <thread>
 
 #include "base/base64.h"
 #include "base/json.h"
@@ -14,6 +18,7 @@
 #include "config/secrets.h"
 #include "postgres/checkpoints/checkpoint_table.h"
 #include "sim/sim_world.h"
+#include "sinks/handler/handler_transport.h"
 #include "sinks/kafka/producer.h"
 #include "sinks/keyed/keyed_sink.h"
 #include "sinks/nats/nats_transport.h"
@@ -287,6 +292,74 @@ class SqsHarness final : public SinkHarness {
   std::optional<KeyedSink> sink_;
 };
 
+/// The harness is the service too, with three threads that take batches.
+class HandlerHarness final : public SinkHarness {
+ public:
+  explicit HandlerHarness(int batch_events_max) {
+    config_.batch_events_max = batch_events_max;
+    replace_process();
+    for (std::thread& worker : workers_) worker = std::thread([this] { work(); });
+  }
+  ~HandlerHarness() override {
+    set_fault(SinkFault::none);
+    queue_.close();
+    for (std::thread& worker : workers_) worker.join();
+  }
+
+  EventSink& sink() override { return *sink_; }
+  CheckpointStore& store() override { return sink_->checkpoints(); }
+  Now now() const override { return SystemClock().now(); }
+  void wait() override { loop_->wait(now().mono + 1ms); }
+  std::vector<SeenRecord> read() override {
+    const std::lock_guard lock(mutex_);
+    return seen_;
+  }
+
+  void set_fault(SinkFault fault) override {
+    fault_ = fault;
+    table_.write_error = fault == SinkFault::stalled ? "53100" : "";
+  }
+  bool asks_the_broker_first() const override { return false; }
+  // A handler tells why only in words.
+  RejectReason reason_for_size() const override { return RejectReason::other; }
+
+  void replace_process() override {
+    sink_.emplace(
+        make_handler_transport(*loop_, queue_, "test", config_, [](auto, auto) {}).value(),
+        make_checkpoint_table(
+            *loop_, PipelineConfig{}, {}, [](const SourceNote&) {}, database_.connector()));
+  }
+
+ private:
+  void work() {
+    while (const auto loan = queue_.take()) queue_.answer(*loan, {handle(*loan->batch)});
+  }
+
+  HandlerAnswer::Kind handle(const HandlerBatch& batch) {
+    if (fault_ == SinkFault::stalled) return HandlerAnswer::Kind::retry_later;
+    const auto is_large = [](const MessagePtr& each) { return each->record.value->size() >= 100; };
+    if (fault_ == SinkFault::too_large && std::ranges::any_of(batch.messages, is_large)) {
+      return HandlerAnswer::Kind::rejected;
+    }
+    const std::lock_guard lock(mutex_);
+    for (const MessagePtr& each : batch.messages) {
+      seen_.push_back({std::string(*each->record.key), std::string(*each->record.value)});
+    }
+    return HandlerAnswer::Kind::done;
+  }
+
+  HandlerConfig config_;
+  std::atomic<SinkFault> fault_ = SinkFault::none;
+  std::mutex mutex_;
+  std::vector<SeenRecord> seen_;
+  HandlerQueue queue_;
+  std::array<std::thread, 3> workers_;
+  FakePostgres database_;
+  FakeCheckpointTable table_{database_};
+  std::unique_ptr<EventLoop> loop_ = EventLoop::create().value();
+  std::optional<KeyedSink> sink_;
+};
+
 /// The harness is the endpoint too.
 class WebhookHarness final : public SinkHarness, private FakeHttp {
  public:
@@ -438,6 +511,15 @@ INSTANTIATE_TEST_SUITE_P(Http, SinkContract, Values(kWebhook, kBatches), PrintTo
 INSTANTIATE_TEST_SUITE_P(Http, RejectingSinkContract, Values(kWebhook, kBatches),
                          PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Http, DurableSinkContract, Values(kWebhook, kBatches),
+                         PrintToStringParamName());
+
+constexpr SinkUnderTest kHandler{"Handler", make<HandlerHarness, 1>};
+constexpr SinkUnderTest kHandlerBatches{"HandlerBatches", make<HandlerHarness, 4>};
+INSTANTIATE_TEST_SUITE_P(Service, SinkContract, Values(kHandler, kHandlerBatches),
+                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Service, RejectingSinkContract, Values(kHandler, kHandlerBatches),
+                         PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Service, DurableSinkContract, Values(kHandler, kHandlerBatches),
                          PrintToStringParamName());
 
 #ifdef OUTRIDER_TESTS_NATS

@@ -50,7 +50,7 @@ void as_answer(const std::string& text, const WebhookAccess& access) {
   const Rejection error = judge_webhook_reply({400, text}, access).error;
   OUTRIDER_CHECK(describe(error) == describe(judge_webhook_reply({400, ""}, access).error),
                  "an error does not quote the answer");
-  OUTRIDER_CHECK(is_utf8(error.answer) && error.answer.size() < kWebhookAnswerKept + 4 &&
+  OUTRIDER_CHECK(is_utf8(error.answer) && error.answer.size() < kAnswerBytesKept + 4 &&
                      error.answer.find('\0') == std::string::npos,
                  "a dead letter can hold the answer");
   const Result<WebhookToken> token = read_webhook_token({200, text}, access);

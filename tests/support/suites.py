@@ -22,6 +22,7 @@ FEATURES = {
     "SQS": ("test_sqs.py",),
     "webhooks": ("test_webhook.py", "test_webhook_receiver.py"),
     "NATS": ("test_nats.py",),
+    "the relay inside a service": ("test_handler.py",),
     "dead letters": ("test_refused_rows.py",),
     "backpressure": (
         "test_faults_kafka.py::test_small_local_queue_means_waiting_not_dropping",

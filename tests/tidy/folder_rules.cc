@@ -90,6 +90,7 @@ Findings check_command_includes(const SourceFile& file) {
 
 Findings check_public_headers(const SourceFile& file) {
   if (!file.in("include/") || file.in("include/outrider/client/")) return {};
+  if (file.path == "include/outrider/embedded.h") return {};
   return {file.path + ": users do not compile against it, so it belongs in src"};
 }
 

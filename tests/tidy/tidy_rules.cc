@@ -67,6 +67,9 @@ const std::map<std::string, Room, std::less<>>& room_table() {
        {{"core/model", "core/ports", "base/loop", "config", "sinks/driver"},
         {"sinks/keyed/transport.h", "sinks/keyed/paced_transport.h",
          "sinks/keyed/keyed_driver.h"}}},
+      {"sinks/handler",
+       {{"core/model", "core/ports", "base/loop", "config", "sinks/driver"},
+        {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
       {"sinks/stdout", {{"core/model", "core/ports", "base/loop"}, {}}},
       {"service/observe", {{"base/loop"}, {}}},
       {"service/control", {{"core/model", "core/ports", "base/loop"}, {}}},
@@ -75,6 +78,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"service/metrics", {{"service/pipeline"}, {}, true}},
       {"service/admin", {{"service/pipeline"}, {}, true}},
       {"service/daemon", {{"service/pipeline", "service/metrics", "service/admin"}, {}, true}},
+      {"service/embedded", {{"service/pipeline", "service/daemon"}, {}, true}},
       {"commands",
        {{"service/pipeline", "service/metrics", "service/admin", "service/daemon"}, {}, true}},
   };
@@ -84,6 +88,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
 /// The module of a path below src or include/outrider: its first two folders or its first one. A
 /// sink's config folder is part of config.
 std::string module_at(std::string_view path) {
+  if (path == "embedded.h") return "client";
   if (path.starts_with("sinks/") && path.find("/config/") != path.npos) return "config";
   const std::string first(path.substr(0, path.find('/')));
   const std::string both(path.substr(0, path.find('/', first.size() + 1)));
@@ -373,6 +378,9 @@ Findings check_threads(const SourceFile& file) {
     if (room == "base/crash" && include.name == "atomic") continue;  // Any thread may crash.
     // The inbox is no part of the relay, and uses threads for its close(), look-ups and stats().
     if (room == "client") continue;
+    // A service's threads call these parts.
+    if (room == "service/embedded" || file.path == "src/sinks/handler/handler_queue.h") continue;
+    if (file.path == "src/postgres/client/libpq_heap.cc" && include.name == "atomic") continue;
     if (include.angle && banned.count(include.name) != 0) {
       findings.push_back(at(file, include.line, "<" + include.name + "> outside the loop room"));
     }

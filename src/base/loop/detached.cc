@@ -7,6 +7,8 @@
 #include <thread>
 #include <utility>
 
+#include "base/loop/plain_locale.h"
+
 namespace outrider {
 namespace {
 
@@ -16,6 +18,7 @@ std::atomic<int> detached_count{0};
 
 void run_detached(std::function<void()> work, std::chrono::milliseconds wait) {
   const auto task = std::make_shared<std::packaged_task<void()>>([work = std::move(work)] {
+    const PlainLocale locale;
     work();
     --detached_count;
   });

@@ -126,13 +126,18 @@ Result<std::unique_ptr<EventLoop>> EventLoop::create(std::initializer_list<int> 
   for (const int number : claimed) {
     sigaddset(&signals, number);
   }
+  // Only the main thread may decide for the process, which can be a service that embeds the relay.
+  const bool is_main_thread = syscall(SYS_gettid) == getpid();
+  if (!is_main_thread) {
+    sigaddset(&signals, SIGPIPE);
+  }
   if (const int error = pthread_sigmask(SIG_BLOCK, &signals, nullptr); error != 0) {
     errno = error;
     return system_failure("pthread_sigmask");
   }
   struct sigaction ignore {};
   ignore.sa_handler = SIG_IGN;
-  if (sigaction(SIGPIPE, &ignore, nullptr) != 0) {
+  if (is_main_thread && sigaction(SIGPIPE, &ignore, nullptr) != 0) {
     return system_failure("sigaction");
   }
   // Best effort: without it timeouts are only less exact.
@@ -144,7 +149,7 @@ Result<std::unique_ptr<EventLoop>> EventLoop::create(std::initializer_list<int> 
     return system_failure("epoll_create1");
   }
   // A loop on a helper thread would take the process's signals away from the main loop.
-  if (syscall(SYS_gettid) != getpid()) {
+  if (!is_main_thread) {
     sigemptyset(&signals);
   }
   loop->signal_fd_ = UniqueFd(signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC));

@@ -66,6 +66,7 @@ class EventLoop {
   /// deliver them through the loop; ignore SIGPIPE. They stay blocked after the loop is gone: a
   /// child that is started with exec must unblock them first. Also sets this thread's timer slack
   /// to its minimum; without that every timeout is late by up to 50 microseconds.
+  /// On a thread other than the main one it only blocks these four signals there.
   static Result<std::unique_ptr<EventLoop>> create();
   /// For a program that handles these three signals itself.
   static Result<std::unique_ptr<EventLoop>> create_without_signals();

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/loop/detached.h"
+#include "base/loop/plain_locale.h"
 
 namespace outrider {
 
@@ -51,7 +52,11 @@ class BlockingCall : public PolledCall<T> {
  public:
   template <typename Call>
   BlockingCall(Call call, MonoTime now)
-      : PolledCall<T>(std::async(std::launch::async | std::launch::deferred, std::move(call)),
+      : PolledCall<T>(std::async(std::launch::async | std::launch::deferred,
+                                 [call = std::move(call)]() mutable {
+                                   const PlainLocale locale;
+                                   return call();
+                                 }),
                       now) {}
 };
 

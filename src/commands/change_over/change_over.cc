@@ -27,7 +27,7 @@
 #include "postgres/polling/polling_sql.h"
 #include "postgres/preflight/preflight.h"
 #include "service/admin/gap_words.h"
-#include "service/daemon/application.h"
+#include "service/daemon/daemon.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider {
@@ -395,8 +395,8 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
     log_ = std::make_unique<Log>(config_.log);
     RunRequest request;
     request.until = until;
-    OUTRIDER_TRY(auto created, Application::create(config_, request, *log_, clock_));
-    Application* app = created.release();
+    OUTRIDER_TRY(auto created, Daemon::create(config_, request, *log_, clock_));
+    Daemon* app = created.release();
     const int code = app->run();
     // Its look at the catalog has judged what was changed while no relay ran.
     const WalSource* wal = app->pipelines().members().front().pipeline.current().wal();
@@ -433,6 +433,13 @@ Result<> check_slot_owner(const PipelineConfig& pipeline) {
 Result<int> change_over_command(const LoadRequest& request, const ChangeOverFlags& flags) {
   OUTRIDER_TRY(const LoadedConfig loaded, load_config(request));
   OUTRIDER_TRY(const PipelineConfig* pipeline, pipeline_named(loaded.config, flags.pipeline));
+  if (capabilities_of(pipeline->sink()).only_in_service) {
+    return fail(ErrorKind::configuration,
+                "a change-over sends events itself, and only the service has the handler; nothing "
+                "was changed",
+                "keep source.mode, or add a pipeline with the other mode and a new table, and let "
+                "the writers move to that");
+  }
   OUTRIDER_TRY(check_slot_owner(*pipeline));
   ChangeOver change(loaded.config, *pipeline);
   if (flags.to == "wal") {

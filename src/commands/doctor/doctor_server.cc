@@ -66,6 +66,9 @@ Outcome endpoint(const DoctorInput& in) {
   if (!in.http_listen.empty()) {
     return passed("http.listen is " + in.http_listen);
   }
+  if (capabilities_of(in.pipeline.sink()).only_in_service) {
+    return skipped("the service that embeds the relay offers its status and metrics");
+  }
   return {Verdict::warn,
           "http.listen is empty: no health probes, no metrics, hence no alerts on backlog, age and "
           "dead letters",

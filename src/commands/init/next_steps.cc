@@ -148,7 +148,7 @@ void add_configuration_steps(const std::vector<InitTarget>& targets, const InitF
   }
 }
 
-void add_start_steps(const InitFlags& flags, std::vector<std::string>& steps) {
+void add_start_steps(const InitFlags& flags, bool needs_service, std::vector<std::string>& steps) {
   GivenFlags given = flags.given;
   if (!flags.has_file) {
     given = {};
@@ -157,7 +157,8 @@ void add_start_steps(const InitFlags& flags, std::vector<std::string>& steps) {
   // Both commands are for all pipelines, so none is named.
   const AdvisedCommands advice(given, Config(), PipelineConfig());
   steps.push_back("check the set-up: " + advice.on_pipeline({"doctor"}));
-  steps.push_back("start the relay: " + advice.on_pipeline({"run"}));
+  steps.push_back(needs_service ? "start the service that embeds the relay with " + given.path
+                                : "start the relay: " + advice.on_pipeline({"run"}));
 }
 
 }  // namespace
@@ -168,6 +169,7 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
   bool may_lack_password = false;
   bool lacks_writer = false;
   bool lacks_relay = false;
+  bool needs_service = false;
   for (const InitTarget& target : targets) {
     const SetupProgress progress = read_progress(target, options);
     // A relay that holds the slot has logged in.
@@ -177,6 +179,7 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
     }
     lacks_writer |= !progress.has_writer;
     lacks_relay |= !progress.has_relay;
+    needs_service |= capabilities_of(target.pipeline.sink()).only_in_service;
   }
   std::vector<std::string> steps;
   if (may_lack_password) {
@@ -189,7 +192,7 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
     steps.emplace_back(
         "let the application write events: run init again with --app-role ROLE added");
   }
-  if (lacks_relay) add_start_steps(flags, steps);
+  if (lacks_relay) add_start_steps(flags, needs_service, steps);
   return steps.empty() ? "" : "\nNext:\n  - " + join(steps, "\n  - ") + "\n";
 }
 

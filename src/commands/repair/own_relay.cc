@@ -110,7 +110,7 @@ Result<SlotHolder::State> OwnRelay::await_stream() {
 
 Result<RepublishProgress> OwnRelay::republish_missing(const MissingRows& rows) {
   RepublishOrder order;
-  order.missing = true;
+  order.missing = !rows.ignores_receipts;
   order.dry_run = rows.only_counts;
   order.table = rows.table;
   order.where = rows.where;

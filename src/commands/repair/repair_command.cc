@@ -121,6 +121,7 @@ class PipelineRepair {
         flags_.allow != "late") {
       return ask_for_key();
     }
+    if (needs_service() && flags_.apply) return ask_for_service(plan);
     const bool has_suspects =
         plan.order == RepairPlan::Order::recovery && plan.may_be_changed && !unsent.empty();
     if (has_suspects && !asks_kafka() && !allows_repeats()) {
@@ -160,6 +161,19 @@ class PipelineRepair {
         "{}\nNothing was sent. To keep the order at the risk of those repeats, run: {}\n"
         "To repeat nothing, although missed rows may then come late, run: {}",
         why, apply_command("repeats", flags_.resume), apply_command("late", flags_.resume)));
+  }
+
+  /// The service's own relay does what OwnRelay would, given these settings.
+  ExitCode ask_for_service(const RepairPlan& plan) const {
+    std::string setting = "delivery.on_slot_lost: recreate";
+    if (plan.order == RepairPlan::Order::recovery && (!plan.may_be_changed || allows_repeats())) {
+      setting = "delivery.on_missed_rows: send";
+    }
+    return print_decision(fmt::format(
+        "Only the service has the handler, so nothing was sent. The rows are safe.\n"
+        "Start the service{}, and then run beside it: {}",
+        damage_.slot_loss.empty() ? "" : " once with \"" + setting + "\" in its pipeline",
+        apply_command(flags_.allow, flags_.resume)));
   }
 
   ExitCode ask_for_key() const {
@@ -256,9 +270,11 @@ class PipelineRepair {
     if (!is_lost || !damage_.contents.owes_snapshot()) return {};
     return "The slot was lost during its snapshot. To publish the whole table again, start once "
            "with: " +
-           advice_.run_with("delivery.on_slot_lost=recreate");
+           (needs_service() ? "delivery.on_slot_lost: recreate"
+                            : advice_.run_with("delivery.on_slot_lost=recreate"));
   }
 
+  bool needs_service() const { return capabilities_of(config_.sink()).only_in_service; }
   bool asks_kafka() const { return capabilities_of(config_.sink()).verifiable; }
   bool allows_repeats() const { return flags_.allow == "repeats"; }
   bool is_exactly_once() const { return config_.delivery.guarantee == Delivery::exactly_once; }

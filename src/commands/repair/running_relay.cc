@@ -96,7 +96,8 @@ Result<SlotHolder::State> RunningRelay::await_stream() {
 }
 
 Result<RepublishProgress> RunningRelay::republish_missing(const MissingRows& rows) {
-  ControlArguments arguments = {{"pipeline", {pipeline_.name}}, {"missing", {"true"}}};
+  ControlArguments arguments = {{"pipeline", {pipeline_.name}}};
+  if (!rows.ignores_receipts) arguments["missing"] = {"true"};
   if (rows.only_counts) arguments["dry_run"] = {"true"};
   if (!rows.table.empty()) arguments["table"] = {rows.table};
   if (!rows.where.empty()) arguments["where"] = {rows.where};

@@ -33,8 +33,9 @@ class SlotHolder {
     bool only_counts = false;
     std::string table = {};  ///< Empty: all.
     std::string where = {};
+    bool ignores_receipts = false;  ///< Every row that `where` selects counts as missing.
   };
-  /// `republish --missing`, which audits every table first.
+  /// `republish --missing`, which audits every table first, or else a plain `republish`.
   virtual Result<RepublishProgress> republish_missing(const MissingRows& rows) = 0;
 };
 

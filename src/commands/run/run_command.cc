@@ -49,7 +49,7 @@ int run_command(ConfigFlags& flags, RunRequest request, const UntilFlags& until)
     flags.source->copy_to(request.load);
   }
   SystemClock clock;
-  auto app = Application::create(loaded->config, request, log, clock);
+  auto app = Daemon::create(loaded->config, request, log, clock);
   if (!app) {
     return report_error(app.error());
   }

@@ -1,10 +1,10 @@
 // `outrider run` relays events until it is stopped.
 //
-// The command only loads the configuration, and hands it to the Application of service/daemon.
+// The command only loads the configuration, and hands it to the Daemon of service/daemon.
 #pragma once
 
 #include "commands/shared/flags/command_line.h"
-#include "service/daemon/application.h"
+#include "service/daemon/daemon.h"
 #include "service/daemon/run_end.h"
 
 namespace outrider {

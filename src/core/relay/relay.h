@@ -46,6 +46,8 @@ class Relay {
 
   /// SIGTERM: read to the end of the current transaction, wait for its acks, confirm, end.
   void request_stop(Now now);
+  /// Lets a stop end without the acknowledgements that the owner knows will never come.
+  void skip_drain() { shutdown_.skip_drain(); }
 
   /// An operator's pause: no row is taken until resume(). Acks, statuses and retries go on.
   void pause() { paused_here_ = true; }

@@ -26,6 +26,8 @@ class YieldRule {
 
   /// Takes the sink's present trouble, and returns what to tell the other relays.
   Fitness judge(const Trouble& sink, MonoTime now) {
+    // A standby would handle the same events while this handler still may.
+    if (sink && sink->cause == ErrorCause::hung_handler) return Fitness::unsure;
     if (sink) {
       // Only of an outage does a standby see the end.
       if (is_outage(*sink)) rests_until_ = {};

@@ -2,6 +2,7 @@
 
 #include <mimalloc.h>
 
+#include <atomic>
 #include <cstddef>
 
 #include "base/large_buffers.h"
@@ -24,6 +25,10 @@
 namespace outrider {
 namespace {
 
+std::atomic<bool> is_allocator_foreign = false;
+
+bool may_use_mimalloc() { return &mi_collect != nullptr && !is_allocator_foreign; }
+
 // In mimalloc 2, a forced collection of the main thread's own heap adopts the segments of all ended
 // threads. One small block then keeps such a segment for good, and each restart of a sink adds one.
 // A forced collection of another heap releases the same caches, and adopts nothing.
@@ -41,8 +46,10 @@ void collect_free_pages() {
 
 }  // namespace
 
+void leave_allocator_alone() { is_allocator_foreign = true; }
+
 void free_promptly(const std::function<void()>& release) {
-  if (&mi_collect == nullptr) return release();
+  if (!may_use_mimalloc()) return release();
 #if MI_MALLOC_VERSION < 212
   constexpr mi_option_t kDelay = mi_option_decommit_delay;
 #else
@@ -57,7 +64,7 @@ void free_promptly(const std::function<void()>& release) {
 }
 
 LibpqHeap::LibpqHeap() {
-  if (&mi_heap_new != nullptr) heap_ = mi_heap_new();
+  if (may_use_mimalloc()) heap_ = mi_heap_new();
 #ifdef OUTRIDER_MIMALLOC_THEAP
   if (heap_ != nullptr) thread_heap_ = mi_heap_theap(heap_);
 #else

@@ -14,6 +14,10 @@ struct mi_heap_s;
 
 namespace outrider {
 
+/// Turns all of this off for the process. A service that embeds the relay may have a mimalloc of
+/// its own, whose options and version are not ours. Thread: any.
+void leave_allocator_alone();
+
 /// Returns the memory that `release` frees to the kernel. The allocator would do so only in the
 /// course of later allocations, which come on top of it until then.
 void free_promptly(const std::function<void()>& release);

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/text.h"
@@ -23,16 +22,6 @@
 
 namespace outrider {
 namespace {
-
-/// Each pipeline takes descriptors for each broker, and shells and container runtimes start with a
-/// soft limit of 1,024. Best effort.
-void raise_open_files_limit() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-    limit.rlim_cur = limit.rlim_max;
-    (void)setrlimit(RLIMIT_NOFILE, &limit);
-  }
-}
 
 CommandAccess command_access(const Config& config, const LoadRequest& load) {
   CommandAccess access{config.control.socket, {}};
@@ -69,28 +58,26 @@ std::string guarantees_of(const Config& config) {
 
 }  // namespace
 
-Application::Application(const Config& config, const RunRequest& request, Log& log,
-                         const Clock& clock, std::unique_ptr<EventLoop> loop)
+Application::Application(const Config& config, const RunRequest& request, EventLoop& loop, Log& log,
+                         const Clock& clock)
     : log_(log),
       clock_(clock),
       file_(request.load, request.renew, config, clock.now().mono),
       metrics_(registry_, clock),
-      loop_(std::move(loop)),
-      pipelines_(*loop_, log, clock, metrics_,
+      loop_(loop),
+      pipelines_(loop_, log, clock, metrics_,
                  {config.on_pipeline_failure, request.dry_run, request.until,
                   [this](const std::string& name) { return file_.read_pipeline(name); },
-                  own_address(config.http)}),
+                  own_address(config.http), request.handler_queue}),
       reloader_(file_, pipelines_, log, config),
       dry_run_(request.dry_run) {}
 
 Result<std::unique_ptr<Application>> Application::create(const Config& config,
-                                                         const RunRequest& request, Log& log,
-                                                         const Clock& clock) {
+                                                         const RunRequest& request, EventLoop& loop,
+                                                         Log& log, const Clock& clock) {
   OUTRIDER_TRY(check_polled_tables_apart(config));
   OUTRIDER_TRY(check_some_pipeline_has_events(config));
-  raise_open_files_limit();
-  OUTRIDER_TRY(auto loop, EventLoop::create());
-  std::unique_ptr<Application> app(new Application(config, request, log, clock, std::move(loop)));
+  std::unique_ptr<Application> app(new Application(config, request, loop, log, clock));
   CommandAccess access = command_access(config, request.load);
   if (access.control_socket == kAutomaticSocket && !request.dry_run) {
     access.control_socket = app->open_automatic_control(request.load);
@@ -98,7 +85,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
   // HTTP first: /readyz gives its reason before the first connection is made.
   // A dry run has no port: it is run by hand, often beside the relay that has it.
   if (!config.http.listen.empty() && !request.dry_run) {
-    OUTRIDER_TRY(app->http_, HttpEndpoint::create(*app->loop_, config.http.listen));
+    OUTRIDER_TRY(app->http_, HttpEndpoint::create(loop, config.http.listen));
     OUTRIDER_TRY(http_admin_token(config.http));
     app->routes_ = std::make_unique<HttpRoutes>(*app->http_, config.http, log, clock,
                                                 app->registry_, access, &app->reloader_);
@@ -109,9 +96,6 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
   }
   if (!request.dry_run) {
     OUTRIDER_TRY(app->open_control(access));
-  }
-  if (!request.dry_run) {
-    app->find_service_manager();
   }
   log.write(
       LogLevel::info, "outrider starts",
@@ -126,7 +110,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
 Application::~Application() = default;
 
 std::string Application::open_automatic_control(const LoadRequest& load) {
-  auto opened = open_automatic_socket(*loop_, config_file_of(load).value_or(""));
+  auto opened = open_automatic_socket(loop_, config_file_of(load).value_or(""));
   if (!opened) {
     log_.write(LogLevel::warn,
                "events are relayed, but commands such as outrider status cannot reach this relay",
@@ -140,10 +124,10 @@ std::string Application::open_automatic_control(const LoadRequest& load) {
 Result<> Application::open_control(const CommandAccess& access) {
   control_socket_ = access.control_socket;
   if (control_socket_.empty()) {
-    control_ = std::make_unique<ControlServer>(*loop_);
+    control_ = std::make_unique<ControlServer>(loop_);
   } else {
     if (!control_) {
-      OUTRIDER_TRY(control_, ControlServer::create(*loop_, control_socket_));
+      OUTRIDER_TRY(control_, ControlServer::create(loop_, control_socket_));
     }
     remove_exit_note(control_socket_);
   }
@@ -154,48 +138,15 @@ Result<> Application::open_control(const CommandAccess& access) {
   return {};
 }
 
-bool Application::handle_signals(Now now) {
-  EventLoop::Signals signals = loop_->take_signals();
-  if (signals.reload > 0) {
-    restore_control();
-    reloader_.on_sighup();
-  }
-  if (signals.stop == 0) {
-    return true;
-  }
-  stop_signals_ += signals.stop;
-  if (stop_signals_ > 1) {
-    log_.write(LogLevel::warn, "second signal: ending at once, duplicates are possible");
-    return false;
-  }
-  log_.write(LogLevel::info,
-             "stopping: reading to the end of the transaction, waiting for acknowledgements; a "
-             "second signal ends at once");
-  pipelines_.stop_all(now);
-  if (notify_) {
-    notify_->stopping(now);
-  }
-  return true;
+void Application::reload() {
+  restore_control();
+  reloader_.on_sighup();
 }
 
-void Application::find_service_manager() {
-  auto made = ServiceNotify::create(
-      ServiceNotifySettings::from_environment(environment_of(environ), getpid()));
-  if (made) {
-    notify_ = std::move(*made);
-  } else {
-    log_.write(LogLevel::warn, made.error().message, {{"hint", made.error().hint}});
-  }
-}
-
-void Application::tell_service_manager(Now now) {
-  if (!notify_ || !notify_->due(now)) {
-    return;
-  }
-  const auto status_of = [](const PipelineSet::Member& member) {
+std::string Application::summary() const {
+  return join(pipelines_.members(), "; ", [](const PipelineSet::Member& member) {
     return member.pipeline.name() + ": " + member.pipeline.readiness().reason;
-  };
-  notify_->beat(now, join(pipelines_.members(), "; ", status_of));
+  });
 }
 
 std::optional<MonoTime> Application::next_deadline(Now now) const {
@@ -207,23 +158,20 @@ std::optional<MonoTime> Application::next_deadline(Now now) const {
   if (http_) {
     due = earliest(due, http_->deadline());
   }
-  if (notify_) {
-    due = earliest(due, notify_->deadline());
-  }
   return due;
 }
 
-ExitCode Application::run() {
+ExitCode Application::run(Host& host) {
   const LoginWarnings logged([this](const LoginWarning& warning) {
     log_.write_limited(LogLevel::warn, warning.headline(), clock_.now(), std::chrono::hours(1),
                        warning.message(), {{"hint", warning.hint()}});
   });
-  const ExitCode code = turn_until_stopped();
+  const ExitCode code = turn_until_stopped(host);
   if (!control_socket_.empty()) {
     control_->drive(clock_.now());  // Sends the answers of the last turn.
     leave_exit_note();
   }
-  // The process ends without destructors, and the socket's file has to go.
+  // The daemon ends without destructors, and the socket's file has to go.
   pipelines_.take_commands(nullptr, false);
   commands_.reset();
   control_.reset();
@@ -233,12 +181,12 @@ ExitCode Application::run() {
   return code;
 }
 
-ExitCode Application::turn_until_stopped() {
+ExitCode Application::turn_until_stopped(Host& host) {
   Now now = clock_.now();
   while (!pipelines_.over() || reloader_.busy()) {
-    loop_->wait(next_deadline(now));
+    loop_.wait(earliest(next_deadline(now), host.deadline()));
     now = clock_.now();
-    if (!handle_signals(now)) {
+    if (!host.before_turn(now)) {
       return kExitUnconfirmed;
     }
     pipelines_.turn(now);
@@ -250,7 +198,7 @@ ExitCode Application::turn_until_stopped() {
     if (http_) {
       http_->drive(now);
     }
-    tell_service_manager(now);
+    host.after_turn(now);
     const Now after = clock_.now();
     metrics_.observe_turn(now, after);
     if (routes_) {

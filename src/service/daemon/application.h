@@ -1,14 +1,14 @@
-// Application: the process of `outrider run`. Builds the pipelines, turns the loop, ends with a
-// code.
+// Application: the relay of one configuration. Builds the pipelines, turns the loop, ends with a
+// code. The daemon and the embedded relay both run it, each as its Host.
 //
 // Reads top-down as the block diagram of docs/internals/architecture.md. A turn's order is fixed:
-// signals, then each pipeline (Kafka's reports free space, then changes are pulled, then status),
-// then a reload, then the control socket, then HTTP. Thread: it is the loop thread. A second
-// SIGTERM or SIGINT ends at once; SIGHUP reads the configuration again.
+// the host's requests, then each pipeline (Kafka's reports free space, then changes are pulled,
+// then status), then a reload, then the control socket, then HTTP. Thread: it is the loop thread.
 #pragma once
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "base/exit_code.h"
@@ -26,7 +26,6 @@
 #include "service/observe/http_endpoint.h"
 #include "service/observe/log.h"
 #include "service/observe/metrics.h"
-#include "service/observe/service_notify.h"
 
 namespace outrider {
 
@@ -35,32 +34,48 @@ struct RunRequest {
   RunUntil until;
   LoadRequest load;  ///< Where the configuration came from, to read it again.
   RenewLoad renew;   ///< For `outrider reload`, which is refused without it.
+  HandlerQueue* handler_queue = nullptr;  ///< Null unless the relay runs inside a service.
+};
+
+/// What the process around an Application does in each turn of the loop.
+class Host {
+ public:
+  virtual ~Host() = default;
+
+  /// Passes on the requests to stop or reload. Returns false to end at once, without a drain.
+  virtual bool before_turn(Now now) = 0;
+  virtual void after_turn(Now now) = 0;
+  virtual std::optional<MonoTime> deadline() const = 0;
 };
 
 class Application {
  public:
+  /// The loop, the log and the clock must outlive the application.
   static Result<std::unique_ptr<Application>> create(const Config& config,
-                                                     const RunRequest& request, Log& log,
-                                                     const Clock& clock);
+                                                     const RunRequest& request, EventLoop& loop,
+                                                     Log& log, const Clock& clock);
   ~Application();
 
-  /// Until every pipeline has stopped or a second signal comes.
-  ExitCode run();
-  /// Somebody asked it to stop: what it was to reach may not be reached.
-  bool interrupted() const { return stop_signals_ > 0; }
+  /// Until every pipeline has stopped, or the host ends it.
+  ExitCode run(Host& host);
+  /// Begins to drain all pipelines.
+  void stop(Now now) { pipelines_.stop_all(now); }
+  /// Reads the configuration again, and restores a control socket that is gone.
+  void reload();
+
   const PipelineSet& pipelines() const { return pipelines_; }
+  /// Says in one line what each pipeline is doing.
+  std::string summary() const;
+  std::string metrics_text() { return registry_.text(); }
 
  private:
-  Application(const Config& config, const RunRequest& request, Log& log, const Clock& clock,
-              std::unique_ptr<EventLoop> loop);
+  Application(const Config& config, const RunRequest& request, EventLoop& loop, Log& log,
+              const Clock& clock);
 
   /// Returns the socket's path, or nothing after a warning: the relay starts either way.
   std::string open_automatic_control(const LoadRequest& load);
   Result<> open_control(const CommandAccess& access);
-  ExitCode turn_until_stopped();
-  void find_service_manager();
-  void tell_service_manager(Now now);
-  bool handle_signals(Now now);
+  ExitCode turn_until_stopped(Host& host);
   void restore_control();
   std::optional<MonoTime> next_deadline(Now now) const;
   ExitCode verdict() const;
@@ -72,7 +87,7 @@ class Application {
   ConfigFile file_;
   MetricsRegistry registry_;
   PipelineMetrics metrics_;
-  std::unique_ptr<EventLoop> loop_;
+  EventLoop& loop_;
   std::unique_ptr<HttpEndpoint> http_;
   std::unique_ptr<HttpRoutes> routes_;
   PipelineSet pipelines_;
@@ -80,8 +95,6 @@ class Application {
   std::string control_socket_;
   std::unique_ptr<ControlServer> control_;
   std::unique_ptr<ControlCommands> commands_;
-  std::unique_ptr<ServiceNotify> notify_;  ///< Null where no service manager wants to know.
-  std::uint32_t stop_signals_ = 0;
   const bool dry_run_;
 };
 

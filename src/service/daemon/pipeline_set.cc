@@ -48,7 +48,8 @@ Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool
   const PipelineStart start{
       .defer_sink_error = on_trial || options_.policy == OnPipelineFailure::isolate,
       .journal = options_.dry_run ? nullptr : &events_.open(config.name, clock_.now().wall),
-      .address = options_.address};
+      .address = options_.address,
+      .handler_queue = options_.handler_queue};
   OUTRIDER_TRY(auto first, Pipeline::create(loop_, log_, clock_, config,
                                             options_.dry_run ? stdout : nullptr, start));
   Member& member =

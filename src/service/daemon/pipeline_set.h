@@ -47,6 +47,7 @@ class PipelineSet {
     RunUntil until;
     PipelineTarget::ConfigLoader load;  ///< Rereads a pipeline's settings for `outrider restart`.
     std::string address;                ///< How operators reach this process.
+    HandlerQueue* handler_queue = nullptr;
   };
 
   PipelineSet(EventLoop& loop, Log& log, const Clock& clock, PipelineMetrics& metrics,

@@ -221,6 +221,7 @@ struct Log::Sink {
     }
     const std::string line = format == LogFormat::json ? json_line(level, message, fields, more)
                                                        : text_line(level, message, fields, more);
+    if (listener) return listener(level, std::string_view(line).substr(0, line.size() - 1));
     logger.log(to_spdlog(level), spdlog::string_view_t(line.data(), line.size()));
   }
 
@@ -248,6 +249,7 @@ struct Log::Sink {
   LogFormat format;
   std::shared_ptr<LineSink> lines;
   spdlog::logger logger;
+  Listener listener;
   std::unordered_map<std::string, Limited> limited;
   Limited shared;
 };
@@ -255,6 +257,10 @@ struct Log::Sink {
 Log::Log(const LogConfig& config) : Log(config, STDERR_FILENO) {}
 
 Log::Log(const LogConfig& config, int fd) : sink_(std::make_unique<Sink>(config, fd)) {}
+
+Log::Log(const LogConfig& config, Listener listener) : Log(config) {
+  sink_->listener = std::move(listener);
+}
 
 Log::~Log() = default;
 

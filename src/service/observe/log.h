@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <memory>
 #include <optional>
@@ -60,6 +61,9 @@ class Log {
   explicit Log(const LogConfig& config);
   /// To another descriptor, which must outlive the log; it is not closed.
   Log(const LogConfig& config, int fd);
+  /// To a function, which gets each line without its line break, and must not block or throw.
+  using Listener = std::function<void(LogLevel, std::string_view)>;
+  Log(const LogConfig& config, Listener listener);
   ~Log();
 
   void write(LogLevel level, std::string_view message, std::initializer_list<LogField> fields = {});

@@ -15,11 +15,15 @@
 #include "postgres/recovery/slot_replacer.h"
 #include "service/pipeline/file_neighbours.h"
 #include "service/pipeline/recent_timestamps.h"
+#include "sinks/handler/handler_queue.h"
 
 namespace outrider {
 namespace {
 
 using std::chrono::milliseconds;
+
+/// A stop waits so long for a thread of the service to ask for the events in flight.
+constexpr milliseconds kHandlerGrace{200};
 
 /// A refused row stays in its table and comes again by itself, so nothing limits how many there
 /// are. But a receiver that refuses every row would use up their attempts, so a sink that names its
@@ -169,8 +173,9 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   }
   Result<std::unique_ptr<PipelineSink>> sink = make_failed_sink({});
   if (!start.without_sink) {
-    sink = dry_run_out != nullptr ? open_dry_run_sink(dry_run_out)
-                                  : open_sink(loop, pipeline->config_, observer);
+    sink = dry_run_out != nullptr
+               ? open_dry_run_sink(dry_run_out)
+               : open_sink(loop, pipeline->config_, observer, start.handler_queue);
   }
   if (!sink && !start.defer_sink_error) {
     return fail(std::move(sink).error());
@@ -180,6 +185,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
                    *pipeline->mapper_, *pipeline->meter_};
   ports.journal = pipeline->journal_ = start.journal;
   pipeline->address_ = std::move(start.address);
+  pipeline->handler_queue_ = start.handler_queue;
   if (dry_run_out == nullptr && pipeline->source_) pipeline->attach_slot(ports);
   if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
     pipeline->letters_ = make_dead_letter_table(loop, config, *pipeline->source_, observer);
@@ -248,6 +254,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& conf
                                                       PipelineStart start) const {
   start.journal = journal_;
   start.address = address_;
+  start.handler_queue = handler_queue_;
   OUTRIDER_TRY(auto next, create(loop_, log_, clock_, config, dry_run_out_, start));
   next->observer_->inherit_recent(*observer_);
   if (relay_->paused_here()) {
@@ -305,6 +312,10 @@ void Pipeline::turn(Now now) {
     relay_->note_work(thread_time());
   }
   registry_->drive(now.mono);
+  if (awaits_handler_to_stop() &&
+      handler_queue_->unattended_since().value_or(now.mono) + kHandlerGrace <= now.mono) {
+    relay_->skip_drain();
+  }
   relay_->turn(now);
   // An error closes the reader, and the next stream takes a new snapshot.
   if (RowReader* const reader = resting_reader()) (void)reader->drive(now);
@@ -329,6 +340,11 @@ void Pipeline::turn(Now now) {
   stall_due_ = stall_deadline();
 }
 
+bool Pipeline::awaits_handler_to_stop() const {
+  return relay_->phase() == Phase::draining && handler_queue_ != nullptr &&
+         config_.sink() == SinkKind::handler && relay_->pending_records() > 0;
+}
+
 // Each attempt opens the table anew, since it may have led to another server.
 void Pipeline::observe_letters(Now now) {
   const PeerWatch& peers = source_->peers();
@@ -349,6 +365,7 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
       earliest(waiting_rows_ ? waiting_rows_->deadline() : std::nullopt,
                reconciler_ ? reconciler_->deadline() : std::nullopt);
   if (const RowReader* const reader = resting_reader()) count = earliest(count, reader->deadline());
+  if (awaits_handler_to_stop()) count = earliest(count, now.mono + kHandlerGrace / 4);
   return earliest(earliest(earliest(relay_->deadline(now), count), stall_due_),
                   earliest(registry_->deadline(), cleaner_ ? cleaner_->deadline() : std::nullopt));
 }

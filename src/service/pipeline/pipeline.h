@@ -67,6 +67,7 @@ struct PipelineStart {
   /// Outlives the pipeline and its successors, which inherit it.
   EventJournal* journal = nullptr;
   std::string address = {};  ///< How operators reach this process; its successors inherit it.
+  HandlerQueue* handler_queue = nullptr;  ///< Of a service; its successors inherit that too.
 };
 
 /// No acknowledgement, or no progress of the source, for limits.stall_timeout_ms.
@@ -100,7 +101,8 @@ class Pipeline {
 
   /// Rows that are still in the tables, once more (pipeline/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
-    return Republish::create(loop_, log_, clock_, config_, relay_.get(), order, reconciler_);
+    return Republish::create(loop_, log_, clock_, config_, relay_.get(), order, reconciler_,
+                             handler_queue_);
   }
 
   void turn(Now now);
@@ -239,6 +241,7 @@ class Pipeline {
   void attach_polling(RelayPorts& ports);
   Result<ChangeSource*> add_receipts(ChangeSource& source);
   void observe_letters(Now now);
+  bool awaits_handler_to_stop() const;
   std::optional<Lsn> cleaned_until() const;
 
   EventLoop& loop_;
@@ -248,6 +251,7 @@ class Pipeline {
   std::FILE* const dry_run_out_;
   EventJournal* journal_ = nullptr;
   std::string address_;
+  HandlerQueue* handler_queue_ = nullptr;
   std::uint64_t observed_open_ = 0;  ///< The attempt for which a standby has opened the letters.
   std::unique_ptr<RelayLog> observer_;
   std::unique_ptr<PipelineMeter> meter_;

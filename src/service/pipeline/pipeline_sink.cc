@@ -54,8 +54,8 @@ const SinkDriver& driver_of(SinkKind sink) {
 }
 
 Result<std::unique_ptr<PipelineSink>> open_sink(EventLoop& loop, const PipelineConfig& config,
-                                                RelayLog& observer) {
-  SinkContext context{loop, config, observer.sink_notes(), nullptr};
+                                                RelayLog& observer, HandlerQueue* handler_queue) {
+  SinkContext context{loop, config, observer.sink_notes(), nullptr, handler_queue};
   if (uses_checkpoint_table(config)) {
     context.checkpoint_table = make_checkpoint_table(
         loop, config, [dsn = checkpoint_dsn(config)] { return resolve_conninfo(dsn); },

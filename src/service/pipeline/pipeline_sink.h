@@ -16,9 +16,9 @@ namespace outrider {
 
 const SinkDriver& driver_of(SinkKind sink);
 
-/// Opens the configured sink. `config` and `observer` must outlive it.
+/// Opens the configured sink. The arguments must outlive it; `handler_queue` may be null.
 Result<std::unique_ptr<PipelineSink>> open_sink(EventLoop& loop, const PipelineConfig& config,
-                                                RelayLog& observer);
+                                                RelayLog& observer, HandlerQueue* handler_queue);
 
 /// Returns a sink that prints the records to `out`.
 std::unique_ptr<PipelineSink> open_dry_run_sink(std::FILE* out);

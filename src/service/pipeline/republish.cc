@@ -199,7 +199,8 @@ Republish::~Republish() = default;
 Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, const Clock& clock,
                                                      const PipelineConfig& given, const Relay* live,
                                                      const RepublishOrder& order,
-                                                     std::weak_ptr<Reconciler> reconciler) {
+                                                     std::weak_ptr<Reconciler> reconciler,
+                                                     HandlerQueue* handler_queue) {
   const PipelineConfig config = with_native_columns(given);
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
   OUTRIDER_TRY(TableRule tables, tables_of(config.outbox, order));
@@ -229,7 +230,7 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
   if (!order.dry_run) {
     parts->registry = make_schema_registry(given, false);
     OUTRIDER_TRY(parts->mapper, make_mapper(given, clock.now().wall, *parts->registry));
-    OUTRIDER_TRY(parts->sink, open_sink(loop, parts->config, observer));
+    OUTRIDER_TRY(parts->sink, open_sink(loop, parts->config, observer, handler_queue));
     if (wants_receipts(config)) {
       parts->receipts = std::make_unique<ReceiptTable>(loop, config, dsn, note, nullptr);
     }

@@ -21,6 +21,7 @@
 
 namespace outrider {
 
+class HandlerQueue;
 class Reconciler;
 class Relay;
 
@@ -55,7 +56,8 @@ class Republish {
   static Result<std::unique_ptr<Republish>> create(EventLoop& loop, Log& log, const Clock& clock,
                                                    const PipelineConfig& config, const Relay* live,
                                                    const RepublishOrder& order,
-                                                   std::weak_ptr<Reconciler> reconciler = {});
+                                                   std::weak_ptr<Reconciler> reconciler = {},
+                                                   HandlerQueue* handler_queue = nullptr);
   ~Republish();
 
   /// Go on; each turn until it is done.

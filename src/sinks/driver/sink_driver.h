@@ -19,6 +19,8 @@
 
 namespace outrider {
 
+class HandlerQueue;
+
 /// The inputs for opening a sink. The event loop and the configuration must outlive the sink.
 struct SinkContext {
   EventLoop& loop;
@@ -27,6 +29,7 @@ struct SinkContext {
   /// The store for the PostgreSQL checkpoint table, or null if the pipeline does not use that
   /// table.
   std::unique_ptr<DrivenCheckpointStore> checkpoint_table;
+  HandlerQueue* handler_queue = nullptr;  ///< Null unless the relay runs inside a service.
 };
 
 class SinkDriver {

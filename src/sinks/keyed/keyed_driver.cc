@@ -1,5 +1,6 @@
 #include "sinks/keyed/keyed_driver.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -60,6 +61,14 @@ Result<std::unique_ptr<CheckpointPlace>> KeyedDriver::position_topic(
   return fail(ErrorKind::configuration,
               std::string(words_of(config.sink()).name) + " has no position topic",
               "look for the checkpoint in the table outrider.checkpoints");
+}
+
+// A polled row that fails holds up its whole batch, and is retried from the table anyway.
+std::int64_t KeyedDriver::fitting_patience_ms(const PipelineConfig& config,
+                                              std::int64_t configured_ms) {
+  constexpr std::int64_t kPolledMaxMs = 1'000;
+  const bool is_polled = config.source.mode == SourceMode::polling;
+  return is_polled ? std::min(configured_ms, kPolledMaxMs) : configured_ms;
 }
 
 Result<> KeyedDriver::check_settings(const PipelineConfig& config) const {

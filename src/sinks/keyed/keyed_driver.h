@@ -4,6 +4,7 @@
 // the sink from the broker's transport and the checkpoint table. Errors are `configuration`.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 
 #include "sinks/driver/sink_driver.h"
@@ -16,6 +17,10 @@ class KeyedDriver : public SinkDriver {
   void check(const PipelineConfig& config, PipelineCheck& found) const final;
   Result<std::unique_ptr<PipelineSink>> open(SinkContext context) const final;
   Result<std::unique_ptr<CheckpointPlace>> position_topic(const PipelineConfig& config) const final;
+
+ protected:
+  /// Returns the patience for a failing message that suits the pipeline's source.
+  static std::int64_t fitting_patience_ms(const PipelineConfig& config, std::int64_t configured_ms);
 
  private:
   /// Validates the broker's settings. It must not connect, and must tolerate unresolvable secrets.

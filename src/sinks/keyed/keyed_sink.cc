@@ -155,7 +155,7 @@ void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now)
   for (auto each = flight.messages.rbegin(); each != flight.messages.rend(); ++each) {
     if (!blameless) each->batch_max = half;
     if (blameless && !each->follows) {
-      run_.retries.put_off(std::move(*each), outcome.error, now.mono, outcome.pause);
+      run_.retries.put_off(std::move(*each), outcome.error, now.mono, outcome.pause, outcome.delay);
     } else {
       run_.groups.put_back(std::move(*each));
     }

@@ -1,6 +1,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
+#include "base/utf8.h"
 #include "sinks/keyed/transport.h"
 
 namespace outrider {
@@ -38,6 +40,17 @@ MessagePtr make_message(const Record& record, std::string identity, const RowDet
   keep(message->row.event.event_type);
   keep(message->row.event.aggregate_id);
   return message;
+}
+
+std::string start_of_answer(std::string_view answer) {
+  std::string start;
+  while (!answer.empty() && start.size() < kAnswerBytesKept) {
+    const Utf8Character character = front_character(answer);
+    const bool control = character.code < 0x20 || (character.code >= 0x7F && character.code < 0xA0);
+    start += control ? " " : character.bytes;
+    answer.remove_prefix(character.size);
+  }
+  return std::string(trim(start, " "));
 }
 
 std::string_view event_id_in(const Record& record) {

@@ -10,9 +10,9 @@
 namespace outrider {
 
 void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now,
-                            std::chrono::milliseconds pause) {
+                            std::chrono::milliseconds pause, std::chrono::milliseconds delay) {
   CauseName name(queued.message->record.topic, why.code);
-  Undelivered& undelivered = hold(std::move(queued), std::move(name), why, kPauseMax, now);
+  Undelivered& undelivered = hold(std::move(queued), std::move(name), why, kPauseMax, now, delay);
   if (!undelivered.overdue && now + pause - undelivered.since >= kOverdue) {
     undelivered.overdue = true;
     ++overdue_;
@@ -37,7 +37,8 @@ void RetrySchedule::put_off_failed(QueuedMessage queued, const SendOutcome& outc
 
 RetrySchedule::Undelivered& RetrySchedule::hold(QueuedMessage queued, CauseName name,
                                                 const Error& why,
-                                                std::chrono::milliseconds pause_max, MonoTime now) {
+                                                std::chrono::milliseconds pause_max, MonoTime now,
+                                                std::chrono::milliseconds delay) {
   using std::chrono::milliseconds;
   constexpr std::uint32_t kDoublingsMax = 16;
   const bool is_row = !queued.refused_before && !queued.parts;
@@ -63,7 +64,7 @@ RetrySchedule::Undelivered& RetrySchedule::hold(QueuedMessage queued, CauseName 
       std::min(kPauseFirst * (std::int64_t{1} << queued.times_put_off), pause_max);
   queued.times_put_off = std::min(queued.times_put_off + 1, kDoublingsMax);
   std::uniform_int_distribution<milliseconds::rep> backoff(most.count() / 2, most.count());
-  undelivered.due = {now + milliseconds(backoff(jitter_)), queued.sequence};
+  undelivered.due = {now + std::max(milliseconds(backoff(jitter_)), delay), queued.sequence};
   cause.paused.emplace(undelivered.due, std::move(queued));
   return undelivered;
 }

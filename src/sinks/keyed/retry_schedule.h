@@ -42,9 +42,9 @@ class RetrySchedule {
   /// With so many failing messages, a destination's untried ones are expected to fail too.
   static constexpr std::size_t kMessagesOfAnOutage = 8;
 
-  /// `pause` is how long the sink will send nothing.
+  /// `pause` is how long the sink will send nothing, and `delay` this message's least backoff.
   void put_off(QueuedMessage queued, const Error& why, MonoTime now,
-               std::chrono::milliseconds pause = {});
+               std::chrono::milliseconds pause = {}, std::chrono::milliseconds delay = {});
   /// As put_off(), for the outcome `failed`. The backoff allows several attempts within `patience`.
   void put_off_failed(QueuedMessage queued, const SendOutcome& outcome,
                       std::string_view destination, std::chrono::milliseconds patience,
@@ -96,7 +96,8 @@ class RetrySchedule {
   };
 
   Undelivered& hold(QueuedMessage queued, CauseName name, const Error& why,
-                    std::chrono::milliseconds pause_max, MonoTime now);
+                    std::chrono::milliseconds pause_max, MonoTime now,
+                    std::chrono::milliseconds delay = {});
   void leave(Causes::iterator cause);
   static Error explain(const Undelivered& undelivered);
 

@@ -24,6 +24,11 @@ MessagePtr make_message(const Record& record, std::string identity = {},
 /// Returns the value of the record's `id` header, or an empty view if there is none.
 std::string_view event_id_in(const Record& record);
 
+/// How much of a receiver's answer a dead letter gets.
+inline constexpr std::size_t kAnswerBytesKept = 500;
+/// Returns one line of valid UTF-8, which any database, broker or terminal takes.
+std::string start_of_answer(std::string_view answer);
+
 /// What kind of failure the receiver had with a message. It never says who is at fault, only what
 /// may follow once the message is.
 enum class FailureClass : std::uint8_t {
@@ -56,6 +61,8 @@ struct SendOutcome {
   /// The sink sends nothing at all for this long, because the receiver has asked for a pause.
   std::chrono::milliseconds pause{0};
   FailureClass failure = FailureClass::error;  ///< Of `failed`.
+  /// Of `again`: only these messages and their keys wait so long.
+  std::chrono::milliseconds delay{0};
 };
 
 /// The most that send_batch() takes.

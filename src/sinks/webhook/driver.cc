@@ -1,6 +1,4 @@
 // The webhook driver, which validates settings, creates the transport and runs doctor's checks.
-#include <algorithm>
-
 #include "config/secrets.h"
 #include "sinks/keyed/keyed_driver.h"
 #include "sinks/webhook/doctor.h"
@@ -8,8 +6,6 @@
 
 namespace outrider {
 namespace {
-
-constexpr std::int64_t kPolledPatienceMs = 1'000;
 
 class WebhookDriver final : public KeyedDriver {
  public:
@@ -43,10 +39,7 @@ class WebhookDriver final : public KeyedDriver {
 
   Result<std::unique_ptr<Transport>> make_transport(const SinkContext& context) const override {
     WebhookConfig config = context.config.webhook;
-    // A polled row that fails holds up its whole batch, and is retried from the table anyway.
-    if (context.config.source.mode == SourceMode::polling) {
-      config.patience_ms = std::min(config.patience_ms, kPolledPatienceMs);
-    }
+    config.patience_ms = fitting_patience_ms(context.config, config.patience_ms);
     return make_webhook_transport(context.loop, config, resolve_secret);
   }
 };

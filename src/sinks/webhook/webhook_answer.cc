@@ -44,17 +44,6 @@ Error answered(const HttpReply& reply, const std::string& server, const std::str
 
 }  // namespace
 
-std::string start_of_answer(std::string_view answer) {
-  std::string start;
-  while (!answer.empty() && start.size() < kWebhookAnswerKept) {
-    const Utf8Character character = front_character(answer);
-    const bool control = character.code < 0x20 || (character.code >= 0x7F && character.code < 0xA0);
-    start += control ? " " : character.bytes;
-    answer.remove_prefix(character.size);
-  }
-  return std::string(trim(start, " "));
-}
-
 std::chrono::milliseconds asked_pause(const HttpReply& reply, const WebhookConfig& config) {
   const std::chrono::milliseconds cap(config.retry_after_max_ms);
   const auto asked = std::min(reply.retry_after, std::chrono::ceil<std::chrono::seconds>(cap));

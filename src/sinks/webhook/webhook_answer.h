@@ -13,12 +13,6 @@
 
 namespace outrider {
 
-/// How much of an answer a dead letter gets.
-inline constexpr std::size_t kWebhookAnswerKept = 500;
-
-/// Returns one line of valid UTF-8, which any database, broker or terminal takes.
-std::string start_of_answer(std::string_view answer);
-
 /// Returns the reply's Retry-After, up to webhook.retry_after_max_ms.
 std::chrono::milliseconds asked_pause(const HttpReply& reply, const WebhookConfig& config);
 

@@ -58,7 +58,7 @@ def test_the_links_of_the_packaged_manual_lead_somewhere(package, tmp_path):
 
 def test_the_package_depends_on_the_libraries_the_binary_loads(package):
     depends = package.fields()["Depends"]
-    for library in ("libc6", "libpq5", "librdkafka1", "libspdlog", "libyaml-cpp", "libmimalloc",
+    for library in ("libc6", "libpq5", "librdkafka1", "libfmt", "libyaml-cpp", "libmimalloc",
                     "libmicrohttpd12", "libpcre2-8-0", "adduser"):
         entry = rf"(^|, ){re.escape(library)}[0-9.]*(t64)?(-fmt[0-9]+)?( \(>= [^)]+\))?(,|$)"
         assert re.search(entry, depends), f"{library}: {depends}"

@@ -60,6 +60,8 @@ class SinkHarness {
   virtual void set_fault(SinkFault /*fault*/) { FAIL() << "this harness has no faults"; }
   /// False if the sink knows neither SinkFault::busy nor SinkFault::forbidden_topic.
   virtual bool asks_the_broker_first() const { return true; }
+  /// The reason that the sink can report for SinkFault::too_large.
+  virtual RejectReason reason_for_size() const { return RejectReason::too_large; }
   /// For DurableSinkContract and TransactionalSinkContract: a new sink on the same broker.
   virtual void replace_process() { FAIL() << "this harness has one process"; }
 };
@@ -325,7 +327,7 @@ TEST_P(RejectingSinkContract, ARejectionIsFollowedByTheLossAndNothingBehindItGet
   ASSERT_FALSE(refused_.empty());
   EXPECT_EQ(refused_[0].sequence, kRejectedSequence);
   EXPECT_EQ(refused_[0].error.kind, ErrorKind::poison);
-  EXPECT_EQ(refused_[0].error.reason, RejectReason::too_large);
+  EXPECT_EQ(refused_[0].error.reason, world_->reason_for_size());
 
   world_->set_fault(SinkFault::none);
   for (std::uint64_t i = 0; i < kKeys; ++i) static_cast<void>(offer(50 + i));
@@ -347,7 +349,7 @@ TEST_P(RejectingSinkContract, ARecordThatIsTurnedDownHoldsBackOnlyItsKeyUntilItI
   world_->set_fault(SinkFault::too_large);
   ASSERT_TRUE(send(kRejectedSequence, kRejectedSequence + 1));
   ASSERT_TRUE(run_until([&] { return !turned_down_.empty(); }));
-  EXPECT_EQ(turned_down_[0].error.reason, RejectReason::too_large);
+  EXPECT_EQ(turned_down_[0].error.reason, world_->reason_for_size());
   EXPECT_EQ(turned_down_[0].message->record.value, record_of(kRejectedSequence).value);
 
   world_->set_fault(SinkFault::none);

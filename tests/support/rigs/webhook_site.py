@@ -35,30 +35,33 @@ def until(condition, what):
 class WebhookSite:
     """`letters` replaces the section dead_letters that init wrote; `over` is laid over the rest."""
 
+    SECTION = "webhook"
+
     def __init__(self, cluster, receiver, url=None, letters=None, over=None, sets=(), **webhook):
         self.cluster, self.receiver = cluster, receiver
         self.name = f"webhook_site_{next(_sites)}"
         self.keys = {}  # {number: key} of what was written.
-        self.relay = Relay(env=_SECRETS)
+        self.relay = Relay(env=self._environment())
         cluster.create_database(self.name)
         self._session = cluster.connect(self.name)
         file = Path(self.relay.directory, "written.yaml")
-        sets = [
-            f"webhook.url={url or receiver.url}",
-            "webhook.secret=${env:WEBHOOK_SECRET}",
-            "route.replacement=${routedByValue}",
-            *sets,
-        ]
+        sets = [*self._sink_sets(url), "route.replacement=${routedByValue}", *sets]
         self._run(
             *("init", "--apply", "--dsn", cluster.dsn(self.name), "--write-config", file),
             *("--slot", self.name, "--role", self.name),
             *(f"--set=pipelines.0.{each}" for each in sets),
         )
         written = yaml.load(file.read_text(), yaml.BaseLoader)
-        self.pipeline = merged(written["pipelines"][0], {"webhook": webhook, **(over or {})})
+        self.pipeline = merged(written["pipelines"][0], {self.SECTION: webhook, **(over or {})})
         if letters is not None:
             self.pipeline["dead_letters"] = letters
         self.relay.config |= {**written, "version": 1, "pipelines": [self.pipeline]}
+
+    def _sink_sets(self, url):
+        return [f"webhook.url={url or self.receiver.url}", "webhook.secret=${env:WEBHOOK_SECRET}"]
+
+    def _environment(self):
+        return _SECRETS
 
     def close(self):
         with contextlib.suppress(FileNotFoundError):

@@ -83,6 +83,7 @@ std::string file_for(const Option& option) {
     const char* const value = row.rule.hidden ? ": ${env:Q}\n" : ": q\n";
     if (row.rule.required) section += "      " + std::string(row.key()) + value;
   }
+  if (option.sink() == SinkKind::handler) section += "      {}\n";
   if (option.sink() == SinkKind::webhook) {
     section += "      certificate_file: c\n      oauth: {token_url: '${env:T}', client_id: i}\n";
   }

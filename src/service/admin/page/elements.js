@@ -4,7 +4,8 @@
 const NAME_CHARS = 60;      // Of an id or a type.
 const TEXT_CHARS = 600;     // Of a message.
 const SIDES = { kafka: "Kafka", rabbitmq: "RabbitMQ", sqs: "SQS", webhook: "webhook", nats: "NATS",
-                checkpoints: "checkpoint table", dead_letters: "dead-letter table" };
+                handler: "handler", checkpoints: "checkpoint table",
+                dead_letters: "dead-letter table" };
 const MARKS = { good: "✓", watch: "▲", act: "✖", unknown: "?" };
 // The log and the commands use UTC, so each time of the page names the browser's zone.
 const WITH_ZONE = { timeZoneName: "short" };

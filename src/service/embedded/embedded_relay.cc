@@ -1,0 +1,130 @@
+// EmbeddedRelay, and the life of its thread.
+#include <cxxabi.h>
+#include <pthread.h>
+#include <signal.h>
+
+#include <chrono>
+#include <future>
+#include <thread>
+#include <utility>
+
+#include "base/loop/detached.h"
+#include "base/loop/plain_locale.h"
+#include "service/embedded/event_batch.h"
+#include "service/embedded/service_host.h"
+
+namespace outrider {
+namespace {
+
+/// A helper thread may hang on a server that is gone. The library is never unloaded, so it is safe
+/// to leave such a thread behind.
+constexpr std::chrono::seconds kHelperThreadsTimeout{2};
+
+/// Blocks all signals but faults on the calling thread while it lives. A thread that is started
+/// meanwhile inherits that, and so never takes a signal that is meant for the service.
+class BlockedSignals {
+ public:
+  BlockedSignals() {
+    sigset_t blocked;
+    sigfillset(&blocked);
+    for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT}) {
+      sigdelset(&blocked, fault);
+    }
+    pthread_sigmask(SIG_BLOCK, &blocked, &before_);
+  }
+  ~BlockedSignals() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
+  BlockedSignals(const BlockedSignals&) = delete;
+  BlockedSignals& operator=(const BlockedSignals&) = delete;
+
+ private:
+  sigset_t before_{};
+};
+
+void await_helper_threads() {
+  const auto end = std::chrono::steady_clock::now() + kHelperThreadsTimeout;
+  while (detached_work_running() && std::chrono::steady_clock::now() < end) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+}
+
+}  // namespace
+
+class EmbeddedRelay::Parts {
+ public:
+  /// The relay's thread. `started` gets the error that prevents a start, or nothing.
+  void run(const EmbeddedOptions& options, const EndHandler& on_end,
+           std::promise<Trouble> started) {
+    const PlainLocale locale;
+    pthread_setname_np(pthread_self(), "outrider");
+    link.begin();
+    Result<std::unique_ptr<ServiceHost>> host = ServiceHost::create(options, link, *queue);
+    if (!host) return started.set_value(host.error());
+    started.set_value(std::nullopt);
+    const RelayEnd end = (*host)->run();
+    host->reset();
+    await_helper_threads();
+    // A worker that returns may call stop(), which must not hide that the relay ended by itself.
+    const bool was_asked = link.wants_stop();
+    link.end(end);
+    queue->close();
+    if (!was_asked) on_end(end);
+  }
+
+  const std::shared_ptr<HandlerQueue> queue = std::make_shared<HandlerQueue>();
+  RelayLink link;
+  std::thread thread;
+};
+
+EmbeddedRelay::EmbeddedRelay(EmbeddedOptions options, EndHandler on_end)
+    : parts_(std::make_unique<Parts>()) {
+  if (!on_end) {
+    throw std::invalid_argument(
+        "an EmbeddedRelay needs an on_end function, or the service would not notice its end");
+  }
+  std::promise<Trouble> started;
+  std::future<Trouble> start = started.get_future();
+  {
+    const BlockedSignals blocked;
+    parts_->thread = std::thread(&Parts::run, parts_.get(), std::move(options), std::move(on_end),
+                                 std::move(started));
+  }
+  if (const Trouble error = start.get()) {
+    parts_->thread.join();
+    throw RelayError(end_by(*error));
+  }
+}
+
+EmbeddedRelay::~EmbeddedRelay() {
+  stop();
+  parts_->thread.join();
+}
+
+void EmbeddedRelay::serve(const Handler& handler) {
+  const HandlerQueue::Attendance attendance(*parts_->queue);
+  while (std::optional<EventBatch> batch = next()) {
+    try {
+      handler(*batch);
+      batch->done();
+    } catch (const abi::__forced_unwind&) {
+      throw;  // A cancelled thread has to go on unwinding.
+    } catch (...) {
+      batch->fail(std::current_exception());
+    }
+  }
+}
+
+std::optional<EventBatch> EmbeddedRelay::next() {
+  std::optional<HandlerQueue::Loan> loan = parts_->queue->take();
+  if (!loan) return std::nullopt;
+  return EventBatch(std::make_unique<EventBatch::Loan>(parts_->queue, std::move(*loan)));
+}
+
+void EmbeddedRelay::stop() noexcept { parts_->link.request_stop(); }
+
+RelayEnd EmbeddedRelay::wait() { return parts_->link.await_end(); }
+
+RelayStatus EmbeddedRelay::status() const { return parts_->link.ask_for_report(false).status; }
+
+std::string EmbeddedRelay::metrics() const { return parts_->link.ask_for_report(true).metrics; }
+
+}  // namespace outrider

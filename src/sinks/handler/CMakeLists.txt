@@ -1,0 +1,1 @@
+outrider_sink(handler outrider_keyed)
