@@ -64,10 +64,11 @@ CREATE TABLE IF NOT EXISTS outrider.inbox_dead_letters (
 );
 
 -- CREATE INDEX IF NOT EXISTS would lock the table against its consumers before it looks.
+-- A key may be too long for an index, and its start is cheaper to get than a hash.
 SELECT 'CREATE INDEX ' || name || ' ON outrider.' || definition
 FROM (VALUES
   ('processed_events_age', 'processed_events (processed_at)'),
-  ('inbox_dead_letters_key', 'inbox_dead_letters (consumer, topic, sha256(key), number)'),
+  ('inbox_dead_letters_key', 'inbox_dead_letters (consumer, topic, substr(key, 1, 256), number)'),
   ('inbox_dead_letters_behind', 'inbox_dead_letters (behind) WHERE behind IS NOT NULL'),
   ('inbox_dead_letters_due',
    'inbox_dead_letters (consumer, retry_at, number) WHERE retry_at IS NOT NULL AND behind IS NULL')
@@ -81,6 +82,39 @@ BEGIN
 EXCEPTION
   WHEN character_not_in_repertoire OR untranslatable_character THEN
     RETURN encode(bytes, 'escape');
+END
+$function$;
+
+-- Records the ids of a batch for an inbox that parks keys. Returns a row for each id that is new,
+-- and one with the index, from 0, of each event whose key has a letter. As a function it keeps its
+-- plans, also behind a pooler. They must suit a table of letters that has grown since.
+CREATE OR REPLACE FUNCTION outrider.note_inbox_events(
+  ids           text[],
+  consumer_name text,
+  topics        text[],
+  keys          bytea[]
+)
+RETURNS TABLE (fresh_id text, parked_index bigint)
+LANGUAGE plpgsql
+SET search_path = pg_catalog SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+AS $function$
+BEGIN
+  RETURN QUERY
+    INSERT INTO outrider.processed_events (event_id, consumer)
+    SELECT unnest(ids), consumer_name
+    ON CONFLICT DO NOTHING
+    RETURNING event_id, NULL::bigint;
+  -- The INSERT may have waited for a process that was storing one of these events as a letter. Only
+  -- a second statement sees that letter.
+  RETURN QUERY
+    SELECT NULL::text, place - 1
+    FROM unnest(topics, keys) WITH ORDINALITY event(topic, key, place)
+    WHERE (SELECT true
+           FROM outrider.inbox_dead_letters letter
+           WHERE letter.consumer = consumer_name AND letter.topic = event.topic
+             AND substr(letter.key, 1, 256) = substr(event.key, 1, 256) AND letter.key = event.key
+           ORDER BY letter.number
+           LIMIT 1);
 END
 $function$;
 
@@ -108,7 +142,8 @@ LANGUAGE sql STABLE AS $function$
                  (SELECT min(first.number)
                   FROM outrider.inbox_dead_letters first
                   WHERE first.consumer = stored.consumer AND first.topic = stored.topic
-                    AND sha256(first.key) = sha256(stored.key)), stored.number)
+                    AND substr(first.key, 1, 256) = substr(stored.key, 1, 256)
+                    AND first.key = stored.key), stored.number)
                END AS waits_for
         FROM outrider.inbox_dead_letters stored) letter
   ORDER BY letter.number
@@ -173,6 +208,7 @@ GRANT USAGE ON SCHEMA outrider TO :"app";
 GRANT SELECT, INSERT, DELETE ON outrider.processed_events TO :"app";
 GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.inbox_dead_letters TO :"app";
 GRANT EXECUTE ON ROUTINE outrider.list_inbox_letters(), outrider.inbox_text(bytea),
+  outrider.note_inbox_events(text[], text, text[], bytea[]),
   outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint),
   outrider.prune_processed_events(interval, integer) TO :"app";
 \endif

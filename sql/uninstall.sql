@@ -172,6 +172,7 @@ SELECT :'drop_inbox'::boolean OR NOT EXISTS (SELECT FROM outrider.processed_even
 \if :drop_inbox
 DROP PROCEDURE outrider.prune_processed_events(interval, integer);
 DROP FUNCTION IF EXISTS outrider.list_inbox_letters(), outrider.inbox_text(bytea),
+  outrider.note_inbox_events(text[], text, text[], bytea[]),
   outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint);
 DROP TABLE IF EXISTS outrider.inbox_dead_letters;
 DROP TABLE outrider.processed_events;

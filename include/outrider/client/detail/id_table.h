@@ -65,39 +65,15 @@ class IdTable {
   /// Also asks, in the same statement, which of the events have a parked key.
   Noted note(const std::vector<std::string>& identities,
              const std::vector<const InboxEvent*>& events) {
-    // The scalar subquery keeps the planner from reading all letters for each batch.
-    constexpr const char* kSql = R"sql(
-      WITH noted AS (
-        INSERT INTO outrider.processed_events (event_id, consumer)
-        SELECT unnest($1::text[]), $2
-        ON CONFLICT DO NOTHING
-        RETURNING event_id)
-      SELECT event_id, NULL
-      FROM noted
-      UNION ALL
-      SELECT NULL, place - 1
-      FROM unnest($3::text[], $4::bytea[]) WITH ORDINALITY event(topic, key, place)
-      WHERE (SELECT true
-             FROM outrider.inbox_dead_letters letter
-             WHERE letter.consumer = $2 AND letter.topic = event.topic
-               AND sha256(letter.key) = (SELECT sha256(event.key))
-             LIMIT 1))sql";
+    constexpr const char* kSql = "SELECT * FROM outrider.note_inbox_events($1, $2, $3, $4)";
     ArrayLiteral topics;
     ArrayLiteral keys;
     for (const InboxEvent* event : events) {
       topics.add(event->topic);
       keys.add(bytea_literal(event->key));
     }
-    const auto ask = [&](const std::string& ids) {
-      return noted(session_->query(kSql, {ids, consumer_, topics.text(), keys.text()}));
-    };
-    Noted answer = ask(array_of(identities));
-    // The statement may have waited for a process that was storing one of these events as a
-    // letter. It then knows the id, but only a later snapshot has the letter.
-    if (!answer.fresh.empty() && answer.fresh.size() < identities.size()) {
-      answer.parked = ask("{}").parked;
-    }
-    return answer;
+    return noted(
+        session_->query(kSql, {array_of(identities), consumer_, topics.text(), keys.text()}));
   }
 
  private:

@@ -76,7 +76,7 @@ class LetterTable {
         (SELECT number
          FROM outrider.inbox_dead_letters
          WHERE $15::boolean AND consumer = $2::text AND topic = $4::text
-           AND sha256(key) = sha256($8::bytea)
+           AND substr(key, 1, 256) = substr($8::bytea, 1, 256) AND key = $8::bytea
          ORDER BY number DESC
          LIMIT 1
          FOR KEY SHARE SKIP LOCKED))
@@ -110,7 +110,8 @@ class LetterTable {
           SELECT min(earlier.number)
           FROM outrider.inbox_dead_letters earlier
           WHERE earlier.consumer = letter.consumer AND earlier.topic = letter.topic
-            AND sha256(earlier.key) = sha256(letter.key)))
+            AND substr(earlier.key, 1, 256) = substr(letter.key, 1, 256)
+            AND earlier.key = letter.key))
       ORDER BY retry_at, number
       LIMIT 1
       FOR UPDATE SKIP LOCKED)sql";
