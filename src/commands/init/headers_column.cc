@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "core/route/outbox_layout.h"
-#include "core/route/table_rule.h"
 
 namespace outrider {
 namespace {
@@ -25,14 +24,6 @@ bool uses_headers_column(const PipelineConfig& pipeline) {
   });
 }
 
-bool selects_table_of(const OutboxConfig& one, const OutboxConfig& other) {
-  if (std::ranges::find_first_of(one.tables, other.tables) != one.tables.end()) return true;
-  const TableRule rule = TableRule::create(one).value_or(TableRule());
-  const TableRule others = TableRule::create(other).value_or(TableRule());
-  return std::ranges::any_of(others.names(),
-                             [&rule](const QualifiedName& name) { return rule.matches(name); });
-}
-
 }  // namespace
 
 bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
@@ -47,14 +38,6 @@ bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
     return index && table->columns[*index].type_oid == kJsonbOid;
   };
   return !facts.wanted.empty() && std::ranges::all_of(facts.wanted, has_column);
-}
-
-bool offers_headers_column(const InitTarget& target, const InitFlags& flags) {
-  if (!flags.has_file && flags.write_config.empty()) return true;
-  return std::ranges::any_of(target.siblings, [&target](const PipelineConfig& other) {
-    const bool sends = other.outbox.columns.headers == kHeadersColumn || uses_headers_column(other);
-    return sends && selects_table_of(other.outbox, target.pipeline.outbox);
-  });
 }
 
 }  // namespace outrider

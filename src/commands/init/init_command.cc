@@ -574,7 +574,6 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
                             std::vector<Error>& warnings) {
   PipelineConfig pipeline = target.pipeline;
   options.all_tables = flags.all_tables && suits_all_tables(pipeline);
-  options.offers_headers = offers_headers_column(target, flags);
   if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
     options.receipts = plan_receipts(pipeline, options);

@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <string>
 
-#include "commands/init/headers_column.h"
 #include "commands/shared/database/admin_session.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_polling.h"
@@ -38,7 +37,6 @@ Result<> print_migration(const std::vector<InitTarget>& targets, const InitOptio
     const PipelineConfig& pipeline = target.pipeline;
     InitOptions own = options;
     own.all_tables = flags.all_tables && suits_all_tables(pipeline);
-    own.offers_headers = offers_headers_column(target, flags);
     own.receipts = plan_receipts(pipeline, own);
     if (pipeline.source.mode == SourceMode::polling && !flags.dsn.empty()) {
       OUTRIDER_TRY(fit_to_polled_tables(target, own, warnings));

@@ -84,7 +84,8 @@ SetupProgress read_progress(const InitTarget& target, const InitOptions& options
           server && server->slot && server->slot->active};
 }
 
-bool has_headers_column(const InitTarget& target, const InitOptions& options) {
+bool has_unsent_headers_column(const InitTarget& target, const InitOptions& options) {
+  if (!target.pipeline.outbox.columns.headers.empty()) return false;
   const auto session = open_admin_session(target.conninfo, "outrider_init", "--dsn");
   ServerFacts facts;
   return session && read_catalogue(**session, target.pipeline, facts) &&
@@ -126,7 +127,7 @@ void add_configuration_steps(const std::vector<InitTarget>& targets, const InitF
   const PipelineConfig& first = targets.front().pipeline;
   if (flags.write_config.empty()) {
     const std::string settings = missing_settings(
-        first, flags, !flags.has_file && has_headers_column(targets.front(), options));
+        first, flags, !flags.has_file && has_unsent_headers_column(targets.front(), options));
     if (!settings.empty()) steps.push_back("in the configuration: " + settings);
   } else if (first.source.dsn.empty() && std::getenv(kRelayPasswordVariable) == nullptr) {
     steps.push_back(
@@ -145,6 +146,16 @@ void add_configuration_steps(const std::vector<InitTarget>& targets, const InitF
   }
   if (std::ranges::any_of(targets, keeps_checkpoints_elsewhere, &InitTarget::pipeline)) {
     add_elsewhere("delivery.checkpoint_dsn", "checkpoints");
+  }
+}
+
+void add_headers_steps(const std::vector<InitTarget>& targets, const InitOptions& options,
+                       std::vector<std::string>& steps) {
+  for (const InitTarget& target : targets) {
+    if (!has_unsent_headers_column(target, options)) continue;
+    steps.push_back(fmt::format(
+        "in pipeline {0}: outbox.columns.headers: {1}, or that column's values are not sent",
+        target.pipeline.name, kHeadersColumn));
   }
 }
 
@@ -188,6 +199,8 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
                                 quote_identifier(flags.role)));
   }
   add_configuration_steps(targets, flags, options, steps);
+  // A relay that runs without the option may be meant to, and doctor warns if a row has headers.
+  if (flags.has_file && lacks_relay) add_headers_steps(targets, options, steps);
   if (lacks_writer) {
     steps.emplace_back(
         "let the application write events: run init again with --app-role ROLE added");

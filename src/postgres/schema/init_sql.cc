@@ -219,8 +219,7 @@ std::string outbox_definition(const PipelineConfig& pipeline, const InitOptions&
     }
   }
   // The column comes last, so that an INSERT without a column list still fits.
-  if (options.offers_headers && pipeline.route.router == RouterKind::native &&
-      pipeline.outbox.columns.headers.empty()) {
+  if (pipeline.route.router == RouterKind::native && pipeline.outbox.columns.headers.empty()) {
     list.add(kHeadersColumn, "jsonb");
   }
   // So does this one. An identity needs no grant, and BY DEFAULT takes a copied row's value.

@@ -59,7 +59,6 @@ struct InitOptions {
   bool has_subscribers = false;  ///< A publication carries each new table of ours to them.
   bool lacks_version = false;    ///< The dead-letter table has none, as after a schema dump.
   std::string payload_type = {};  ///< Of a new table; empty: what suits the pipeline.
-  bool offers_headers = true;     ///< A new table gets kHeadersColumn even if no option names it.
   std::optional<bool> delete_at_once = {};  ///< Of outrider.emit(); nothing: as it is installed.
 
   /// Whether to install what that file of sql/ has.

@@ -122,33 +122,19 @@ def test_rows_without_their_named_time_are_warned_of_and_leave_a_gap(by_init, ea
     assert {int(value) for value in r.values()} >= set(range(51))
 
 
-def has_headers(r, table="outbox"):
-    return r.sql(
-        "SELECT FROM pg_attribute WHERE attrelid = %s::regclass AND attname = 'headers'", (table,)
-    ) == [()]
-
-
 @pytest.mark.parametrize("over", [{}, WAL], ids=["polling", "wal"])
-def test_init_makes_no_headers_column_that_the_file_would_not_send(by_init, over):
-    r = by_init(over=over, create_topic=False)
-    assert not has_headers(r)
-    assert (
-        "headers" not in r.outrider("init", "--migration").stdout.split("outrider.dead_letters")[0]
-    )
-
-
-def test_a_shared_table_gets_the_headers_column_of_its_other_pipeline(by_init):
-    r = by_init(init=None, over=WAL, create_topic=False)
-    source = {**r.pipeline["source"], "slot": "unused", "publication": "unused"}
-    outbox = {"tables": ["outbox"], "columns": {"headers": "headers"}}
-    r.relay.config["pipelines"].append(
-        {**r.pipeline, "name": "other", "source": source, "outbox": outbox}
-    )
-    r.relay.write_config()
-    assert r.init("--pipeline", "test").returncode == 0
-    assert has_headers(r)
+def test_a_headers_column_that_the_file_does_not_send_is_named_until_it_does(by_init, over):
+    r = by_init(init=None, over=over)
+    assert "outbox.columns.headers: headers" in r.init().stdout
+    # An application that was written for an earlier release fills the column in either case.
     r.sql(
         "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, headers)"
-        """ VALUES ('order', '1', 'made', '{"a": 1}')"""
+        """ VALUES ('order', '1', 'made', '{"tenant": "a"}')"""
     )
-    assert "outbox.columns.headers" in r.outrider("doctor", "--json", "--pipeline", "test").stdout
+    assert "outbox.columns.headers" in r.outrider("doctor", "--json").stdout
+
+    r.pipeline.setdefault("outbox", {})["columns"] = {"headers": "headers"}
+    r.relay.write_config()
+    assert "outbox.columns.headers" not in r.init().stdout
+    r.relay.start()
+    assert dict(r.records(1)[0].headers)["tenant"] == b"a"
