@@ -94,7 +94,8 @@ foreach(folder base base/loop base/net base/aws base/crash
                formats/debezium formats/registry
                postgres
                ${sinks}
-               service/observe service/control service/pipeline service/metrics service/admin
+               service/observe service/control service/spans
+               service/pipeline service/metrics service/admin
                service/daemon
                commands)
   add_subdirectory(src/${folder})

@@ -81,6 +81,7 @@ nav:
       - docs/guides/failover.md
       - docs/guides/moving-servers.md
       - docs/guides/verifying.md
+      - docs/guides/spans.md
       - docs/guides/upgrading.md
       - docs/CHANGELOG.md
   - Reference:

@@ -171,6 +171,7 @@ struct OutboxConfig {
   PayloadEncoding payload_encoding = PayloadEncoding::none;
   bool position_headers = false;
   bool source_headers = false;
+  bool baggage = false;  ///< W3C baggage is passed on wherever the trace context is.
   bool skip_replicated = false;  ///< Rows that have a replication origin are no events.
   CloudEventsConfig cloudevents;
   MessageConfig messages;
@@ -342,6 +343,11 @@ struct ControlConfig {
   std::string socket;  ///< Absolute path of the Unix socket for commands; empty: none.
 };
 
+struct SpansConfig {
+  bool enabled = false;
+  SecretText endpoint;  ///< The whole URL; empty: as the OTEL_ variables say.
+};
+
 /// exit: a pipeline that fails ends the process. isolate: the others go on.
 enum class OnPipelineFailure : std::uint8_t { exit, isolate };
 
@@ -350,6 +356,7 @@ struct Config {
   LogConfig log;
   HttpConfig http;
   ControlConfig control;
+  SpansConfig spans;
   std::vector<PipelineConfig> pipelines;
 };
 

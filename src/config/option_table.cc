@@ -44,6 +44,14 @@ const std::vector<Option> kOptions = {
      "extension. `auto`: the relay chooses a path, and runs without a socket if it finds none. "
      "Empty: those commands do not work.",
      {.may_be_empty = true}},
+    {PROCESS_OPTION(spans.enabled),
+     "Export an OpenTelemetry span for each event whose trace context is sampled. The `OTEL_` "
+     "variables are read only then.",
+     {}},
+    {PROCESS_OPTION(spans.endpoint),
+     "Whole URL that takes spans by OTLP over HTTP, such as `http://collector:4318/v1/traces`. It "
+     "replaces the `OTEL_` variables for the endpoint and the protocol. Empty: they decide.",
+     {.may_be_empty = true, .hidden = true}},
     {PIPELINE_OPTION(name),
      "Name of the pipeline in logs, metrics and overrides: a-z, 0-9, _ and -. Must be unique.",
      {.required = true}},
@@ -291,6 +299,10 @@ const std::vector<Option> kOptions = {
     {PIPELINE_OPTION(outbox.source_headers),
      "Send the name of the event's outbox table, as headers `outrider.schema` and "
      "`outrider.table`. Consumers need them where ids are unique only within a table.",
+     {}},
+    {PIPELINE_OPTION(outbox.baggage),
+     "Pass on W3C `baggage` with the trace context: from `outbox.columns.trace_context` to the "
+     "record, and from the record to a webhook's request. It displaces no other header.",
      {}},
     {PIPELINE_OPTION(outbox.skip_replicated),
      "Do not stream rows that have a replication origin, such as those that a subscription wrote. "

@@ -64,6 +64,7 @@ const std::vector<Section>& sections() {
       {"log", "The log goes to standard error, and never has payloads, headers or secrets."},
       {"http", "See [Health checks](commands.md#health-checks)."},
       {"control", "See [Commands](commands.md#controlling-a-running-relay)."},
+      {"spans", "See [Spans](../guides/spans.md)."},
       {"pipelines[]", pipelines},
       {"pipelines[].source", ""},
       {"pipelines[].source.polling", "Only for [polling](../guides/polling.md)."},

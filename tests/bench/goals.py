@@ -7,6 +7,7 @@ import statistics
 OURS = "outrider-pgoutput"
 OURS_JSON = "outrider-wal2json"
 OURS_ONCE = "outrider-pgoutput-exactly-once"
+WITH_SPANS = "outrider-spans"
 RELEASED = "released-pgoutput"
 RELEASED_ONCE = "released-pgoutput-exactly-once"
 TUNED = "debezium-tuned"
@@ -145,7 +146,15 @@ def _on_the_table():
                 OURS, "outrider-no-receipts", NoRegression, at_least=0.85)
 
 
-GOALS = (*_large_transactions(), *_steady_loads(), *_on_the_table(),
+def _spans():
+    yield ratio("backlog with a span for each event: the rate without", "spans", "rows_per_s",
+                WITH_SPANS, OURS, ByPairs, at_least=0.9)
+    # Dropping spans would be a way to keep the rate.
+    yield Goal("the same: spans that arrive for each event",
+               Figure("spans", WITH_SPANS, "spans_per_event"), at_least=1)
+
+
+GOALS = (*_large_transactions(), *_steady_loads(), *_on_the_table(), *_spans(),
          *(ratio(f"{what}, CPU: the last release's at the same time", scenario, "cpu_to_released",
                  OURS, RELEASED, ByPairs, at_most=most)
            for what, scenario, most in (("1,000 events/s", "paired-1k", 1.05),

@@ -4,9 +4,11 @@ import dataclasses
 
 from bench.application import Application
 from bench.goals import (LOOP, MODES, NO_RELAY, OURS, OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER,
-                         RELEASED, RELEASED_ONCE, RELEASED_POLLER, TUNED, is_judged)
+                         RELEASED, RELEASED_ONCE, RELEASED_POLLER, TUNED, WITH_SPANS,
+                         is_judged)
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDrain, Start
 from bench.shapes import Shape
+from bench.spans import SampledDrain
 from bench.stage import DataSet
 from bench.sustained import BesideBulkJob, Sustained
 from bench.tables import KEYED_BY_NUMBER, NUMBERED, POLLED, TIME_ALONE, PolledLive, TableDrain
@@ -105,6 +107,8 @@ def figures(rows, seconds):
              (NO_RELAY, *RELAYS, OURS_JSON)),
         Item(Drain("huge", f"one transaction of {rows * 5 // 2:,} events", DataSet(rows * 5 // 2, 0)),
              (OURS, RELEASED)),
+        Item(SampledDrain("spans", "backlog of sampled events, with spans and without",
+                          DataSet(rows, sampled=True)), (WITH_SPANS, OURS), open_to_guests=False),
         *(Item(*each, open_to_guests=False) for each in _on_the_table(rows, seconds)),
     ]
 

@@ -18,6 +18,7 @@ FIGURES = {
     "server_s_per_million": ("server CPU s / M", 1),
     "broker_s_per_million": ("broker CPU s / M", 1),
     "cpu_to_released": ("CPU, × the last release's", 3),
+    "spans_per_event": ("spans / event", 2),
     "job_s": ("job s", 1), "spilled_mb": ("spilled MB", 0),
     "peak_mb": ("peak MB", 0), "duplicates": ("repeated", 0),
 }

@@ -11,7 +11,7 @@ import uuid
 from pathlib import Path
 
 from bench import run_receipts
-from bench.stage import _ONE_BY_ONE, MASTER_SLOT, DataSet, create_tables
+from bench.stage import _ONE_BY_ONE, MASTER_SLOT, DataSet, create_tables, more_of
 from support import cleanup
 from support.debezium import debezium_server
 from support.debezium.debezium_connect import TUNED_CONNECTOR
@@ -139,7 +139,7 @@ class SinkStage:
         self._rows = rows
         run_receipts.create_slot(self._cluster, binary(), MASTER_SLOT)
         shape = {"per_transaction": per_transaction, "size": DataSet.payload_bytes, "others": 0}
-        self._cluster.query(_ONE_BY_ONE.format(first=1, last=rows, **shape))
+        self._cluster.query(_ONE_BY_ONE.format(first=1, last=rows, **shape, **more_of(False)))
 
     def stream_starts(self):
         """How often the latest run has started its replication stream, by the server's log."""

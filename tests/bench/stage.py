@@ -59,18 +59,20 @@ $body$;
 # One call for a portion of transactions; the others are rows of a table that is no outbox.
 _ONE_BY_ONE = """
 DO $body$ BEGIN FOR t IN {first}..{last} BY {per_transaction} LOOP
-  INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
-    SELECT 'order', r.key, r.event, r.body
+  INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload{more_columns})
+    SELECT 'order', r.key, r.event, r.body{more_values}
     FROM generate_series(t, t + {per_transaction} - 1) AS i, row_of(i, {size}) AS r;
   COMMIT;
   FOR o IN 1..{others} LOOP INSERT INTO orders VALUES (o, 'c', 'other'); COMMIT; END LOOP;
 END LOOP; END $body$
 """
 _AT_ONCE = """
-INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
-  SELECT 'order', r.key, r.event, r.body
+INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload{more_columns})
+  SELECT 'order', r.key, r.event, r.body{more_values}
   FROM generate_series({first}::bigint, {last}) AS i, row_of(i, {size}) AS r
 """
+_SAMPLED_CONTEXT = """jsonb_build_object(
+  'traceparent', concat_ws('-', '00', md5(i::text), left(md5(i || 'span'), 16), '01'))"""
 _PLUGIN_OPTIONS = {
     # What the relay asks for as well: the same plugin has to print the same bytes for everybody.
     "pgoutput": {"proto_version": "1", "publication_names": '"outrider"', "messages": "false"},
@@ -78,6 +80,12 @@ _PLUGIN_OPTIONS = {
                  "include-types": "false", "include-type-oids": "true", "actions": "insert",
                  "add-msg-prefixes": "outrider", "add-tables": TABLE},
 }
+
+
+def more_of(sampled):
+    """What the statements that write a backlog need to give each row a sampled context, or none."""
+    return {"more_columns": ", headers" if sampled else "",
+            "more_values": f", {_SAMPLED_CONTEXT}" if sampled else ""}
 
 
 def create_tables(cluster):
@@ -104,6 +112,7 @@ class DataSet:
     payload_bytes: int = 160
     others: int = 0  # One-row transactions on another table, for each of ours.
     deleted: bool = False  # Each row is deleted in the transaction that inserts it.
+    sampled: bool = False  # Each row has a trace context that asks for a span.
 
 
 class Stage:
@@ -216,7 +225,7 @@ class Stage:
     def _fill(self, data):
         last = self.first + data.rows - 1
         values = {"size": data.payload_bytes, "others": data.others,
-                  "per_transaction": data.per_transaction}
+                  "per_transaction": data.per_transaction, **more_of(data.sampled)}
         connection = self.cluster.connect()
         try:
             with connection.cursor() as cursor:

@@ -183,6 +183,7 @@ void SimWorld::start_relay() {
   receipts_ = std::make_unique<FakeReceipts>(random_, db_, invariants_);
   RelayPorts ports{*source, sink, *sink_, *mapper_, *this, place, place};
   ports.receipts = has_receipts_ ? receipts_.get() : nullptr;
+  ports.tracer = seed_ % 4 == 0 ? &tracer_ : nullptr;
   relay_ = std::make_unique<Relay>(options, ports);
   invariants_.process_started(odds_.policy, now_);
   slot_at_start_ = db_.confirmed;
@@ -445,6 +446,9 @@ void SimWorld::step() {
   if (calm_ || chance(0.9)) {
     relay_->turn(now_);
   }
+  if (relay_->phase() == Phase::streaming && tracer_.outlasts(relay_->tracker())) {
+    invariants_.breach("a span stays open although its row is no longer awaited");
+  }
   invariants_.after_step(*relay_, options_for(odds_, seed_), now_);
   if (relay_->phase() == Phase::stopped) {
     // A server that forgets confirmed positions while no relay lives makes honest repeats.
@@ -466,7 +470,7 @@ void SimWorld::step() {
 bool SimWorld::finished() const {
   return calm_ && invariants_.missing() == 0 && relay_->phase() == Phase::streaming &&
          relay_->tracker().idle() && relay_->confirmed_lsn() >= db_.wal_end &&
-         !relay_->receipts().has_unwritten();
+         !relay_->receipts().has_unwritten() && tracer_.under_way().empty();
 }
 
 std::string SimWorld::run() {
@@ -491,6 +495,7 @@ std::string SimWorld::run() {
                          std::string(to_string(relay_->phase())) + ", confirmed " +
                          relay_->confirmed_lsn().to_string() + " of " + db_.wal_end.to_string() +
                          ", waiting for: " + describe(relay_->trouble()) +
+                         ", open spans: " + std::to_string(tracer_.under_way().size()) +
                          ", last lost link: " + last_loss_);
     }
   }

@@ -29,6 +29,7 @@
 #include "postgres/snapshot/snapshot_source.h"
 #include "sim/fake_receipts.h"
 #include "sim/fake_streaming.h"
+#include "sim/fake_tracer.h"
 #include "sim/invariants.h"
 #include "sim/narrow_path.h"
 
@@ -490,6 +491,7 @@ class SimWorld final : public RelayObserver {
   FakeReceiver* receiver_ = nullptr;  ///< Owned by keyed_sink_.
   std::unique_ptr<FakePlace> place_;
   std::unique_ptr<FakeReceipts> receipts_;
+  FakeTracer tracer_;
   std::unique_ptr<Relay> relay_;
   std::vector<std::uint64_t> key_numbers_;
   int committed_ = 0;

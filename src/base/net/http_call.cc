@@ -31,6 +31,10 @@ bool may_be_fault_of_server(long status) {
 
 }  // namespace
 
+bool is_header_text(std::string_view text) {
+  return std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
+}
+
 HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::milliseconds timeout,
                    std::size_t answer_bytes_max)
     : handle_(curl_easy_init()), parsed_url_(curl_url()), answer_bytes_max_(answer_bytes_max) {
@@ -82,6 +86,10 @@ void HttpCall::set_url(const std::string& url) {
 
 void HttpCall::set_timeout(std::chrono::milliseconds timeout) {
   curl_easy_setopt(handle_, CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
+}
+
+void HttpCall::set_send_size(std::size_t bytes) {
+  curl_easy_setopt(handle_, CURLOPT_UPLOAD_BUFFERSIZE, static_cast<long>(bytes));
 }
 
 int HttpCall::on_connected(void* self, char* /*peer*/, char* /*own*/, int /*peer_port*/,

@@ -33,6 +33,9 @@ struct HttpReply {
   bool connected = false;
 };
 
+/// Returns true if `text` can stand in a header's line as it is.
+bool is_header_text(std::string_view text);
+
 struct HttpTls {
   CaCertificates authorities;
   std::string certificate_file = {};
@@ -55,6 +58,8 @@ class HttpCall {
   void set_timeout(std::chrono::milliseconds timeout);
   /// Lets a response count once its headers are complete, whatever becomes of its body.
   void accept_cut_bodies() { needs_body_ = false; }
+  /// Lets one turn of the loop send up to `bytes` of a body, and not only libcurl's 64 KiB.
+  void set_send_size(std::size_t bytes);
   /// Ends a request unsent whose connection is ready before `time`, which must outlive the call.
   /// This also binds the resend that libcurl makes by itself when a kept connection has died.
   void hold_until(const MonoTime& time) { held_until_ = &time; }

@@ -16,6 +16,7 @@
 #include "service/pipeline/pipeline_check.h"
 #include "service/pipeline/polled_overlap.h"
 #include "service/pipeline/table_list_check.h"
+#include "service/spans/export_settings.h"
 
 namespace outrider {
 namespace {
@@ -46,6 +47,20 @@ void warn_of_long_names(const PipelineConfig& pipeline) {
         "if the database is in UTF-8, it cannot have a table " + quote_table_name(table);
     warn_missing({ErrorKind::configuration, named(pipeline, message), hint, {}});
   }
+}
+
+/// Counts an endpoint whose secret is missing in `missing`.
+Result<> check_spans(const SpansConfig& config, std::size_t& missing) {
+  if (const Result<std::string> url = resolve_secret(config.endpoint); config.enabled && !url) {
+    ++missing;
+    warn_missing(url.error());
+    return {};
+  }
+  OUTRIDER_TRY(const ExportChoice choice, choose_export(config, process_variable));
+  for (const std::string& warning : choice.warnings) {
+    std::fprintf(stderr, "outrider: warning: %s\n", warning.c_str());
+  }
+  return {};
 }
 
 /// Where nobody answers, or `run` would only wait, nothing is wrong.
@@ -109,6 +124,9 @@ int check_config_command(const LoadRequest& request, bool print, bool asks_datab
     } else {
       add_problem(token.error());
     }
+  }
+  if (const Result<> spans = check_spans(report->loaded.config.spans, missing); !spans) {
+    add_problem(spans.error());
   }
   if (count == 1 && only) {
     return report_error(*only);

@@ -38,6 +38,8 @@ struct Record {
   bool value_movable = false;
   /// The relay has added the type header unasked, so it may be left out where it does not fit.
   bool type_header_yields = false;
+  /// The same for a baggage header that was taken from the row's trace context.
+  bool baggage_yields = false;
 };
 
 using KafkaRecord = Record;

@@ -17,15 +17,19 @@
 namespace outrider {
 
 inline constexpr std::string_view kEventTypeHeader = "outrider.event_type";
+inline constexpr std::string_view kBaggageHeader = "baggage";
 
 inline void remove_header(std::vector<RecordHeader>& headers, std::string_view name) {
   std::erase_if(headers, [name](const RecordHeader& each) { return each.name == name; });
 }
 
-/// Shortens an oversized record by its type header. Returns nothing if that header has to stay.
-inline std::optional<Record> without_type_header(Record record) {
-  if (!std::exchange(record.type_header_yields, false)) return std::nullopt;
-  remove_header(record.headers, kEventTypeHeader);
+/// Shortens an oversized record by the headers that yield. Returns nothing if all have to stay.
+inline std::optional<Record> without_yielding_headers(Record record) {
+  if (!record.type_header_yields && !record.baggage_yields) return std::nullopt;
+  if (std::exchange(record.type_header_yields, false)) {
+    remove_header(record.headers, kEventTypeHeader);
+  }
+  if (std::exchange(record.baggage_yields, false)) remove_header(record.headers, kBaggageHeader);
   return record;
 }
 

@@ -137,6 +137,9 @@ class ChangeSource : public Pollable {
   /// stable across reads and distinguishes rows with equal values. It is empty for a WAL change.
   virtual std::string table_row() const { return {}; }
 
+  /// True if the last row is not sent because of its commit, but by a scan, a retry or a schedule.
+  virtual bool row_is_late() const { return traits().gives_older_rows; }
+
   /// Returns an id that changes with each start of the PostgreSQL server. Unlike the system
   /// identifier, it distinguishes a server from its copies.
   virtual std::string_view server_run() const { return {}; }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/model/record_headers.h"
+
 namespace outrider {
 
 Result<> Annotations::add(std::span<const RecordHeader> headers) {
@@ -37,8 +39,13 @@ Result<> Annotations::add(std::span<const RecordHeader> headers) {
   return {};
 }
 
-void put_annotations(std::span<const RecordHeader> annotations,
-                     std::vector<RecordHeader>& headers) {
+void put_annotations(std::span<const RecordHeader> annotations, Record& record) {
+  std::vector<RecordHeader>& headers = record.headers;
+  if (record.baggage_yields &&
+      std::ranges::count(annotations, kBaggageHeader, &RecordHeader::name) > 0) {
+    remove_header(headers, kBaggageHeader);
+    record.baggage_yields = false;
+  }
   const std::size_t own = headers.size();
   for (const RecordHeader& added : annotations) {
     const auto end = headers.begin() + static_cast<std::ptrdiff_t>(own);

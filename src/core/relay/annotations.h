@@ -33,7 +33,7 @@ class Annotations {
   std::vector<RecordHeader> views_;  ///< Of `owned_`, in its order.
 };
 
-/// Behind the record's own headers, as views of the same text.
-void put_annotations(std::span<const RecordHeader> annotations, std::vector<RecordHeader>& headers);
+/// Behind the record's own headers, as views of the same text. They replace baggage that yields.
+void put_annotations(std::span<const RecordHeader> annotations, Record& record);
 
 }  // namespace outrider

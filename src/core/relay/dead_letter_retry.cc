@@ -274,7 +274,7 @@ Result<> DeadLetterRetry::map_raw_row(StoredLetter& letter) {
                        : mapper_.map(raw->insert(layout_of(raw->relation())), context, mapped));
   OUTRIDER_TRY(check_outcome(outcome, message.has_value()));
   Record& record = mapped.record;
-  put_annotations(raw->annotations(), record.headers);
+  put_annotations(raw->annotations(), record);
   letter.topic = record.topic;
   letter.key = record.key;
   letter.value = record.value;

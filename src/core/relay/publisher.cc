@@ -37,6 +37,11 @@ DeadLetterReason reason_of_destination(const Rejection& error) {
                                                       : DeadLetterReason::topic_missing;
 }
 
+DeadLetterReason reason_of_refusal(const Rejection& error) {
+  return error.kind == ErrorKind::poison ? reason_of(error, DeadLetterReason::refused)
+                                         : reason_of_destination(error);
+}
+
 bool is_topic_fault(DeadLetterReason reason) {
   return reason == DeadLetterReason::topic_missing || reason == DeadLetterReason::not_authorised;
 }
@@ -91,6 +96,7 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
       handshake_(handshake),
       counters_(counters),
       traffic_(traffic),
+      trail_(ports.tracer, ports.source),
       policy_(options.dead_letters, options.random_seed),
       retry_(ports.mapper, options.dead_letters, transactions_ != nullptr,
              answers_ != nullptr ? std::optional(options.random_seed) : std::nullopt) {
@@ -177,6 +183,7 @@ Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   producer_.has_unmarked_records = true;
   producer_.isolator.sent(row.sequence, suspect ? Sent::alone : Sent::in_batch);
   note_row(ports_.journal, row, EventStage::sent, now);
+  trail_.row_taken(row, now);
   ++counters_.events;
   counters_.bytes += size - kRecordOverheadBytes;
   holdup_.release();
@@ -193,7 +200,7 @@ ProduceResult Publisher::produce(const Record& record, const OutgoingRow& row, b
   options.row = &details;
   ProduceResult produced = ports_.sink.produce(record, row.sequence, options, now);
   if (produced || produced.error().reason != RejectReason::too_large) return produced;
-  const std::optional<Record> smaller = without_type_header(record);
+  const std::optional<Record> smaller = without_yielding_headers(record);
   return smaller ? ports_.sink.produce(*smaller, row.sequence, options, now) : produced;
 }
 
@@ -409,6 +416,7 @@ Result<bool> Publisher::dead_letter(const OutgoingRow& row, DeadLetterReason rea
                                      : send_letter(row, letter, now));
   if (taken) {
     holdup_.release();
+    trail_.row_taken(row, now);
     count_letter(letter, row.sequence, error, now);
   }
   return taken;
@@ -444,6 +452,7 @@ void Publisher::count_letter(const DeadLetter& letter, std::uint64_t sequence, c
                          letter.record != nullptr ? letter.record->topic : "", now.wall,
                          letter.reason);
   }
+  trail_.refused(sequence, letter.reason);
   ports_.observer.on_dead_letter(letter.event, letter.row, letter.reason, error);
 }
 
@@ -514,6 +523,7 @@ Error Publisher::letter_topic_failed(Error error) const {
 void Publisher::accepted(const Accepted& report) {
   const std::uint64_t sequence = report.sequence;
   if (ports_.journal != nullptr) ports_.journal->accepted(sequence, report.place);
+  trail_.accepted(sequence, report.place);
   in_broker_log(sequence);
   if (!is_retry(sequence)) {
     tracker_.accepted(sequence);
@@ -523,6 +533,7 @@ void Publisher::accepted(const Accepted& report) {
 void Publisher::delivered(const Delivered& report, Now now) {
   const std::uint64_t sequence = report.sequence;
   if (ports_.journal != nullptr) ports_.journal->settled(sequence, report.place, now.wall);
+  trail_.settled(sequence, report.place, now);
   if (transactions_ == nullptr) {
     in_broker_log(sequence);
   }
@@ -560,6 +571,7 @@ Result<> Publisher::refused(Refused refused, Now now) {
     return {};
   }
   if (is_retry(refused.sequence)) {
+    trail_.retry_failed(refused.sequence, reason_of_refusal(refused.error), now);
     retry_.stop_at(refused.sequence, *ports_.letter_reader, now);
     retry_rejected(refused.error, now);
     return {};
@@ -629,9 +641,7 @@ Result<bool> Publisher::answer(const TurnedDown& report, Now now) {
     answers_->try_again(report.sequence, decision.why, now);
     return true;
   }
-  const DeadLetterReason reason =
-      poison ? reason_of(error, DeadLetterReason::refused) : reason_of_destination(error);
-  OUTRIDER_TRY(const bool answered, dead_letter(report, reason, error, now));
+  OUTRIDER_TRY(const bool answered, dead_letter(report, reason_of_refusal(error), error, now));
   if (answered && !poison) {
     ++counters_.topic_faults;
     ports_.mapper.discount_topic(report.message->record.topic);
@@ -688,6 +698,7 @@ void Publisher::restart_sink(Now now) {
   ports_.sink.restart(now);
   tracker_.producer_lost();
   if (ports_.journal != nullptr) ports_.journal->producer_lost();
+  trail_.producer_lost();
 }
 
 void Publisher::stream_joined(const StreamHandshake::Joined& joined, Now now) {
@@ -696,6 +707,7 @@ void Publisher::stream_joined(const StreamHandshake::Joined& joined, Now now) {
     ports_.journal->rejoined(awaits, joined.settled > 0, now.wall);
     if (joined.first && handshake_.start().after_standby) ports_.journal->took_over(now.wall);
   }
+  trail_.rejoined(tracker_, joined.settled > 0, now);
   producer_.marked = joined.resumed.value_or(producer_.marked);
   counters_.acknowledged += joined.settled;
   if (ports_.letter_writer == nullptr) {
@@ -729,6 +741,7 @@ void Publisher::poll_store(Now now) {
     if (tracker_.under_way(sequence, AckTracker::Place::dead_letters)) {
       tracker_.acknowledge(sequence);
       if (ports_.journal != nullptr) ports_.journal->settled(sequence, {}, now.wall);
+      trail_.settled(sequence, {}, now);
     }
   }
   std::erase_if(producer_.held_for_letter, [&](std::uint64_t held) {
@@ -885,6 +898,7 @@ ProduceResult Publisher::send_retry(const Record& record, Sent how, Now now) {
   if (produced != ProduceStatus::accepted) return produced;
   producer_.isolator.sent(sequence, how);
   retry_.sent();
+  trail_.retry_taken(sequence, letter.event_id, record, now);
   if (ports_.journal != nullptr) {
     ports_.journal->note(sequence, EventStage::sent, details.event, record.topic, now.wall);
   }
@@ -895,8 +909,10 @@ void Publisher::retry_turned_down(const TurnedDown& report, Now now) {
   std::vector<TurnedDown> unsent = answers_->take_followers(report.sequence);
   answers_->drop(report.sequence, now);
   unsent.push_back(report);
+  trail_.retry_failed(report.sequence, reason_of_refusal(report.error), now);
   for (const TurnedDown& each : unsent) {
     producer_.isolator.accepted(each.sequence);
+    trail_.forget(each.sequence);
     // The journal forgets the attempt, so that the event shows as a dead letter again.
     EventJournal* const journal = ports_.journal;
     if (journal != nullptr) journal->note(each.sequence, EventStage::none, {}, {}, now.wall);

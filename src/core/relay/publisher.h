@@ -18,6 +18,7 @@
 #include "core/relay/ack_tracker.h"
 #include "core/relay/dead_letter_record.h"
 #include "core/relay/dead_letter_retry.h"
+#include "core/relay/event_trail.h"
 #include "core/relay/failure_policy.h"
 #include "core/relay/holdup.h"
 #include "core/relay/known_letters.h"
@@ -181,6 +182,7 @@ class Publisher {
   RelayCounters& counters_;
   Traffic& traffic_;
 
+  EventTrail trail_;
   PerProducer producer_;
   RefusalBook refusals_;
   FailurePolicy policy_;

@@ -16,6 +16,7 @@
 namespace outrider {
 
 class EventJournal;
+class EventTracer;
 class Peers;
 class ReceiptStore;
 class SlotReplacement;
@@ -42,6 +43,8 @@ struct RelayPorts {
   TableRecovery* table_recovery = nullptr;
   /// Replaces a lost slot before the relay stops; null if it stays lost.
   SlotReplacement* replacement = nullptr;
+  /// Makes spans of events; null if spans are off.
+  EventTracer* tracer = nullptr;
 };
 
 struct RelayOptions {

@@ -100,6 +100,13 @@ Outcome TransactionHandler::on_begin(const Begin& begin, const Begin& in_wal, No
   return Handled::taken;
 }
 
+/// A row that cannot be mapped must show nothing of the row before it.
+void TransactionHandler::begin_row(std::uint64_t bytes) {
+  row_.event = OutboxEvent{};
+  row_.record.headers.clear();
+  row_bytes_ = bytes;
+}
+
 Outcome TransactionHandler::on_insert(const PendingChange& pending, const Insert& insert, Now now) {
   if (!tracker_.in_transaction()) {
     return outside_transaction("a row");
@@ -113,8 +120,7 @@ Outcome TransactionHandler::on_insert(const PendingChange& pending, const Insert
     return skipped;
   }
   open_.context.index_in_transaction = open_.rows;
-  row_.event = OutboxEvent{};
-  row_bytes_ = bytes_of(insert);
+  begin_row(bytes_of(insert));
   auto mapped = mapper_.map(insert, open_.context, row_);
   if (!mapped || *mapped == MapOutcome::event) {
     return on_row(pending, mapped ? nullptr : &mapped.error(), now);
@@ -133,8 +139,7 @@ Outcome TransactionHandler::on_undecodable(const PendingChange& pending, Now now
   if (open_.settled_before) {
     return skip_settled(true, now);
   }
-  row_.event = OutboxEvent{};
-  row_bytes_ = pending.undecodable->bytes.size();
+  begin_row(pending.undecodable->bytes.size());
   return on_row(pending, &pending.undecodable->error, now);
 }
 
@@ -191,8 +196,7 @@ Outcome TransactionHandler::on_lone_message(const PendingChange& pending,
 }
 
 Result<MapOutcome> TransactionHandler::map_message(const LogicalMessage& message) {
-  row_.event = OutboxEvent{};
-  row_bytes_ = message.content.size();
+  begin_row(message.content.size());
   return mapper_.map_message(message, open_.context, row_);
 }
 
@@ -241,9 +245,7 @@ Outcome TransactionHandler::on_row(const PendingChange& pending, const Error* fa
   }
   if (!pending.undecodable && !handshake_.receipts().identify(pending.change)) return Handled::held;
   if (row->wanted) {
-    if (fault == nullptr) {
-      put_annotations(open_.annotations.headers(), row_.record.headers);
-    }
+    put_annotations(open_.annotations.headers(), row_.record);
     auto taken = publisher_.publish({*row, pending, open_, row_, fault}, now);
     if (!taken) {
       return must_stop(std::move(taken).error());

@@ -43,6 +43,7 @@ class TransactionHandler {
 
  private:
   Outcome on_begin(const Begin& begin, const Begin& in_wal, Now now);
+  void begin_row(std::uint64_t bytes);
   Outcome on_insert(const PendingChange& pending, const Insert& insert, Now now);
   Outcome on_undecodable(const PendingChange& pending, Now now);
   Outcome on_message(const PendingChange& pending, const LogicalMessage& message, Now now);

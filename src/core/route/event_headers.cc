@@ -52,6 +52,11 @@ void EventHeaders::add_trace(std::string_view context_text, KafkaRecord& record)
   if (!trace_.state.empty()) {
     record.headers.push_back({"tracestate", trace_.state});
   }
+  if (with_baggage_ && !trace_.baggage.empty() &&
+      std::ranges::count(record.headers, kBaggageHeader, &RecordHeader::name) == 0) {
+    record.headers.push_back({kBaggageHeader, trace_.baggage});
+    record.baggage_yields = true;
+  }
 }
 
 Result<> EventHeaders::add_cloudevent(const OutboxEvent& event, KafkaRecord& record) {

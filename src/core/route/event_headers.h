@@ -23,7 +23,8 @@ class EventHeaders {
       : cloudevents_(outbox.cloudevents),
         by_aggregate_(route.topic.empty() && route.by == "aggregate_type"),
         sink_sends_type_(route.sink == SinkKind::webhook),
-        with_position_(outbox.position_headers) {}
+        with_position_(outbox.position_headers),
+        with_baggage_(outbox.baggage) {}
 
   /// Completes the headers, and leaves one of each name. `has_type`: the record already carries
   /// the event's type. Errors: `poison`, an event without what a CloudEvent needs.
@@ -40,6 +41,7 @@ class EventHeaders {
   bool by_aggregate_;     ///< The type header is always sent, and replaces a row's own.
   bool sink_sends_type_;  ///< Its messages have a field of their own for the type.
   bool with_position_;
+  bool with_baggage_;
   TraceHeaders trace_;
   std::optional<std::string> time_;
   std::string xid_;

@@ -208,6 +208,8 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
   auto field = [&](std::size_t column) {
     return Field{insert.relation->columns[column], insert.values[column], plan.table};
   };
+  // The headers come first, so that a row with another fault still shows its trace context.
+  Result<> has_headers = fill_headers(plan, insert, record);
   OUTRIDER_TRY(record.topic, topic_of(plan, insert));
   record.key.reset();
   if (layout.aggregate_id) {
@@ -224,7 +226,7 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
   if (layout.partition) {
     OUTRIDER_TRY(record.partition, field_partition(field(*layout.partition)));
   }
-  OUTRIDER_TRY(fill_headers(plan, insert, record));
+  if (!has_headers) return has_headers;
   return event_headers_.add(row.event, context, sends_event_type(layout), record);
 }
 
@@ -272,6 +274,7 @@ Result<> OutboxRecordMapper::fill_headers(const ColumnPlan& plan, const Insert& 
     return Field{insert.relation->columns[column], insert.values[column], plan.table};
   };
   record.headers.clear();
+  record.baggage_yields = false;
   OUTRIDER_TRY(std::optional<std::string_view> id, field_text(field(plan.layout->id)));
   if (!id) {
     return refuse_field(field(plan.layout->id),
@@ -356,6 +359,10 @@ Result<> OutboxRecordMapper::fill_from_message(const EventSource& source, const 
   const MessageReader::Parts& parts = message_.parts();
   KafkaRecord& record = row.record;
   record.headers.clear();
+  record.baggage_yields = false;
+  if (!parts.annotates && parts.id.text) record.headers.push_back({kIdHeader, parts.id.text});
+  // The headers come first, so that a message with another fault still shows its trace context.
+  record.headers.insert(record.headers.end(), parts.headers.begin(), parts.headers.end());
   if (!parts.annotates) {
     if (!parts.id.text) {
       return fail(ErrorKind::poison, "has no \"id\", but consumers need it to identify the event",
@@ -372,7 +379,6 @@ Result<> OutboxRecordMapper::fill_from_message(const EventSource& source, const 
     record.key = keyed ? parts.aggregate_id.text : std::nullopt;
     record.value = parts.payload.text;
     record.value_movable = record.value && message_.owns(*record.value);
-    record.headers.push_back(RecordHeader{kIdHeader, parts.id.text});
   }
   for (const RecordHeader& header : parts.headers) {
     if (header.name == kIdHeader) {
@@ -383,7 +389,6 @@ Result<> OutboxRecordMapper::fill_from_message(const EventSource& source, const 
       return fail(ErrorKind::poison, "has a header with a zero byte in its name",
                   "give the header another name");
     }
-    record.headers.push_back(header);
   }
   stamp(context, record);
   return parts.annotates ? Result<>() : event_headers_.add(row.event, context, false, record);

@@ -42,6 +42,7 @@ class RecordMapper {
  public:
   virtual ~RecordMapper() = default;
 
+  /// After an error, only the record's headers are valid, and they may be incomplete.
   virtual Result<MapOutcome> map(const Insert& insert, const RowContext& context,
                                  MappedRow& row) = 0;
 

@@ -58,6 +58,12 @@ Change PolledBatch::next(const Relation& relation, const PagedTable& table) {
   return Commit{row.position, behind(row.position)};
 }
 
+bool PolledBatch::row_is_late() const {
+  const Row& row = rows_[next_];
+  const bool has_due_time = std::ranges::count(page_.columns, kPolledScheduled) > 0;
+  return attempt_of(row) > 1 || (has_due_time && page_.is_true(row.at, kPolledScheduled));
+}
+
 std::string PolledBatch::table_row() const {
   const std::size_t at = rows_[next_].at;
   return "polled " + page_.value(at, kPolledRelation).value_or(page_.text(0, kPolledRoot)) + " " +

@@ -44,6 +44,8 @@ class PolledBatch {
   Change next(const Relation& relation, const PagedTable& table);
   /// Identifies the row of the Insert that next() just returned, by its table, ctid and version.
   std::string table_row() const;
+  /// Whether that row has failed before, or was written to be sent later.
+  bool row_is_late() const;
   /// Makes next() deliver the batch again, from the position last passed to flush().
   void rewind();
   /// Drops unfinished rows from the batch, so that only finished ones are updated in the table.

@@ -59,6 +59,7 @@ class PollingSource final : public ChangeSource {
   Result<> drive(Now now) override;
   Result<bool> next(Change& change, Now now) override;
   std::string table_row() const override { return batch_.table_row(); }
+  bool row_is_late() const override { return batch_.row_is_late(); }
   void set_reading(bool on) override { reading_ = on; }
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override { finishing_ = true; }

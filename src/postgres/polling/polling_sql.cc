@@ -74,6 +74,13 @@ std::string waits_since_sql(const PolledTable& table) {
       created, is_real_time_sql(due), due);
 }
 
+/// kPolledScheduled. The margin is for an application that writes "now" by its own clock.
+std::string scheduled_sql(const PolledTable& table, const DueTime& due) {
+  return fmt::format(
+      "pg_catalog.date_part('epoch', {}) > coalesce(pg_catalog.date_part('epoch', {}), 0) + 1",
+      due.instant("o."), table.time_sql());
+}
+
 }  // namespace
 
 PollingSql::PollingSql(const PolledTable& table, const SourceConfig& source,
@@ -328,6 +335,9 @@ std::string PollingSql::read_batch(const Turn& turn, const std::string& wanted) 
   std::string values;
   for (std::size_t i = 0; i < columns.size(); ++i) {
     values += fmt::format("o.{} AS c{}, ", quote_always(columns[i].name), i);
+  }
+  if (table_.due) {
+    values += fmt::format("{} AS {}, ", scheduled_sql(table_, *table_.due), kPolledScheduled);
   }
   const std::string attempts = table_.book.notes_refusals()
                                    ? "o.attempts"

@@ -225,5 +225,7 @@ inline constexpr char kPolledVersion[] = "version";
 inline constexpr char kPolledQueue[] = "queue";
 inline constexpr char kPolledAttempts[] = "attempts_so_far";
 inline constexpr char kPolledSince[] = "since";  ///< Microseconds since 1970.
+/// Whether the row was written to be sent later. Only a table with a due time has it.
+inline constexpr char kPolledScheduled[] = "scheduled";
 
 }  // namespace outrider

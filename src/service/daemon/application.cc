@@ -91,6 +91,7 @@ Result<std::unique_ptr<Application>> Application::create(const Config& config,
                                                 app->registry_, access, &app->reloader_);
     app->pipelines_.show_in(*app->routes_);
   }
+  OUTRIDER_TRY(app->pipelines_.export_spans(config.spans));
   for (const PipelineConfig& pipeline : config.pipelines) {
     OUTRIDER_TRY(app->pipelines_.add(pipeline, false));
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <functional>
 
 #include <fmt/format.h>
 
@@ -38,6 +39,13 @@ void PipelineSet::take_commands(ControlCommands* commands, bool has_socket) {
   }
 }
 
+Result<> PipelineSet::export_spans(const SpansConfig& config) {
+  if (options_.dry_run) return {};
+  OUTRIDER_TRY(spans_, SpanExporter::create(loop_, log_, clock_, config));
+  if (spans_) metrics_.spans().show(spans_->counts());
+  return {};
+}
+
 Result<> PipelineSet::check(const PipelineConfig& config) const {
   OUTRIDER_TRY(Pipeline::create(loop_, log_, clock_, config, nullptr, {.without_sink = true}));
   return {};
@@ -45,11 +53,12 @@ Result<> PipelineSet::check(const PipelineConfig& config) const {
 
 Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool on_trial) {
   OUTRIDER_TRY(check_until(config, options_.until));
-  const PipelineStart start{
+  PipelineStart start{
       .defer_sink_error = on_trial || options_.policy == OnPipelineFailure::isolate,
       .journal = options_.dry_run ? nullptr : &events_.open(config.name, clock_.now().wall),
       .address = options_.address,
       .handler_queue = options_.handler_queue};
+  if (spans_) start.emit_span = std::bind_front(&SpanExporter::add, spans_.get());
   OUTRIDER_TRY(auto first, Pipeline::create(loop_, log_, clock_, config,
                                             options_.dry_run ? stdout : nullptr, start));
   Member& member =
@@ -113,6 +122,7 @@ Result<PipelineConfig> PipelineSet::load_for_restart(const std::string& name) {
 }
 
 void PipelineSet::turn(Now now) {
+  if (spans_) spans_->drive(now);
   for (Member& member : members_) {
     if (member.pipeline.release_due()) {
       release(member, now);
@@ -182,7 +192,7 @@ void PipelineSet::end_if_over(Member& member, Now now) {
 }
 
 std::optional<MonoTime> PipelineSet::deadline(Now now) const {
-  std::optional<MonoTime> due;
+  std::optional<MonoTime> due = spans_ ? spans_->deadline() : std::nullopt;
   for (const Member& member : members_) {
     due = earliest(due, member.pipeline.deadline(now));
     // Skip a stopping pipeline's --until-* deadline: it is no longer updated, so once past it would
@@ -228,6 +238,7 @@ void PipelineSet::close(ExitCode code) {
       member.pipeline.release(clock_.now());
     }
   }
+  if (spans_) spans_->flush();
   for (Member& member : members_) {
     member.pipeline.current().wait_closed(end);
   }

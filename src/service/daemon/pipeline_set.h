@@ -19,6 +19,7 @@
 #include "service/daemon/run_end.h"
 #include "service/metrics/pipeline_metrics.h"
 #include "service/pipeline/supervised_pipeline.h"
+#include "service/spans/span_exporter.h"
 
 namespace outrider {
 
@@ -59,6 +60,8 @@ class PipelineSet {
     routes_ = &routes;
     routes.show_events(events_);
   }
+  /// Has the pipelines export spans, if the settings ask for that. Call it before the first add().
+  Result<> export_spans(const SpansConfig& config);
   /// Registers the pipelines with the control socket's `commands`. Null detaches them.
   void take_commands(ControlCommands* commands, bool has_socket);
 
@@ -84,7 +87,8 @@ class PipelineSet {
   /// stopping, a pipeline that failed to start in a reload keeps it alive, so that an operator can
   /// fix that.
   bool over() const;
-  /// Closes the stopped pipelines before the process exits with `code`, and waits for their sinks.
+  /// Closes the stopped pipelines before the process exits with `code`, and waits for their sinks
+  /// and the last spans.
   void close(ExitCode code);
 
  private:
@@ -104,6 +108,7 @@ class PipelineSet {
   ControlCommands* commands_ = nullptr;
   bool has_socket_ = false;
   RecentEvents events_;
+  std::unique_ptr<SpanExporter> spans_;  ///< Null while spans are off.
   std::list<Member> members_;  ///< The pipelines, in the order in which they were added.
   bool stopping_ = false;
 };

@@ -32,7 +32,8 @@ PipelineMetrics::PipelineMetrics(MetricsRegistry& registry, const Clock& clock)
       idle_(registry.add({MetricType::counter, "outbox_loop_idle_seconds_total",
                           "Time that the event loop was idle"})),
       longest_turn_(registry.add({MetricType::gauge, "outbox_loop_longest_turn_seconds",
-                                  "Longest turn of the loop within the last 30 to 60 s"})) {
+                                  "Longest turn of the loop within the last 30 to 60 s"})),
+      spans_(registry) {
   for (const MetricGroup& group : pipeline_metric_groups()) {
     for (const PipelineMetric& metric : group.metrics) {
       families_.push_back({group, metric, register_family(registry, metric)});
@@ -107,6 +108,7 @@ void PipelineMetrics::observe_turn(Now begin, Now end) {
 void PipelineMetrics::collect() {
   const Now now = clock_.now();
   const bool fresh = now.mono - window_begin_ < 2 * kTurnWindow;
+  spans_.collect();
   busy_.set({}, busy_seconds_);
   idle_.set({}, idle_seconds_);
   longest_turn_.set({}, fresh ? std::max(longest_now_, longest_before_) : longest_now_);

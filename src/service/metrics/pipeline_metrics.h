@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "service/metrics/metric_families.h"
+#include "service/metrics/span_metrics.h"
 #include "service/observe/metrics.h"
 #include "service/pipeline/supervised_pipeline.h"
 
@@ -29,6 +30,7 @@ class PipelineMetrics {
   void continue_counters(const SupervisedPipeline& pipeline);
   /// One turn of the loop took from `begin` to `end`; before it, the loop slept.
   void observe_turn(Now begin, Now end);
+  SpanMetrics& spans() { return spans_; }
 
  private:
   struct Registered {
@@ -52,6 +54,7 @@ class PipelineMetrics {
   MetricFamily& busy_;
   MetricFamily& idle_;
   MetricFamily& longest_turn_;
+  SpanMetrics spans_;
   double busy_seconds_ = 0;
   double idle_seconds_ = 0;
   MonoTime last_end_{};

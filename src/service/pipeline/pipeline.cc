@@ -186,6 +186,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   ports.journal = pipeline->journal_ = start.journal;
   pipeline->address_ = std::move(start.address);
   pipeline->handler_queue_ = start.handler_queue;
+  pipeline->attach_tracer(ports, std::move(start.emit_span));
   if (dry_run_out == nullptr && pipeline->source_) pipeline->attach_slot(ports);
   if (dry_run_out == nullptr && needs_dead_letter_table(config)) {
     pipeline->letters_ = make_dead_letter_table(loop, config, *pipeline->source_, observer);
@@ -250,9 +251,23 @@ void Pipeline::attach_polling(RelayPorts& ports) {
   observer_->learn_attempts_from([this](Lsn row) { return polling_->attempt_at(row); });
 }
 
+void Pipeline::attach_tracer(RelayPorts& ports, SpanTracer::Emit emit_span) {
+  emit_span_ = std::move(emit_span);
+  if (emit_span_) tracer_ = std::make_unique<SpanTracer>(config_, emit_span_);
+  ports.tracer = tracer_.get();
+}
+
+/// The stream compares the clocks after the server's answer, and the watch before its query.
+void Pipeline::tell_tracer_of_clock() {
+  const std::chrono::microseconds at_least = source_->clock_ahead();
+  const std::optional<SlotHealth>& health = slot_health();
+  tracer_->set_clock_ahead(at_least, health ? health->clock_ahead : std::max(at_least, {}));
+}
+
 Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& config,
                                                       PipelineStart start) const {
   start.journal = journal_;
+  start.emit_span = emit_span_;
   start.address = address_;
   start.handler_queue = handler_queue_;
   OUTRIDER_TRY(auto next, create(loop_, log_, clock_, config, dry_run_out_, start));
@@ -316,6 +331,7 @@ void Pipeline::turn(Now now) {
       handler_queue_->unattended_since().value_or(now.mono) + kHandlerGrace <= now.mono) {
     relay_->skip_drain();
   }
+  if (tracer_ && source_) tell_tracer_of_clock();
   relay_->turn(now);
   // An error closes the reader, and the next stream takes a new snapshot.
   if (RowReader* const reader = resting_reader()) (void)reader->drive(now);

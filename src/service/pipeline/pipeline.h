@@ -36,6 +36,7 @@
 #include "service/pipeline/relay_log.h"
 #include "service/pipeline/republish.h"
 #include "service/pipeline/stall_watch.h"
+#include "service/spans/span_tracer.h"
 #include "sinks/kafka/producer.h"
 
 namespace outrider {
@@ -68,6 +69,7 @@ struct PipelineStart {
   EventJournal* journal = nullptr;
   std::string address = {};  ///< How operators reach this process; its successors inherit it.
   HandlerQueue* handler_queue = nullptr;  ///< Of a service; its successors inherit that too.
+  SpanTracer::Emit emit_span = {};  ///< Empty while spans are off; its successors inherit it.
 };
 
 /// No acknowledgement, or no progress of the source, for limits.stall_timeout_ms.
@@ -102,7 +104,7 @@ class Pipeline {
   /// Rows that are still in the tables, once more (pipeline/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
     return Republish::create(loop_, log_, clock_, config_, relay_.get(), order, reconciler_,
-                             handler_queue_);
+                             handler_queue_, emit_span_);
   }
 
   void turn(Now now);
@@ -239,9 +241,11 @@ class Pipeline {
   Result<ChangeSource*> make_source(bool dry_run);
   void attach_slot(RelayPorts& ports);
   void attach_polling(RelayPorts& ports);
+  void attach_tracer(RelayPorts& ports, SpanTracer::Emit emit_span);
   Result<ChangeSource*> add_receipts(ChangeSource& source);
   void observe_letters(Now now);
   bool awaits_handler_to_stop() const;
+  void tell_tracer_of_clock();
   std::optional<Lsn> cleaned_until() const;
 
   EventLoop& loop_;
@@ -252,6 +256,8 @@ class Pipeline {
   EventJournal* journal_ = nullptr;
   std::string address_;
   HandlerQueue* handler_queue_ = nullptr;
+  SpanTracer::Emit emit_span_;
+  std::unique_ptr<SpanTracer> tracer_;
   std::uint64_t observed_open_ = 0;  ///< The attempt for which a standby has opened the letters.
   std::unique_ptr<RelayLog> observer_;
   std::unique_ptr<PipelineMeter> meter_;

@@ -185,6 +185,7 @@ struct Republish::Parts {
   std::unique_ptr<SchemaRegistry> registry;
   std::unique_ptr<RecordMapper> mapper;
   PassedOver passed_over;
+  std::unique_ptr<SpanTracer> tracer;
   std::unique_ptr<Relay> relay;
   Now now{};
   std::optional<Error> count_error;
@@ -200,7 +201,8 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
                                                      const PipelineConfig& given, const Relay* live,
                                                      const RepublishOrder& order,
                                                      std::weak_ptr<Reconciler> reconciler,
-                                                     HandlerQueue* handler_queue) {
+                                                     HandlerQueue* handler_queue,
+                                                     const SpanTracer::Emit& emit_span) {
   const PipelineConfig config = with_native_columns(given);
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
   OUTRIDER_TRY(TableRule tables, tables_of(config.outbox, order));
@@ -234,11 +236,13 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
     if (wants_receipts(config)) {
       parts->receipts = std::make_unique<ReceiptTable>(loop, config, dsn, note, nullptr);
     }
-    parts->relay = std::make_unique<Relay>(
-        relay_options(config),
-        RelayPorts{*parts->source, parts->sink->events(), parts->sink->checkpoints(),
-                   *parts->mapper, observer, &parts->passed_over, nullptr, nullptr,
-                   parts->receipts.get()});
+    if (emit_span) parts->tracer = std::make_unique<SpanTracer>(config, emit_span);
+    RelayPorts ports{*parts->source, parts->sink->events(), parts->sink->checkpoints(),
+                     *parts->mapper, observer};
+    ports.letter_writer = &parts->passed_over;
+    ports.receipts = parts->receipts.get();
+    ports.tracer = parts->tracer.get();
+    parts->relay = std::make_unique<Relay>(relay_options(config), ports);
     parts->passed_over.receipts = &parts->relay->receipts();
   }
   return std::unique_ptr<Republish>(new Republish(std::move(parts)));

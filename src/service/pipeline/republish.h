@@ -18,6 +18,7 @@
 #include "base/result.h"
 #include "config/config.h"
 #include "service/observe/log.h"
+#include "service/spans/span_tracer.h"
 
 namespace outrider {
 
@@ -57,7 +58,8 @@ class Republish {
                                                    const PipelineConfig& config, const Relay* live,
                                                    const RepublishOrder& order,
                                                    std::weak_ptr<Reconciler> reconciler = {},
-                                                   HandlerQueue* handler_queue = nullptr);
+                                                   HandlerQueue* handler_queue = nullptr,
+                                                   const SpanTracer::Emit& emit_span = {});
   ~Republish();
 
   /// Go on; each turn until it is done.

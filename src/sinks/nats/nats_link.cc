@@ -193,12 +193,12 @@ natsStatus publish_nats(natsConnection* connection, const Message& message,
   return added == NATS_OK ? natsConnection_PublishMsg(connection, raw) : added;
 }
 
-/// Leaves out the type header if the message exceeds max_payload with it.
+/// Leaves out the headers that yield if the message exceeds max_payload with them.
 natsStatus publish_fitting_nats(natsConnection* connection, const Message& message,
                                 const std::string& reply, const NatsConfig& config) {
   const natsStatus status = publish_nats(connection, message, reply, config);
   if (status != NATS_MAX_PAYLOAD) return status;
-  std::optional<Record> record = without_type_header(message.record);
+  std::optional<Record> record = without_yielding_headers(message.record);
   if (!record) return status;
   Message smaller;
   smaller.record = std::move(*record);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/base64.h"
@@ -170,7 +171,11 @@ SqsEntry make_sqs_entry(const Record& record, std::string_view identity, const S
   }
   const bool queue_names_topic = target.per_topic && is_alnum_or(record.topic, "._-");
   if (!queue_names_topic && !record.topic.empty()) attributes.add(kTopicAttribute, record.topic);
-  add_headers(record.headers, record.type_header_yields, attributes);
+  std::vector<RecordHeader> headers = record.headers;
+  if (record.baggage_yields && headers.size() > attributes.room()) {
+    remove_header(headers, kBaggageHeader);
+  }
+  add_headers(std::move(headers), record.type_header_yields, attributes);
   attributes.append_to(entry);
   return entry;
 }

@@ -1,4 +1,7 @@
 // The webhook driver, which validates settings, creates the transport and runs doctor's checks.
+#include <algorithm>
+
+#include "base/text.h"
 #include "config/secrets.h"
 #include "sinks/keyed/keyed_driver.h"
 #include "sinks/webhook/doctor.h"
@@ -40,6 +43,9 @@ class WebhookDriver final : public KeyedDriver {
   Result<std::unique_ptr<Transport>> make_transport(const SinkContext& context) const override {
     WebhookConfig config = context.config.webhook;
     config.patience_ms = fitting_patience_ms(context.config, config.patience_ms);
+    const auto is_baggage = [](const auto& header) { return to_lower(header.first) == "baggage"; };
+    config.sends_baggage =
+        context.config.outbox.baggage && std::ranges::none_of(config.headers, is_baggage);
     return make_webhook_transport(context.loop, config, resolve_secret);
   }
 };

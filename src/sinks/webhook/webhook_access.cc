@@ -139,10 +139,6 @@ std::unique_ptr<HttpCall> call_to(const std::string& url, const WebhookAccess& a
 
 }  // namespace
 
-bool is_header_text(std::string_view text) {
-  return std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
-}
-
 Result<WebhookAccess> WebhookAccess::of(const WebhookConfig& config,
                                         const WebhookSecrets& resolve) {
   WebhookAccess access;

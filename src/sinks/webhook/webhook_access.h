@@ -51,7 +51,4 @@ struct WebhookAccess {
   std::string version;
 };
 
-/// Returns true if `text` can stand in a header's line as it is.
-bool is_header_text(std::string_view text);
-
 }  // namespace outrider

@@ -21,6 +21,7 @@ namespace {
 using Sha256 = std::array<unsigned char, 32>;
 
 constexpr std::size_t kLargeBodyBytes = 1'024;
+constexpr std::size_t kBaggageBytesMax = 8'192;  // W3C Baggage allows dropping a longer one.
 constexpr std::string_view kNameMarks = "-._!#$&'*+^`|~";
 /// What CloudEvents leaves unencoded in a value: visible ASCII except '"' and '%'.
 constexpr std::string_view kValueMarks = "-._:/,=+!#$&'()*;<>?@[\\]^`{|}~";
@@ -84,6 +85,10 @@ std::string_view add_event_headers(std::string& out, const Message& message,
       add_value(out.append(name), *value, false);
     } else {
       add_prefixed(out, name, *value, config);
+    }
+    // The prefixed header stays, because a receiver may rely on it.
+    if (config.sends_baggage && name == "baggage" && plain && value->size() <= kBaggageBytesMax) {
+      add_value(out.append(name), *value, false);
     }
   }
   return content_type.empty() ? data_content_type : content_type;

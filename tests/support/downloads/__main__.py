@@ -12,6 +12,7 @@ _DOWNLOADS = {
     "librdkafka": "downloads.shipped_librdkafka:fetch",
     "nats": "downloads.nats_tools:fetch",
     "nginx": "servers.nginx:fetch",
+    "otlp": "servers.span_collector:fetch",
     "patroni": "servers.patroni:fetch",
     "postgres": "servers.postgres_majors:fetch",
     "promtool": "downloads.promtool:fetch",

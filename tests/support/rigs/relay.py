@@ -68,9 +68,10 @@ def pipeline(dsn, bootstrap_servers, *, name="test", slot="outrider", plugin="au
 
 
 def environment():
-    """Ours without the OUTRIDER_ variables of the tests: the relay reads each as an option."""
+    """Ours without the OUTRIDER_ variables of the tests: the relay reads each as an option. Without
+    the OTEL_ variables too, which would send a test's spans to the machine's own collector."""
     return {name: value for name, value in os.environ.items()
-            if not name.startswith("OUTRIDER_")}
+            if not name.startswith(("OUTRIDER_", "OTEL_"))}
 
 
 class Relay(OwnedProcess):

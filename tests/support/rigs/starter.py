@@ -63,10 +63,10 @@ class Starter:
         checks = json.loads(self.command("doctor", "--json", *flags, code=None).stdout)["checks"]
         return next(check for check in checks if check["number"] == number)
 
-    def start(self):
+    def start(self, **variables):
         self._relay = subprocess.Popen(
             [binary(), "run", "-c", self.file],
-            env=self._environment,
+            env=self._environment | variables,
             preexec_fn=cleanup.child_setup(),
         )
 

@@ -277,7 +277,7 @@ constexpr KeyRule kRouterKeys[] = {
                take_trace_column),
     custom_key("tracing.span.context.format", kHonoured, "properties or json; see Tracing",
                take_trace_format),
-    custom_key("tracing.operation.name", kIgnored, "names a span, and none are made",
+    custom_key("tracing.operation.name", kIgnored, "names a span of Debezium's; see Tracing",
                take_span_name),
     custom_key("tracing.with.context.field.only", kIgnored,
                "a row without a trace context gets no trace headers either way; see Tracing",

@@ -53,6 +53,7 @@ struct WebhookConfig {
   std::string content_type = "application/json";
   std::string header_prefix = "outrider-header-";
   bool base64_headers = false;
+  bool sends_baggage = false;  ///< Not an option: it follows outbox.baggage.
   WebhookFormat format = WebhookFormat::native;
   WebhookOauthConfig oauth;
 };

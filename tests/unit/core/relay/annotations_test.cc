@@ -21,9 +21,10 @@ TEST(Annotations, LaterOnesReplaceEarlierOnesOfTheSameName) {
 }
 
 TEST(Annotations, AnEventsOwnHeaderCountsMore) {
-  std::vector<RecordHeader> headers = {{"id", "7"}, {"a", "own"}};
-  put_annotations(std::vector<RecordHeader>{{"a", "1"}, {"b", "2"}}, headers);
-  EXPECT_EQ(text_of(headers), "id=7 a=own b=2 ");
+  Record record;
+  record.headers = {{"id", "7"}, {"a", "own"}};
+  put_annotations(std::vector<RecordHeader>{{"a", "1"}, {"b", "2"}}, record);
+  EXPECT_EQ(text_of(record.headers), "id=7 a=own b=2 ");
 }
 
 TEST(Annotations, AreBoundedAndKeepWhatTheyHadWhenTheyRefuse) {

@@ -41,6 +41,19 @@ class SqsEntryTest : public ::testing::Test {
   Record record_;
 };
 
+TEST_F(SqsEntryTest, YieldingBaggageTakesNoOtherHeadersAttribute) {
+  record_.baggage_yields = true;
+  constexpr std::string_view kNames = "abcdefghijkl";
+  for (std::size_t count = 1; count <= kNames.size(); ++count) {
+    record_.headers.push_back({kNames.substr(count - 1, 1), "v"});
+    Attributes expected = attributes();
+    if (count < 10) expected["baggage"] = "a=1";
+    record_.headers.insert(record_.headers.begin(), {"baggage", "a=1"});
+    EXPECT_EQ(attributes(), expected) << count;
+    record_.headers.erase(record_.headers.begin());
+  }
+}
+
 TEST_F(SqsEntryTest, AYieldingTypeTakesNoOtherHeadersAttribute) {
   record_.type_header_yields = true;
   constexpr std::string_view kNames = "abcdefghijkl";
