@@ -1,4 +1,5 @@
-# Inside another project (add_subdirectory, FetchContent) there is only the C++ client.
+# Inside another project (add_subdirectory, FetchContent) there is only the C++ client, and on
+# request the relay as a library.
 if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   add_subdirectory(packaging/client)
   return()
@@ -16,6 +17,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 option(OUTRIDER_EMBEDDED "Build Outrider::embedded, the relay as a shared library" ON)
+option(OUTRIDER_EMBEDDED_ONLY "Build that library without the program" OFF)
 option(OUTRIDER_TESTS "Build the tests" OFF)
 option(OUTRIDER_FUZZ "Build the fuzzers with libFuzzer (clang)" OFF)
 option(OUTRIDER_SHIP "Harden and fully optimise, as for the packages" OFF)
@@ -47,8 +49,8 @@ endif()
 if(OUTRIDER_WERROR)
   add_compile_options(-Werror)
 endif()
-if(OUTRIDER_SHIP)
-  set(OUTRIDER_EMBEDDED OFF)  # The shipped program's flags suit no shared library.
+if(OUTRIDER_EMBEDDED_ONLY AND (OUTRIDER_TESTS OR NOT OUTRIDER_EMBEDDED))
+  message(FATAL_ERROR "OUTRIDER_EMBEDDED_ONLY needs OUTRIDER_EMBEDDED=ON and OUTRIDER_TESTS=OFF")
 endif()
 if(OUTRIDER_EMBEDDED)
   # The program and the library share their objects. The library exports only its API, so the
@@ -77,7 +79,9 @@ endif()
 find_package(PkgConfig REQUIRED)
 find_package(tl-expected REQUIRED)
 find_package(fmt REQUIRED)
-find_package(CLI11 REQUIRED)
+if(NOT OUTRIDER_EMBEDDED_ONLY)
+  find_package(CLI11 REQUIRED)
+endif()
 
 # Checking the format strings costs compile time, so only the builds of CI do it.
 if(NOT OUTRIDER_WERROR AND fmt_VERSION VERSION_LESS 10)
@@ -87,25 +91,40 @@ endif()
 file(GLOB sinks CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}/src src/sinks/*/CMakeLists.txt)
 list(TRANSFORM sinks REPLACE "/CMakeLists.txt$" "")
 
+set(modules base base/loop base/net base/aws base/crash
+            config
+            core/decode core/route core/checkpoint core/relay
+            formats/debezium formats/registry
+            postgres
+            ${sinks}
+            service/observe service/control service/spans
+            service/pipeline service/metrics service/admin
+            service/daemon
+            commands)
+if(OUTRIDER_EMBEDDED_ONLY)
+  list(REMOVE_ITEM modules base/crash sinks/nats sinks/rabbitmq commands)
+endif()
+
 include(cmake/modules.cmake)
-foreach(folder base base/loop base/net base/aws base/crash
-               config
-               core/decode core/route core/checkpoint core/relay
-               formats/debezium formats/registry
-               postgres
-               ${sinks}
-               service/observe service/control service/spans
-               service/pipeline service/metrics service/admin
-               service/daemon
-               commands)
+foreach(folder ${modules})
   add_subdirectory(src/${folder})
 endforeach()
 
 if(OUTRIDER_EMBEDDED)
   add_subdirectory(src/service/embedded)
+  set(OUTRIDER_LIBRARY $<TARGET_FILE:outrider_embedded>)
   unset(CMAKE_POSITION_INDEPENDENT_CODE)  # The tests' programs share precompiled headers.
 endif()
 
+set(OUTRIDER_ROOT ${PROJECT_SOURCE_DIR})
+include(cmake/version.cmake)
+outrider_version(${OUTRIDER_ROOT})
+if(OUTRIDER_EMBEDDED_ONLY)
+  include(GNUInstallDirs)
+  include(packaging/client/install.cmake)
+  include(packaging/embedded/install.cmake)
+  return()
+endif()
 include(cmake/packaging.cmake)
 
 if(OUTRIDER_TESTS)

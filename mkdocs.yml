@@ -71,6 +71,7 @@ nav:
       - docs/guides/cpp.md
       - docs/guides/embedding.md
       - docs/examples/order-service/README.md
+      - docs/examples/parcel-service/README.md
       - docs/guides/scheduled-events.md
       - docs/guides/polling.md
       - docs/guides/change-over.md

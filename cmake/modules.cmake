@@ -77,6 +77,7 @@ function(outrider_compile_unit target group)
     set(header ${PROJECT_BINARY_DIR}/CMakeFiles/${unit_PRELUDE}.dir/cmake_pch.hxx)
     set(precompiled ${header}.gch)
     list(APPEND flags -Winvalid-pch -include ${header})
+    add_dependencies(${target} ${unit_PRELUDE})  # Make knows no rule of another folder.
   endif()
   set_source_files_properties(
     ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx

@@ -4,13 +4,13 @@
 # with a binary that is there already (OUTRIDER_PROGRAM, OUTRIDER_ROOT; OUTRIDER_BUNDLE is the folder
 # with its libraries, SBOM and notices). Files below /etc and /usr/lib/systemd are for a package: a
 # plain `cmake --install` leaves them out.
+#
+# OUTRIDER_LIBRARY is the file of Outrider::embedded, if there is one. For a package, it lies in the
+# folder that packaging/library.py has made.
 include(GNUInstallDirs)
 if(NOT OUTRIDER_PROGRAM)
   # The root build.
-  set(OUTRIDER_ROOT ${CMAKE_SOURCE_DIR})
   set(OUTRIDER_PROGRAM $<TARGET_FILE:outrider>)
-  include(${OUTRIDER_ROOT}/cmake/version.cmake)
-  outrider_version(${OUTRIDER_ROOT})
 endif()
 
 set(doc ${CMAKE_INSTALL_DATADIR}/doc/outrider)
@@ -46,9 +46,21 @@ install(CODE "set(OUTRIDER_CHANGELOG \"${OUTRIDER_ROOT}/docs/CHANGELOG.md\")" CO
 install(SCRIPT ${OUTRIDER_ROOT}/packaging/install-generated.cmake COMPONENT program)
 
 include(${OUTRIDER_ROOT}/packaging/client/install.cmake)
-install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples/order-service DESTINATION ${doc}-dev/examples
-        COMPONENT dev)
+install(DIRECTORY ${OUTRIDER_ROOT}/docs/examples/order-service
+                  ${OUTRIDER_ROOT}/docs/examples/parcel-service
+        DESTINATION ${doc}-dev/examples COMPONENT dev)
 install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc}-dev COMPONENT dev)
+
+if(OUTRIDER_LIBRARY AND OUTRIDER_PACKAGE)
+  # The library suits only the distribution that it was built on, so the portable formats lack it.
+  set(OUTRIDER_ONLY_ON_REQUEST EXCLUDE_FROM_ALL)
+  get_filename_component(library_folder ${OUTRIDER_LIBRARY} DIRECTORY)
+  install(FILES ${library_folder}/outrider.spdx.json ${library_folder}/THIRD-PARTY-NOTICES.txt
+          DESTINATION ${doc}-dev COMPONENT embedded EXCLUDE_FROM_ALL)
+endif()
+if(OUTRIDER_LIBRARY)
+  include(${OUTRIDER_ROOT}/packaging/embedded/install.cmake)
+endif()
 
 if(NOT OUTRIDER_PACKAGE)
   set(outside EXCLUDE_FROM_ALL)
@@ -102,10 +114,19 @@ endforeach()
 
 set(CPACK_DEBIAN_DEV_PACKAGE_NAME outrider-dev)
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_DEV_PACKAGE_ARCHITECTURE all)
 set(CPACK_DEBIAN_DEV_DESCRIPTION "headers for services that write or consume outbox events
 An event in the transaction of a libpq connection, and a consumer of Kafka in
-which each event has its effect in PostgreSQL exactly once. Headers only, C++17,
-with a sample. The relay itself does not need this package.")
+which each event has its effect in PostgreSQL exactly once. These are C++17
+headers, with samples. The relay itself does not need this package.")
 set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libpq-dev, librdkafka-dev")
+if(OUTRIDER_LIBRARY AND OUTRIDER_PACKAGE)
+  list(APPEND CPACK_COMPONENTS_ALL embedded)
+  set(CPACK_COMPONENT_EMBEDDED_GROUP dev)
+  string(APPEND CPACK_DEBIAN_DEV_DESCRIPTION "
+It also has the relay as a library, which needs the recommended packages.")
+  # As dependencies they would keep the headers from every other release of the distribution.
+  file(STRINGS ${library_folder}/needed-packages CPACK_DEBIAN_DEV_PACKAGE_RECOMMENDS)
+else()
+  set(CPACK_DEBIAN_DEV_PACKAGE_ARCHITECTURE all)
+endif()
 include(CPack)

@@ -1,4 +1,5 @@
-# outrider_version(<source dir>) sets OUTRIDER_VERSION for the binary and the packages.
+# outrider_version(<source dir>) sets OUTRIDER_VERSION for the binary and the packages, and
+# OUTRIDER_SOVERSION for the library.
 #
 # The release number is written once, in the chart, because Helm cannot read it from another file.
 # A checkout appends its number of commits and its hash, as in 1.2.3+412.gabcdef0: dpkg and rpm sort
@@ -34,4 +35,7 @@ function(outrider_version directory)
     endif()
   endif()
   set(OUTRIDER_VERSION "${version}" PARENT_SCOPE)
+  # The library's API is experimental, so each minor release has a SONAME of its own.
+  string(REGEX MATCH "^[0-9]+[.][0-9]+" minor_release "${version}")
+  set(OUTRIDER_SOVERSION "${minor_release}" PARENT_SCOPE)
 endfunction()

@@ -5,5 +5,6 @@
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 [[ $# == 1 ]] || die "usage: build-deb.sh OUTPUT_FOLDER"
 output=$(realpath -m "$1")
-"$ROOT/dev" package "$output"
+# The image has no use for the library, which would double the time.
+OUTRIDER_LIBRARY="" "$ROOT/dev" package "$output"
 echo "$output"/outrider_*.deb

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Makes the .deb of a binary that was built, and outrider-dev's: make-deb.sh BINARY OUTPUT_FOLDER
+# Makes the .deb of a binary that was built, and outrider-dev's, with Outrider::embedded if given:
+# make-deb.sh BINARY OUTPUT_FOLDER [LIBRARY]
 #
 # Needs cmake, python3, dpkg-dev, binutils and file. Prints the paths, the relay's last.
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
-[[ $# == 2 ]] || die "usage: make-deb.sh BINARY OUTPUT_FOLDER"
-prepare "$1" "$2"
+[[ $# == [23] ]] || die "usage: make-deb.sh BINARY OUTPUT_FOLDER [LIBRARY]"
+prepare "$@"
 make_deb

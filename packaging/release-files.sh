@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# All that a release consists of: release-files.sh BINARY OUTPUT_FOLDER
+# All that a release consists of: release-files.sh BINARY OUTPUT_FOLDER [LIBRARY]
 #
 # Tarball, .deb and .rpm with the same binary and libraries in each, its debug symbols, the SBOM,
 # the third-party notices, the deployment files with the source, and SHA256SUMS over them.
+# LIBRARY is the file of Outrider::embedded, for the .deb of outrider-dev.
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
-[[ $# == 2 ]] || die "usage: release-files.sh BINARY OUTPUT_FOLDER"
+[[ $# == [23] ]] || die "usage: release-files.sh BINARY OUTPUT_FOLDER [LIBRARY]"
 
 # pack <file name> <tar argument…>
 pack() {
@@ -47,7 +48,7 @@ make_deployment_files() {
 }
 
 command -v rpmbuild >/dev/null || die "install rpmbuild (package rpm or rpm-build)"
-prepare "$1" "$2"
+prepare "$@"
 rm -f "$OUTPUT"/outrider* "$OUTPUT"/THIRD-PARTY-NOTICES.txt "$OUTPUT"/SHA256SUMS
 make_deb >/dev/null
 make_rpm
@@ -64,6 +65,8 @@ for library in rabbitmq-c:RabbitMQ nats.c:NATS; do
     echo "release-files.sh: these packages lack the ${library#*:} sink;" \
       "see docs/guides/installation.md" >&2
 done
+[[ -n ${3:-} ]] ||
+  echo "release-files.sh: outrider-dev lacks the relay as a library; see docs/guides/embedding.md" >&2
 if [[ $KIND != portable ]]; then
   echo "release-files.sh: these packages need this system's libraries; for portable ones with a" \
     "current librdkafka, run ./dev package with micromamba or conda on the PATH" >&2

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""SPDX SBOM and third-party notices of a binary, from the records of conda and dpkg.
+"""SPDX SBOM and third-party notices of the program or the library, from the records of conda and dpkg.
 
 Usage: sbom.py BINARY VERSION OUTPUT_FOLDER [SHIPPED_BINARY]. Writes outrider.spdx.json (SPDX 2.3)
 with every package whose library the binary loads, directly or not, and every package whose headers
@@ -22,7 +22,9 @@ import origins
 # Compiled into the binary: headers only, or a static library.
 COMPILED_IN = ("libcli11-dev", "libexpected-dev", "libspdlog-dev", "libfmt-dev",
                "rapidjson-dev", "libutfcpp-dev", "prometheus-cpp-dev", "libstdc++-*-dev")
-COMPILED_IN_CONDA = ("cli11", "cpp-expected", "rapidjson", "utfcpp")
+COMPILED_IN_CONDA = ("cli11", "cpp-expected", "rapidjson", "spdlog", "utfcpp")
+# The library has no command line.
+ONLY_IN_PROGRAM = "libcli11-dev"
 # conda-forge's package has no licence file; the header begins with the text.
 LICENCE_IN_HEADER = {"utfcpp": "include/utf8.h"}
 SPDX_EXPRESSION = r"[\w.+-]+( (AND|OR|WITH) [\w.+-]+)*"
@@ -96,6 +98,10 @@ def built_from_source(prefix):
     return found
 
 
+def is_library(binary):
+    return ".so" in Path(binary).suffixes
+
+
 def packages(binary):
     libraries = origins.libraries(binary)
     portable = origins.portable(libraries)
@@ -109,7 +115,8 @@ def packages(binary):
     else:
         owners = origins.debian_owners([library.path for library in libraries if not library.conda])
         found += debian_packages(owners, "DYNAMIC_LINK")
-        found += debian_packages(COMPILED_IN, "STATIC_LINK")
+        found += [one for one in debian_packages(COMPILED_IN, "STATIC_LINK")
+                  if not (is_library(binary) and one["name"] == ONLY_IN_PROGRAM)]
     return sorted(found, key=lambda one: (one["name"], one["supplier"]))
 
 
@@ -125,7 +132,8 @@ def sbom(binary, version, found):
     own = {"SPDXID": "SPDXRef-outrider", "name": "outrider", "versionInfo": version,
            "downloadLocation": "NOASSERTION", "filesAnalyzed": False,
            "licenseConcluded": "Apache-2.0", "licenseDeclared": "Apache-2.0",
-           "copyrightText": "NOASSERTION", "primaryPackagePurpose": "APPLICATION",
+           "copyrightText": "NOASSERTION",
+           "primaryPackagePurpose": "LIBRARY" if is_library(binary) else "APPLICATION",
            "checksums": [{"algorithm": "SHA256", "checksumValue": digest}]}
     others = [{"SPDXID": spdx_id(one), "name": one["name"], "versionInfo": one["version"],
                "downloadLocation": "NOASSERTION", "filesAnalyzed": False,

@@ -1,4 +1,4 @@
-# The C++ client alone; nothing of the relay is configured or built.
+# The C++ client alone; nothing of the relay is configured or built, unless OUTRIDER_EMBEDDED asks.
 #
 # Inside another project (add_subdirectory or FetchContent of the repository) it defines the
 # targets. As a project of its own it installs the headers for find_package and pkg-config:
@@ -21,4 +21,9 @@ if(NOT TARGET Outrider::emit)
   message(FATAL_ERROR "${missing}")
 elseif(missing)
   message(STATUS "${missing}")
+endif()
+
+option(OUTRIDER_EMBEDDED "Also define Outrider::embedded, the relay as a shared library" OFF)
+if(OUTRIDER_EMBEDDED AND NOT TARGET Outrider::embedded)
+  include(../embedded/external_build.cmake)
 endif()

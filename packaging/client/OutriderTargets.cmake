@@ -1,4 +1,4 @@
-# Outrider::emit and Outrider::inbox, for find_package() and add_subdirectory() alike.
+# Outrider::emit, Outrider::inbox and Outrider::embedded, for find_package() and add_subdirectory() alike.
 #
 # The targets are imported and global: any directory may link them, and so may a library that its
 # project exports.
@@ -53,4 +53,19 @@ or add its prefix to CMAKE_PREFIX_PATH" PARENT_SCOPE)
     target_link_libraries(Outrider::inbox INTERFACE Outrider::emit Outrider::rdkafka
                           $<$<PLATFORM_ID:Linux,FreeBSD>:-pthread>)
   endif()
+endfunction()
+
+# Defines Outrider::embedded for a library file that is named as its SONAME.
+function(_outrider_add_embedded include_dir library)
+  if(TARGET Outrider::embedded)
+    return()
+  endif()
+  get_filename_component(library "${library}" ABSOLUTE)
+  get_filename_component(soname "${library}" NAME)
+  add_library(Outrider::embedded SHARED IMPORTED GLOBAL)
+  set_target_properties(Outrider::embedded PROPERTIES IMPORTED_LOCATION "${library}"
+                                                      IMPORTED_SONAME "${soname}")
+  target_compile_features(Outrider::embedded INTERFACE cxx_std_17)
+  target_include_directories(Outrider::embedded INTERFACE "${include_dir}")
+  target_link_libraries(Outrider::embedded INTERFACE -pthread)
 endfunction()

@@ -38,7 +38,7 @@ command_build() {
     conda*) ;;
     # The folder may have the tests too.
     release) setup build; [[ $# -gt 1 ]] || set -- release outrider ;;
-    ship) setup build ;;
+    ship*) setup build ;;
     clang | fuzz) setup clang ;;
     *) setup test ;;
   esac

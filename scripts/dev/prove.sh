@@ -20,6 +20,9 @@ command_prove() {
     export OUTRIDER_BIN=$PWD/build/release/src/app/outrider
   fi
   if [[ " $* " == *" drain "* || " $* " == *" all "* ]]; then build release bench_programs; fi
+  if [[ " $* " =~ " "(parcel-service|all)" " && " $* " == *" --short "* ]]; then
+    build release outrider_embedded
+  fi
   if [[ " $* " == *" simulator "* || " $* " == *" all "* ]]; then build "$PRESET" simulators; fi
   run "$PYTHON" tests/e2e/prove.py "$@"
 }

@@ -15,6 +15,11 @@ if(TARGET outrider_embedded)
   set_target_properties(scripted_service PROPERTIES CXX_STANDARD 17)
   target_link_libraries(scripted_service PRIVATE Outrider::embedded)
   add_dependencies(suite scripted_service)
+
+  # The proof builds the example as a project of its own. This target gives the linter its flags.
+  add_library(parcel_service OBJECT EXCLUDE_FROM_ALL
+              ${PROJECT_SOURCE_DIR}/docs/examples/parcel-service/parcel_service.cc)
+  target_link_libraries(parcel_service PRIVATE Outrider::embedded outrider_postgres)
 endif()
 
 add_subdirectory(harness)

@@ -12,9 +12,13 @@ outrider_link_hot_objects(outrider_embedded EXCEPT rabbitmq nats)
 # A helper thread may outlive the last relay, so the library is never unloaded.
 set(exports ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 target_link_options(outrider_embedded PRIVATE LINKER:--version-script=${exports}
-                                              LINKER:--as-needed LINKER:-z,nodelete)
+                                              LINKER:--as-needed LINKER:-z,nodelete
+                                              LINKER:--build-id=sha1)
 if(NOT OUTRIDER_SANITIZE)
   target_link_options(outrider_embedded PRIVATE LINKER:--no-undefined)
 endif()
+include(${PROJECT_SOURCE_DIR}/cmake/version.cmake)
+outrider_version(${PROJECT_SOURCE_DIR})
 set_target_properties(outrider_embedded PROPERTIES OUTPUT_NAME outrider-embedded
+                      SOVERSION ${OUTRIDER_SOVERSION}
                       LINK_DEPENDS ${exports} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)

@@ -157,6 +157,7 @@ def _check_libraries(prefix, programs):
         "no RabbitMQ sink"
     )
     assert listed.get("nats.c", "").startswith(versions["nats.c"] + "-"), "no NATS sink"
+    assert "spdlog" in listed, "its headers are compiled in"
     notices = (documents / "THIRD-PARTY-NOTICES.txt").read_text()
     assert all(f"\n{p['name']} {p['versionInfo']}\n" in notices for p in others)
     assert "Alan Antonuk" in notices, "rabbitmq-c's copyright is missing"

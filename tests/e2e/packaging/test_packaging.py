@@ -16,7 +16,7 @@ import pytest
 
 from support import cleanup, named_pages
 from support.markdown import dead_links
-from support.packaging import debian_package, deploy_files, packaged_failures
+from support.packaging import debian_package, deploy_files, embedded_library, packaged_failures
 from support.released_values import REVISIONS
 from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, ROOT, Relay, binary, pipeline
 
@@ -270,8 +270,8 @@ def test_a_wrong_configuration_is_never_ready(manager, tmp_path):
 @pytest.fixture(scope="module")
 def release(tmp_path_factory):
     folder = str(tmp_path_factory.mktemp("release"))
-    done = subprocess.run([os.path.join(ROOT, "packaging", "release-files.sh"), binary(), folder],
-                          capture_output=True, text=True, check=False)
+    done = subprocess.run([os.path.join(ROOT, "packaging", "release-files.sh"), binary(), folder,
+                           embedded_library.built()], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return folder
 
@@ -304,7 +304,7 @@ def test_the_sbom_names_every_library_that_is_loaded(release):
                                    capture_output=True, text=True).stdout.split("\n")[0]
             assert versions[owner] == known
     for compiled in ("prometheus-cpp-dev", "libcli11-dev", "libexpected-dev", "rapidjson-dev",
-                     "libutfcpp-dev"):
+                     "libutfcpp-dev", "libspdlog-dev"):
         assert compiled in versions
     for relation in sbom["relationships"]:
         assert relation["relatedSpdxElement"] in ids
@@ -361,6 +361,36 @@ def test_the_rpm_and_the_tarball_hold_the_files_of_the_deb(release, package):
     assert {path.removeprefix("/usr") for path in wanted} <= names
     assert {"/include/outrider/client/emit.h", "/share/doc/outrider/outrider.spdx.json",
             "/share/doc/outrider/THIRD-PARTY-NOTICES.txt"} <= names
+
+
+def test_only_the_deb_has_the_library_and_gets_no_dependency_by_it(release, package, tmp_path):
+    (deb,) = glob.glob(os.path.join(release, "outrider-dev_*.deb"))
+    fields, headers_only = package.fields(deb), package.fields(package.dev)
+    assert fields["Architecture"] == package.fields()["Architecture"]
+    assert fields["Depends"] == headers_only["Depends"]
+    assert {"libpq5", "librdkafka1", "libmicrohttpd12"} < set(fields["Recommends"].split(", "))
+    assert not re.search("mimalloc|spdlog|fmt|nats|rabbitmq", fields["Recommends"])
+    minor = ".".join(fields["Version"].split(".")[:2])
+    added = {path for path, (mode, _owner) in package.files(deb).items() if mode[0] != "d"}
+    assert added - set(package.files(package.dev)) == {
+        "/usr/include/outrider/embedded.h", "/usr/lib/liboutrider-embedded.so",
+        f"/usr/lib/liboutrider-embedded.so.{minor}", "/usr/lib/pkgconfig/outrider-embedded.pc",
+        "/usr/share/cmake/Outrider/OutriderEmbedded.cmake",
+        "/usr/share/doc/outrider-dev/outrider.spdx.json",
+        "/usr/share/doc/outrider-dev/THIRD-PARTY-NOTICES.txt"}
+
+    subprocess.run(["dpkg-deb", "--extract", deb, tmp_path], check=True)
+    sbom = json.loads((tmp_path / "usr/share/doc/outrider-dev/outrider.spdx.json").read_text())
+    own, *others = sbom["packages"]
+    library = (tmp_path / "usr/lib/liboutrider-embedded.so").read_bytes()
+    assert own["checksums"][0]["checksumValue"] == hashlib.sha256(library).hexdigest()
+    names = {other["name"] for other in others}
+    assert {"libspdlog-dev", "libfmt-dev", "libpq5"} < names and "libcli11-dev" not in names
+
+    (rpm,) = glob.glob(os.path.join(release, "outrider-devel-*.noarch.rpm"))
+    (tarball,) = glob.glob(os.path.join(release, "outrider-*-linux-*.tar.gz"))
+    for command in (["rpm", "-qpl", rpm], ["tar", "-tzf", tarball]):
+        assert not re.search("(?i)embedded[.]", subprocess.check_output(command, text=True))
 
 
 @pytest.fixture(scope="module")

@@ -27,9 +27,9 @@ EXPOSURE_MAX = 2.0
 class DebianPackage:
     """Made in `folder`; nothing is compiled. `dev` is the path of outrider-dev's."""
 
-    def __init__(self, folder):
-        done = subprocess.run([os.path.join(ROOT, "packaging", "make-deb.sh"), binary(), folder],
-                              capture_output=True, text=True, check=False)
+    def __init__(self, folder, library=""):
+        done = subprocess.run([os.path.join(ROOT, "packaging", "make-deb.sh"), binary(), folder,
+                               library], capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         self.dev, self.path = done.stdout.split()
 

@@ -1,0 +1,17 @@
+# A project of its own: cmake -S . -B build && cmake --build build
+cmake_minimum_required(VERSION 3.16)
+project(parcel_service LANGUAGES CXX)
+
+if(OUTRIDER_URL)
+  set(OUTRIDER_EMBEDDED ON)
+  include(FetchContent)
+  FetchContent_Declare(outrider GIT_REPOSITORY ${OUTRIDER_URL} GIT_TAG ${OUTRIDER_COMMIT})
+  FetchContent_MakeAvailable(outrider)
+else()
+  find_package(Outrider REQUIRED COMPONENTS emit embedded)
+endif()
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
+
+add_executable(parcel_service parcel_service.cc)
+target_link_libraries(parcel_service PRIVATE Outrider::emit Outrider::embedded PkgConfig::HIREDIS)
