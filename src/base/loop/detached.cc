@@ -17,11 +17,13 @@ std::atomic<int> detached_count{0};
 }  // namespace
 
 void run_detached(std::function<void()> work, std::chrono::milliseconds wait) {
-  const auto task = std::make_shared<std::packaged_task<void()>>([work = std::move(work)] {
-    const PlainLocale locale;
-    work();
-    --detached_count;
-  });
+  const auto task =
+      std::make_shared<std::packaged_task<void()>>([work = std::move(work)]() mutable {
+        const PlainLocale locale;
+        // What the work owns may call libraries when it is destroyed, so that still counts as work.
+        std::exchange(work, nullptr)();
+        --detached_count;
+      });
   const std::future<void> done = task->get_future();
   ++detached_count;
   try {

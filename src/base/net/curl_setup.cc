@@ -1,11 +1,17 @@
 #include "base/net/curl_setup.h"
 
 #include <curl/curl.h>
+#include <sys/socket.h>
 
 namespace outrider {
 namespace {
 
 const char* or_null(const std::string& text) { return text.empty() ? nullptr : text.c_str(); }
+
+/// An older libcurl would leave its connections open in each program that a service starts.
+curl_socket_t open_socket(void* /*data*/, curlsocktype /*purpose*/, curl_sockaddr* address) {
+  return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+}
 
 }  // namespace
 
@@ -24,6 +30,7 @@ void set_curl_url(void* curl, const std::string& url, ProxyUse proxy) {
   curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
   curl_easy_setopt(curl, CURLOPT_USERAGENT, "outrider");
   curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+  curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_socket);
   if (proxy == ProxyUse::never) {
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     // Without a list, libcurl searches the environment for one at each request.

@@ -13,9 +13,9 @@ namespace outrider {
 namespace {
 
 std::vector<const PollingClaim*>& announced_claims() {
-  // The list is leaked on purpose, since a PollingClaim may outlive static objects.
-  static auto* const claims = new std::vector<const PollingClaim*>();
-  return *claims;
+  // A service may embed several relays, each with its own loop thread and its own file.
+  thread_local std::vector<const PollingClaim*> claims;
+  return claims;
 }
 
 }  // namespace

@@ -3,8 +3,8 @@
 //
 // The configuration alone cannot show an overlap: only the server knows a table's partitions and
 // children, what a pattern matches, and whether two DSNs lead to one database. So each polling
-// pipeline registers a PollingClaim, and checks its tables against the other claims in the process.
-// Replicas of a pipeline run in other processes, so they can still share its work. Thread: loop.
+// pipeline registers a PollingClaim, and checks its tables against the other claims of its thread.
+// Replicas of a pipeline run in other relays, so they can still share its work. Thread: loop.
 // Errors are of kind `configuration`, and name both pipelines.
 #pragma once
 
@@ -28,7 +28,7 @@ class PollingClaim {
   PollingClaim(const PollingClaim&) = delete;
   PollingClaim& operator=(const PollingClaim&) = delete;
 
-  /// Registers this pipeline's tables, so that other pipelines in the process cannot poll them too.
+  /// Registers this pipeline's tables, so that other pipelines of the relay cannot poll them too.
   void announce();
   /// Lets other pipelines poll this pipeline's tables. If `failed`, pipelines that have not started
   /// polling are still rejected, so that two conflicting pipelines that start together both fail.
