@@ -25,12 +25,14 @@ instructions() {
   git worktree remove --force "$before"
 }
 
-# bench_part <sinks|receipts|recovery> [OPTION…]
+# bench_part <sinks|receipts|recovery|embedded> [OPTION…]
 bench_part() {
+  local programs=sink_limits
+  [[ $1 != embedded ]] || programs=embedded_service
   setup test
   download kafka
   if [[ -z ${OUTRIDER_BIN:-} && " $* " != *" --help "* ]]; then
-    build release outrider sink_limits
+    build release outrider "$programs"
     export OUTRIDER_BIN=$PWD/build/release/src/app/outrider
   fi
   run env PYTHONPATH=tests "$PYTHON" -m "bench.$1" "${@:2}"
@@ -47,7 +49,7 @@ command_bench() {
     run build/release/tests/bench/micro "${@:2}"
     return
   fi
-  if [[ ${1:-} =~ ^(sinks|receipts|recovery)$ ]]; then bench_part "$@"; return; fi
+  if [[ ${1:-} =~ ^(sinks|receipts|recovery|embedded)$ ]]; then bench_part "$@"; return; fi
   if [[ ${1:-} == client ]]; then  # It needs no relay.
     setup test
     download kafka

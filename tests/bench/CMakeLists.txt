@@ -27,6 +27,12 @@ foreach(program client_loops inbox_drain)
                                            Threads::Threads)
 endforeach()
 
+if(TARGET outrider_embedded)
+  add_executable(embedded_service embedded_service.cc)
+  target_link_libraries(embedded_service PRIVATE Outrider::embedded)
+  outrider_optimise(embedded_service -O2)
+endif()
+
 # The bare clients of ./dev bench sinks, and its HTTP endpoint.
 find_package(CURL REQUIRED)
 pkg_check_modules(bench_rabbitmq QUIET IMPORTED_TARGET librabbitmq)
