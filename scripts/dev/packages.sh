@@ -15,7 +15,7 @@ libpqxx-dev default-jre-headless maven python3 python3-psycopg2 python3-pytest \
 python3-asyncpg python3-psycopg libprotobuf-dev protobuf-compiler \
 dpkg-dev file rpm shellcheck systemd strace time pgbouncer python3-yaml python3-jsonschema \
 python3-pytest-xdist python3-pika postgresql-MAJOR-decoderbufs python3-confluent-kafka \
-python3-sqlalchemy python3-venv nats-server redis-server libhiredis-dev"
+python3-sqlalchemy python3-venv nats-server redis-server libhiredis-dev locales"
 readonly PACKAGES_BROWSER="chromium-headless-shell"  # About 105 MB; the status page only.
 readonly PACKAGES_MICRO="libbenchmark-dev"
 readonly PACKAGES_PACKAGE="git ca-certificates cmake dpkg-dev file python3 rpm"

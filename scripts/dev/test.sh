@@ -95,7 +95,7 @@ command_test() {
     sim) setup test; build "$PRESET" simulators; ctest_labels "$PRESET" 'sim|mutant' ;;
     fault) setup test; build "$PRESET" suite; ctest_labels "$PRESET" fault ;;
     e2e | integration)
-      setup lint; build "$PRESET" outrider bench_programs crash_driver scripted_service
+      setup lint; build "$PRESET" outrider bench_programs crash_driver embedding_services
       download kafka postgres; browser
       python_tests e2e -m "not full" "${@:-tests/e2e}"
       ;;

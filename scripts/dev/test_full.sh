@@ -80,6 +80,16 @@ test_newer_nats() {
 # no_reports <folder>: prints the files in it, and fails if there is one.
 no_reports() { ! grep -rh "" "$1"; }
 
+# test_restarts <preset>: starts and stops embedded relays, with that preset's library.
+test_restarts() {
+  local PRESET=ci
+  local -x TEST_EMBEDDED_BUILD=$PWD/build/$1
+  download kafka
+  build ci outrider
+  build "$1" restarting_service
+  python_tests "$1-restarts" tests/e2e/embedded/test_restarts.py -m full
+}
+
 # The tests in which helper threads run, under ThreadSanitizer.
 test_threads() {
   local PRESET=tsan OUTRIDER_BIN="" reports=$PWD/build/tsan/reports
@@ -102,6 +112,7 @@ test_threads() {
   mkdir "$reports"
   ctest_run tsan threads -R '^(unit_loop|fault_kafka_[0-9]+)$'
   python_tests tsan -n "$(test_workers)" "${files[@]/#/tests/e2e/}" -m "not full"
+  test_restarts tsan
   test_step tsan-reports no_reports "$reports" || FAILED=1
 }
 
@@ -136,7 +147,7 @@ test_part() {
     rabbitmq) test_rabbitmq_4 ;;
     nats) test_newer_nats ;;
     simulator) test_simulators ;;
-    asan) build asan; ctest_run asan all ;;
+    asan) build asan; ctest_run asan all; test_restarts asan ;;
     tsan) test_threads ;;
     clang) build clang; ctest_run clang all ;;
     fuzz) fuzz_all 60 ;;

@@ -10,10 +10,14 @@ outrider_unoptimised(crash_driver)
 target_link_libraries(crash_driver PRIVATE outrider_crash PkgConfig::rdkafka)
 
 if(TARGET outrider_embedded)
-  add_executable(scripted_service embedded/scripted_service.cc)
-  outrider_unoptimised(scripted_service)
-  set_target_properties(scripted_service PROPERTIES CXX_STANDARD 17)
-  target_link_libraries(scripted_service PRIVATE Outrider::embedded)
+  set(services scripted_service restarting_service german_service)
+  foreach(service ${services})
+    add_executable(${service} embedded/${service}.cc)
+    outrider_unoptimised(${service})
+    set_target_properties(${service} PROPERTIES CXX_STANDARD 17)
+    target_link_libraries(${service} PRIVATE Outrider::embedded)
+  endforeach()
+  add_custom_target(embedding_services DEPENDS ${services})
   add_dependencies(suite scripted_service)
 
   # The proof builds the example as a project of its own. This target gives the linter its flags.
