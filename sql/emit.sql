@@ -22,7 +22,7 @@
 --   SELECT outrider.emit('OrderPlaced', '17', '{"total": 4990}', aggregate_type => 'order');
 -- It returns the event's id. An event type that cannot be part of a topic's name, and a missing key,
 -- are refused here, where the mistake is, and not as a dead letter later. Without aggregate_type the
--- column has its default or is empty, and route.by: aggregate_type makes a dead letter of the latter.
+-- column is empty if it may be, and a relay with route.by: aggregate_type makes a dead letter of that.
 -- Each header goes into the table's column of that name, which the relay has to know from
 -- outbox.headers, or else into headers_column. The key may have any type; payload and
 -- headers are json or jsonb. All three shipped layouts are understood. The function has the rights
@@ -352,8 +352,8 @@ BEGIN
     -- and refuses what a cast would cut short.
     WITH target AS (
       SELECT key AS argument, t.*,
-             key = 'headers' OR key = 'aggregate_type' AND NOT starts_with(
-               coalesce(default_value, ''''''), '''''') AS may_default
+             key = 'headers' OR key = 'aggregate_type' AND (category <> 'S' OR is_checked)
+               AND NOT starts_with(coalesce(default_value, ''''''), '''''') AS may_default
       FROM jsonb_each(targets), jsonb_to_record(value) AS t(
         place integer, column_name text, type_name text, category text, is_visible boolean,
         is_required boolean, is_checked boolean, default_value text)

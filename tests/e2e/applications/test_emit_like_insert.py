@@ -168,11 +168,8 @@ def as_emit(event, chance):
     return call, [*values, event.get("aggregate_type")]
 
 
-def without_empty_aggregate_type(row):
-    """emit() writes an empty text where it may, for the sake of NOT NULL."""
-    if row and (row["aggregate_type"] or "").strip() in ("", "\\x"):
-        return row | {"aggregate_type": None}
-    return row
+def has_empty_aggregate_type(row):
+    return row and row["aggregate_type"] is not None and row["aggregate_type"].strip() in ("", "\\x")
 
 
 @pytest.mark.parametrize("seeds", [range(25), pytest.param(range(25, 250), marks=pytest.mark.full)])
@@ -185,7 +182,10 @@ def test_emit_and_insert_agree(app, owner, install, seeds):
         for _event in range(16):
             event = random_event(chance, types)
             expected = written(app, owner, *as_insert(event, types))
-            found = without_empty_aggregate_type(written(app, owner, *as_emit(event, chance)))
+            found = written(app, owner, *as_emit(event, chance))
+            # Without that argument, emit() has always written an empty text where it may.
+            if expected and not event.get("aggregate_type") and has_empty_aggregate_type(found):
+                expected["aggregate_type"] = found["aggregate_type"]
             assert found == expected, (seed, columns, event)
             outcomes.append(found is not None)
     assert 0.4 < sum(outcomes) / len(outcomes) < 0.9
