@@ -669,8 +669,8 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
       return fail(
           ErrorKind::configuration,
           "outrider.emit() writes to one table, and the pipelines of a database have several",
-          "leave emit out, and then repeat the command with --only emit --pipeline NAME in place "
-          "of --with");
+          "run the command for each pipeline, with --pipeline NAME and the helpers that suit its "
+          "table, and name emit for only one of them");
     }
   }
   if (flags.all_tables && std::ranges::none_of(targets, suits_all_tables, &InitTarget::pipeline)) {

@@ -182,7 +182,7 @@ Result<QualifiedName> parse_table_name(const std::string& text) {
     return refuse(text, "no identifier follows the dot");
   }
   if (!reader.at_end()) {
-    return refuse(text, "something follows the table");
+    return refuse(text, "something follows the table, as if a comma were missing in a list");
   }
   return QualifiedName{as_every_server_cuts(*first), as_every_server_cuts(*second)};
 }

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "core/route/outbox_layout.h"
+#include "postgres/client/brief_look.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 
@@ -232,6 +233,17 @@ Result<EmitFindings> examine_emit(SqlSession& session, const ServerFacts& facts,
   const Result<> safe = installed.deletes ? check_rows_may_go(pipeline) : Result<>();
   return EmitFindings{safe ? installed.mark_fault : std::optional(safe.error()),
                       installed.outdated};
+}
+
+std::optional<QualifiedName> emit_table(SqlSession& session) {
+  constexpr char kInsertPattern[] = R"(INSERT INTO ((?:"[^"]*"|[^" ])+) [(])";
+  const QueryResult found =
+      brief_look(session, fmt::format("SELECT pg_catalog.substring(prosrc, {}) AS target\n{}",
+                                      quote_literal(kInsertPattern), kFromEmitFunctions));
+  for (std::size_t i = 0; i < found.rows.size(); ++i) {
+    if (const auto table = parse_table_name(found.text(i, "target"))) return *table;
+  }
+  return std::nullopt;
 }
 
 Error polled_rows_must_stay() {

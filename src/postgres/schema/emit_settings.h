@@ -25,6 +25,9 @@ struct EmitFindings {
 Result<EmitFindings> examine_emit(SqlSession& session, const ServerFacts& facts,
                                   const PipelineConfig& pipeline);
 
+/// Returns the table that the installed outrider.emit() writes to, if it can tell.
+std::optional<QualifiedName> emit_table(SqlSession& session);
+
 /// The refusal of --delete-at-once for a table that another configuration polls.
 Error polled_rows_must_stay();
 

@@ -117,7 +117,7 @@ def test_one_pipeline_gets_no_slot_in_a_database_that_it_does_not_read(
     "second, flags, told",
     [
         ("dbname=shop", ["--slot", "one"], "name one with --pipeline: a, b"),
-        ("dbname=shop", ["--with", "emit"], "--only emit --pipeline NAME"),
+        ("dbname=shop", ["--with", "emit"], "for each pipeline, with --pipeline NAME"),
         ("user=relay", [], 'pipeline "b" names no database'),
     ],
 )

@@ -107,3 +107,14 @@ def test_init_and_doctor_do_not_offer_one_pipeline_the_table_of_another(make):
     elsewhere = r.relay.config["pipelines"][1]["source"]
     elsewhere["dsn"] = r.cluster.dsn("postgres", r.role)
     assert OVERLOOKED in init(r, "--pipeline", "test")
+
+
+def test_a_mistyped_table_that_init_creates_does_not_hide_where_emit_writes(make):
+    r = make(Installed, f"CREATE TABLE outbox {COLUMNS}", ["public.outbox"], trigger=False)
+    unread = "outrider.emit() writes to public.outbox"
+    assert unread not in init(r, "--with", "emit")
+    r.pipeline["outbox"]["tables"] = ["public.outbx"]
+    assert unread in init(r)
+    assert unread in outrider("doctor", "-c", r.relay.config_path, code=None).stdout
+    assert unread not in add_pipeline(r, "public.outbox", {"publication": "other"})
+    assert unread not in init(r, "--pipeline", r.pipeline["name"])

@@ -11,6 +11,7 @@
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/time_proposal.h"
 #include "postgres/receipts/receipt_registry.h"
+#include "postgres/schema/emit_settings.h"
 #include "service/pipeline/file_neighbours.h"
 
 namespace outrider {
@@ -118,11 +119,15 @@ void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
   const std::string which = pipeline_flag_of(pipeline, init);
   const QueryResult others = find_lookalikes(session, facts.tables, /*are_unfit=*/false);
   const OtherPipelines neighbours = other_pipelines_of(pipeline);
+  // This table need not look like an outbox, or have rows yet: it is known to get events.
+  const std::optional<QualifiedName> emitted = emit_table(session);
+  bool misses_emit = emitted && !facts.rule.matches(*emitted) && !neighbours.own(*emitted);
   std::size_t named = 0;
   for (std::size_t row = 0; row < others.rows.size() && named < kNamedLookalikesMax; ++row) {
     const QualifiedName table{others.text(row, "nspname"), others.text(row, "relname")};
     if (neighbours.own(table)) continue;
     ++named;
+    misses_emit = misses_emit && table != *emitted;
     const std::string name = quote_table_name(table);
     const std::string hint = way_to_other_table(init) + which + " --table " + shell_word(name) +
                              settings_as_flags(others.text(row, "settings"), pipeline, init);
@@ -132,6 +137,12 @@ void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
                      name, join(pipeline.outbox.tables, ", ")),
          hint);
   }
+  if (!misses_emit) return;
+  warn(warnings,
+       fmt::format("outrider.emit() writes to {}, which no pipeline of this configuration reads, "
+                   "so its events are NOT relayed",
+                   quote_table_name(*emitted)),
+       "unless another relay reads that table, correct outbox.tables");
 }
 
 void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
