@@ -105,7 +105,7 @@ TEST(LoadConfig, RefusesUnknownKeysWithTheNearestOne) {
   EXPECT_THAT(problem_of(minimal_file() + "kafak: {}\n"),
               HasSubstr("o.yaml:6:1: unknown key \"kafak\"; allowed here: version, "
                         "on_pipeline_failure, log, http, "
-                        "control, pipelines"));
+                        "control, spans, pipelines"));
   EXPECT_THAT(problem_of(minimal_file() + "lgo: {}\n"), HasSubstr("did you mean \"log\"?"));
   EXPECT_THAT(problem_of(minimal_file("    kafka.bootsrap: k\n")),
               HasSubstr("did you mean \"pipelines[].kafka.bootstrap_servers\", each part nested"));
