@@ -94,6 +94,7 @@ FEATURES = {
 #: Proofs that repeat, under load or with more rounds, what the tests beside them show in CI. They
 #: get the mark `full`.
 REPETITIONS = {
+    "prove_accounts.py": ("test_inbox_letters.py", "test_inbox_blame.py", "test_inbox_health.py"),
     "prove_change_over.py": ("test_change_over.py", "test_change_over_marks.py"),
     "prove_clean_root.py": ("test_demo.py::test_shows_the_main_job_and_leaves_nothing_behind",),
     "prove_deleted_rows.py": ("test_wal_only.py", "test_gaps.py", "prove_failover_slots.py"),
