@@ -165,7 +165,8 @@ def _preprocessor_flags(command: str) -> list[Flag]:
     flags: list[Flag] = []
     for word in words:
         if word.startswith("-std="):
-            flags.append((word,))
+            # Files are joined with all their flags, and only the newer standard reads them all.
+            flags.append(("-std=c++20",))
         elif option := re.fullmatch(r"(-I|-D|-isystem)(.*)", word):
             flags.append((option[1], option[2] or next(words)))
     return flags
