@@ -19,7 +19,7 @@ std::string DueTime::value(std::string_view row) const {
 // The sum has the base type of a domain.
 std::string DueTime::instant(std::string_view row) const {
   if (zone.empty() || column.type == kTimestamptzOid) return value(row);
-  const std::string local =
+  std::string local =
       fmt::format("({}::timestamp AT TIME ZONE {})", value(row), quote_literal(zone));
   if (lacks_zone()) return local;
   return fmt::format(

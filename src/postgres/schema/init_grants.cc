@@ -162,8 +162,7 @@ InitStatement share_ownership(const PipelineConfig& pipeline, const TableRule& r
           "the role may replace partitions: the outbox passes to a role outrider_for_OWNER, which "
           "it shares with the present owner",
           do_block(fmt::format(kShareOwnership, fmt::arg("unmanaged", unmanaged),
-                               fmt::arg("role", quote_literal(role)),
-                               fmt::arg("keeper", keeper),
+                               fmt::arg("role", quote_literal(role)), fmt::arg("keeper", keeper),
                                fmt::arg("tree", table_tree_sql("outbox.oid")))),
           holds_for_role(role, is_shared)};
 }

@@ -109,7 +109,7 @@ class PipelineSet {
   bool has_socket_ = false;
   RecentEvents events_;
   std::unique_ptr<SpanExporter> spans_;  ///< Null while spans are off.
-  std::list<Member> members_;  ///< The pipelines, in the order in which they were added.
+  std::list<Member> members_;            ///< The pipelines, in the order in which they were added.
   bool stopping_ = false;
 };
 

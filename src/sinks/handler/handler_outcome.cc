@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
-#include <utility>
 
 #include "base/text.h"
 
@@ -15,7 +14,7 @@ constexpr std::chrono::milliseconds kDelayMax = std::chrono::hours(1);
 
 }  // namespace
 
-SendOutcome handler_outcome(std::uint64_t ticket, HandlerAnswer answer) {
+SendOutcome handler_outcome(std::uint64_t ticket, const HandlerAnswer& answer) {
   SendOutcome outcome{ticket};
   switch (answer.kind) {
     case HandlerAnswer::Kind::done:

@@ -11,7 +11,7 @@
 
 namespace outrider {
 
-SendOutcome handler_outcome(std::uint64_t ticket, HandlerAnswer answer);
+SendOutcome handler_outcome(std::uint64_t ticket, const HandlerAnswer& answer);
 /// The outcome for a batch with an event that handler.reject_ids lists.
 SendOutcome listed_event_outcome(std::uint64_t ticket);
 

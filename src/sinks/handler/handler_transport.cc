@@ -118,11 +118,11 @@ class HandlerTransport final : public Transport {
   static constexpr std::chrono::seconds kRecheckInterval{1};
 
   void take_news() {
-    HandlerQueue::News news = queue_.collect(*sender_);
+    const HandlerQueue::News news = queue_.collect(*sender_);
     waiting_ = news.waiting;
     unanswered_ -= news.answers.size();
-    for (auto& [ticket, answer] : news.answers) {
-      outcomes_.push_back(handler_outcome(ticket, std::move(answer)));
+    for (const auto& [ticket, answer] : news.answers) {
+      outcomes_.push_back(handler_outcome(ticket, answer));
     }
   }
 

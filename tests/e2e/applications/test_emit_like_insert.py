@@ -169,7 +169,9 @@ def as_emit(event, chance):
 
 
 def has_empty_aggregate_type(row):
-    return row and row["aggregate_type"] is not None and row["aggregate_type"].strip() in ("", "\\x")
+    return (
+        row and row["aggregate_type"] is not None and row["aggregate_type"].strip() in ("", "\\x")
+    )
 
 
 @pytest.mark.parametrize("seeds", [range(25), pytest.param(range(25, 250), marks=pytest.mark.full)])

@@ -1,4 +1,4 @@
-"""tests/e2e/client/service_driver.cc as processes, with a database and a topic that a test fills."""
+"""tests/e2e/client/service_driver.cc as processes, with a database and a topic to fill."""
 
 import contextlib
 import re
