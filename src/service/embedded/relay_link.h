@@ -49,7 +49,7 @@ class RelayLink {
   void end(RelayEnd how);
 
  private:
-  const Doorbell doorbell_;
+  Doorbell doorbell_;
   std::atomic<bool> wants_stop_ = false;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
