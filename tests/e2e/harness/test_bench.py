@@ -231,7 +231,7 @@ def test_a_sinks_figures_outlive_a_new_page(tmp_path, monkeypatch):
     for path in (docs.PATH, docs.README):
         shutil.copy(CHECKOUT / path, tmp_path / path)
     monkeypatch.setattr(docs, "ROOT", str(tmp_path))
-    others = ("webhook", "nats", "receipts", "recovery")
+    others = ("webhook", "nats", "receipts", "recovery", "embedded")
     for name in others:
         docs.write_section(name, "1.5 × \\1\n")
     docs.write(*figures_session())
