@@ -90,7 +90,9 @@ struct SourceConfig {
   std::int64_t evict_holder_after_ms = 0;  ///< End a silent holder's backend; 0: never.
   std::int64_t watch_interval_ms = 1'000;  ///< How often sync_state is looked at while streaming.
   std::int64_t lock_timeout_ms = 10'000;   ///< For CREATE_REPLICATION_SLOT and CREATE PUBLICATION.
-  std::int64_t read_pause_us = 2'000;      ///< Longest pause between two reads; 0: none.
+  std::int64_t read_pause_us = 10'000;     ///< The tick of a busy stream; 0: none.
+  std::int64_t busy_threshold = 2'500;     ///< Events and other commits in a second.
+  std::int64_t decoding_work_mem_mb = 0;   ///< For the WAL sender; 0 keeps the server's.
   std::string heartbeat_sql;               ///< Empty: none.
   std::int64_t heartbeat_interval_ms = 10'000;
   std::vector<std::string>

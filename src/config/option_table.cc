@@ -148,9 +148,17 @@ const std::vector<Option> kOptions = {
      "Longest wait for a lock while the slot or the publication is created.",
      {.min = 1, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.read_pause_us),
-     "Longest pause between reads above 2,500 events a second, which saves CPU. A backlog from "
-     "a local server pauses up to 100 ms. 0: no pauses.",
+     "Longest pause between reads of a busy stream, which saves CPU. A backlog from a local "
+     "server pauses up to 100 ms. 0: no pauses.",
      {.min = 0, .max = 100'000, .advanced = true}},
+    {PIPELINE_OPTION(source.busy_threshold),
+     "Events and other commits in a second above which the stream is busy, and is read with "
+     "pauses. A lower value saves CPU, and adds about 5 ms to the latency.",
+     {.min = 100, .max = 2'500, .advanced = true}},
+    {PIPELINE_OPTION(source.decoding_work_mem_mb),
+     "logical_decoding_work_mem of this stream, in MB. A transaction that fits is not spilled to "
+     "disk. The WAL sender may take this much of the server's memory. 0: the server's setting.",
+     {.min = 0, .max = 1'048'576, .advanced = true}},
     {PIPELINE_OPTION(source.heartbeat_sql),
      "Statement to run periodically, such as an insert of a heartbeat event. It has the role's "
      "search path. It is not needed to free WAL.",

@@ -18,6 +18,9 @@ constexpr std::chrono::seconds kLookTimeout{60};
 /// How long a stop for a harmful change waits for the checkpoint that has its gap.
 constexpr std::chrono::seconds kDriftStoreTimeout{3};
 
+/// Events wait at most this long for their probe of the catalog to be sent.
+constexpr std::chrono::microseconds kProbePause{2'000};
+
 /// Commits without events are confirmed at most this much later under wal2json.
 constexpr std::chrono::seconds kUncheckedCommitsPause{1};
 
@@ -39,7 +42,7 @@ StreamWatch::StreamWatch(SqlRunner& control, const SourceConfig& source, Catalog
       note_(note),
       sink_(sink),
       heartbeat_(source, note),
-      gate_(std::chrono::microseconds(source.read_pause_us),
+      gate_(std::min(std::chrono::microseconds(source.read_pause_us), kProbePause),
             std::min<std::chrono::milliseconds>(std::chrono::milliseconds(source.watch_interval_ms),
                                                 kUncheckedCommitsPause)) {}
 
