@@ -64,9 +64,12 @@ def expect(s, key, wanted):
 @pytest.mark.parametrize("source", ["pgoutput", "polling"])
 def test_the_events_of_a_key_in_order_before_and_after_a_restart(traced, source):
     s = traced(source=source)
-    s.run("log-level", "debug")
+    # The rows have to come in one poll: once a row is refused, no later poll reads those behind it.
+    s.relay.stop()
     first, _, poison = s.emit(key=ODD), s.emit(key="other"), s.emit(ILLEGAL_TOPIC, key=ODD)
     third = s.emit(key=ODD)
+    s.start()
+    s.run("log-level", "debug")
     # In a polled table, a refused row holds back its key.
     follower, behind = ("waiting", poison) if source == "polling" else ("delivered", None)
     wanted = [(first, "delivered"), (poison, "dead_letter"), (third, follower)]
