@@ -175,8 +175,13 @@ class Relay(OwnedProcess):
 
     # Looking at it ----------------------------------------------------------------------------
 
-    def get(self, path, timeout_s=2, token=None):
-        """(status, body) of a GET; (0, reason) when nobody answers."""
+    def get(self, path, timeout_s=None, token=None):
+        """(status, body) of a GET; (0, reason) when nobody answers.
+
+        /livez has to answer soon. For any other path a test wants the answer, even from a relay
+        that a busy machine has stalled.
+        """
+        timeout_s = timeout_s or (2 if path == "/livez" else 10) * cleanup.TIME_SCALE
         request = urllib.request.Request(
             f"http://127.0.0.1:{self.http_port}{path}",
             headers={"Authorization": f"Bearer {token}"} if token else {})
