@@ -139,13 +139,17 @@ def test_the_new_group_protocol_takes_a_prefix_and_a_killed_static_member(
         KafkaBroker(settings=settings) as kafka,
         contextlib.closing(Service(postgres, database, kafka, topic)) as service,
     ):
-        for _life in range(2):
-            service.send("")
-            service.start(f"^{topic[:-1]}", library=library, **options)
-            service.reach(processed=1)
-            service.process.kill()
+        service.send("")
+        first = service.start(f"^{topic[:-1]}", library=library, **options)
+        service.reach(processed=1)
+        # After the kill, a slow start could miss the rest of the first one's session.
+        second = service.start(f"^{topic[:-1]}", library=library, **options)
+        refusal = "still has a member with this group.instance.id"
+        wait_until(lambda: refusal in second.log_text(), 30, "the broker's refusal")
+        first.kill()
+        service.send("")
+        service.reach(processed=1)
         assert service.effects() == [0, 1]
-        assert "still has a member with this group.instance.id" in service.process.log_text()
 
 
 @MAINLY_LIBPQ

@@ -144,7 +144,8 @@ def test_a_batch_sees_a_letter_for_whose_id_it_has_waited(service, library):
         waiting = "SELECT FROM pg_stat_activity WHERE wait_event = 'transactionid'"
         wait_until(lambda: service.sql(f"{waiting} AND datname = current_database()"), 30, "a wait")
     service.reach(duplicates=1)
-    assert (service.effects(), service.stored()) == ([], [(0, "failed"), (1, "parked")])
+    service.reach_stored([(0, "failed"), (1, "parked")])
+    assert service.effects() == []
 
 
 @BOTH_LIBRARIES

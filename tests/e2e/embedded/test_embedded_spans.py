@@ -19,7 +19,7 @@ def test_a_handlers_event_has_a_span_that_leaves_at_the_stop(make_site):
         site.start().sql(INSERT, json.dumps({"traceparent": traceparent(1)}))
         site.call_with(1)
         assert site.relay.stop() == 0
-        (span,) = collector.spans()
+        (span,) = collector.spans(1)
     assert (span.number, span.lineage, span.error) == (1, "child", None)
     assert (span.attributes["messaging.system"], span.resource["service.name"]) == (
         "handler",

@@ -73,25 +73,39 @@ def test_a_hung_handler_is_named_and_nothing_is_sent_again(make_site, handler):
 
 @pytest.mark.parametrize(("batch", "repeats"), [(None, False), (8, True)])
 def test_only_in_larger_batches_do_good_events_come_again(make_site, handler, batch, repeats):
-    handler.script = lambda call: "reject no" if call.has(5) else None
+    def script(call):
+        handler.released.wait()
+        return "reject no" if call.has(5) else None
+
+    handler.script = script
     site = make_site(batch_events_max=batch)
     if batch is None:
         site.pipeline["handler"] = {}
     site.start().write(*["anna"] * 8)
+    # Rows that the server sends slowly would be handed out one by one.
+    until(lambda: site.relay.metric("outbox_events_pending") == 8, "all events to be read")
+    handler.released.set()
     site.assert_all_arrive_in_order(but=[5])
     assert list(until(site.letters, "the dead letter")) == [5]
     assert any(len(site.attempts_at(number)) > 1 for number in (4, 6)) == repeats
 
 
 def test_a_delay_holds_back_only_its_own_key(make_site, handler):
+    handler.script = lambda call: "later 3600000" if call.has(1) else None
+    site = make_site(workers=1).start()
+    site.write("anna", "anna")
+    site.call_with(1)
+    # The only worker answers in order, so the relay knows of the delay before it hands out 4.
+    site.write("ben", "ben")
+    site.assert_arrivals([3, 4])
+    assert (len(site.attempts_at(1)), site.attempts_at(2)) == (1, [])
+
+
+def test_a_delayed_event_comes_again_after_its_delay_and_in_order(make_site, handler):
     handler.script = lambda call: "later 4000" if call is site.attempts_at(1)[0] else None
     site = make_site().start()
     site.write("anna", "anna")
-    until(lambda: site.call_with(1).reply, "the handler's answer")
-    time.sleep(0.2)
-    site.write("ben")
     site.assert_all_arrive_in_order()
-    assert site.arrived() == [3, 1, 2]
     first, second = site.attempts_at(1)
     assert second.arrived - first.arrived >= 4
 

@@ -91,7 +91,7 @@ class Restarts:
             cleanup.wait_until(lambda: self.resources() == self.at_rest, 1, "the threads' end")
         assert self.resources() == self.at_rest
         for site in map(self.sites.get, company):
-            cleanup.wait_until(lambda site=site: not site.sessions(), 5, "the sessions' end")
+            until(lambda site=site: not site.sessions(), "the sessions' end")
             assert not (site.cluster.slot(site.name) or {}).get("active")
 
     def arrivals(self, site):

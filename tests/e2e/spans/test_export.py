@@ -4,7 +4,7 @@ import ssl
 
 import pytest
 
-from support.cleanup import wait_until
+from support.cleanup import TIME_SCALE, wait_until
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, check_config
 from support.rigs.traced_rows import HEADERS, write_traced
 from support.servers.certificates import Authority
@@ -37,7 +37,7 @@ def test_each_event_of_a_backlog_has_one_span_and_the_last_leave_at_the_stop(rig
     r.sql(MANY, (1, 5_000))
     reach(r, exported=4_096, queued=904)
     assert r.relay.stop() == EXIT_OK
-    spans = collector.spans()
+    spans = collector.spans(5_000)
     assert sorted(span.number for span in spans) == list(range(1, 5_001))
     assert len({span.message.span_id for span in spans}) == 5_000
 
@@ -64,11 +64,16 @@ def test_a_failed_collector_delays_no_event_and_no_stop(rig, collector, fault):
 
 
 def test_a_batch_is_given_up_in_time_and_later_spans_arrive(rig, collector):
-    collector.script = lambda _request: Answer(fault="hang")
-    r = rig(HEADERS, **collector.relay_options(OTEL_BSP_EXPORT_TIMEOUT="1500")).start()
+    def hang_on_the_first_span(request):
+        return Answer(fault="hang") if spans_in(request.body)[0].number == 1 else 200
+
+    messages()  # The script must not wait for the reader's download.
+    collector.script = hang_on_the_first_span
+    # The later span has to arrive within this time too.
+    limit_ms = str(round(3_000 * TIME_SCALE))
+    r = rig(HEADERS, **collector.relay_options(OTEL_BSP_EXPORT_TIMEOUT=limit_ms)).start()
     write_traced(r, 1)
     reach(r, unreachable=1)
-    collector.script = lambda _request: 200
     write_traced(r, 2)
     reach(r, unreachable=1, exported=1)
     assert collector.outcomes(1) == [(2, "child", None)]
