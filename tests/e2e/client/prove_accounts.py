@@ -236,6 +236,9 @@ def check_so_far(faults):
     assert faults.bank.set_aside <= faults.poison, "a healthy event was set aside"
     both = "SELECT event_id FROM entries JOIN outrider.inbox_dead_letters USING (event_id)"
     assert faults.server.query(both) == [], "an event is booked, and a letter too"
+    failed = "SELECT event_id FROM outrider.inbox_dead_letters WHERE retry_at IS NULL"
+    failed_ids = {event for (event,) in faults.server.query(failed)}
+    assert not failed_ids & faults.retried, "a mended event was set aside again"
 
 
 def judge(faults):

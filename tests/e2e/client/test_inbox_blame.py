@@ -64,6 +64,22 @@ def test_a_released_event_is_blamed_by_evidence_too(service, library):
     service.reach_stored([("failed", 4), ("parked", 0)], columns="state, attempts")
 
 
+@BOTH_LIBRARIES
+def test_a_retry_that_meets_a_missing_grant_is_not_given_up(service, role, library):
+    """The letter has no attempt left, and its cause is mended."""
+    service.sql("ALTER TABLE ledger ADD CONSTRAINT covered CHECK (n > 0)")
+    service.send("INSERT INTO ledger VALUES (-1)", "")
+    service.start(library=library, dsn=f"user={role}", table="on", park="on")
+    service.reach_stored([(0, "failed"), (1, "parked")])
+    service.sql(f"ALTER TABLE ledger DROP CONSTRAINT covered; REVOKE INSERT ON ledger FROM {role}")
+    service.decide("retry", 0)
+    service.reach(postponed=3)
+    state, error = service.stored("state, error")[0]
+    assert state == "due" and "permission denied" in error
+    service.sql(f"GRANT INSERT ON ledger TO {role}")
+    assert service.reach_effects(2) == [0, 1]
+
+
 @EVERY_LIBRARY
 def test_locks_conflicts_and_exhausted_resources_never_count(service, library):
     codes = ["55P03", "40P01", "40001", "08006", "57P01", "53100", "53200", "53300", "53400"]

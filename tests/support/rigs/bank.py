@@ -41,6 +41,22 @@ _EMIT = """
 SELECT outrider.emit_bytes(type, account, convert_to(payload, 'UTF8'), NULL, 'account')::text
 FROM unnest(%s, %s, %s) AS event(type, account, payload)
 """
+# What a wait shows when it times out.
+_STATE = {
+    "ids that are known": "SELECT count(*) FROM outrider.processed_events",
+    "letters that are not parked": """
+        SELECT number, state, event_id, event_type, key, partition, attempts, left(error, 60)
+        FROM outrider.list_inbox_letters() WHERE state <> 'parked'""",
+    "the consumers' sessions": """
+        SELECT application_name, state, wait_event, (now() - state_change)::text, left(query, 60)
+        FROM pg_stat_activity WHERE usename = 'bank'""",
+    "the relay's lag in bytes": """
+        SELECT active, pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots""",
+}
+_STATE_METRICS = (
+    *("lag", "blocked_seconds", "kafka_silent_seconds", "parked_letters"),
+    *("processed_total", "failures_total", "postponed_total", "dead_letters_total"),
+)
 
 
 class Event(NamedTuple):
@@ -137,7 +153,18 @@ class Bank:
             return cleanup.wait_until(holds, 90, what, interval_s)
         except TimeoutError as error:
             tails = map(self.log_tail, self.running)
-            raise TimeoutError("\n".join([str(error), *tails])) from None
+            # What was awaited comes last too, where the end of a long output still shows it.
+            raise TimeoutError(
+                "\n".join([str(error), *tails, *self._state(), str(error)])
+            ) from None
+
+    def _state(self):
+        yield f"{len(self.sent)} events were sent"
+        for title, sql in _STATE.items():
+            yield f"{title}:"
+            yield from (f"  {row}" for row in self.server.query(sql))
+        for name in _STATE_METRICS:
+            yield f"{name}: {self.metric('outrider_inbox_' + name)}"
 
     # Events -----------------------------------------------------------------------------------
 

@@ -98,17 +98,20 @@ class LetterRetries {
     return tries;
   }
 
-  Result note_failure(const StoredLetter& letter, Tries& tries, const Failure& failure) {
+  Result note_failure(const StoredLetter& letter, Tries& tries, Failure failure) {
     Ruling ruling = judge_.rule(tries, failure);
-    // A letter that has used up its attempts needs no new evidence to fail again.
-    if (tries.lacks_evidence && tries.attempts >= options_.attempts_max) {
+    // A letter needs no new evidence to fail again with the error that used up its attempts. Any
+    // other error may be an outage that has met a mended event.
+    if (tries.lacks_evidence && tries.attempts >= options_.attempts_max &&
+        letter.error == failure.message) {
       ruling = judge_.count_attempt(tries, failure);
     }
+    // An excused error is stored with its excuse, so the next try does not take it for that error.
+    failure.message += ruling.note;
     const bool is_final = ruling.is_final;
     board_.count(ruling.counts ? &InboxStats::failures : &InboxStats::postponed);
     options_.log("dead letter " + letter.number + " of " + place_of(letter.event()) + ": " +
-                 failure.message +
-                 (is_final ? " (it waits for a retry or a discard)" : ruling.note));
+                 failure.message + (is_final ? " (it waits for a retry or a discard)" : ""));
     if (!is_final) {
       if (tries_.size() >= kRememberedMax) tries_.erase(tries_.begin());
       tries_[letter.number] = tries;

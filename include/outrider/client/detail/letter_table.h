@@ -32,6 +32,7 @@ struct LetterNotes {
 struct StoredLetter {
   std::string number;
   int attempts = 0;
+  SqlValue error;  ///< Of its last try.
   std::string topic;
   std::int32_t partition = 0;
   std::int64_t offset = 0;
@@ -100,18 +101,22 @@ class LetterTable {
   /// Removes and returns the letter that is due first, or else that of `number` before its time.
   /// Other processes skip it until the transaction ends, and a rollback puts it back.
   std::optional<StoredLetter> take(const SqlValue& number) {
+    // sql/inbox.sql says at the index of keys why BETWEEN stands for an equality.
     constexpr const char* kSql = R"sql(
       SELECT number, attempts, topic, partition, record_offset, timestamp_ms,
-             encode(key, 'hex'), encode(payload, 'hex')
+             encode(key, 'hex'), encode(payload, 'hex'), encode(error, 'hex')
       FROM outrider.inbox_dead_letters letter
       WHERE consumer = $1 AND behind IS NULL AND retry_at IS NOT NULL
         AND CASE WHEN $2::bigint IS NULL THEN retry_at <= now() ELSE number = $2 END
         AND (NOT in_order OR number = (
-          SELECT min(earlier.number)
+          SELECT earlier.number
           FROM outrider.inbox_dead_letters earlier
           WHERE earlier.consumer = letter.consumer AND earlier.topic = letter.topic
-            AND substr(earlier.key, 1, 256) = substr(letter.key, 1, 256)
-            AND earlier.key = letter.key))
+            AND substr(earlier.key, 1, 256)
+              BETWEEN substr(letter.key, 1, 256) AND substr(letter.key, 1, 256)
+            AND earlier.key = letter.key
+          ORDER BY substr(earlier.key, 1, 256), earlier.number
+          LIMIT 1))
       ORDER BY retry_at, number
       LIMIT 1
       FOR UPDATE SKIP LOCKED)sql";
@@ -127,6 +132,7 @@ class LetterTable {
     if (row[5]) letter.timestamp_ms = std::stoll(*row[5]);
     letter.key = from_hex(row[6]);
     letter.payload = from_hex(row[7]);
+    letter.error = from_hex(row[8]);
     letter.headers = remove(letter.number);
     return letter;
   }
