@@ -64,7 +64,9 @@ CREATE TABLE IF NOT EXISTS outrider.inbox_dead_letters (
 );
 
 -- CREATE INDEX IF NOT EXISTS would lock the table against its consumers before it looks.
--- A key may be too long for an index, and its start is cheaper to get than a hash.
+-- A key may be too long for an index, and its start is cheaper to get than a hash. A search for a
+-- key's first letter compares that start by BETWEEN, and sorts by it. With an equality, the primary
+-- key would give the same order, and the planner would read it whole once most letters share a key.
 SELECT 'CREATE INDEX ' || name || ' ON outrider.' || definition
 FROM (VALUES
   ('processed_events_age', 'processed_events (processed_at)'),
@@ -112,8 +114,10 @@ BEGIN
     WHERE (SELECT true
            FROM outrider.inbox_dead_letters letter
            WHERE letter.consumer = consumer_name AND letter.topic = event.topic
-             AND substr(letter.key, 1, 256) = substr(event.key, 1, 256) AND letter.key = event.key
-           ORDER BY letter.number
+             AND substr(letter.key, 1, 256)
+               BETWEEN substr(event.key, 1, 256) AND substr(event.key, 1, 256)
+             AND letter.key = event.key
+           ORDER BY substr(letter.key, 1, 256), letter.number
            LIMIT 1);
 END
 $function$;
@@ -139,11 +143,14 @@ LANGUAGE sql STABLE AS $function$
          octet_length(letter.payload), letter.waits_for
   FROM (SELECT stored.*,
                CASE WHEN stored.in_order AND stored.retry_at IS NOT NULL THEN nullif(
-                 (SELECT min(first.number)
+                 (SELECT first.number
                   FROM outrider.inbox_dead_letters first
                   WHERE first.consumer = stored.consumer AND first.topic = stored.topic
-                    AND substr(first.key, 1, 256) = substr(stored.key, 1, 256)
-                    AND first.key = stored.key), stored.number)
+                    AND substr(first.key, 1, 256)
+                      BETWEEN substr(stored.key, 1, 256) AND substr(stored.key, 1, 256)
+                    AND first.key = stored.key
+                  ORDER BY substr(first.key, 1, 256), first.number
+                  LIMIT 1), stored.number)
                END AS waits_for
         FROM outrider.inbox_dead_letters stored) letter
   ORDER BY letter.number

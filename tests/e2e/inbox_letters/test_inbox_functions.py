@@ -9,6 +9,18 @@ from support.cleanup import wait_until
 
 IDS = "SELECT count(*) FROM outrider.processed_events"
 PRUNE = "CALL outrider.prune_processed_events('1 day', 2)"
+PARK = """
+INSERT INTO outrider.inbox_dead_letters (event_id, consumer, topic, partition, record_offset, key,
+  header_names, header_values, attempts, retry_at, in_order)
+SELECT n, 'emails', 'orders', 0, n, CASE WHEN n <= 1000 THEN 'older' ELSE 'newer' END::bytea,
+  '{}', '{}', 0, now(), true
+FROM generate_series(1, 2000) n;
+ANALYZE outrider.inbox_dead_letters
+"""
+ROWS_READ = """
+SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_xact_user_tables
+WHERE relname = 'inbox_dead_letters'
+"""
 
 
 def call(inbox, verb, number):
@@ -32,6 +44,24 @@ def test_a_letter_is_parked_only_behind_its_own_consumer_topic_and_key(inbox):
     assert inbox.states() == {3: "due", **others}
     assert not any(call(inbox, verb, gone) for verb in ("retry", "discard") for gone in (1, None))
     assert inbox.sql(IDS) == [(8,)]
+
+
+@pytest.mark.parametrize(
+    ("question", "rows_max"),
+    [
+        ("note_inbox_events('{a}', 'emails', '{orders}', '{free}')", 10),
+        ("list_inbox_letters()", 10_000),
+    ],
+    ids=["note", "list"],
+)
+def test_the_letters_of_a_busy_key_are_not_read_for_other_keys(inbox, postgres, question, rows_max):
+    """The statistics then promise the planner a match at once, whichever way it reads the table."""
+    with contextlib.closing(postgres.connect(inbox.database, autocommit=False)) as owner:
+        cursor = owner.cursor()
+        cursor.execute(PARK + ";" + ROWS_READ)
+        (before,) = cursor.fetchone()
+        cursor.execute(f"SELECT * FROM outrider.{question};" + ROWS_READ)
+        assert cursor.fetchone()[0] - before < rows_max
 
 
 @pytest.mark.parametrize("verb", ["retry", "discard"])
