@@ -32,7 +32,7 @@ def parser():
     add = made.add_argument
     add("what", nargs="?", default="quick", choices=[*plans.PROFILES, "list", "report", "docs"],
         help="quick (default): the runs that enter a limit; figures: also those that only fill the"
-             " manual, about an hour; full: everything, for hours, and goes on where it was ended;"
+             " manual, over an hour; full: everything, for hours, and goes on where it was ended;"
              " list: scenarios and contestants; report: the last quick session again; docs: writes"
              " the README and the manual from the last session of figures, and from as much of a"
              " full one as there is")
@@ -62,7 +62,10 @@ def plan(arguments, found):
         names = [name for name in (*item.contestants, *(guests if item.open_to_guests else ()))
                  if not arguments.contestant or name in arguments.contestant]
         if names and (not arguments.scenario or item.scenario.name in arguments.scenario):
-            items.append(plans.Item(item.scenario, tuple(names), arguments.rounds or item.rounds))
+            # Whoever names a contestant or brings one wants to compare, which needs every round.
+            once = () if arguments.contestant or guests else item.once
+            items.append(plans.Item(item.scenario, tuple(names), arguments.rounds or item.rounds,
+                                    once=once))
     if not items:
         sys.exit("no scenario or contestant has that name: ./dev bench list shows them")
     return items, {"profile": profile, "rows": rows, "seconds": seconds}
@@ -100,8 +103,8 @@ def measure(arguments, items, asked, found):
     for name in ("date", "machine", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "figures" and not (arguments.scenario or arguments.contestant):
-        say("on a quiet machine this takes about an hour")
-    Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"]))
+        say("on a quiet machine this takes over an hour")
+    Runner(state, items, found, programs, outrider).run(plans.warm_up(asked["rows"], items))
     return state
 
 
@@ -139,7 +142,7 @@ def main():
         return NOT_MEASURED
     if arguments.what == "docs":
         if lacking := docs.lacking(state.runs):
-            print(f"not written: no figure of {', '.join(lacking)}", file=sys.stderr)
+            print(f"not written: too few rounds of {', '.join(lacking)}", file=sys.stderr)
             return NOT_MEASURED
         why = not arguments.anyway and docs.unfit(state.data, plans.SIZES)
         if why:

@@ -23,12 +23,15 @@ import signal
 import subprocess
 import threading
 import time
+import typing
 
 from support import cleanup
 from support.process import cpu_seconds, memory_kb
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SAMPLE_INTERVAL_S = 0.1
+# Backends are quiet if they use so little CPU for longer than the pause between two sweeps.
+QUIET_S, QUIET_CPU_S, QUIET_TIMEOUT_S = 1.5, 0.04, 20
 CHECK_TIMEOUT_S = 600  # The first check of Debezium fetches it.
 
 
@@ -90,21 +93,37 @@ def find(extra_scripts=()):
     return found
 
 
-class Sampler(threading.Thread):
-    """CPU time and memory of a relay's processes and of its walsenders, ten times a second.
+class Cpu(typing.NamedTuple):
+    """Seconds. `server` is all that the database runs for the relay, and includes `walsender`."""
 
-    `series` is [(monotonic, CPU s of relay, walsender, broker)]; what a process used before it
-    ended is kept. A relay that connects again has several walsenders.
+    relay: float
+    walsender: float
+    server: float
+    broker: float
+
+    def per_million(self, events):
+        """The figures of a run that has relayed so many events."""
+        seconds = {"cpu": self.relay, "walsender": self.walsender, "server": self.server,
+                   "broker": self.broker, "total": self.relay + self.server + self.broker}
+        return {f"{name}_s_per_million": used * 1e6 / events for name, used in seconds.items()}
+
+
+class Sampler(threading.Thread):
+    """CPU time and memory of a relay's processes and of its backends, ten times a second.
+
+    `find_backends` gives {process id: whether it is a walsender}. `series` is [(monotonic, Cpu)];
+    what a process used before it ended is kept.
     """
 
-    def __init__(self, leader, find_walsenders, broker):
+    def __init__(self, leader, find_backends, broker):
         super().__init__(daemon=True)
         self._leader = leader
-        self._find_walsenders = find_walsenders
+        self._find_backends = find_backends
         self._relay = {leader: 0.0}
         self._walsenders = {}
+        self._other_backends = {}
         self._broker = {broker: cpu_seconds(broker)}
-        self._before = (0, cpu_seconds(leader), 0.0, self._broker[broker])
+        self._before = Cpu(cpu_seconds(leader), 0.0, 0.0, self._broker[broker])
         self._peaks = {}
         self._end = threading.Event()
         self._turns = 0
@@ -118,18 +137,29 @@ class Sampler(threading.Thread):
     def sample(self):
         if self._turns % 10 == 0:
             self._relay.update({pid: self._relay.get(pid, 0.0) for pid in _session(self._leader)})
-        # Often until there is one: a backlog may be gone in a second.
-        if not self._walsenders or self._turns % 10 == 0:
-            for walsender in self._find_walsenders():
-                self._walsenders.setdefault(walsender, 0.0)
+        # In every turn, because a connection may last less than a second.
+        for pid, is_walsender in self._find_backends().items():
+            (self._walsenders if is_walsender else self._other_backends).setdefault(pid, 0.0)
         self._turns += 1
-        parties = (self._relay, self._walsenders, self._broker)
+        parties = (self._relay, self._walsenders, self._other_backends, self._broker)
         for used in parties:
             for pid in used:
                 used[pid] = max(used[pid], cpu_seconds(pid))
         for pid in self._relay:
             self._peaks[pid] = max(self._peaks.get(pid, 0), memory_kb(pid)[1])
-        self.series.append((time.monotonic(), *(sum(used.values()) for used in parties)))
+        relay, walsenders, others, broker = (sum(used.values()) for used in parties)
+        self.series.append((time.monotonic(), Cpu(relay, walsenders, walsenders + others, broker)))
+
+    def processes(self):
+        """Process ids of the relay."""
+        return _session(self._leader)
+
+    def wait_for_quiet_server(self):
+        """A relay may put off work in the database until a backlog is gone. That counts too."""
+        deadline = time.monotonic() + QUIET_TIMEOUT_S
+        while (self.used(time.monotonic() - QUIET_S).server > QUIET_CPU_S
+               and time.monotonic() < deadline):
+            time.sleep(SAMPLE_INTERVAL_S)
 
     def end(self):
         """Take a last sample, while the processes still live."""
@@ -139,10 +169,10 @@ class Sampler(threading.Thread):
             self.sample()
 
     def used(self, since=None, until=None):
-        """CPU seconds of (relay, walsenders, broker) between two moments."""
+        """The Cpu between two moments."""
         first = self._at(since) if since else self._before
-        last = self._at(until) if until else self.series[-1]
-        return tuple(end - begin for begin, end in zip(first[1:], last[1:]))
+        last = self._at(until) if until else self.series[-1][1]
+        return Cpu(*(end - begin for begin, end in zip(first, last)))
 
     def peak_kb(self):
         """Largest resident size of the relay's processes together."""
@@ -150,8 +180,7 @@ class Sampler(threading.Thread):
 
     def _at(self, moment):
         """The last sample before that moment, so that nothing after it is left out."""
-        return next((sample for sample in reversed(self.series) if sample[0] <= moment),
-                    self._before)
+        return next((cpu for taken, cpu in reversed(self.series) if taken <= moment), self._before)
 
 
 def _session(leader):
@@ -203,7 +232,7 @@ class Residents:
 class Run:
     """One contestant at work. Use it in a with statement: nothing is left of it afterwards."""
 
-    def __init__(self, contestant, environment, find_walsenders, broker, resident=None):
+    def __init__(self, contestant, environment, find_backends, broker, resident=None):
         self.contestant = contestant
         self.directory = cleanup.temporary_directory("outrider-bench-")
         self.log_path = os.path.join(self.directory, "log")
@@ -218,7 +247,7 @@ class Run:
                 [contestant.script, "start"], env=self._environment, cwd=self.directory,
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if reads else log, stderr=log,
                 start_new_session=True, preexec_fn=cleanup.child_setup())
-        self.sampler = Sampler(resident or self.process.pid, find_walsenders, broker)
+        self.sampler = Sampler(resident or self.process.pid, find_backends, broker)
 
     def __enter__(self):
         return self

@@ -32,9 +32,9 @@ def unfit(data, sizes):
 
 
 def lacking(runs):
-    """The runs that the README needs, and that have no figure."""
+    """The runs that the README needs, and that have too few rounds with a figure."""
     return sorted({f"{figure.contestant} in {figure.scenario}" for figure in headline.FIGURES
-                   if figure.value(runs) is None})
+                   if len(figure.rounds(runs)) < headline.ROUNDS})
 
 
 def results(data, scenarios, full=None):
@@ -81,14 +81,14 @@ def _tables(data, scenarios):
 def capacity(runs):
     """What a steady rate costs, from the live scenarios; [] when they were not measured."""
     wal = goals.Figure("single", goals.OURS, "wal_bytes").value(runs)
-    lines = [["events/s", "relay, share of a core", "walsender, share of a core", "p99 ms",
+    lines = [["events/s", "relay, share of a core", "database, share of a core", "p99 ms",
               "WAL an hour, kept in an outage"]]
     for scenario, rate in (("live-1k", 1_000), ("sustained-5k-144p-2ms", 5_000),
                            ("sustained-20k-144p-2ms", 20_000)):
         row = report.medians(runs, scenario).get(goals.OURS)
         if row:
             lines.append([f"{rate:,}", f"{row['cpu_s_per_million'] * rate / 1e4:.0f} %",
-                          f"{row['walsender_s_per_million'] * rate / 1e4:.0f} %",
+                          f"{row['server_s_per_million'] * rate / 1e4:.0f} %",
                           f"{row['p99_ms']:.1f}",
                           f"{rate * 3_600 * wal / 1e9:,.1f} GB" if wal else ""])
     return ["### What a steady rate costs\n", markdown(lines) + "\n"] if len(lines) > 1 else []

@@ -8,6 +8,7 @@ OURS = "outrider-pgoutput"
 OURS_JSON = "outrider-wal2json"
 OURS_ONCE = "outrider-pgoutput-exactly-once"
 WITH_SPANS = "outrider-spans"
+LOW_THRESHOLD = "outrider-busy-500"
 RELEASED = "released-pgoutput"
 RELEASED_ONCE = "released-pgoutput-exactly-once"
 TUNED = "debezium-tuned"
@@ -22,6 +23,7 @@ POLLED_BACKLOGS = {
     "polled-by-time": ("created_at alone", False, 1_000),
     "polled-by-time-one-key": ("created_at alone, one key", False, 1),
 }
+FOREIGN_COMMITS_PER_S = 5_000
 MODES = ("pgoutput", "wal2json", "pgoutput-exactly-once")
 READERS = ("paced-reader", "pg-recvlogical")
 
@@ -115,15 +117,44 @@ def _large_transactions():
                        at_most=1.2)
 
 
+_MEASURES = {"p50": "p50_ms", "p99": "p99_ms", "CPU": "cpu_s_per_million",
+             "total CPU": "total_s_per_million"}
+
+
 def _steady_loads():
-    for scenario, what, mode in (
-            ("live-1k", "1,000 events/s", "pgoutput"),
-            ("sustained-5k-144p-2ms", "5,000 events/s, 144 partitions", "pgoutput"),
-            ("sustained-20k-144p-2ms", "20,000 events/s exactly once", "pgoutput-exactly-once")):
-        for name, figure, most in (("p50", "p50_ms", 1.25), ("p99", "p99_ms", 1.5),
-                                   ("CPU", "cpu_s_per_million", 1.1)):
-            yield _as_released(f"{what}, {name}: the last release's", scenario, figure, mode,
-                               at_most=most)
+    usual, once = {"p50": 1.25, "p99": 1.5, "CPU": 1.1}, "pgoutput-exactly-once"
+    for scenario, what, mode, limits in (
+            ("live-1k", "1,000 events/s", "pgoutput", {"p99": 1.5, "CPU": 1.1}),
+            ("sustained-5k-144p-2ms", "5,000 events/s, 144 partitions", "pgoutput", usual),
+            ("once-5k-144p-2ms", "5,000 events/s exactly once, 144 partitions", once,
+             {"p50": 1.25, "p99": 1.5}),
+            ("sustained-20k-144p-2ms", "20,000 events/s exactly once", once, usual)):
+        for name, most in limits.items():
+            yield _as_released(f"{what}, {name}: the last release's", scenario, _MEASURES[name],
+                               mode, at_most=most)
+
+
+def _busy_streams():
+    foreign = f"beside {FOREIGN_COMMITS_PER_S:,} other commits/s"
+    for scenario, what, ours, other, limits in (
+            ("sustained-5k-144p-2ms", "5,000 events/s, 144 partitions", OURS, TUNED,
+             {"p50": 0.8, "p99": 1}),
+            ("sustained-20k", "20,000 events/s", OURS, RELEASED, {"p50": 1, "total CPU": 1.2}),
+            # This median has to stay as it is; the limit allows for the noise.
+            ("live-1k", "1,000 events/s", OURS, RELEASED, {"p50": 1.25}),
+            ("sustained-1k", "1,000 events/s with busy_threshold 500", LOW_THRESHOLD, TUNED,
+             {"p50": 0.7, "total CPU": 0.9}),
+            ("foreign-1k", foreign, OURS, RELEASED, {"CPU": 0.5}),
+            ("foreign-1k", foreign, OURS, TUNED, {"p50": 0.7}),
+            ("once-5k", "5,000 events/s exactly once", OURS_ONCE, RELEASED_ONCE,
+             {"p50": 0.5, "p99": 0.5})):
+        whose = "Debezium's" if other == TUNED else "the last release's"
+        for name, most in limits.items():
+            yield ratio(f"{what}, {name}: {whose}", scenario, _MEASURES[name], ours, other,
+                        ByPairs, at_most=most)
+    # A machine that cannot write that load would make the two lines beside it easier to meet.
+    yield Goal(f"{foreign}: the rate that they reach", Figure("foreign-1k", OURS, "foreign_per_s"),
+               at_least=0.95 * FOREIGN_COMMITS_PER_S, unit="a second")
 
 
 def _on_the_table():
@@ -143,7 +174,7 @@ def _on_the_table():
     yield _as_released("snapshot: the last release's rate", "snapshot", "rows_per_s", "snapshot",
                        at_least=0.95)
     yield ratio("backlog with receipts: the rate without", "receipts", "rows_per_s",
-                OURS, "outrider-no-receipts", NoRegression, at_least=0.85)
+                OURS, "outrider-no-receipts", ByPairs, at_least=0.93)
 
 
 def _spans():
@@ -154,7 +185,7 @@ def _spans():
                Figure("spans", WITH_SPANS, "spans_per_event"), at_least=1)
 
 
-GOALS = (*_large_transactions(), *_steady_loads(), *_on_the_table(), *_spans(),
+GOALS = (*_large_transactions(), *_steady_loads(), *_busy_streams(), *_on_the_table(), *_spans(),
          *(ratio(f"{what}, CPU: the last release's at the same time", scenario, "cpu_to_released",
                  OURS, RELEASED, ByPairs, at_most=most)
            for what, scenario, most in (("1,000 events/s", "paired-1k", 1.05),
@@ -168,10 +199,9 @@ _SHAPED = re.compile(r"-\d+p-\d+ms")
 
 
 def is_judged(scenario, contestant):
-    """Whether such a run enters a limit. Each of Outrider's does, by its audit and its memory."""
-    return contestant.startswith("outrider") or any(
-        figure and (figure.scenario, figure.contestant) == (scenario, contestant)
-        for goal in GOALS for figure in (goal.above, goal.below))
+    """Whether a figure of such a run enters one of GOALS."""
+    return any(figure and (figure.scenario, figure.contestant) == (scenario, contestant)
+               for goal in GOALS for figure in (goal.above, goal.below))
 
 
 def misses(runs, scenario):

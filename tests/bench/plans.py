@@ -3,14 +3,14 @@
 import dataclasses
 
 from bench.application import Application
-from bench.goals import (LOOP, MODES, NO_RELAY, OURS, OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER,
-                         RELEASED, RELEASED_ONCE, RELEASED_POLLER, TUNED, WITH_SPANS,
-                         is_judged)
+from bench.goals import (FOREIGN_COMMITS_PER_S, LOOP, LOW_THRESHOLD, MODES, NO_RELAY, OURS,
+                         OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER, RELEASED, RELEASED_ONCE,
+                         RELEASED_POLLER, TUNED, WITH_SPANS, is_judged)
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDrain, Start
 from bench.shapes import Shape
 from bench.spans import SampledDrain
 from bench.stage import DataSet
-from bench.sustained import BesideBulkJob, Sustained
+from bench.sustained import BesideBulkJob, BesideForeignCommits, Sustained
 from bench.tables import KEYED_BY_NUMBER, NUMBERED, POLLED, TIME_ALONE, PolledLive, TableDrain
 
 PGOUTPUT = ("outrider-pgoutput", "pg-recvlogical-pgoutput")
@@ -26,12 +26,17 @@ EVERYBODY = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "paced-reader-w
 
 @dataclasses.dataclass(frozen=True)
 class Item:
-    """Each contestant runs the scenario once in each round."""
+    """Each contestant runs the scenario once in each round; those of `once` only in the first."""
 
     scenario: object
     contestants: tuple
     rounds: int = 3
     open_to_guests: bool = True
+    once: tuple = ()
+
+    def rounds_of(self, name, rounds):
+        """The rounds in which a contestant runs, if there are so many."""
+        return range(1, 2 if name in self.once else rounds + 1)
 
 
 def _live(rate, seconds, shape):
@@ -49,17 +54,31 @@ def _drain(name, data, shape):
                  shape=shape)
 
 
-def warm_up(rows):
+def warm_up(rows, items):
     """What nobody measures: virtual machines that have just started are still compiling
-    themselves, at the cost of whoever comes first."""
+    themselves, at the cost of whoever comes first.
+
+    Only those who take part in `items` run, and only for the kinds of work that the broker will
+    have. Debezium always gets a backlog too, because that is what warms it most.
+    """
+    names = dict.fromkeys(name for item in items for name in item.contestants)
+    debeziums = tuple(name for name in names if name.startswith("debezium"))
+    everybody = (OURS, *([OURS_ONCE] if any("exactly-once" in name for name in names) else []),
+                 *debeziums)
+    scenarios = [item.scenario for item in items]
+    drains = debeziums or any(isinstance(one, Drain | TableDrain) for one in scenarios)
+    distant = any(one.shape.production for one in scenarios)
     live = Live("warm-live", "warming up with a steady load", 5_000, 8)
     drain = Drain("warm-drain", "warming up with a backlog", DataSet(min(rows, 150_000)))
     polled = TableDrain("warm-polled", "warming up with polling", min(rows, 100_000), POLLED)
-    everybody = (OURS, OURS_ONCE, TUNED, "debezium-stock", "debezium-eager")
     far = Shape(2, 144)
-    return [Item(live, everybody, 1), Item(drain, everybody, 1), Item(polled, (POLLER, LOOP), 1),
-            Item(dataclasses.replace(drain, shape=far), everybody, 1),
-            Item(_sustained(5_000, 8, far), everybody, 2)]
+    steps = (
+        (True, Item(live, everybody, 1)),
+        (drains, Item(drain, everybody, 1)),
+        (drains and distant, Item(dataclasses.replace(drain, shape=far), everybody, 1)),
+        (POLLER in names or LOOP in names, Item(polled, (POLLER, LOOP), 1)),
+        (distant, Item(_sustained(5_000, 8, far), everybody, 2)))
+    return [item for needed, item in steps if needed]
 
 
 def _on_the_table(rows, seconds):
@@ -80,16 +99,28 @@ def _on_the_table(rows, seconds):
 
 
 def figures(rows, seconds):
-    """The manual's figures and the lines that must hold, in about an hour on a quiet machine."""
+    """The manual's figures and the lines that must hold, which take over an hour."""
     backlog, near = DataSet(rows), Shape(2, 144)
     return [
-        Item(_sustained(5_000, seconds, near), (*RELAYS, RELEASED)),
+        Item(_sustained(5_000, seconds, near), (*RELAYS, OURS_JSON, RELEASED)),
+        Item(Live("once-5k-144p-2ms", f"5,000 events a second exactly once, {near.title}", 5_000,
+                  seconds, 10, shape=near), (OURS_ONCE, RELEASED_ONCE), open_to_guests=False),
         Item(_sustained(20_000, seconds, near), (*RELAYS, OURS_ONCE, RELEASED_ONCE)),
         Item(_sustained(1_000, seconds, Shape(20, 1_000)), RELAYS, 1),
         Item(Live("live-1k", "1,000 events a second on loopback", 1_000, seconds),
              (*RELAYS, OURS_JSON, RELEASED)),
         Item(Paired("paired-1k", "the same, beside the last release", 1_000, seconds),
              (OURS, RELEASED)),
+        Item(Sustained("sustained-1k", "1,000 events a second on loopback, with no consumer", 1_000,
+                       seconds, 1), (LOW_THRESHOLD, *RELAYS)),
+        Item(BesideForeignCommits(
+                 "foreign-1k",
+                 f"1,000 events a second beside {FOREIGN_COMMITS_PER_S:,} other commits", 1_000,
+                 seconds, 1, FOREIGN_COMMITS_PER_S), (*RELAYS, OURS_JSON, RELEASED)),
+        Item(Sustained("sustained-20k", "20,000 events a second on loopback", 20_000, seconds, 10),
+             (OURS, RELEASED)),
+        Item(Live("once-5k", "5,000 events a second exactly once, on loopback", 5_000, seconds, 10),
+             (OURS_ONCE, RELEASED_ONCE), open_to_guests=False),
         *(Item(BesideBulkJob(name, title, 500, seconds, 2, rows * 15 // 2, events),
                (*RELAYS, RELEASED) if events else (*RELAYS, OURS_JSON, RELEASED))
           for name, title, events in (
@@ -99,12 +130,16 @@ def figures(rows, seconds):
              (*BESIDE_RELEASED, TUNED)),
         Item(PairedDrain("paired-drain", "that backlog, beside the last release", backlog),
              (OURS, RELEASED)),
-        Item(_drain("single", backlog, Shape(20, 144)), (*RELAYS, OURS_JSON, OURS_ONCE), 1),
+        Item(_drain("single", backlog, Shape(20, 144)), (*RELAYS, OURS_JSON, OURS_ONCE)),
         Item(_drain("single", backlog, Shape(20, 1_000)), (OURS,), 1),
+        Item(Drain("busy", "backlog with four other transactions for each event",
+                   DataSet(rows // 2, others=4)), (*RELAYS, OURS_JSON)),
         Item(Drain("deleted", "backlog of rows that were deleted at once",
                    DataSet(rows, deleted=True)), (*RELAYS, OURS_JSON, "released-wal2json")),
         Item(Application("pgbench", "the application's cost: pgbench with one event", rows // 80),
              (NO_RELAY, *RELAYS, OURS_JSON)),
+        Item(Application("pgbench-apart", "the same, with the database on a core of its own",
+                         rows // 80, database_apart=True), (NO_RELAY, *RELAYS, OURS_JSON)),
         Item(Drain("huge", f"one transaction of {rows * 5 // 2:,} events", DataSet(rows * 5 // 2, 0)),
              (OURS, RELEASED)),
         Item(SampledDrain("spans", "backlog of sampled events, with spans and without",
@@ -114,10 +149,18 @@ def figures(rows, seconds):
 
 
 def quick(rows, seconds):
-    """The guard against regressions: those runs of `figures` that can change the verdict."""
-    return [dataclasses.replace(item, contestants=tuple(
-                name for name in item.contestants if is_judged(item.scenario.name, name)))
-            for item in figures(rows, seconds)]
+    """The guard against regressions: those runs of `figures` that can change the verdict.
+
+    A run of Outrider that enters no goal is still audited, and its memory is judged. One round is
+    enough for that.
+    """
+    items = []
+    for item in figures(rows, seconds):
+        judged = tuple(name for name in item.contestants if is_judged(item.scenario.name, name))
+        once = tuple(name for name in item.contestants
+                     if name.startswith("outrider") and name not in judged)
+        items.append(dataclasses.replace(item, contestants=judged + once, once=once))
+    return items
 
 
 def steady_seconds(profile, seconds):

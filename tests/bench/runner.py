@@ -121,7 +121,7 @@ class Runner:
         with Stage(self._programs, self._outrider, say, self._measured, distant) as stage:
             say(f"servers ready after {time.monotonic() - began:.0f} s")
             with stage.outside():
-                self._check(stage)
+                self._check(stage, [*self._items, *warm_up])
             for item in warm_up:
                 self._warm(stage, item)
             for item in self._items:
@@ -140,8 +140,8 @@ class Runner:
                 for name in filter(self._able.get, item.contestants * item.rounds):
                     scenario.run(stage, self._contestants[name])
 
-    def _check(self, stage):
-        for name in dict.fromkeys(name for item in self._items for name in item.contestants):
+    def _check(self, stage, items):
+        for name in dict.fromkeys(name for item in items for name in item.contestants):
             contestant = self._contestants[name]
             with progress(f"{name} gets ready"):
                 obstacle = contestant.obstacle(stage.environment(contestant.plugin))
@@ -156,7 +156,7 @@ class Runner:
         scenario = item.scenario
         names = [name for name in item.contestants if self._able[name]]
         if all(self._state.done(scenario.name, name, number)
-               for name in names for number in range(1, item.rounds + 1)):
+               for name in names for number in item.rounds_of(name, item.rounds)):
             return
         print(f"\n== {scenario.title}", flush=True)
         with progress("writing rows"):
@@ -165,17 +165,18 @@ class Runner:
             say(f"left out: {obstacle}")
             self._state.data["obstacles"][scenario.name] = obstacle
             return
-        self._rounds(stage, scenario, names, item.rounds)
+        self._rounds(stage, item, names, item.rounds)
         if goals.misses(self._state.runs, scenario.name):
             say("a limit is missed, so more rounds follow")
-            self._rounds(stage, scenario, names, item.rounds + CONFIRMING_ROUNDS)
+            self._rounds(stage, item, names, item.rounds + CONFIRMING_ROUNDS)
 
-    def _rounds(self, stage, scenario, names, rounds):
+    def _rounds(self, stage, item, names, rounds):
+        scenario = item.scenario
         for number in range(1, rounds + 1):
             # Nobody is always the first, who may still pay for what came before.
             first = (number - 1) % len(names)
             for name in names[first:] + names[:first]:
-                if self._wanted(scenario, name, number):
+                if number in item.rounds_of(name, rounds) and self._wanted(scenario, name, number):
                     self._one(stage, scenario, name, number, rounds)
 
     def _wanted(self, scenario, name, number):

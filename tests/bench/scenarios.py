@@ -3,7 +3,7 @@
 Each has prepare(stage), once, which returns what is in the way, and run(stage, contestant), which
 returns the figures of one run or raises BrokenContestant. Rates are the broker's append times, from the first record to the last; a
 reader has the times of its first and last bytes instead. CPU counts from the first record on, so a
-virtual machine's own start is not in it; the walsender's is all of it.
+virtual machine's own start is not in it; the database's is all of it.
 """
 
 import contextlib
@@ -43,7 +43,7 @@ class Scenario:
         if contestant.resident:
             resident, own = stage.residents.wake(contestant, environment)
         try:
-            with Run(contestant, {**environment, **own}, lambda: stage.walsenders(slot),
+            with Run(contestant, {**environment, **own}, lambda: stage.sessions(slot),
                      stage.kafka.pid, resident) as run:
                 yield run, slot, topics
         finally:
@@ -65,14 +65,15 @@ class Drain(Scenario):
             if contestant.kind == "reader":
                 return self._read(run)
             stage.wait_records(run, topics, stage.rows)
-            run.sampler.end()
+            drained = time.monotonic()  # From here on the broker works for the audit.
             found = stage.audit(stage.first, stage.rows, topics)
             stage.check_receipts(contestant, slot, stage.rows)
-        relay, _walsender, broker = run.sampler.used(monotonic(found["first_ms"]))
-        walsender = run.sampler.used()[1]
+            run.sampler.wait_for_quiet_server()
+        whole = run.sampler.used()
+        used = run.sampler.used(monotonic(found["first_ms"]), drained)._replace(
+            walsender=whole.walsender, server=whole.server)
         seconds = max(1, found["last_ms"] - found["first_ms"]) / 1000
-        return {**self._figures(seconds, relay, walsender, run.sampler.peak_kb()),
-                "broker_s_per_million": broker * 1e6 / stage.rows,
+        return {**self._figures(seconds, run), **used.per_million(stage.rows),
                 "start_s": found["first_ms"] / 1000 - run.started_at,
                 "total_s": found["last_ms"] / 1000 - run.started_at,
                 "middle_per_s": 0.8 * stage.rows / max(0.001, found["middle_ms"] / 1000),
@@ -80,16 +81,15 @@ class Drain(Scenario):
 
     def _read(self, run):
         first, last, said = run.throw_away()
-        relay, walsender, _broker = run.sampler.used()
         if said[-2:-1] == ["rows"] and int(said[-1]) != self.data.rows:
             raise BrokenContestant(f"read {said[-1]} rows of {self.data.rows}")
-        return self._figures(max(0.001, last - first), relay, walsender, run.sampler.peak_kb())
+        used = run.sampler.used().per_million(self.data.rows)
+        return {**self._figures(max(0.001, last - first), run),
+                **{name: used[name] for name in ("cpu_s_per_million", "walsender_s_per_million")}}
 
-    def _figures(self, seconds, relay, walsender, peak):
-        per_million = 1e6 / self.data.rows
+    def _figures(self, seconds, run):
         return {"rows_per_s": self.data.rows / seconds, "seconds": seconds,
-                "cpu_s_per_million": relay * per_million,
-                "walsender_s_per_million": walsender * per_million, "peak_mb": peak / 1024}
+                "peak_mb": run.sampler.peak_kb() / 1024}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -98,19 +98,18 @@ class Live(Scenario):
 
     rate: int
     seconds: int
+    transaction_rows: int = 1
 
     def run(self, stage, contestant):
         with self.contestant(stage, contestant, False) as (run, slot, topics):
             stage.wait_streaming(run, slot)
-            found = measure(stage, topics, self.rate, self.seconds, WARM_UP_S)
+            found = measure(stage, topics, self.rate, self.seconds, WARM_UP_S,
+                            self.transaction_rows)
             ended = time.monotonic()
             run.check()
             run.sampler.end()
-            relay, walsender, broker = run.sampler.used(ended - self.seconds, ended)
-            events = self.rate * self.seconds
-            return {**latency(found), "cpu_s_per_million": relay / events * 1e6,
-                    "walsender_s_per_million": walsender / events * 1e6,
-                    "broker_s_per_million": broker / events * 1e6,
+            used = run.sampler.used(ended - self.seconds, ended)
+            return {**latency(found), **used.per_million(self.rate * self.seconds),
                     "peak_mb": run.sampler.peak_kb() / 1024}
 
 
@@ -184,12 +183,13 @@ def monotonic(wall_ms):
     return wall_ms / 1000 - time.time() + time.monotonic()
 
 
-def measure(stage, topics, rate, seconds, warm_up_s):
+def measure(stage, topics, rate, seconds, warm_up_s, transaction_rows=1):
     """The probe's findings for events at that rate, after a warm-up."""
     warm_up = rate * warm_up_s
     count = warm_up + rate * seconds
     first = stage.take_numbers(count)
-    return judged(stage.probe("live", first, count, topics, rate=rate, warm_up=warm_up))
+    return judged(stage.probe("live", first, count, topics, rate=rate, warm_up=warm_up,
+                              transaction_rows=transaction_rows))
 
 
 def latency(found):
@@ -225,9 +225,9 @@ class Idle(Scenario):
             time.sleep(self.seconds)
             run.check()
             run.sampler.end()
-            relay, walsender, _broker = run.sampler.used(began)
-            return {"cpu_percent": 100 * relay / self.seconds,
-                    "walsender_percent": 100 * walsender / self.seconds,
+            used = run.sampler.used(began)
+            return {"cpu_percent": 100 * used.relay / self.seconds,
+                    "server_percent": 100 * used.server / self.seconds,
                     "peak_mb": run.sampler.peak_kb() / 1024}
 
 

@@ -67,13 +67,10 @@ def latencies(runs, scenarios):
 
 def all_tables(runs, scenarios):
     """[(title, table)] of all that has figures: these two, then one for each other scenario."""
+    in_these_two = [one for one, _table in _measured(runs, scenarios, Drain | Live)]
     found = [
         ("backlog across a network, rows a second", backlogs(runs, scenarios)),
         ("steady load across a network, p50 / p99", latencies(runs, scenarios)),
-        *(
-            (one.title, report.rows(runs, one.name))
-            for one in scenarios
-            if not (one.shape.production and isinstance(one, Drain | Live))
-        ),
+        *((one.title, report.rows(runs, one.name)) for one in scenarios if one not in in_these_two),
     ]
     return [(title, table) for title, table in found if table]

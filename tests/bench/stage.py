@@ -253,16 +253,17 @@ class Stage:
         """The environment of a contestant's script: where everything is."""
         options = _PLUGIN_OPTIONS[plugin]
         host, production = network.far(self.shape.postgres_ms), self.shape.production
-        brokers = self.kafka.bootstrap_servers
+        brokers, role = self.kafka.bootstrap_servers, slot or self.cluster.superuser
         return {
             **clean_environment(),
             "BENCH_ROOT": ROOT, "BENCH_PROGRAMS": self.programs, "BENCH_OUTRIDER": self.outrider,
             "BENCH_RELEASED": self.released,
             "BENCH_ROWS_STAY": "no" if self._data and self._data.deleted else "yes",
             "BENCH_PG_BIN": self.cluster.bin_dir, "BENCH_HOST": host,
-            "BENCH_PORT": str(self.cluster.port), "BENCH_USER": self.cluster.superuser,
+            "BENCH_PORT": str(self.cluster.port), "BENCH_USER": role,
             "BENCH_PASSWORD": self.cluster.password, "BENCH_DATABASE": "postgres",
-            "BENCH_DSN": self.cluster.dsn(host=host), "BENCH_TABLE": TABLE, "BENCH_SLOT": slot,
+            "BENCH_DSN": self.cluster.dsn(user=role, host=host), "BENCH_TABLE": TABLE,
+            "BENCH_SLOT": slot,
             "BENCH_PUBLICATION": "outrider", "BENCH_PLAIN_BROKERS": brokers,
             "BENCH_BROKERS": self.kafka.address(self.shape.kafka_ms) if production else brokers,
             "BENCH_KAFKA_CA": self.kafka.authority.path if production else "",
@@ -276,8 +277,11 @@ class Stage:
         }
 
     def run_name(self):
+        """Names the slot of a new run, and the role by which its backends are found."""
+        name = f"run_{self._next_run}"
         self._next_run += 1
-        return f"run_{self._next_run - 1}"
+        self.cluster.query(f"CREATE ROLE {name} LOGIN SUPERUSER")
+        return name
 
     def slot(self, plugin, from_data, receipts):
         """A slot of its own for the next run: at the beginning of the data, or here."""
@@ -330,10 +334,11 @@ class Stage:
             return [pid for (pid,) in cursor.fetchall()]
 
     def sessions(self, role):
-        """Process ids of all that the server runs for a role."""
+        """{process id: whether it is a walsender} of all that the server runs for a role."""
         with self._watch.cursor() as cursor:
-            cursor.execute("SELECT pid FROM pg_stat_activity WHERE usename = %s", (role,))
-            return [pid for (pid,) in cursor.fetchall()]
+            cursor.execute("SELECT pid, backend_type = 'walsender' FROM pg_stat_get_activity(NULL)"
+                           " WHERE usesysid = to_regrole(%s)", (role,))
+            return dict(cursor.fetchall())
 
     def _drop_slot(self, name):
         def dropped():

@@ -1,16 +1,19 @@
-"""Steady loads that leave the cores to the contestant, alone and beside a bulk job.
+"""Steady loads that leave the cores to the contestant, alone and beside other work.
 
-Transactions have several rows, and no consumer runs meanwhile. Each event is timed from the return
-of its commit to the broker's append time.
+No consumer runs meanwhile. Each event is timed from the return of its commit to the broker's append
+time.
 """
 
 import concurrent.futures
 import dataclasses
 import time
 
+from bench import pgbench
 from bench.scenarios import WARM_UP_S, Scenario
 from bench.stage import judged
 
+_FOREIGN_COMMIT = "INSERT INTO orders VALUES (:client_id, 'c', 'other');"
+_FOREIGN_CLIENTS = 2
 _JOB_PARTS = 100
 _JOB_TYPE = "BatchDone"
 _JOB = f"""
@@ -44,12 +47,30 @@ class Sustained(Scenario):
         run.check()
         run.sampler.end()
         used = run.sampler.used(found["began_s"], found["ended_s"])
-        parties = ("cpu_s_per_million", "walsender_s_per_million", "broker_s_per_million")
         return {
             **{name: found[name] for name in ("p50_ms", "p99_ms", "written_per_s", "duplicates")},
-            **{name: cpu / timed * 1e6 for name, cpu in zip(parties, used, strict=True)},
+            **used.per_million(timed),
             "peak_mb": run.sampler.peak_kb() / 1024,
         }
+
+
+@dataclasses.dataclass(frozen=True)
+class BesideForeignCommits(Sustained):
+    """Meanwhile, one-row transactions go into a table that is not published."""
+
+    foreign_per_s: int
+
+    def measure(self, stage, run, slot, topics):
+        # The extra second covers the time that the writers of events need to connect.
+        flags = (
+            f"--rate={self.foreign_per_s}",
+            f"--client={_FOREIGN_CLIENTS}",
+            f"--time={WARM_UP_S + self.seconds + 1}",
+        )
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            foreign = pool.submit(pgbench.run_script, stage, _FOREIGN_COMMIT, *flags)
+            figures = super().measure(stage, run, slot, topics)
+        return {**figures, "foreign_per_s": foreign.result()["transactions_per_s"]}
 
 
 @dataclasses.dataclass(frozen=True)

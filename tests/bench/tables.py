@@ -95,13 +95,18 @@ class TableDrain(Scenario):
     def run(self, stage, contestant):
         with self.started(stage, contestant) as (run, topics):
             stage.wait_records(run, topics, self.rows)
-            run.sampler.end()
+            drained = time.monotonic()
             found = judged(stage.probe("audit", 1, self.rows, topics, keys=self.keys))
+            if contestant.receipts:
+                run.sampler.wait_for_quiet_server()
+            run.sampler.end()
+        relay = run.sampler.used(monotonic(found["first_ms"]), drained).relay
+        server = run.sampler.used(until=None if contestant.receipts else drained).server
         per_million = 1e6 / self.rows
         return {
             "rows_per_s": 1000 * self.rows / max(1, found["last_ms"] - found["first_ms"]),
-            "cpu_s_per_million": run.sampler.used(monotonic(found["first_ms"]))[0] * per_million,
-            "server_s_per_million": run.sampler.used()[1] * per_million,
+            "cpu_s_per_million": relay * per_million,
+            "server_s_per_million": server * per_million,
             "peak_mb": run.sampler.peak_kb() / 1024,
             "duplicates": found["duplicates"],
         }

@@ -33,9 +33,10 @@ def prove(short):
     size, rounds = by_form(short, (4_000, 1), (20_000, 1), (300_000, 3))
     state = State(os.path.join(ROOT, "build", "bench", "drain.json"), {"rows": size})
     drain = Drain("single", "backlog of one-row transactions", DataSet(size))
-    Runner(state, [plans.Item(drain, CONTESTANTS, rounds)], contestants.find(),
+    items = [plans.Item(drain, CONTESTANTS, rounds)]
+    Runner(state, items, contestants.find(),
            programs_folder(binary()), binary(),
-           measured=not short).run(() if short else plans.warm_up(size))
+           measured=not short).run(() if short else plans.warm_up(size, items))
     print(plain(rows(state.runs, drain.name)), flush=True)
     assert not failures(state.data), "\n".join(failures(state.data))
     # A short run is mostly starting up: it shows that the bench works, not how fast.

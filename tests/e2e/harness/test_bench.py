@@ -1,15 +1,18 @@
 """The benchmark's judgement, without a server: what it refuses, compares, goes on with and draws."""
 
+import collections
+import dataclasses
 import os
 import re
 import shutil
 import subprocess
+import sys
 import types
 import xml.etree.ElementTree as xml
 
 import pytest
 
-from bench import contestants, docs, goals, headline, plans, plots, report, shape_report
+from bench import contestants, cores, docs, goals, headline, plans, plots, report, shape_report
 from bench.contestants import BrokenContestant
 from bench.runner import Runner, State
 from bench.scenarios import Drain
@@ -111,7 +114,7 @@ def test_a_missed_limit_gets_two_more_rounds(tmp_path, rates, holds):
 
 def test_the_quick_plan_measures_every_target():
     planned = {(item.scenario.name, name) for item in plans.quick(1_000, 1)
-               for name in item.contestants if item.rounds == 3}
+               for name in item.contestants if len(item.rounds_of(name, item.rounds)) == 3}
     for goal in goals.GOALS:
         for figure in filter(None, (goal.above, goal.below)):
             assert (figure.scenario, figure.contestant) in planned, goal.text
@@ -125,8 +128,60 @@ def test_the_quick_plan_leaves_out_only_the_runs_that_fill_the_manual():
     quick, figures = runs(plans.quick), runs(plans.figures)
     assert quick < figures and plans.SIZES["quick"] == plans.SIZES["figures"]
     assert {name for _scenario, name, _rounds in figures - quick} == {goals.TUNED, goals.NO_RELAY}
-    assert {scenario.name for scenario, name, _rounds in quick
-            if name == goals.TUNED} == {"bulk", "bulk-events"}
+    assert {scenario.name for scenario, name, _rounds in quick if name == goals.TUNED} == {
+        "bulk", "bulk-events", "sustained-5k-144p-2ms", "sustained-1k", "foreign-1k"}
+
+
+def test_a_run_that_enters_no_goal_has_one_round_in_the_quick_plan(tmp_path):
+    (item,) = (item for item in plans.quick(1_000, 1) if item.scenario.name == "live-1k")
+    scenario = types.SimpleNamespace(name="live-1k", title="", shape=None,
+                                     prepare=lambda _stage: None, run=lambda _stage, _one: {})
+    state = State(str(tmp_path / "quick.json"), {})
+    runner = Runner(state, [item], contestants.find(), None, None)
+    runner._able = dict.fromkeys(item.contestants, True)
+    runner._item(types.SimpleNamespace(take_shape=lambda _shape: None),
+                 dataclasses.replace(item, scenario=scenario))
+    assert collections.Counter(one["contestant"] for one in state.runs) == {
+        goals.OURS: 3, goals.RELEASED: 3, goals.OURS_JSON: 1}
+
+
+@pytest.mark.parametrize("scenario, steps, warmed", [
+    ("sustained-20k", ["warm-live"], {goals.OURS}),
+    ("once-5k", ["warm-live"], {goals.OURS, goals.OURS_ONCE}),
+    ("foreign-1k", ["warm-live", "warm-drain"], {goals.OURS, goals.TUNED})])
+def test_a_part_warms_up_only_what_it_needs(scenario, steps, warmed):
+    part = [item for item in plans.quick(1_000, 1) if item.scenario.name == scenario]
+    warm_up = plans.warm_up(1_000, part)
+    assert [item.scenario.name for item in warm_up] == steps
+    assert {name for item in warm_up for name in item.contestants} == warmed
+
+
+def test_the_total_has_every_backend_of_the_relay_once(monkeypatch):
+    relay, walsender, prober, broker = range(-4, 0)
+    spent = dict.fromkeys((relay, walsender, prober, broker), 0)
+    backends = {walsender: True, prober: False}
+    monkeypatch.setattr(contestants, "cpu_seconds", lambda pid: spent.get(pid, 0))
+    sampler = contestants.Sampler(relay, lambda: backends, broker)
+    sampler.end()
+    spent.update({relay: 1, walsender: 2, prober: 4, broker: 8})
+    sampler.sample()
+    del backends[prober], spent[prober]  # What a backend has used outlives it.
+    sampler.sample()
+    assert sampler.used().per_million(1_000_000) == {
+        "cpu_s_per_million": 1, "walsender_s_per_million": 2, "server_s_per_million": 6,
+        "broker_s_per_million": 8, "total_s_per_million": 15}
+
+
+@pytest.mark.skipif(cores.obstacle() is not None, reason="needs two cores")
+def test_the_database_has_its_core_alone_and_gives_it_back():
+    every = os.sched_getaffinity(0)
+    waits = {"args": [sys.executable, "-c", "open(0).read()"], "stdin": subprocess.PIPE}
+    with subprocess.Popen(**waits) as server, subprocess.Popen(**waits) as broker:
+        with cores.database_apart(types.SimpleNamespace(pids=lambda: [server.pid]), [broker.pid]):
+            own = os.sched_getaffinity(server.pid)
+            assert len(own) == 1
+            assert os.sched_getaffinity(broker.pid) == os.sched_getaffinity(0) == every - own
+        assert all(os.sched_getaffinity(pid) == every for pid in (0, server.pid, broker.pid))
 
 
 def test_what_was_done_is_not_done_again(tmp_path):
@@ -140,12 +195,12 @@ def test_what_was_done_is_not_done_again(tmp_path):
 
 
 def figures_session():
-    """Has one run of everything that is measured for the manual."""
+    """Has every run that is measured for the manual."""
     items = plans.figures(1_000, 1)
     usual = dict.fromkeys(report.FIGURES.keys() - {"cpu_to_released"}, 12_345)
-    runs = [run(name, scenario=item.scenario.name,
+    runs = [run(name, number, scenario=item.scenario.name,
                 **({"cpu_to_released": 2} if "paired" in item.scenario.name else usual))
-            for item in items for name in item.contestants]
+            for item in items for name in item.contestants for number in range(1, item.rounds + 1)]
     return {"runs": runs, "obstacles": {}, "facts": {}}, [item.scenario for item in items]
 
 
@@ -157,11 +212,22 @@ def test_the_manual_gets_no_limit_and_no_earlier_release():
 def test_one_session_fills_each_cell_of_the_readme():
     runs = figures_session()[0]["runs"]
     assert docs.lacking(runs) == []
-    table = headline.section(runs)
-    assert "no relay it reaches 12,000 (measured once) | 12,000 | 12,000 | 12,000 |" in table
-    assert table.count("not run") == 1
-    fewer = [one for one in runs if (one["scenario"], one["contestant"]) != ("bulk", goals.TUNED)]
+    assert "no relay it reaches 12,000 | **12,000** | **12,000** |" in headline.section(runs)
+    fewer = [one for one in runs
+             if (one["scenario"], one["contestant"], one["round"]) != ("bulk", goals.TUNED, 3)]
     assert docs.lacking(fewer) == ["debezium-tuned in bulk"]
+
+
+def test_the_readme_marks_what_debezium_wins_and_says_how_it_was_tuned():
+    runs = figures_session()[0]["runs"]
+    for one in runs:
+        if one["contestant"] == goals.TUNED:
+            one["figures"].update(rows_per_s=20_000, broker_s_per_million=21, p99_ms=20_000)
+    table = headline.section(runs)
+    assert "four other transactions for each event | 12,000 | 12,000 | **20,000** |" in table
+    assert "| 12,000 µs | 12,000 µs | **21 µs** |" in table
+    assert "| **12,000 ms** | **12,000 ms** | 20,000 ms |" in table
+    assert "every 10 ms, and to wait 5 ms" in " ".join(table.split())
 
 
 def test_page_and_pictures_come_from_the_figures():
@@ -171,7 +237,7 @@ def test_page_and_pictures_come_from_the_figures():
     assert "| outrider-pgoutput | 0.90 | 3.00 | 90,000 |" in text
     assert "debezium-stock did not run: no jars" in text
     live = run("outrider-pgoutput", scenario="live-1k", cpu_s_per_million=20.0, p99_ms=5.0,
-               walsender_s_per_million=10.0)
+               server_s_per_million=10.0)
     assert "| 1,000 | 2 % | 1 % | 5.0 |" in "".join(docs.capacity([live]))
     full = {**data, "runs": [run("outrider-pgoutput", scenario="megabyte", rows_per_s=9, peak_mb=49)]}
     text = docs.results(data, [Drain("single", "backlog", DataSet(1))], full)
@@ -181,7 +247,7 @@ def test_page_and_pictures_come_from_the_figures():
     assert sum(part.get("class") == "ours" for part in picture.iter()) == 1
 
 
-def test_a_shape_in_which_debezium_wins_is_shown_and_fails_no_line():
+def test_a_shape_in_which_debezium_wins_is_shown_and_fails_only_its_own_lines():
     scenarios = [item.scenario for item in plans.full(1_000, 1)]
     runs = [run(name, scenario=one.name, p50_ms=p50, p99_ms=50, broker_s_per_million=100)
             for one in scenarios if one.name.startswith("live-1k-")
@@ -191,7 +257,10 @@ def test_a_shape_in_which_debezium_wins_is_shown_and_fails_no_line():
             "1"] in shape_report.latencies(runs, scenarios)
     slower = [{**one, "scenario": "sustained-5k-144p-2ms"} for one in runs
               if one["scenario"] == "live-1k-144p-20ms"]
-    assert all(holds is None for *_, holds in goals.lines(slower))
+    assert all(holds is None for *_, holds in goals.lines(runs))
+    assert {what: holds for what, *_, holds in goals.lines(slower) if holds is not None} == {
+        "5,000 events/s, 144 partitions, p50: Debezium's": False,
+        "5,000 events/s, 144 partitions, p99: Debezium's": True}
 
 
 def test_no_figure_of_a_small_or_disturbed_session_is_published():

@@ -342,6 +342,10 @@ class PostgresCluster:
             for name, value in settings.items():
                 conf.write(f"{name} = '{value}'\n")
 
+    def pids(self):
+        """The postmaster, then its children."""
+        return [self._process.pid, *self._children()]
+
     def walsender_pids(self):
         return [row[0] for row in self.observe(
             "SELECT pid FROM pg_stat_replication ORDER BY backend_start")]
