@@ -3,7 +3,8 @@
 // A thin (low-rate) stream is relayed at once, because waiting would not fill a batch. A dense
 // (high-rate) stream is batched briefly, because a wake-up or request costs nearly the same for any
 // batch size. A backlog is a dense stream of old events, where only throughput matters
-// (docs/internals/design/kafka.md).
+// (docs/internals/design/kafka.md). A stream is busy if it is dense, or if as many commits without
+// events wake its reader.
 #pragma once
 
 #include <chrono>
@@ -16,13 +17,11 @@ enum class StreamRate : std::uint8_t { thin, dense, backlog };
 namespace stream_rate {
 
 inline constexpr std::int64_t kDenseEventsPerSecond = 2'500;
-/// The size of a small event in the replication stream, including its Begin and Commit messages. It
-/// is used to estimate the event rate from a byte count.
-inline constexpr std::int64_t kEventWireBytes = 480;
 inline constexpr std::chrono::milliseconds kBacklogAge{1'000};
 
-/// The intervals between batches, and between Kafka transactions, at a high event rate.
-inline constexpr std::chrono::milliseconds kDenseBatchInterval{15};
+/// The interval at which a busy stream is read, and at which the batches of a dense one are sent.
+inline constexpr std::chrono::milliseconds kTick{10};
+/// The longest interval between the Kafka transactions of a dense stream.
 inline constexpr std::chrono::milliseconds kDenseCommitInterval{100};
 
 }  // namespace stream_rate

@@ -257,6 +257,10 @@ class EventSink : public Pollable {
   /// Tells the sink whether the relay is reading rows, or is paused.
   virtual void set_reading(bool /*on*/) {}
 
+  /// Passes on ChangeSource::next_tick(), before each call of expect_more(). No record comes before
+  /// that time, and the event loop runs then.
+  virtual void set_next_tick(std::optional<MonoTime> /*at*/) {}
+
   /// Tells the sink whether more records may come before its next delivery report. If not, it must
   /// not wait for its batches to fill.
   virtual void expect_more(bool /*on*/) {}

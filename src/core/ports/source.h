@@ -151,6 +151,10 @@ class ChangeSource : public Pollable {
   /// True if next() may have a change without waiting for the socket.
   virtual bool has_buffered() const = 0;
 
+  /// Returns when a busy stream is read next, which is in the past while changes of the last read
+  /// remain. Returns nullopt if changes are given as they arrive.
+  virtual std::optional<MonoTime> next_tick() const { return std::nullopt; }
+
   /// True if no further row will come until those already given are acknowledged.
   virtual bool awaits_acknowledgement() const { return false; }
 

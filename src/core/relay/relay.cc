@@ -734,6 +734,7 @@ void Relay::update_waking(Now now) {
   const std::optional<MonoTime> read =
       phase_ == Phase::streaming ? source_.deadline() : std::nullopt;
   sink_.set_reading(phase_ == Phase::streaming);
+  sink_.set_next_tick(phase_ == Phase::streaming ? source_.next_tick() : std::nullopt);
   sink_.expect_more(phase_ == Phase::streaming && !source_.awaits_acknowledgement() &&
                     !tenure_->publisher.rows_wait_for_retry());
   sink_.set_stream_waiting(source_.awaits_acknowledgement() && source_.traits().replays &&

@@ -48,6 +48,9 @@ class RecoverySource final : public ChangeSource, public SlotHandshake, public T
   std::optional<MonoTime> deadline() const override;
   Result<bool> next(Change& change, Now now) override;
   bool has_buffered() const override;
+  std::optional<MonoTime> next_tick() const override {
+    return gives_changes() ? std::nullopt : inner_.next_tick();
+  }
   bool awaits_acknowledgement() const override;
   std::string table_row() const override { return run_ ? "recovery" : inner_.table_row(); }
   void set_reading(bool on) override;

@@ -15,6 +15,9 @@ namespace {
 
 /// SO_BUF_LOCK of Linux 5.14, which older headers lack.
 constexpr int kBufferLock = 72;
+constexpr char kKeepaliveTag = 'k';
+/// If more than this waits, reading goes on anyway when the first part has been decoded.
+constexpr std::size_t kTwoReadsBytes = 2 * ReadPacer::kOneReadBytes;
 
 /// With a round trip to wait for, a fixed receive buffer would be a limit on throughput.
 bool over_loopback(PGconn* conn) {
@@ -32,8 +35,8 @@ void size_receive_buffer(PGconn* conn, bool reading) {
 }  // namespace
 
 ReplicationStream::ReplicationStream(EventLoop& loop, ConnectionOptions options,
-                                     std::chrono::microseconds pause)
-    : connection_(loop, std::move(options)), pacer_(pause), buffer_(nullptr, PQfreemem) {}
+                                     const ReadPacer::Settings& pace)
+    : connection_(loop, std::move(options)), pacer_(pace), buffer_(nullptr, PQfreemem) {}
 
 void ReplicationStream::begin(Now now) {
   OUTRIDER_CHECK(connection_.state() == Connection::State::copy_both, "the copy has begun");
@@ -80,9 +83,7 @@ void ReplicationStream::update_interest() {
 }
 
 void ReplicationStream::set_reading(bool on) {
-  // Said in every turn: only a change may end a pause.
   if (std::exchange(reading_, on) != on && connection_.state() == Connection::State::copy_both) {
-    pacer_.reset();
     if (rest_) size_receive_buffer(connection_.raw(), on);
     update_interest();
   }
@@ -90,6 +91,11 @@ void ReplicationStream::set_reading(bool on) {
 
 std::optional<MonoTime> ReplicationStream::deadline() const {
   return reading_ || finish_wanted_ ? pacer_.deadline() : std::nullopt;
+}
+
+std::optional<MonoTime> ReplicationStream::next_tick() const {
+  if (!pacer_.busy() || !pacer_.deadline()) return std::nullopt;
+  return buffered_ ? MonoTime{} : *pacer_.deadline();
 }
 
 Result<> ReplicationStream::drive(Now) {
@@ -179,20 +185,35 @@ void ReplicationStream::read(Now now) {
     watch->clear();
   }
   Connection::Read read = connection_.read_input();
+  const std::size_t found = read.bytes;
+  // The server's TCP may hold messages back until a read acknowledges the earlier ones. Without a
+  // second read they would come a whole tick late.
+  if (pacer_.busy() && read.ok && !read.more && found > 0 && found <= kTwoReadsBytes) {
+    read = connection_.read_input();
+  }
   broken_ = !read.ok;
   tls_more_ = read.more;
   buffered_ = true;
-  if (read.bytes > 0) {
+  if (found > 0) {
     last_heard_ = now.mono;
   }
-  pacer_.on_read(now.mono, read.bytes);
+  pacer_.on_read(now.mono, found, read.bytes > ReadPacer::kOneReadBytes);
   if (rest_ && !finish_wanted_) {
-    const auto rest = rest_->on_read(now.mono, read.bytes, std::exchange(taken_bytes_, 0));
+    const auto rest = rest_->on_read(now.mono, found, std::exchange(taken_bytes_, 0));
     if (rest.count() > 0) {
       pacer_.rest_until(now.mono + rest);
     }
   }
   update_interest();
+}
+
+void ReplicationStream::count(std::span<const char> message) {
+  taken_bytes_ += message.size();
+  if (message.front() == kKeepaliveTag) {
+    pacer_.on_keepalive();
+  } else {
+    pacer_.on_data();
+  }
 }
 
 // During a copy, PQisBusy parses the notices at the head of libpq's buffer and nothing else.
@@ -223,7 +244,7 @@ Result<ReplicationStream::Pulled> ReplicationStream::pull(Now now) {
       return fail(ErrorKind::fatal, "the publication did not exist", {}, "42704");
     }
     if (size > 0) {
-      taken_bytes_ += static_cast<std::size_t>(size);
+      count({raw, static_cast<std::size_t>(size)});
       if (finish_wanted_) {
         continue;
       }

@@ -4,7 +4,8 @@
 // stream, sends statuses and ends the copy in order. Knows the frame of a message, not its content.
 // Always a fresh connection: after the end of a copy a second START_REPLICATION on it would hang.
 // Thread: loop. Errors close the connection. Limits: one read of libpq's buffer (16 KiB, or one
-// message) a turn; ReadPacer spaces the reads of a dense stream, BacklogRest those of a backlog.
+// message) a turn, or two on a tick; ReadPacer spaces the reads of a busy stream, BacklogRest those
+// of a backlog.
 #pragma once
 
 #include <chrono>
@@ -25,7 +26,7 @@ namespace outrider {
 
 class ReplicationStream {
  public:
-  ReplicationStream(EventLoop& loop, ConnectionOptions options, std::chrono::microseconds pause);
+  ReplicationStream(EventLoop& loop, ConnectionOptions options, const ReadPacer::Settings& pace);
 
   /// For everything before the copy: open, create the slot, START_REPLICATION.
   Connection& connection() { return connection_; }
@@ -54,6 +55,7 @@ class ReplicationStream {
 
   /// A transaction begins; both times are by the server's clock.
   void note_transaction(WallTime committed, WallTime sent) {
+    pacer_.on_transaction();
     if (rest_) rest_->on_transaction(committed, sent);
   }
 
@@ -66,12 +68,15 @@ class ReplicationStream {
   void close();
 
   bool has_buffered() const { return buffered_; }
+  /// As ChangeSource::next_tick().
+  std::optional<MonoTime> next_tick() const;
   MonoTime last_heard() const { return last_heard_; }
   std::optional<MonoTime> deadline() const;
 
  private:
   bool may_read(Now now) const;
   void read(Now now);
+  void count(std::span<const char> message);
   Result<Pulled> resolve_end(Now now);
   void flush();
   void put_pending();

@@ -69,7 +69,8 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
     : settings_(std::move(settings)),
       control_(libpq_connector(loop, control_options(settings_, dsn))),
       replication_(loop, walsender_options(settings_.source, dsn),
-                   std::chrono::microseconds(settings_.source.read_pause_us)),
+                   {std::chrono::microseconds(settings_.source.read_pause_us),
+                    settings_.source.busy_threshold}),
       claim_(libpq_connector(loop, SideConnection::options_for(SideConnection::Purpose::claim,
                                                                settings_.source, dsn)),
              settings_.source.slot, settings_.note),
@@ -477,6 +478,10 @@ SourceState WalSource::state() const {
 }
 
 bool WalSource::has_buffered() const { return stream_ && stream_->has_buffered(); }
+
+std::optional<MonoTime> WalSource::next_tick() const {
+  return stream_ ? replication_.next_tick() : std::nullopt;
+}
 
 std::optional<MonoTime> WalSource::deadline() const {
   const std::optional<MonoTime> others = earliest(claim_.deadline(), shutdown_.deadline());

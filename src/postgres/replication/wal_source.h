@@ -121,6 +121,7 @@ class WalSource final : public SlotSource {
   std::string other_slots_hint() const override { return latest().plan.other_slots_hint; }
   SourceState state() const override;
   bool has_buffered() const override;
+  std::optional<MonoTime> next_tick() const override;
   std::optional<MonoTime> deadline() const override;
 
   /// A return to streaming waits while this says that records stay in flight.

@@ -109,6 +109,9 @@ class SnapshotSource final : public ChangeSource, public SlotHandshake {
     return creation_allowed_ ? SourceState::opening : inner_.state();
   }
   bool has_buffered() const override;
+  std::optional<MonoTime> next_tick() const override {
+    return stage_ == Stage::rows ? std::nullopt : inner_.next_tick();
+  }
   bool awaits_acknowledgement() const override {
     return stage_ == Stage::confirming && (mode_ == SnapshotMode::only || stream_spent_);
   }

@@ -108,15 +108,20 @@ void ProducerSink::set_waking(bool on) {
   client_.instance().set_waking((on && !report_pace_.deadline()) || client_.queues().congested());
 }
 
+void ProducerSink::set_next_tick(std::optional<MonoTime> at) {
+  if (!client_.start_failure()) client_.queues().pace().set_next_tick(at, client_.now().mono);
+}
+
 void ProducerSink::expect_more(bool on) {
   if (client_.start_failure()) return;
   PartitionQueues& queues = client_.queues();
   queues.pace().set_reading(on);
-  // The records of a thin stream are due at once, so sending them here saves a turn.
-  const bool is_prompt = queues.pace().rate() == StreamRate::thin && !client_.exactly_once() &&
-                         !reporting_.drive_failed;
+  // The records of a thin stream or of a tick are due at once, so sending them here saves a turn.
+  const bool is_prompt =
+      queues.pace().is_prompt() && !client_.exactly_once() && !reporting_.drive_failed;
   if (is_prompt && queues.has_queued()) client_.send_batches();
-  report_pace_.end_turn(!on || !is_prompt || queues.has_queued(), client_.now().mono);
+  const bool is_awaited = !on || !is_prompt || queues.awaits_report();
+  report_pace_.end_turn(is_awaited, queues.pace().next_tick(), client_.now().mono);
 }
 
 SinkPath ProducerSink::path() const {

@@ -31,6 +31,7 @@ class ProducerSink final : public KafkaProducerSink {
   Transactional* transactional() override { return client_.exactly_once() ? &store_ : nullptr; }
   CheckpointStore& checkpoints() override { return store_; }
   void set_waking(bool on) override;
+  void set_next_tick(std::optional<MonoTime> at) override;
   void expect_more(bool on) override;
   void forget_faults() override { client_.topics().forget_faults(); }
   SinkPath path() const override;

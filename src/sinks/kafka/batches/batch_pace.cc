@@ -71,10 +71,19 @@ MonoTime BatchPace::due(const Queued& queued) const {
     return std::min(sent_at_ + longest, added_at_ + kBacklogSilence);
   }
   // Skip the linger time if the broker round trip is longer: records accumulate during it anyway.
-  const std::chrono::microseconds gather =
-      settings_.linger.value_or(stream_rate::kDenseBatchInterval);
+  const std::chrono::microseconds gather = settings_.linger.value_or(stream_rate::kTick);
   if (queued.round_trip >= gather) return MonoTime::min();
+  if (next_tick_) return with_nearest_read(sent_at_ + gather);
   return std::min(sent_at_ + gather, added_at_ + kLiveSilence);
+}
+
+// Batches do not grow between two reads, so they go right after one. The later time only applies if
+// the next read is held up, or if its rows do not end.
+MonoTime BatchPace::with_nearest_read(MonoTime wanted) const {
+  const MonoTime next_read = next_tick_.value();
+  const bool is_read = next_read > tick_set_at_;
+  if (is_read && wanted - tick_set_at_ < next_read - wanted) return MonoTime::min();
+  return std::max(wanted, next_read) + kLiveSilence;
 }
 
 std::int64_t BatchPace::batch_bytes(std::string_view topic, std::int64_t under_way) const {

@@ -1,7 +1,7 @@
 // BatchPace decides when batches are sent and how large they may be.
 //
 // A request costs the broker nearly the same at any size, and librdkafka needs one per partition.
-// So a low-rate (thin) stream is sent at once, a high-rate (dense) one every few milliseconds, and
+// So a low-rate (thin) stream is sent as it is read, a high-rate (dense) one once in a tick, and
 // a backlog when its batches are large. To stay within the request timeout, the batches in flight
 // share an allowance of bytes that follows the measured throughput
 // (docs/internals/design/kafka.md). The measurements survive a producer restart. Thread: loop.
@@ -67,6 +67,11 @@ class BatchPace {
   /// Sets whether more records may come before an acknowledgement. If not, batches cannot grow, so
   /// they are sent without delay.
   void set_reading(bool on) { reading_ = on; }
+  /// Sets when a busy stream is read next, as of `now` (see ChangeSource::next_tick()).
+  void set_next_tick(std::optional<MonoTime> at, MonoTime now) {
+    next_tick_ = at;
+    tick_set_at_ = now;
+  }
   void sent(MonoTime now) { sent_at_ = now; }
   /// Sets whether a Kafka transaction is accepting records. Consumers cannot see an open
   /// transaction, so its batches can wait at no cost in latency.
@@ -77,7 +82,17 @@ class BatchPace {
     return old_ ? StreamRate::backlog : StreamRate::dense;
   }
   bool backlog() const { return rate() == StreamRate::backlog; }
+  std::optional<MonoTime> next_tick() const { return next_tick_; }
+  /// True if batches become due in the turn that reads their records, and not by a timer.
+  bool is_prompt() const { return !dense_ || (next_tick_ && !old_); }
+  /// True if the records of many events are handed over together.
+  bool gathers() const { return dense_ || next_tick_; }
   MonoTime due(const Queued& queued) const;
+  /// True if records that queue behind a batch would go sooner than the next read, once that batch
+  /// is acknowledged.
+  bool sends_before_next_read(const Queued& queued) const {
+    return !next_tick_ || due(queued) < *next_tick_;
+  }
 
   /// The size limit of a batch when `under_way` batches are in flight. One record is always
   /// allowed.
@@ -108,6 +123,7 @@ class BatchPace {
     bool raised = false;  ///< True if the batch size was raised since the last rejection.
   };
 
+  MonoTime with_nearest_read(MonoTime wanted) const;
   void raise_topic_limit(std::string_view topic, const Batch& batch, MonoTime now);
 
   Settings settings_;
@@ -123,6 +139,8 @@ class BatchPace {
   MonoTime counted_from_{};
   MonoTime added_at_{};
   MonoTime sent_at_{};
+  std::optional<MonoTime> next_tick_;
+  MonoTime tick_set_at_{};
 
   std::int64_t allowance_ = kFirstAllowance;
   std::int64_t acknowledged_bytes_ = 0;

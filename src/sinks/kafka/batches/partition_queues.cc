@@ -192,8 +192,12 @@ void PartitionQueues::sweep(MonoTime now) {
   }
 }
 
-MonoTime PartitionQueues::ready_due() const {
-  return pace_.due({queued_.bytes, busy_partitions_, round_trip(), batch_full_});
+BatchPace::Queued PartitionQueues::queued_state() const {
+  return {queued_.bytes, busy_partitions_, round_trip(), batch_full_};
+}
+
+bool PartitionQueues::awaits_report() const {
+  return has_queued() && pace_.sends_before_next_read(queued_state());
 }
 
 // The longest round trip among the brokers in use.
@@ -213,7 +217,7 @@ std::optional<MonoTime> PartitionQueues::deadline() const {
   if (client_full_) return std::nullopt;
   std::optional<MonoTime> due;
   if (waiting_ > 0) due = vacated_ ? MonoTime::min() : sweep_at_;
-  return ready_.empty() ? due : earliest(due, ready_due());
+  return ready_.empty() ? due : earliest(due, pace_.due(queued_state()));
 }
 
 SinkPath PartitionQueues::path() const {
@@ -233,7 +237,7 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   for (auto& [id, broker] : brokers_) broker.meter.drive(now);
   if (client_full_) return nullptr;
   if (now >= sweep_at_) sweep(now);
-  if (!ready_.empty() && now >= ready_due()) {
+  if (!ready_.empty() && now >= pace_.due(queued_state())) {
     pace_.sent(now);
     for (Partition* partition : ready_) {
       partition->due_at = now;
@@ -265,7 +269,7 @@ void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, 
   const bool regardless = std::exchange(broker.silent, false) || transactional_;
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));
   std::int64_t room = broker.meter.connection_batches();
-  const bool gathered = pace_.rate() != StreamRate::thin;
+  const bool gathered = pace_.gathers();
   if (gathered) room = std::max(room, kGatheredBatches);
   std::int64_t most = room * static_cast<std::int64_t>(pool_.size());
   if (!gathered) most = std::min(most, broker.meter.broker_batches());

@@ -48,6 +48,8 @@ class PartitionQueues {
   /// Returns true if batches are waiting for a free connection. Any delivery report may free one,
   /// and so should wake the event loop.
   bool congested() const { return waiting_ > 0; }
+  /// True if queued records would be delayed by a delivery report that is read late.
+  bool awaits_report() const;
   bool has_queued() const { return queued_.records > 0; }
   /// Resumes sending after a queue-full error. Call when librdkafka has freed delivered records.
   void room_freed() { client_full_ = false; }
@@ -154,7 +156,7 @@ class PartitionQueues {
   void occupy(Partition& partition, std::size_t producer, MonoTime now);
   static void vacate(Partition& partition);
   void sweep(MonoTime now);
-  MonoTime ready_due() const;
+  BatchPace::Queued queued_state() const;
   std::chrono::microseconds round_trip() const;
   void route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now);
   ErrorHandle send_routed(std::vector<Route>& routes, MonoTime now);

@@ -25,6 +25,19 @@ class BatchPaceTest : public ::testing::Test {
     return std::chrono::floor<std::chrono::milliseconds>(now_ - sent);
   }
 
+  /// The time between two sends of a stream that is read with this pause.
+  std::chrono::microseconds interval(int per_second, std::chrono::microseconds pause) {
+    stream(per_second, false, 1s);
+    const MonoTime sent = now_;
+    pace_.sent(sent);
+    do {
+      now_ += pause;
+      pace_.added(false, now_);
+      pace_.set_next_tick(now_ + pause, now_);
+    } while (pace_.due(queued_) > now_);
+    return std::chrono::floor<std::chrono::microseconds>(now_ - sent);
+  }
+
   /// Sends a full batch over a path of this rate, and returns its size.
   std::int64_t carry(std::int64_t bytes_per_second, std::string_view topic = "t") {
     const BatchPace::Batch batch{pace_.batch_bytes(topic, 1), true, now_,
@@ -45,8 +58,34 @@ TEST_F(BatchPaceTest, AThinStreamNeverWaits) {
 }
 
 TEST_F(BatchPaceTest, ADenseStreamWaitsBrieflyAndNoLongerWhenItThinsOut) {
-  EXPECT_EQ(wait(5'000, false), 15ms);
+  EXPECT_EQ(wait(5'000, false), 10ms);
   EXPECT_EQ(wait(1'000, false), 0ms);
+}
+
+TEST_F(BatchPaceTest, BatchesGoOnceInATickHoweverOftenItIsRead) {
+  EXPECT_EQ(interval(5'000, 10'100us), 10'100us);
+  EXPECT_EQ(interval(5'000, 5'100us), 10'200us);
+  EXPECT_EQ(interval(5'000, 3'300us), 9'900us);
+}
+
+TEST_F(BatchPaceTest, NoTimerSendsBatchesJustBeforeAReadOrInTheMiddleOfOne) {
+  stream(5'000, false, 1s);
+  pace_.sent(now_);
+  pace_.set_next_tick(now_ + 10'100us, now_);
+  EXPECT_GT(pace_.due(queued_), now_ + 10'100us);
+  EXPECT_FALSE(pace_.sends_before_next_read(queued_));
+  now_ += 10'100us;
+  pace_.set_next_tick(MonoTime{}, now_);
+  EXPECT_GT(pace_.due(queued_), now_);
+  EXPECT_LT(pace_.due(queued_), now_ + 5ms) << "a read may never end";
+}
+
+TEST_F(BatchPaceTest, TheUsersLingerHoldsOnATickButNotForFewEventsAmongOtherCommits) {
+  pace_.configure({.linger = 100ms});
+  EXPECT_EQ(interval(1'000, 10ms), 10ms);
+  EXPECT_EQ(interval(5'000, 10ms), 100ms);
+  pace_.configure({.linger = 0ms});
+  EXPECT_EQ(interval(5'000, 5ms), 5ms);
 }
 
 TEST_F(BatchPaceTest, ALongRoundTripGathersByItself) {
