@@ -2,9 +2,9 @@
 //
 // An explicit delivery.transaction_ms takes precedence. Otherwise a low-rate stream is committed as
 // soon as it pauses, because consumers wait for the commit, and a high-rate stream at its first
-// pause 100 ms after the previous commit began. New records wait while a commit flushes its
-// batches, so in a backlog a transaction stays open several times as long as the previous commit
-// took (docs/internals/design/kafka.md). Thread: loop. Pure.
+// pause 20 to 100 ms after the previous commit began: the sooner, the less that commit took. New
+// records wait while a commit flushes its batches, so in a backlog a transaction stays open several
+// times as long as the previous commit took (docs/internals/design/kafka.md). Thread: loop. Pure.
 #pragma once
 
 #include <chrono>

@@ -31,10 +31,15 @@ TEST_F(TransactionPaceTest, AStreamThatHasNotPausedIsNotThinHoweverFewRowsCameYe
   EXPECT_TRUE(pace_.over(kBegun, kBegun + 6ms));
 }
 
-TEST_F(TransactionPaceTest, ADenseStreamIsCommittedEvery100Milliseconds) {
-  pace_.committed(kBegun - 20ms, kBegun);
-  pace_.produced(StreamRate::dense, kBegun);
-  EXPECT_EQ(pace_.due(kBegun), kBegun + 80ms);
+TEST_F(TransactionPaceTest, ADenseStreamIsCommittedTheSoonerTheLessACommitTakes) {
+  const auto interval_after = [this](std::chrono::milliseconds took) {
+    pace_.committed(kBegun - took, kBegun);
+    pace_.produced(StreamRate::dense, kBegun);
+    return pace_.due(kBegun) - (kBegun - took);
+  };
+  EXPECT_EQ(interval_after(4ms), 20ms);
+  EXPECT_EQ(interval_after(20ms), 40ms);
+  EXPECT_EQ(interval_after(70ms), 100ms);
   pace_.produced(StreamRate::dense, kBegun + 150ms);
   EXPECT_EQ(pace_.due(kBegun), kBegun + 100ms) << "it never pauses";
 }
