@@ -99,6 +99,7 @@ void Reconciler::abandon_round() {
   round_.reset();
   verdicts_.forget();
   points_.clear();
+  deferral_.forget_stream();
   for (auto& [name, table] : tables_) table.counted_activity.clear();
   next_round_ = {};
 }
@@ -108,6 +109,8 @@ void Reconciler::drive(Now now) {
   source_.gaps().set_reconciled(is_running());
   if (was_running && !is_running()) abandon_round();
   if (!is_running() || is_suspended_) return;
+  const SourceProgress progress = source_.progress(now.mono);
+  deferral_.observe({progress.work_ahead, progress.advances, source_.transaction_age()}, now.mono);
   // The checkpoint's gaps are known once the source has looked at the catalog.
   if (!round_ && !source_.awaits_first_look() && source_.catalog_watch().facts()) {
     const bool is_wanted =
@@ -147,9 +150,19 @@ bool Reconciler::waits() const {
 }
 
 // The stored position passes no fence during a snapshot, so a comparison would only slow it. The
-// evidence about a gap cannot wait, because the snapshot's receipts displace it from the census.
-bool Reconciler::defers_sweeps() const {
-  return is_snapshot_running_ && requested_round_ <= rounds_ended_ && source_.gaps().gaps().empty();
+// evidence about a gap cannot wait, because new receipts displace it from the census.
+bool Reconciler::defers_sweeps(MonoTime now) const {
+  if (requested_round_ > rounds_ended_ || !source_.gaps().gaps().empty()) return false;
+  return is_snapshot_running_ || deferral_.applies(now);
+}
+
+void Reconciler::end_round_without_sweeps(MonoTime now) {
+  seen_activity_.reset();
+  end_round(now);
+  if (is_snapshot_running_) return;
+  // Most backlogs are over in a moment, and that of a start may only be presumed.
+  if (!deferral_.has_begun()) next_round_ = now + interval_ / 5;
+  next_round_ = std::min(next_round_, deferral_.defer(now));
 }
 
 std::uint64_t Reconciler::request_round(bool audits) {
@@ -208,10 +221,7 @@ Result<> Reconciler::prepare_next(Now now) {
   if (table == nullptr) {
     if (!std::exchange(round_->table, {}).empty()) store_.refresh();
     round_->stage = Stage::sweep;
-    if (defers_sweeps()) {
-      seen_activity_.reset();
-      end_round(now.mono);
-    }
+    if (defers_sweeps(now.mono)) end_round_without_sweeps(now.mono);
     return {};
   }
   const TableReceipts receipts{table->slot, table->outbox, *table->definition};
@@ -236,6 +246,7 @@ Result<> Reconciler::sweep_next(Now now) {
     const Table* const table = next_table();
     if (table == nullptr) {
       verdicts_.end_round(store_.directory());
+      deferral_.whole_round_ended();
       end_round(now.mono);
       return {};
     }

@@ -3,9 +3,10 @@
 //
 // A round begins the receipts of the tables that lack them, and then sweeps each table. A census
 // precedes the sweep of a table that has changed, and yields its next verified point. A round rests
-// in proportion to the server's time that it took, and none runs while no transaction writes. Owns
-// one connection, the schedule and the missing rows of the last sweeps. The store and the source
-// outlive it. Thread: loop; nothing blocks. Errors never end the relay: they show in problems().
+// in proportion to the server's time that it took, and none runs while no transaction writes. The
+// sweeps give way to a snapshot, and for a while to a backlog (SweepDeferral). Owns one connection,
+// the schedule and the missing rows of the last sweeps. The store and the source outlive it.
+// Thread: loop; nothing blocks. Errors never end the relay: they show in problems().
 #pragma once
 
 #include <chrono>
@@ -19,6 +20,7 @@
 #include "postgres/receipts/gap_verdicts.h"
 #include "postgres/receipts/pending_points.h"
 #include "postgres/receipts/receipt_table.h"
+#include "postgres/receipts/sweep_deferral.h"
 #include "postgres/receipts/table_census.h"
 #include "postgres/receipts/table_sweep.h"
 
@@ -85,7 +87,8 @@ class Reconciler {
 
   bool has_news(MonoTime now) const;
   bool waits() const;
-  bool defers_sweeps() const;
+  bool defers_sweeps(MonoTime now) const;
+  void end_round_without_sweeps(MonoTime now);
   void begin_round();
   Result<> advance(Now now);
   const Table* next_table() const;
@@ -118,6 +121,7 @@ class Reconciler {
   std::string unsent_settings_;
   GapVerdicts verdicts_;
   PendingPoints points_;
+  SweepDeferral deferral_{interval_};
 
   std::optional<Round> round_;
   /// By their names. The empty name has the failures that concern all tables.

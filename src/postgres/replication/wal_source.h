@@ -151,6 +151,10 @@ class WalSource final : public SlotSource {
   /// Work lies ahead of a stream that is not known to have reached the end of the WAL, and of a
   /// standby whose slot another program holds.
   SourceProgress progress(MonoTime now) const;
+  /// How old the stream's last transaction was when the server sent it; nothing before the first.
+  std::optional<std::chrono::duration<double>> transaction_age() const {
+    return progress_.transaction_age;
+  }
   bool server_computes() const { return watch_.walsender().activity == WalsenderActivity::working; }
   /// Why that work is not done, as far as the server tells.
   Error hold_up(MonoTime now) const;

@@ -17,6 +17,11 @@ constexpr std::chrono::milliseconds kReplyGap{5};
 /// The few messages that each reconnect repeats before a held one do not.
 constexpr std::uint32_t kMessagesPerAdvance = 64;
 
+/// The wire can carry times whose difference overflows an integer.
+std::chrono::duration<double> age_at(WallTime sent, WallTime committed) {
+  return std::chrono::duration<double>(sent.time_since_epoch()) - committed.time_since_epoch();
+}
+
 }  // namespace
 
 WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
@@ -38,6 +43,7 @@ WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
                   RollbackCheck(source_, rule, slot.start_lsn), watch);
   }
   decoder_.reset();
+  progress_.transaction_age.reset();
   connection_.begin(now);
   silence_.restart(now.mono);
 }
@@ -211,6 +217,7 @@ Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
   change = *decoded;
   if (const auto* begin = std::get_if<Begin>(&change)) {
     connection_.note_transaction(begin->commit_time, data.sent_at);
+    progress_.transaction_age = age_at(data.sent_at, begin->commit_time);
   } else if (auto* logical = std::get_if<LogicalMessage>(&change)) {
     message_encoding_.to_utf8(*logical);
   }

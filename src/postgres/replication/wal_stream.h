@@ -53,6 +53,8 @@ class WalStream {
     Lsn sent_until;  ///< The highest LSN that a keepalive or a commit has named.
     /// Grows whenever the server shows that it gets on, or that it has nothing to decode.
     std::uint64_t advances = 0;
+    /// How old this connection's last transaction was when the server sent it.
+    std::optional<std::chrono::duration<double>> transaction_age;
     StageTimer receive_time;
     StageTimer decode_time;
   };
