@@ -4,9 +4,11 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "base/parse_number.h"
 #include "base/utf8.h"
@@ -81,7 +83,7 @@ int report_unknown_letters(const std::set<std::int64_t>& numbers) {
 struct InboxListing {
   std::int64_t shown = 0;
   bool has_more = false;
-  std::set<std::string> states;
+  std::map<std::string, std::int64_t> states;  ///< How many of the shown letters have each.
   std::set<std::int64_t> unknown;
 };
 
@@ -97,13 +99,26 @@ Result<InboxListing> print_inbox_letters(InboxLetters& letters, InboxSelection s
       say_line(as_json ? inbox_json_line(page, row) : inbox_table_line(page, row));
       selection.after = page.number(row, "number").value_or(selection.last);
       listing.unknown.erase(selection.after);
-      listing.states.insert(page.text(row, "state"));
+      ++listing.states[page.text(row, "state")];
     }
     if (std::fflush(stdout) != 0) {
       return fail(ErrorKind::fatal, "cannot write the list", "check where the output goes");
     }
     if (page.rows.size() < kInboxPageSize) return listing;
   }
+}
+
+/// "2 dead letters" if all have failed, and else such as "3 letters: 2 failed, 1 parked".
+std::string inbox_listing_words(const InboxListing& listing) {
+  std::vector<std::string> parts;
+  bool all_failed = true;
+  for (const auto& [state, count] : listing.states) {
+    parts.push_back(fmt::format("{} {}", count, state));
+    all_failed = all_failed && state == "failed";
+  }
+  if (all_failed) return inbox_letters_words(listing.shown);
+  return fmt::format("{} letter{}: {}", listing.shown, listing.shown == 1 ? "" : "s",
+                     fmt::join(parts, ", "));
 }
 
 void advise_on_inbox_letters(const InboxListing& listing) {
@@ -123,7 +138,7 @@ Result<int> list_inbox(InboxLetters& letters, const InboxSelection& selection,
                print_inbox_letters(letters, selection, flags.json, whole));
   if (flags.json) return report_unknown_letters(listing.unknown);
   if (flags.dry_run) {
-    say_line(inbox_letters_words(listing.shown) + ", nothing was changed (--dry-run)");
+    say_line(inbox_listing_words(listing) + ", nothing was changed (--dry-run)");
     return report_unknown_letters(listing.unknown);
   }
   if (listing.has_more) {
@@ -132,7 +147,7 @@ Result<int> list_inbox(InboxLetters& letters, const InboxSelection& selection,
                     "failed, --consumer and --type\nnarrow the list.",
                     listing.shown));
   } else {
-    say_line(listing.shown == 0 ? "no dead letters found" : inbox_letters_words(listing.shown));
+    say_line(listing.shown == 0 ? "no dead letters found" : inbox_listing_words(listing));
   }
   advise_on_inbox_letters(listing);
   return report_unknown_letters(listing.unknown);
@@ -200,10 +215,10 @@ Result<int> discard_inbox(InboxLetters& letters, InboxSelection selection,
   say_line(flags.json ? fmt::format(R"({{"discarded":{}}})", changed.count)
                       : "discarded " + inbox_letters_words(changed.count));
   if (!flags.json && flags.state.empty() && tally.passed_over > 0) {
-    say_line(
-        fmt::format("Kept {} in state parked or due, which a running inbox tries in their "
-                    "turn.\nTo discard such letters, give their numbers or --state.",
-                    inbox_letters_words(tally.passed_over)));
+    say_line(fmt::format(
+        "Kept {} letter(s) in state parked or due, which a running inbox tries in their "
+        "turn.\nTo discard such letters, give their numbers or --state.",
+        tally.passed_over));
   }
   return report_unknown_letters(changed.unknown);
 }

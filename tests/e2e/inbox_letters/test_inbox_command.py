@@ -31,7 +31,7 @@ def test_the_list_shows_each_letter_and_what_to_do(inbox):
         ["1", "emails", "failed", "3 h", "OrderPaid", "order-17", "3", "no such account"],
         ["2", "emails", "parked", "5 min", "OrderPaid", "order-17", "0", "waits for letter 1"],
     ]
-    assert "3 dead letters" in told and "outrider inbox retry NUMBER" in told
+    assert "3 letters: 2 failed, 1 parked" in told and "outrider inbox retry NUMBER" in told
     first, second, third = inbox.json("list")
     assert (first["error"], first["payload_bytes"]) == ("no such account", 10)
     assert re.fullmatch(r"[-\d]{10}T[:\d]{8}\.\d{3}Z", first["stored_at"])
@@ -67,7 +67,8 @@ def test_many_letters_give_a_short_list_and_take_little_memory(inbox, count):
     inbox.sql(MANY, (count,))
     told = inbox.run("list")
     assert len(told.splitlines()) < 110 and "there are more" in told
-    assert f"\n{count} dead letters\n" in inbox.run("list", "--all")
+    summary = f"\n{count} letters: {count // 10} failed, {count - count // 10} parked\n"
+    assert summary in inbox.run("list", "--all")
     words = inbox.words("list", "--json")
     with subprocess.Popen(words, stdout=subprocess.PIPE, env=environment()) as listing:
         # The last lines fill the pipe, so the process is still there.
@@ -99,7 +100,7 @@ def test_a_bulk_discard_takes_parked_letters_only_if_asked(inbox):
         inbox.store(behind=first)
     assert "1 dead letter, nothing was changed" in inbox.run("discard", "--all", "--dry-run")
     told = inbox.run("discard", "--all")
-    assert "discarded 1 dead letter\n" in told and "Kept 3 dead letters" in told
+    assert "discarded 1 dead letter\n" in told and "Kept 3 letter(s)" in told
     assert inbox.json("discard", "--type", "OrderPaid") == [{"discarded": 0}]
     assert inbox.states() == {2: "due", 3: "parked", 4: "parked"}
     assert inbox.json("discard", "--state", "parked") == [{"discarded": 2}]
