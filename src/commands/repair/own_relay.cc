@@ -14,6 +14,13 @@ constexpr int kOwnStartsMax = 3;
 
 }  // namespace
 
+// A recovery leaves no gap, because `send` declares that rows stay until they are sent. Without
+// that declaration the reconciliation has to judge the gap. And a relay without a checkpoint that
+// cannot recover may take the new slot for its first.
+bool relay_answers_for_gap(const PipelineConfig& config, const Damage& damage, bool recovers) {
+  return recovers ? slot_policy(config).recovers : damage.checkpoint.has_value();
+}
+
 OwnRelay::OwnRelay(PipelineConfig config, const Damage& damage, verify::Activity& activity,
                    Log& log, std::chrono::seconds timeout)
     : config_(std::move(config)),
@@ -75,17 +82,13 @@ Result<std::optional<MonoTime>> OwnRelay::turn() {
   return pipeline_->deadline(now);
 }
 
-// A recovery leaves no gap, because `send` declares that rows stay until they are sent. Without
-// that declaration the reconciliation has to judge the gap. And a relay without a checkpoint that
-// cannot recover may take the new slot for its first.
 void OwnRelay::record_slot_gap(Now now) {
   GapBook* const book = pipeline_->gaps();
   if (slot_loss_.empty() || book == nullptr || !pipeline_->relay().ever_streamed() ||
       std::exchange(has_recorded_gap_, true)) {
     return;
   }
-  const std::optional<StoredPosition>& stored = damage_.checkpoint;
-  if (pipeline_->sends_older_rows() ? slot_policy(config_).recovers : stored.has_value()) return;
+  if (relay_answers_for_gap(config_, damage_, pipeline_->sends_older_rows())) return;
   const WallTime server_now = now.wall + pipeline_->wal()->clock_ahead();
   book->open({.table = "",
               .from = damage_.contents.delivered_until,

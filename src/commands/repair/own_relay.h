@@ -19,6 +19,10 @@ namespace outrider {
 
 class Pipeline;
 
+/// Whether the relay that replaces a lost slot records all the gap that is due. Otherwise the
+/// repair has to. `config` is the operator's, without what the repair sets for one start.
+bool relay_answers_for_gap(const PipelineConfig& config, const Damage& damage, bool recovers);
+
 class OwnRelay final : public SlotHolder {
  public:
   OwnRelay(PipelineConfig config, const Damage& damage, verify::Activity& activity, Log& log,

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
 #include "commands/shared/flags/pipeline_choice.h"
+#include "commands/shared/losses/kept_gaps.h"
 #include "commands/shared/losses/kept_pause.h"
 #include "commands/shared/relay/control_client.h"
 #include "core/relay/recovery_rule.h"
@@ -141,6 +143,10 @@ class PipelineRepair {
   RepairPlan::Order order_after_loss(bool would_repeat) const {
     using Order = RepairPlan::Order;
     if (damage_.slot_loss.empty()) return Order::late;
+    // The service cannot be told to pass over an objection, nor to send ahead of its stream.
+    if (needs_service()) {
+      return can_recover() && departures_.objection.empty() ? Order::recovery : Order::late;
+    }
     const bool is_declined =
         flags_.allow == "late" && (would_repeat || !departures_.objection.empty());
     if (can_recover() && !is_declined) return Order::recovery;
@@ -163,17 +169,40 @@ class PipelineRepair {
         why, apply_command("repeats", flags_.resume), apply_command("late", flags_.resume)));
   }
 
-  /// The service's own relay does what OwnRelay would, given these settings.
-  ExitCode ask_for_service(const RepairPlan& plan) const {
-    std::string setting = "delivery.on_slot_lost: recreate";
-    if (plan.order == RepairPlan::Order::recovery && (!plan.may_be_changed || allows_repeats())) {
-      setting = "delivery.on_missed_rows: send";
+  /// The service's own relay does what OwnRelay would, given one setting and the gap.
+  Result<ExitCode> ask_for_service(const RepairPlan& plan) {
+    bool recovers = plan.order == RepairPlan::Order::recovery;
+    if (!damage_.slot_loss.empty() && !relay_answers_for_gap(config_, damage_, recovers)) {
+      OUTRIDER_TRY(const bool is_kept, keep_slot_gap());
+      recovers = recovers && is_kept;  // With the other setting, the relay records the gap itself.
     }
+    const std::string setting =
+        recovers ? "delivery.on_missed_rows: send" : "delivery.on_slot_lost: recreate";
+    const bool may_have_lost =
+        !plan.departure.empty() || std::ranges::any_of(plan.gaps, &Gap::rows_may_be_gone);
     return print_decision(fmt::format(
-        "Only the service has the handler, so nothing was sent. The rows are safe.\n"
-        "Start the service{}, and then run beside it: {}",
+        "Only the service has the handler, so nothing was sent. The rows that are still in the "
+        "outbox are safe.\n{}Start the service{}, and then run beside it: {}",
+        may_have_lost ? "Events may be lost, because no row that has left it can be sent.\n" : "",
         damage_.slot_loss.empty() ? "" : " once with \"" + setting + "\" in its pipeline",
         apply_command(flags_.allow, flags_.resume)));
+  }
+
+  /// Leaves the lost slot's gap for the next relay. Returns false if there is no place for it.
+  Result<bool> keep_slot_gap() {
+    const std::string& slot = config_.source.slot;
+    OUTRIDER_TRY(const std::vector<Gap> kept, read_kept_gaps(*session_, slot));
+    OUTRIDER_TRY(const Gap lost,
+                 gap_of_lost_slot(*session_, damage_, !config_.outbox.messages.prefixes.empty()));
+    GapBook book;  // It merges the gap with that of an earlier run.
+    for (const Gap& gap : kept) book.open(gap);
+    book.open(lost);
+    OUTRIDER_TRY(const bool is_kept, keep_gaps_with_receipts(*session_, slot, book.gaps()));
+    if (is_kept) {
+      print_repair_line("recorded",
+                        "a possible gap, until receipts prove it filled or you accept it");
+    }
+    return is_kept;
   }
 
   ExitCode ask_for_key() const {

@@ -117,7 +117,8 @@ WHERE slot = {slot}
 std::string note_lost_slot_sql(const std::string& slot, Lsn position) {
   return fmt::format(
       R"(UPDATE outrider.receipt_pipelines
-SET writers = '{{lost}}'
+SET writers = '{{lost}}'::text[]
+  || ARRAY(SELECT note FROM pg_catalog.unnest(writers) note WHERE note LIKE 'gaps %')
 WHERE slot = {slot} AND position = '{position}' AND 'replaced' <> ALL (writers))",
       fmt::arg("slot", quote_literal(slot)), fmt::arg("position", position.to_string()));
 }

@@ -170,6 +170,7 @@ Result<> RecoverySource::take_checks(Now now) {
   const std::string& objection = run_->checks().objection();
   if (objection.empty()) {
     if (!std::exchange(has_reported_doubts_, true)) {
+      if (loss_) extend_gaps_of_loss(now);
       for (const auto& [table, doubt] : run_->checks().doubts()) open_gap(table, doubt, now);
     }
     if (awaits_stored_gaps()) return {};
@@ -203,6 +204,21 @@ void RecoverySource::open_gap(const std::string& table, const std::string& cause
          {{"hint", "see \"outrider gaps list\""}},
          ErrorCause::other,
          true});
+}
+
+// A command may have recorded the loss while the slot was still missing, and rows were missed
+// since.
+void RecoverySource::extend_gaps_of_loss(Now now) {
+  GapBook& book = wal_.gaps();
+  const auto is_of_loss = [this](const Gap& gap) {
+    return gap.kind == Gap::Kind::possible && gap.table.empty() &&
+           gap.until > run_->progress().delivered_until;
+  };
+  const auto found = std::ranges::find_if(book.gaps(), is_of_loss);
+  if (found == book.gaps().end()) return;
+  Gap extended = *found;
+  extended.until = now.wall + clock_ahead();
+  book.open(std::move(extended));
 }
 
 void RecoverySource::finish_run(Now now) {

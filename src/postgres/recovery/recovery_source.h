@@ -137,6 +137,7 @@ class RecoverySource final : public ChangeSource, public SlotHandshake, public T
   Result<bool> next_of_run(Change& change, Now now);
   Result<> take_checks(Now now);
   void open_gap(const std::string& table, const std::string& cause, Now now);
+  void extend_gaps_of_loss(Now now);
   void finish_run(Now now);
 
   EventLoop& loop_;

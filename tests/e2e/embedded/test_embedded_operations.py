@@ -1,10 +1,13 @@
 """The commands beside a service that embeds the relay, and how that relay starts and ends."""
 
 import re
+import time
+from datetime import datetime
 from pathlib import Path
 
 import pytest
 
+from support.rigs.advice import as_printed
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.rigs.webhook_site import until
 
@@ -14,6 +17,12 @@ EXIT_DECISION = 3
 def lose_slot(site):
     until(lambda: not site.cluster.slot(site.name)["active"], "a free slot")
     site.sql("SELECT pg_drop_replication_slot(%s)", site.name)
+
+
+def start_as_advised(site, advice):
+    option, value = re.search(r'once with "delivery\.(\w+): (\w+)"', advice).groups()
+    site.pipeline["delivery"][option] = value
+    site.start()
 
 
 def listening_ports(pid):
@@ -103,10 +112,49 @@ def test_an_end_is_announced_and_repair_leads_on(make_site, receipts):
     assert site.start(wait_ready=False).relay.wait() == EXIT_FATAL
     assert re.search("on_end: .*outrider repair", site.relay.log_text())
 
-    advice = site.command("repair", "--apply", code=EXIT_DECISION)
-    option, value = re.search(r'once with "delivery\.(\w+): (\w+)"', advice).groups()
-    site.pipeline["delivery"][option] = value
-    site.start()
+    start_as_advised(site, site.command("repair", "--apply", code=EXIT_DECISION))
     # Without receipts nothing proves that the gap is filled, so the operator has to accept it.
     site.command("repair", "--apply", code=0 if receipts == "auto" else EXIT_DECISION)
     site.assert_all_arrive_in_order()
+
+
+def test_missed_rows_that_were_deleted_leave_a_gap_until_it_is_accepted(make_site):
+    """No receipt can prove this gap filled, so it stays open, as it does with any other sink."""
+    site = make_site(sets=["delivery.on_missed_rows=report"]).start()
+    assert site.relay.stop() == 0
+    lose_slot(site)
+    site.write("anna", "ben")
+    site.sql("DELETE FROM outbox")
+    site.command("repair", "--apply", code=EXIT_DECISION)
+    advice = site.command("repair", "--apply", code=EXIT_DECISION)
+    assert site.start(wait_ready=False).relay.wait() == EXIT_FATAL  # A supervisor tries in vain.
+    # The loss goes on until the service makes a new slot. The status has whole seconds.
+    time.sleep(1)
+    ((last_missed,),) = site.sql("SELECT date_trunc('second', now())")
+
+    start_as_advised(site, advice)
+    told = site.command("repair", "--apply", code=EXIT_DECISION)
+    assert "nothing proves that no other is missing" in told
+    assert site.relay.stop() == 0
+    (gap,) = site.start().status()["gaps"]
+    assert "is missing" in gap["cause"] and datetime.fromisoformat(gap["until"]) >= last_missed
+    as_printed(told, "gaps accept")
+    site.command("repair")
+
+
+@pytest.mark.parametrize("allowance", [(), ("--allow", "repeats")], ids=["plain", "repeats"])
+def test_repair_does_not_call_rows_safe_that_have_left_the_outbox(make_site, allowance):
+    site = make_site(sets=["delivery.on_missed_rows=report"]).start()
+    site.write("anna")
+    site.assert_all_arrive_in_order()
+    assert site.relay.stop() == 0
+    lose_slot(site)
+    site.write("anna", "ben")
+    site.sql("DELETE FROM outbox WHERE aggregate_id = 'anna'")
+
+    advice = site.command("repair", "--apply", *allowance, code=EXIT_DECISION)
+    start_as_advised(site, advice)
+    assert "Events may be lost" in advice and "late, after newer events" in advice
+    told = site.command("repair", "--apply", "--allow", "repeats", code=EXIT_DECISION)
+    assert "still open" in told and "gaps accept" in told
+    site.assert_arrivals([1, 3])

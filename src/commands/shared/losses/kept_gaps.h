@@ -1,4 +1,4 @@
-// The gaps that outlast a forgotten checkpoint, until a relay has them in its own.
+// The gaps of a forgotten checkpoint or of a repair, until a relay has them in its own checkpoint.
 //
 // They wait as a note beside the receipts, which also keep their rows from the clean-up. A pipeline
 // without receipts gets a checkpoint at the slot's position that holds nothing else. Blocks; errors
