@@ -79,6 +79,7 @@ nav:
       - docs/guides/filters.md
       - docs/guides/schema-changes.md
       - docs/guides/large-transactions.md
+      - docs/guides/plugins.md
       - docs/guides/failover.md
       - docs/guides/moving-servers.md
       - docs/guides/verifying.md

@@ -240,6 +240,12 @@ std::string connection_rows(const JsonDom& connections) {
          status_row("  remedy", connections["hint"].text());
 }
 
+/// A notice is no problem, so it leaves the first line alone.
+std::string notice_rows(const JsonDom& notice) {
+  return status_row("notice", notice["message"].text()) +
+         status_row("  advice", notice["hint"].text());
+}
+
 /// `shown_remedy` stands above already, and is not repeated.
 std::string gap_rows(const std::vector<JsonDom>& gaps, const std::string& shown_remedy) {
   std::string out;
@@ -261,7 +267,8 @@ std::string pipeline_rows(const JsonDom& pipeline) {
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
                       " in all; see outrider doctor") +
          problem_rows(pipeline["cleanup_blocked"], "clean-up", "clean-up",
-                      " causes in all; see outrider cleanup --dry-run");
+                      " causes in all; see outrider cleanup --dry-run") +
+         notice_rows(pipeline["recent_transactions"]);
 }
 
 /// Ranks a pipeline; a lower number is more urgent.

@@ -160,6 +160,10 @@ Fix install_trigger();
 Outcome check_wal_only(const DoctorInput& in);
 void read_deleted_rows(SqlSession& session, DoctorInput& in);
 
+/// Of check 35: a finding if most transactions of a wal2json slot have no event
+/// (doctor_empty_transactions.cc).
+std::optional<Outcome> cost_of_empty_transactions(const DoctorInput& in);
+
 /// Check 37 (doctor_spills.cc).
 Outcome check_spills(const DoctorInput& in);
 

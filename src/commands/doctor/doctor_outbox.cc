@@ -166,11 +166,17 @@ Outcome plugin_usable(const DoctorInput& in) {
              "or run, as a superuser, SHOW output_plugin_libraries: it lists wal2json, or the "
              "server does not know the setting"}};
   }
+  const std::optional<Outcome> empty = cost_of_empty_transactions(in);
   if (const auto cost = wal2json_sends_other_tables(in.known());
       cost && plan.plugin == Plugin::wal2json) {
-    return as_warning(failed(*cost));
+    Outcome outcome = as_warning(failed(*cost));
+    if (empty && empty->verdict == Verdict::warn) {
+      outcome.found += ". Also, " + empty->found;
+      outcome.fix.note += "; " + empty->fix.note;
+    }
+    return outcome;
   }
-  return passed(name + ": " + plan.plugin_reason);
+  return empty.value_or(passed(name + ": " + plan.plugin_reason));
 }
 
 // Outbox ---------------------------------------------------------------------------------------

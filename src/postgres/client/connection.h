@@ -60,6 +60,7 @@ struct ConnectionOptions {
   std::chrono::milliseconds dead_after{30'000};  ///< For TCP keepalives and unsent bytes.
   std::chrono::milliseconds lock_timeout{10'000};
   std::chrono::milliseconds wal_sender_timeout{0};  ///< Replication only; zero: the server's.
+  std::int64_t decoding_work_mem_mb = 0;            ///< Replication only; zero: the server's.
   std::chrono::milliseconds statement_timeout{0};   ///< Zero: none.
   /// The server ends a session whose client leaves a transaction idle, or an answer unread, for so
   /// long. Zero: never.

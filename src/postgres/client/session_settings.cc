@@ -75,6 +75,10 @@ std::vector<SessionSetting> settings_of(const ConnectionOptions& options,
   if (options.replication && options.wal_sender_timeout.count() > 0) {
     settings.push_back({"wal_sender_timeout", std::to_string(options.wal_sender_timeout.count())});
   }
+  if (options.replication && options.decoding_work_mem_mb > 0) {
+    settings.push_back({"logical_decoding_work_mem",
+                        fmt::format("{}MB", options.decoding_work_mem_mb), kConvenience});
+  }
   std::erase_if(settings, [&](const SessionSetting& each) { return left_out.contains(each.name); });
   return settings;
 }
@@ -111,9 +115,9 @@ std::string pin_settings_sql(const ConnectionOptions& options, const SettingName
                              int pid_at_login) {
   // A pooler makes up the process id that it names at login. It never shares a walsender, but may
   // ignore the request for one.
-  const std::string own_process =
-      options.replication ? "IN (SELECT pid FROM pg_catalog.pg_stat_replication)"
-                          : fmt::format("= {}", pid_at_login);
+  const std::string own_process = options.replication
+                                      ? "IN (SELECT pid FROM pg_catalog.pg_stat_replication)"
+                                      : fmt::format("= {}", pid_at_login);
   const auto row = [](const SessionSetting& setting) {
     return fmt::format("('{}', '{}')", setting.name, setting.value);
   };

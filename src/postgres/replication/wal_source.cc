@@ -16,6 +16,7 @@ ConnectionOptions walsender_options(const SourceConfig& source, const DsnProvide
       source_connection(source, dsn, walsender_application_name(source.slot));
   options.replication = true;
   options.wal_sender_timeout = std::chrono::milliseconds(source.wal_sender_timeout_ms);
+  options.decoding_work_mem_mb = source.decoding_work_mem_mb;
   return options;
 }
 

@@ -59,7 +59,13 @@ std::string doctor_slot_statement(const std::string& slot) {
          "s.safe_wal_size AS safe_wal_bytes, r.application_name AS holder, r.sync_state, "
          "(SELECT wait_event FROM pg_catalog.pg_stat_get_activity(r.pid) WHERE pid = r.pid), "
          "t.spill_txns, t.spill_bytes, pg_catalog.pg_size_bytes("
-         "pg_catalog.current_setting('logical_decoding_work_mem')) AS decoding_memory "
+         "pg_catalog.current_setting('logical_decoding_work_mem')) AS decoding_memory, "
+         "t.total_txns, "
+         "extract(epoch FROM pg_catalog.now() - t.stats_reset)::bigint AS counted_seconds, "
+         "(SELECT (d.stats_reset IS NULL OR d.stats_reset <= t.stats_reset) "
+         "AND pg_catalog.current_setting('track_counts')::boolean "
+         "AND NOT pg_catalog.pg_is_in_recovery() "
+         "FROM pg_catalog.pg_stat_database d WHERE d.datid = s.datoid) AS counts_inserts "
          "FROM pg_catalog.pg_replication_slots s "
          "LEFT JOIN pg_catalog.pg_stat_replication_slots t ON t.slot_name = s.slot_name "
          "LEFT JOIN pg_catalog.pg_stat_replication r ON r.pid = s.active_pid "
@@ -77,6 +83,9 @@ void take_doctor_slot(const QueryResult& rows, DoctorFacts& facts) {
   facts.spilled_transactions = rows.number(0, "spill_txns").value_or(0);
   facts.spilled_bytes = rows.number(0, "spill_bytes").value_or(0);
   facts.decoding_memory_bytes = rows.number(0, "decoding_memory").value_or(0);
+  facts.decoded_transactions = rows.number(0, "total_txns").value_or(0);
+  facts.slot_counted_seconds = rows.number(0, "counted_seconds");
+  facts.counts_inserts_as_long = rows.text(0, "counts_inserts") == "t";
   facts.holder_application = rows.text(0, "holder");
   facts.holder_sync_state = rows.text(0, "sync_state");
   facts.holder_wait_event = rows.text(0, "wait_event");
@@ -96,6 +105,7 @@ SELECT o.schema_name AS nspname, c.relname, c.relkind = 'p' AS partitioned, u.*,
 FROM ({}) o, {} c, LATERAL (
   SELECT pg_catalog.sum(pg_catalog.pg_stat_get_live_tuples(l.oid))::bigint AS rows,
     pg_catalog.sum(l.relpages::bigint * 8192)::bigint AS bytes,
+    pg_catalog.sum(pg_catalog.pg_stat_get_tuples_inserted(l.oid))::bigint AS inserted,
     pg_catalog.sum(pg_catalog.pg_stat_get_tuples_deleted(l.oid))::bigint AS deleted
   FROM pg_catalog.pg_class l WHERE l.oid = ANY ({})) u
 WHERE c.relkind IN ('r', 'p') ORDER BY 1, 2)",
@@ -110,6 +120,7 @@ void take_doctor_tables(const QueryResult& rows, DoctorFacts& facts) {
     use.partitioned = rows.text(row, "partitioned") == "t";
     use.rows = rows.number(row, "rows").value_or(0);
     use.bytes = rows.number(row, "bytes").value_or(0);
+    use.inserted = rows.number(row, "inserted").value_or(0);
     use.deleted = rows.number(row, "deleted").value_or(0);
     use.privileges = rows.text(row, "privileges");
     use.fills_headers = rows.text(row, "fills_headers") == "t";

@@ -25,6 +25,7 @@ struct TableUse {
   bool partitioned = false;
   std::string privileges = {};  ///< Ours, as an array's text; empty without USAGE on the schema.
   bool fills_headers = false;   ///< ANALYZE or a sample has found values in a column "headers".
+  std::int64_t inserted = 0;    ///< Since the statistics began.
 };
 
 /// A slot in synchronized_standby_slots.
@@ -55,6 +56,10 @@ struct DoctorFacts {
   std::int64_t spilled_transactions = 0;  ///< Since the slot's statistics were reset.
   std::int64_t spilled_bytes = 0;
   std::int64_t decoding_memory_bytes = 0;  ///< logical_decoding_work_mem of the relay's role.
+  std::int64_t decoded_transactions = 0;   ///< Since the slot's statistics were reset.
+  std::optional<std::int64_t> slot_counted_seconds;  ///< Since that reset, if there was one.
+  /// The statistics of the tables have counted inserts for as long as those of the slot have run.
+  bool counts_inserts_as_long = false;
   std::string holder_application;  ///< Empty: another role's, or nobody.
   std::string holder_sync_state;
   std::string holder_wait_event;

@@ -100,6 +100,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_catch_up(json, current(), readiness.ready, now);
   append_slot_health(json, current(), now);
   append_connections(json, current());
+  append_recent_transactions(json, current(), now);
   append_latency(json, current());
   append_sink(json, current(), now);
   append_stuck_event(json, current().released() ? nullptr : &relay, now);

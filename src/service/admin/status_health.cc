@@ -5,6 +5,7 @@
 #include <cmath>
 #include <string_view>
 
+#include "postgres/replication/empty_transactions.h"
 #include "service/admin/health_words.h"
 #include "service/admin/letter_jobs.h"
 #include "sinks/keyed/keyed_sink.h"
@@ -140,6 +141,24 @@ void append_connections(JsonWriter& json, const Pipeline& pipeline) {
   json.name("usable").number(count->usable);
   json.name("message").text(warning ? warning->message : std::string());
   json.name("hint").text(warning ? warning->hint : std::string()).close_object();
+}
+
+void append_recent_transactions(JsonWriter& json, const Pipeline& pipeline, Now now) {
+  json.name("recent_transactions");
+  if (pipeline.wal() == nullptr || std::string_view(pipeline.role()) != "active") {
+    json.null();
+    return;
+  }
+  const TransactionCounts counts =
+      pipeline.meter().recent_transactions().counts(pipeline.relay().counters(), now.mono);
+  const StartPlan& plan = pipeline.wal()->plan();
+  const Trouble notice = plan.plugin == Plugin::wal2json
+                             ? empty_transactions_notice(counts, plan.server_version_num)
+                             : std::nullopt;
+  json.open_object().name("without_event").number(counts.without_event);
+  json.name("with_event").number(counts.with_event).name("seconds").number(counts.seconds);
+  json.name("message").text(notice ? notice->message : std::string());
+  json.name("hint").text(notice ? notice->hint : std::string()).close_object();
 }
 
 void append_catch_up(JsonWriter& json, const Pipeline& pipeline, bool is_ready, Now now) {

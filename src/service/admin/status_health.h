@@ -14,6 +14,8 @@ namespace outrider {
 void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now);
 /// connections
 void append_connections(JsonWriter& json, const Pipeline& pipeline);
+/// recent_transactions
+void append_recent_transactions(JsonWriter& json, const Pipeline& pipeline, Now now);
 /// catch_up, unpublished_age
 void append_catch_up(JsonWriter& json, const Pipeline& pipeline, bool is_ready, Now now);
 /// limits, pending_records

@@ -17,6 +17,7 @@
 #include "core/model/slot_health.h"
 #include "core/ports/observer.h"
 #include "service/pipeline/catch_up.h"
+#include "service/pipeline/recent_transactions.h"
 #include "service/pipeline/unpublished_age.h"
 
 namespace outrider {
@@ -32,7 +33,7 @@ class PipelineMeter final : public RelayObserver {
 
   /// `watch_interval`: how often the server is asked where its WAL ends.
   PipelineMeter(RelayObserver& next, std::chrono::milliseconds watch_interval, MonoTime start)
-      : next_(next), age_(start, watch_interval), confirmed_at_(start) {}
+      : next_(next), age_(start, watch_interval), transactions_(start), confirmed_at_(start) {}
 
   void on_phase(Phase from, Phase to) override { next_.on_phase(from, to); }
   void on_stream_start(Lsn from, bool resumed) override;
@@ -52,6 +53,9 @@ class PipelineMeter final : public RelayObserver {
   /// After each turn: what the server said last, if anything, and how far we have come.
   void note_turn(const std::optional<SlotHealth>& health, Lsn flushed, Lsn confirmed, Now now);
 
+  /// After each turn: the core's totals.
+  void note_counters(const RelayCounters& totals, MonoTime now) { transactions_.note(totals, now); }
+
   /// Polling: at that moment nothing was left to publish.
   void note_empty(MonoTime at, Lsn flushed);
 
@@ -68,6 +72,7 @@ class PipelineMeter final : public RelayObserver {
   const LatencyCounts& batch_duration() const { return batch_duration_; }
   const UnpublishedAge& age() const { return age_; }
   const CatchUp& catch_up() const { return catch_up_; }
+  const RecentTransactions& recent_transactions() const { return transactions_; }
   /// When the slot's confirmed position was last seen to grow.
   MonoTime confirmed_at() const { return confirmed_at_; }
 
@@ -84,6 +89,7 @@ class PipelineMeter final : public RelayObserver {
   LatencyCounts batch_duration_;
   UnpublishedAge age_;
   CatchUp catch_up_;
+  RecentTransactions transactions_;
   MonoTime health_at_{};
   Lsn confirmed_;
   MonoTime confirmed_at_;

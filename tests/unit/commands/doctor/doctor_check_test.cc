@@ -326,6 +326,88 @@ TEST(Doctor, OffersTheStatementOfAnAdviceByItself) {
   EXPECT_EQ(fix_of(Advice::words("do not ALTER that table")).text, "");
 }
 
+constexpr int kPluginCheck = 35;
+constexpr int kSpillCheck = 37;
+
+/// Two transactions of this size were spilled under PostgreSQL's default limit.
+DoctorInput having_spilled(std::int64_t megabytes) {
+  DoctorInput in = good();
+  in.more.decoding_memory_bytes = 64 << 20;
+  in.more.spilled_transactions = 2;
+  in.more.spilled_bytes = 2 * (megabytes << 20);
+  return in;
+}
+
+TEST(Doctor, SuggestsMemoryThatHoldsWhatWasSpilledAndNamesItsCost) {
+  const Fix fix = outcome_of(having_spilled(450), kSpillCheck).fix;
+  EXPECT_EQ(fix.text, "pipelines.shop.source.decoding_work_mem_mb: 1024");
+  EXPECT_THAT(fix.note, HasSubstr("1.0 GiB of the server's memory"));
+  // The server counts each savepoint as a transaction, so the average can be below the limit.
+  EXPECT_THAT(outcome_of(having_spilled(1), kSpillCheck).fix.text, testing::EndsWith(": 128"));
+  EXPECT_EQ(outcome_of(having_spilled(9'000), kSpillCheck).fix.kind, FixKind::none);
+}
+
+TEST(Doctor, DoesNotSuggestMemoryThatTheStreamHasAlready) {
+  DoctorInput in = having_spilled(450);
+  in.pipeline.source.decoding_work_mem_mb = 1024;
+  EXPECT_THAT(outcome_of(in, kSpillCheck).fix.text, HasSubstr("pg_stat_reset_replication_slot"));
+  in.pipeline.source.decoding_work_mem_mb = 256;
+  EXPECT_THAT(outcome_of(in, kSpillCheck).fix.text, testing::EndsWith(": 1024"));
+  in.pipeline.source.decoding_work_mem_mb = 0;
+  in.more.decoding_memory_bytes = 1 << 30;  // The role's own setting.
+  EXPECT_THAT(outcome_of(in, kSpillCheck).fix.text, HasSubstr("pg_stat_reset_replication_slot"));
+}
+
+/// By the server's statistics, a wal2json slot has had four other transactions for each event.
+DoctorInput on_a_busy_server() {
+  DoctorInput in = good();
+  in.server.version_num = 150020;
+  in.server.slot->plugin = "wal2json";
+  in.more.decoded_transactions = 1'000'000;
+  in.more.tables.front().inserted = 200'000;
+  in.more.counts_inserts_as_long = true;
+  in.more.wal_seconds = 100;
+  return in;
+}
+
+TEST(Doctor, WarnsOfEmptyTransactionsOnlyWherePgoutputWouldSaveThem) {
+  DoctorInput in = on_a_busy_server();
+  EXPECT_EQ(verdict_of(in, kPluginCheck), Verdict::warn);
+  EXPECT_THAT(outcome_of(in, kPluginCheck).found, HasSubstr("800000 of 1000000, about 8000 a"));
+  in.server.version_num = 140018;
+  EXPECT_EQ(verdict_of(in, kPluginCheck), Verdict::pass);
+  EXPECT_THAT(outcome_of(in, kPluginCheck).found, HasSubstr("only from PostgreSQL 15 on"));
+  in = on_a_busy_server();
+  in.server.tables.front().generated["payload"] = 's';
+  EXPECT_EQ(verdict_of(in, kPluginCheck), Verdict::pass);
+  EXPECT_THAT(outcome_of(in, kPluginCheck).found, HasSubstr("pgoutput cannot be used"));
+}
+
+TEST(Doctor, SaysNothingOfEmptyTransactionsThatAreFewOrNotCertain) {
+  void (*const changes[])(DoctorInput&) = {
+      [](DoctorInput& in) { in.server.slot->plugin = "pgoutput"; },
+      [](DoctorInput& in) { in.more.tables.front().inserted = 500'000; },
+      [](DoctorInput& in) { in.more.tables.front().inserted = 5'000'000; },
+      [](DoctorInput& in) { 
+        in.more.decoded_transactions = 99'999;
+        in.more.tables.front().inserted = 0;
+      },
+      [](DoctorInput& in) { in.more.slot_counted_seconds = 86'400; },
+      [](DoctorInput& in) { in.more.wal_seconds = 0; },
+      [](DoctorInput& in) { in.more.counts_inserts_as_long = false; },
+      [](DoctorInput& in) { in.server.tables.front().kind = 'p'; },
+      [](DoctorInput& in) { in.pipeline.outbox.messages.prefixes = {"outrider"}; },
+      [](DoctorInput& in) {
+        in.relay = {true, {}, JsonDom::parse(R"({"recent_transactions":{"seconds":300}})")};
+      },
+  };
+  for (std::size_t i = 0; i < std::size(changes); ++i) {
+    DoctorInput in = on_a_busy_server();
+    changes[i](in);
+    EXPECT_THAT(outcome_of(in, kPluginCheck).found, testing::Not(HasSubstr("no event"))) << i;
+  }
+}
+
 TEST(DoctorReport, IsOneJsonObjectWithEveryCheck) {
   DoctorInput in = good();
   in.server.may_replicate = false;

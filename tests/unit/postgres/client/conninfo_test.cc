@@ -92,6 +92,18 @@ TEST(PinSettings, PinsWhatChangesTheTextOfValues) {
   EXPECT_EQ(sql.find("wal_sender_timeout"), std::string::npos);
 }
 
+TEST(PinSettings, SetsTheDecodersMemoryOnlyForAWalSenderAndOnlyWhenAsked) {
+  constexpr char kName[] = "logical_decoding_work_mem";
+  ConnectionOptions sender = options(true);
+  EXPECT_EQ(pin_settings_sql(sender).find(kName), std::string::npos);
+  sender.decoding_work_mem_mb = 512;
+  EXPECT_NE(pin_settings_sql(sender).find("('logical_decoding_work_mem', '512MB')"),
+            std::string::npos);
+  EXPECT_TRUE(convenient_settings(sender).contains(kName)) << "a refusal must not stop the relay";
+  sender.replication = false;
+  EXPECT_EQ(pin_settings_sql(sender).find(kName), std::string::npos);
+}
+
 TEST(PinSettings, SetsTheSendersTimeoutOnlyWhenAsked) {
   ConnectionOptions sender = options(true);
   EXPECT_EQ(pin_settings_sql(sender).find("wal_sender_timeout"), std::string::npos);
