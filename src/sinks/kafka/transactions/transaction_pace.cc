@@ -13,10 +13,9 @@ constexpr microseconds kShortestPause{100};
 /// A transaction stays open for at least the previous commit's duration divided by this number, so
 /// that it includes the events that queued up during that commit.
 constexpr int kCatchUpsInEnding = 16;
-/// The commits of a dense stream are this many times as far apart as the last one took, but at
-/// least kCheapCommitInterval and at most kDenseCommitInterval.
-constexpr int kDenseEndings = 2;
-constexpr milliseconds kCheapCommitInterval{20};
+/// A dense stream is committed this often if a commit takes no longer. After a slower commit, the
+/// broker gets a rest as long as the excess.
+constexpr milliseconds kCheapEnding{20};
 constexpr int kBacklogEndings = 6;
 /// After this long without a record being sent or acknowledged, the relay is assumed to have caught
 /// up with its backlog, and stops extending the open transaction.
@@ -46,8 +45,9 @@ MonoTime TransactionPace::due(MonoTime begun) const {
       produced_at_ + kShortestPause,
       begun + std::min<MonoTime::duration>(ending_took_ / kCatchUpsInEnding, kDenseCommitInterval));
   if (rate_ == StreamRate::dense) {
+    const MonoTime::duration excess = ending_took_ - kCheapEnding;
     const MonoTime::duration interval = std::clamp<MonoTime::duration>(
-        kDenseEndings * ending_took_, kCheapCommitInterval, kDenseCommitInterval);
+        ending_took_ + excess, kCheapEnding, kDenseCommitInterval);
     quiet = std::max(quiet, ending_at_ + interval);
   }
   return std::min(quiet, latest(begun));

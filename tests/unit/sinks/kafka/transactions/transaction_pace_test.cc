@@ -38,7 +38,7 @@ TEST_F(TransactionPaceTest, ADenseStreamIsCommittedTheSoonerTheLessACommitTakes)
     return pace_.due(kBegun) - (kBegun - took);
   };
   EXPECT_EQ(interval_after(4ms), 20ms);
-  EXPECT_EQ(interval_after(20ms), 40ms);
+  EXPECT_EQ(interval_after(30ms), 40ms);
   EXPECT_EQ(interval_after(70ms), 100ms);
   pace_.produced(StreamRate::dense, kBegun + 150ms);
   EXPECT_EQ(pace_.due(kBegun), kBegun + 100ms) << "it never pauses";
