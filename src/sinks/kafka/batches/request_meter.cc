@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "base/stream_rate.h"
+
 namespace outrider {
 namespace {
 
@@ -20,6 +22,7 @@ constexpr microseconds kTurnTime{2'000};
 /// No producers are added for a broker with a shorter round trip than this, because throughput is
 /// then limited by CPU, not by latency.
 constexpr microseconds kNearRoundTrip{500};
+constexpr int kLateMomentsOnTick = 3;
 constexpr std::int64_t kConnectionBatchesMax = 256;
 /// The in-flight limit is this multiple of the batches that the broker has recently acknowledged
 /// per round trip, so that throughput can grow if the broker has spare capacity.
@@ -40,28 +43,37 @@ void RequestMeter::acknowledged(MonoTime due_at, MonoTime sent_at, MonoTime now)
   moment_.took += std::chrono::ceil<microseconds>(now - due_at);
 }
 
-void RequestMeter::drive(MonoTime now) {
+void RequestMeter::drive(MonoTime now, bool ticks) {
   if (now - moment_.since < std::max<microseconds>(kMoment, round_trip_)) return;
-  end_moment(now);
+  end_moment(now, ticks);
   if (now - period_.since < kPeriod) return;
   round_trip_ = period_.fastest == microseconds::max() ? microseconds(0) : period_.fastest;
   period_ = {.since = now};
 }
 
-void RequestMeter::end_moment(MonoTime now) {
+void RequestMeter::end_moment(MonoTime now, bool ticks) {
   const std::chrono::duration<double> length = now - moment_.since;
   per_round_trip_ = std::max(per_round_trip_ * kKeptEachMoment,
                              static_cast<double>(moment_.batches) * (round_trip_ / length));
   load_ = moment_.load;
-  if (load_ > kConnectionRequests + 1 && round_trip_ >= kNearRoundTrip) {
+  if (lacks_connections(ticks)) {
     const std::int64_t batches = std::min(load_, broker_batches());
     const auto useful =
         static_cast<std::size_t>((batches + kBatchesPerProducer - 1) / kBatchesPerProducer);
-    if (moment_.batches > 0 && moment_.took / moment_.batches > round_trip_ + kTurnTime) {
-      producers_ = std::max(producers_, useful);
-    }
+    producers_ = std::max(producers_, useful);
   }
   moment_ = {.since = now};
+}
+
+// On a tick, a report waits for the next read, and handing over a burst makes even a nearby broker
+// look distant. So a batch is late only if it misses that read, and one stall is no evidence.
+bool RequestMeter::lacks_connections(bool ticks) {
+  if (moment_.batches == 0) return false;
+  const microseconds in_time = round_trip_ + (ticks ? kTurnTime + stream_rate::kTick : kTurnTime);
+  const bool is_late = load_ > kConnectionRequests + 1 && round_trip_ >= kNearRoundTrip &&
+                       moment_.took / moment_.batches > in_time;
+  late_moments_ = is_late ? std::min(late_moments_ + 1, kLateMomentsOnTick) : 0;
+  return late_moments_ >= (ticks ? kLateMomentsOnTick : 1);
 }
 
 std::int64_t RequestMeter::connection_batches() const {

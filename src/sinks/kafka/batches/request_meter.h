@@ -22,8 +22,9 @@ class RequestMeter {
   void note_load(std::int64_t batches);
   /// Records the latency of an acknowledged batch, ready at `due_at` and sent at `sent_at`.
   void acknowledged(MonoTime due_at, MonoTime sent_at, MonoTime now);
-  /// Updates the estimates when a sampling interval has ended.
-  void drive(MonoTime now);
+  /// Updates the estimates when a sampling interval has ended. `ticks` means that batches go, and
+  /// their reports are read, on the tick of a busy stream.
+  void drive(MonoTime now, bool ticks = false);
 
   /// The round trip of the fastest recent batch, or zero if there was none.
   std::chrono::microseconds round_trip() const { return round_trip_; }
@@ -51,7 +52,8 @@ class RequestMeter {
     std::chrono::microseconds fastest = std::chrono::microseconds::max();
   };
 
-  void end_moment(MonoTime now);
+  void end_moment(MonoTime now, bool ticks);
+  bool lacks_connections(bool ticks);
 
   Moment moment_;
   Period period_;
@@ -59,6 +61,7 @@ class RequestMeter {
   /// The estimate of batches acknowledged per round trip, which rises at once and decays slowly.
   double per_round_trip_ = 0;
   std::int64_t load_ = 0;  ///< The peak number of outstanding batches in the last sample.
+  int late_moments_ = 0;   ///< Those in a row whose batches were late.
   std::size_t producers_ = 1;
 };
 

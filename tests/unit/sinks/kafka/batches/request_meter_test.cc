@@ -14,16 +14,17 @@ class RequestMeterTest : public ::testing::Test {
     int per_second;
     std::chrono::microseconds round_trip;
     std::chrono::microseconds wait;
+    bool ticks = false;
   };
 
-  void run(const Traffic& traffic, std::chrono::seconds length) {
+  void run(const Traffic& traffic, std::chrono::milliseconds length) {
     const MonoTime end = now_ + length;
     while (now_ < end) {
       now_ += 1'000'000us / traffic.per_second;
       const MonoTime sent = now_ - traffic.round_trip;
       meter_.acknowledged(sent - traffic.wait, sent, now_);
       meter_.note_load(traffic.load);
-      meter_.drive(now_);
+      meter_.drive(now_, traffic.ticks);
     }
   }
 
@@ -53,6 +54,17 @@ TEST_F(RequestMeterTest, QueueingCallsForProducersAndQuietKeepsThem) {
   const std::size_t wanted = meter_.producers_wanted();
   run({1, 10, 20ms, 0ms}, 31s);
   EXPECT_EQ(meter_.producers_wanted(), wanted);
+}
+
+TEST_F(RequestMeterTest, OnATickOnlyBatchesThatKeepMissingItCallForProducers) {
+  const Traffic read_on_the_next_tick{18, 1'000, 1ms, 9ms, true};
+  const Traffic stalled{18, 1'000, 1ms, 80ms, true};
+  run(read_on_the_next_tick, 1s);
+  run(stalled, 50ms);
+  run(read_on_the_next_tick, 1s);
+  EXPECT_EQ(meter_.producers_wanted(), 1U);
+  run(stalled, 200ms);
+  EXPECT_GT(meter_.producers_wanted(), 1U);
 }
 
 TEST_F(RequestMeterTest, ABusyBrokerGetsFewBatchesAndADistantOneMany) {
