@@ -46,8 +46,8 @@ MonoTime TransactionPace::due(MonoTime begun) const {
       begun + std::min<MonoTime::duration>(ending_took_ / kCatchUpsInEnding, kDenseCommitInterval));
   if (rate_ == StreamRate::dense) {
     const MonoTime::duration excess = ending_took_ - kCheapEnding;
-    const MonoTime::duration interval = std::clamp<MonoTime::duration>(
-        ending_took_ + excess, kCheapEnding, kDenseCommitInterval);
+    const MonoTime::duration interval =
+        std::clamp<MonoTime::duration>(ending_took_ + excess, kCheapEnding, kDenseCommitInterval);
     quiet = std::max(quiet, ending_at_ + interval);
   }
   return std::min(quiet, latest(begun));
