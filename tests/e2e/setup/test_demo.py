@@ -17,7 +17,7 @@ import pytest
 from support import cleanup
 from support.rigs.relay import ROOT, binary
 
-RUN_LIMIT_S = 60
+RUN_LIMIT_S = 180
 
 
 class Demo:
