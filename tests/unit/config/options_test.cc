@@ -26,7 +26,8 @@ std::string other_value(const Option& option) {
   Field field = option.default_field();
   if (auto* number = std::get_if<std::int64_t*>(&field)) {
     // One above -1 is zero, no number of replicas.
-    return std::to_string(std::max(**number, option.rule.min) + 2);
+    const std::int64_t higher = std::max(**number, option.rule.min) + 2;
+    return std::to_string(higher <= option.rule.max ? higher : **number - 1);
   }
   if (auto* flag = std::get_if<bool*>(&field)) {
     return **flag ? "false" : "true";
