@@ -53,6 +53,9 @@ TEST(DoctorFacts, ReadsWhatTheServerSays) {
                              {"spill_txns", "2"},
                              {"spill_bytes", "4096"},
                              {"decoding_memory", "65536"},
+                             {"total_txns", "700"},
+                             {"counted_seconds", std::nullopt},
+                             {"counts_inserts", "t"},
                              {"holder", "psql"},
                              {"sync_state", "async"},
                              {"wait_event", "WalSenderMain"}}}),
@@ -60,6 +63,9 @@ TEST(DoctorFacts, ReadsWhatTheServerSays) {
   EXPECT_EQ(facts.retained_bytes, 10);
   EXPECT_FALSE(facts.safe_wal_bytes);
   EXPECT_EQ(facts.spilled_bytes, 4096);
+  EXPECT_EQ(facts.decoded_transactions, 700);
+  EXPECT_FALSE(facts.slot_counted_seconds);
+  EXPECT_TRUE(facts.counts_inserts_as_long);
   EXPECT_EQ(facts.holder_application, "psql");
 }
 
