@@ -276,18 +276,22 @@ class NatsCluster(Streams):
         )
 
     def _await_all_peers(self):
-        """A few new clusters of 2.10 in a hundred have no peers for a stream until a restart."""
+        """A few new clusters of 2.10 in a hundred place no stream until a restart."""
         probe = {"name": "probe", "num_replicas": self.replicas}
-        refused = []
+        failed = []
 
         def places_a_stream():
             answer = self.ask("STREAM.CREATE.probe", probe)
-            if answer.get("error", {}).get("err_code") == _NO_SUITABLE_PEERS:
-                refused.append(time.monotonic())
-                if refused[-1] - refused[0] > _PEERS_JOIN_S:
-                    refused.clear()
-                    self._restart()
-            return "config" in answer
+            if "config" in answer:
+                return True
+            failed.append(time.monotonic())
+            # Any other failure may only mean that the first election is not over.
+            lacks_peers = answer.get("error", {}).get("err_code") == _NO_SUITABLE_PEERS
+            patience_s = _PEERS_JOIN_S if lacks_peers else PATIENCE_S * cleanup.TIME_SCALE / 3
+            if failed[-1] - failed[0] > patience_s:
+                failed.clear()
+                self._restart()
+            return False
 
         cleanup.wait_until(places_a_stream, PATIENCE_S, "a cluster of three")
         cleanup.wait_until(self._probe_is_gone, PATIENCE_S, "the probe's deletion")
