@@ -41,7 +41,11 @@ def refused_start(relay):
         code, body = relay.get("/readyz")
         return not relay.running() or (code == 200 and "standby" not in body)
 
-    wait_until(decided, PATIENCE_S, "an outcome")
+    try:
+        wait_until(decided, PATIENCE_S, "an outcome")
+    except TimeoutError as error:
+        log = relay.log_text()[logged:]
+        raise TimeoutError(f"{error}; /readyz: {relay.get('/readyz')}\n{log[-3000:]}") from None
     log = relay.log_text()[logged:]
     assert relay.exit_code() == EXIT_FATAL, f"a start passed the gap:\n{log[-2000:]}"
     return log
