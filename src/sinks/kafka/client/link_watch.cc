@@ -170,9 +170,15 @@ void LinkWatch::look_soon(MonoTime now) {
 // The library tells of brokers lost, not of brokers back.
 void LinkWatch::look(rd_kafka_t* client, MonoTime now) {
   if (now < look_at_ || (answered_ && !outage_)) return;
-  look_delay_ = std::min(look_delay_ * 3 / 2, kLookInterval);
+  look_delay_ = std::clamp(look_delay_ * 3 / 2, kFirstLook, kLookInterval);
   look_at_ = now + look_delay_;
-  if (answered_ ? has_connected_broker(client) : cluster_id_of(client).has_value()) note_life();
+  if (answered_ ? has_connected_broker(client) : cluster_id_of(client).has_value()) {
+    note_life();
+  } else if (!answered_ && look_delay_ == kLookInterval) {
+    // A cluster names no brokers while all of them are fenced. librdkafka drops such a response,
+    // and would ask again only after minutes.
+    static_cast<void>(fetch_metadata(client, kTopicsInUse, 0));
+  }
 }
 
 bool LinkWatch::in_outage(MonoTime now) const {

@@ -35,5 +35,13 @@ TEST(LinkWatch, AnOutageIsNotBlamedOnTheCauseOfAnEarlierOne) {
   EXPECT_THAT(later.message, ::testing::Not(::testing::HasSubstr("0/2")));
 }
 
+TEST(LinkWatch, DoesNotSpinWhileTheFirstAnswerIsAwaited) {
+  const KafkaHandle client(rd_kafka_new(RD_KAFKA_PRODUCER, nullptr, nullptr, 0));
+  LinkWatch link([](LogLevel, const auto&) {});
+  const MonoTime now = MonoTime{} + std::chrono::hours(1);
+  link.drive(client.get(), now);
+  EXPECT_GT(link.deadline(std::chrono::seconds(5), now), now);
+}
+
 }  // namespace
 }  // namespace outrider
