@@ -3,6 +3,7 @@
 import contextlib
 import random
 import subprocess
+import time
 
 import pytest
 
@@ -150,6 +151,39 @@ def test_the_new_group_protocol_takes_a_prefix_and_a_killed_static_member(
         service.send("")
         service.reach(processed=1)
         assert service.effects() == [0, 1]
+
+
+@MAINLY_LIBPQ
+def test_a_static_member_outlasts_an_outage_that_ends_its_session(service, library):
+    """Its uncommitted offset goes to the restarted broker, which still knows the former member."""
+    session_s = 4
+    timers = {"session_timeout_ms": session_s * 1_000, "heartbeat_interval_ms": 200}
+    service.send("")
+    service.start(library=library, auto_commit_interval_ms=600_000, **timers)
+    service.reach(processed=1)
+    # The client gives up a commit after another session, and a broker's start may take longer.
+    service.process.freeze()
+    service.kafka.kill()
+    time.sleep(session_s)
+    service.kafka.start()
+    service.process.thaw()
+    service.send("")
+    service.reach(processed=2)
+    assert "session timed out" in service.process.log_text()
+    assert service.effects() == [0, 1]
+
+
+@MAINLY_LIBPQ
+def test_a_static_member_gives_way_to_a_second_one_with_its_id(service, library):
+    service.send("")
+    first = service.start(library=library, heartbeat_interval_ms=200)
+    service.reach(processed=1)
+    service.start(library=library)
+    assert first.wait(60) != 0
+    assert "fenced" in first.log_text()
+    service.send("")
+    service.reach(processed=1)
+    assert service.effects() == [0, 1]
 
 
 @MAINLY_LIBPQ

@@ -197,7 +197,7 @@ class GroupMember {
   }
 
   void look_at_error(const rd_kafka_message_t& message) {
-    has_overstayed_ |= message.err == RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED;
+    has_lost_partitions_ |= message.err == RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED;
     char text[512];
     const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(client_.get(), text, sizeof text);
     if (fatal == RD_KAFKA_RESP_ERR_NO_ERROR) {
@@ -206,12 +206,22 @@ class GroupMember {
       plan_rejoin(fatal,
                   "the group still has a member with this group.instance.id; the inbox waits until "
                   "that one's session has timed out, so stop it if it still runs");
-    } else if (fatal == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID && has_overstayed_) {
-      // A static member that has left the group is fenced by its own last commit.
-      plan_rejoin(fatal, "a try took longer than max.poll.interval.ms, so the inbox joins again");
+    } else if (fatal == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID && has_left_group()) {
+      plan_rejoin(fatal,
+                  "the session timed out, or a try took longer than max.poll.interval.ms; the inbox "
+                  "joins again, and no event is lost");
     } else {
       throw std::runtime_error(std::string("the Kafka client has given up: ") + text);
     }
+  }
+
+  /// After a timeout, librdkafka forgets its member id but may still commit or send a heartbeat.
+  /// The broker then fences a static member, although no other process has its id.
+  bool has_left_group() const {
+    char* const member_id = rd_kafka_memberid(client_.get());
+    const bool has_id = member_id != nullptr && *member_id != '\0';
+    rd_kafka_mem_free(client_.get(), member_id);
+    return has_lost_partitions_ || !has_id;
   }
 
   void plan_rejoin(rd_kafka_resp_err_t error, const char* reason) {
@@ -227,7 +237,7 @@ class GroupMember {
     const char* protocol = rd_kafka_rebalance_protocol(client);
     const bool assigns = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
     member.has_joined_ |= assigns;
-    if (assigns) member.has_overstayed_ = false;
+    member.has_lost_partitions_ = !assigns && rd_kafka_assignment_lost(client) != 0;
     if (protocol == nullptr || std::strcmp(protocol, "COOPERATIVE") != 0) {
       rd_kafka_assign(client, assigns ? list : nullptr);
     } else if (rd_kafka_error_t* error = assigns ? rd_kafka_incremental_assign(client, list)
@@ -269,7 +279,7 @@ class GroupMember {
   InboxOptions options_;  ///< A copy, without the service's log, since this may outlive the inbox.
   bool may_lack_topics_;
   bool has_joined_ = false;
-  bool has_overstayed_ = false;  ///< It has lost its partitions by polling too late.
+  bool has_lost_partitions_ = false;  ///< By a timeout, and it has got none since.
   bool has_met_own_letters_ = false;
   std::optional<InboxClock::time_point> rejoin_at_;
   std::size_t taken_bytes_ = 0;
