@@ -4,7 +4,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.rigs.failovers import PATIENCE_S, freeze_and_free_the_slot
-from support.rigs.positions import store_position, stored_position
+from support.rigs.positions import store_position, stored_position, tenure_of
 from support.rigs.relay import EXIT_FATAL
 from support.rigs.rig import first_appearances
 
@@ -52,8 +52,9 @@ def test_an_unread_checkpoint_before_a_reconnect_hides_no_later_gap(rig):
     freeze_and_free_the_slot(r)
     store_position(r, own | {"writer": "another"})
     r.relay.thaw()
-    name = own["writer"].partition(".")[0]
-    wait_until(lambda: stored_position(r)["writer"].startswith(name), PATIENCE_S, "a signature")
+    # A write of the first tenure may still arrive, and is no sign that the checkpoint was read.
+    first_tenure = tenure_of(own)
+    wait_until(lambda: tenure_of(stored_position(r)) > first_tenure, PATIENCE_S, "a signature")
     freeze_and_free_the_slot(r)
     r.insert("2")
     r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))

@@ -1,6 +1,7 @@
 """Stored positions and slots that disagree with them, for the restore and upgrade tests."""
 
 import json
+import re
 import subprocess
 from pathlib import Path
 
@@ -27,6 +28,12 @@ def stored_position(rig):
         if json.loads(record.key)["slot"] == rig.slot
     ]
     return json.loads(values[-1]) if values else {}
+
+
+def tenure_of(position):
+    """The number in the record's `writer`, or 0."""
+    found = re.match(r"\w+\.(\d+)", position["writer"])
+    return int(found[1]) if found else 0
 
 
 def store_position(rig, value):
