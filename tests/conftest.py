@@ -133,7 +133,7 @@ def database(postgres):
     for (slot,) in postgres.query(
             "SELECT slot_name FROM pg_replication_slots WHERE database = %s", (name,)):
         _drop_slot(postgres, slot)
-    postgres.query(f"DROP DATABASE {name} WITH (FORCE)")
+    postgres.drop_database(name)
 
 
 def _drop_slot(postgres, slot):

@@ -685,7 +685,7 @@ def test_a_database_of_another_encoding_takes_every_letter(postgres, make, uniqu
                                dbname=name) == 1
         table.close()
     finally:
-        postgres.query(f"DROP DATABASE {name} WITH (FORCE)")
+        postgres.drop_database(name)
 
 
 def test_the_relays_role_may_do_nothing_else_there(postgres, prepared):

@@ -27,7 +27,7 @@ def make_inbox(postgres, unique):
         return InboxLetters(postgres, name, name)
 
     yield make
-    postgres.query(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
+    postgres.drop_database(name)
     postgres.query(f"DROP ROLE IF EXISTS {name}")
 
 

@@ -146,7 +146,7 @@ def repair_a_lost_slot(shell, cluster):
 
 def change_over_a_new_pipeline(shell, cluster):
     """After a lost slot, change-over would ask for a decision."""
-    cluster.query("DROP DATABASE shop WITH (FORCE)")
+    cluster.drop_database("shop")
     cluster.create_database("shop")
     shell.run(examples_in(help_text("init"))[-1], variables=shell.settings)
     file = shell.folder / "outrider.yaml"

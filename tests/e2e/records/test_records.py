@@ -170,7 +170,7 @@ def seen(kafka, postgres):
         wait_until(lambda: not postgres.query(end_holders, (name,)), 30, "the slots to be free")
         postgres.query("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots"
                        " WHERE database = %s", (name,))
-        postgres.query(f"DROP DATABASE {name} WITH (FORCE)")
+        postgres.drop_database(name)
 
 
 def cases(plugin):

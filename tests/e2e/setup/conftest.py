@@ -52,6 +52,6 @@ def make_database(postgres):
             "the slots to be free",
         )
         quoted = postgres.scalar("SELECT quote_ident(%s)", (name,))
-        postgres.query(f"DROP DATABASE {quoted} WITH (FORCE)")
+        postgres.drop_database(quoted)
     for (role,) in set(postgres.query("SELECT quote_ident(rolname) FROM pg_roles")) - roles:
         postgres.query(f"DROP ROLE {role}")

@@ -74,4 +74,4 @@ class Shop(contextlib.ExitStack):
         slots = "FROM pg_replication_slots WHERE database = 'shop'"
         cleanup.wait_until(lambda: not self.query(f"SELECT {slots} AND active"), 120, "free slots")
         self.query(f"SELECT pg_drop_replication_slot(slot_name) {slots}")
-        self.postgres.query("DROP DATABASE shop WITH (FORCE)")
+        self.postgres.drop_database("shop")

@@ -87,4 +87,4 @@ class Subscriber:
 
     def __exit__(self, *_unused):
         self.run(f"DROP SUBSCRIPTION {self.name}")
-        self.cluster.query(f"DROP DATABASE {self.name}")
+        self.cluster.drop_database(self.name)

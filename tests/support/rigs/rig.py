@@ -139,13 +139,9 @@ class Rig:
             self.connection.close()
             if self.cluster.running():
                 self.drop_slot()
-                last = self.cluster.connect()  # As a context it would be one transaction.
-                # The test may have asked for a standby that does not exist.
-                last.cursor().execute("SET synchronous_commit = local")
-                last.cursor().execute(f"DROP DATABASE {self.dbname} WITH (FORCE)")
-                last.close()
-        except psycopg2.Error:
-            pass
+                self.cluster.drop_database(self.dbname)
+        except (psycopg2.Error, TimeoutError) as error:
+            print(f"database {self.dbname} is left behind: {error}")
 
     # The database -----------------------------------------------------------------------------
 

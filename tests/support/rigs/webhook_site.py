@@ -69,7 +69,7 @@ class WebhookSite:
         self.relay.close()
         self._session.close()
         until(lambda: not (self.cluster.slot(self.name) or {}).get("active"), "a free slot")
-        self.cluster.query(f"DROP DATABASE {self.name} WITH (FORCE)")
+        self.cluster.drop_database(self.name)
         self.cluster.query(f"DROP ROLE {self.name}")
 
     def start(self, wait_ready=True):

@@ -20,6 +20,7 @@ import unittest
 import zlib
 
 import psycopg2
+import psycopg2.errors
 
 from support import cleanup
 from support.clients.sql_rows import rows_of
@@ -299,6 +300,22 @@ class PostgresCluster:
         # From 15 on the default is to copy the template through the WAL.
         self.query(f"CREATE DATABASE {name} TEMPLATE {template}"
                    + " STRATEGY file_copy" * (self.version >= 15))
+
+    def drop_database(self, name):
+        """The server gives the sessions five seconds to end, which a busy machine may not keep."""
+        def dropped():
+            with contextlib.closing(self._connect_when_recovered("postgres")) as connection:
+                # The test may have asked for a standby that does not exist.
+                connection.cursor().execute("SET synchronous_commit = local")
+                try:
+                    connection.cursor().execute(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
+                except psycopg2.errors.ObjectInUse as error:
+                    if "replication slot" in str(error):  # FORCE does not end its reader.
+                        raise
+                    return False
+            return True
+
+        cleanup.wait_until(dropped, 30, f"the sessions of database {name} to end")
 
     def create_filled_database(self, name, contents, fill):
         """A database as fill(dbname) leaves it. `contents` is a text that tells the fills apart.
