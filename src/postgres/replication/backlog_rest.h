@@ -29,9 +29,9 @@ class BacklogRest {
   static constexpr int kShortReads = 4;
   static constexpr std::size_t kShortReadBytes = 16 * 1024;
 
-  /// A transaction begins; both times are by the server's clock.
-  void on_transaction(WallTime committed, WallTime sent) {
-    behind_ = sent > WallTime{} && committed < sent - stream_rate::kBacklogAge;
+  /// A transaction begins that the server has sent this long after its commit.
+  void on_transaction(std::chrono::duration<double> age) {
+    behind_ = age > stream_rate::kBacklogAge;
   }
 
   /// A read found `waiting` bytes, and messages of `taken` bytes were handed on since the last one.

@@ -64,7 +64,7 @@ Result<ServerMessage> parse_server_message(std::span<char> message) {
   switch (message.front()) {
     case 'w':
       return parse_xlog_data(message);
-    case 'k':
+    case kKeepaliveTag:
       return parse_keepalive(message);
     default:
       return fail(ErrorKind::fatal,

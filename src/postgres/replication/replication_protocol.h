@@ -19,6 +19,7 @@ namespace outrider {
 
 inline constexpr std::size_t kXLogDataHeaderBytes = 25;
 inline constexpr std::size_t kKeepaliveBytes = 18;
+inline constexpr char kKeepaliveTag = 'k';
 
 /// One message of the output plugin.
 struct XLogData {

@@ -15,7 +15,6 @@ namespace {
 
 /// SO_BUF_LOCK of Linux 5.14, which older headers lack.
 constexpr int kBufferLock = 72;
-constexpr char kKeepaliveTag = 'k';
 /// If more than this waits, reading goes on anyway when the first part has been decoded.
 constexpr std::size_t kTwoReadsBytes = 2 * ReadPacer::kOneReadBytes;
 

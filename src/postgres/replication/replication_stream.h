@@ -53,10 +53,10 @@ class ReplicationStream {
 
   void set_reading(bool on);
 
-  /// A transaction begins; both times are by the server's clock.
-  void note_transaction(WallTime committed, WallTime sent) {
+  /// A transaction begins that the server has sent this long after its commit.
+  void note_transaction(std::chrono::duration<double> age) {
     pacer_.on_transaction();
-    if (rest_) rest_->on_transaction(committed, sent);
+    if (rest_) rest_->on_transaction(age);
   }
 
   /// Queue a status. When the socket is full the newest one replaces the one that waits.

@@ -216,8 +216,9 @@ Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
   }
   change = *decoded;
   if (const auto* begin = std::get_if<Begin>(&change)) {
-    connection_.note_transaction(begin->commit_time, data.sent_at);
-    progress_.transaction_age = age_at(data.sent_at, begin->commit_time);
+    const std::chrono::duration<double> age = age_at(data.sent_at, begin->commit_time);
+    connection_.note_transaction(age);
+    progress_.transaction_age = age;
   } else if (auto* logical = std::get_if<LogicalMessage>(&change)) {
     message_encoding_.to_utf8(*logical);
   }

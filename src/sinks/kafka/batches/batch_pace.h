@@ -83,8 +83,10 @@ class BatchPace {
   }
   bool backlog() const { return rate() == StreamRate::backlog; }
   std::optional<MonoTime> next_tick() const { return next_tick_; }
+  /// True if batches follow the source's tick. Those of a backlog wait until they are large.
+  bool ticks() const { return next_tick_ && !backlog(); }
   /// True if batches become due in the turn that reads their records, and not by a timer.
-  bool is_prompt() const { return !dense_ || (next_tick_ && !old_); }
+  bool is_prompt() const { return !dense_ || ticks(); }
   /// True if the records of many events are handed over together.
   bool gathers() const { return dense_ || next_tick_; }
   MonoTime due(const Queued& queued) const;

@@ -234,8 +234,7 @@ SinkPath PartitionQueues::path() const {
 
 ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   pace_.turn(now);
-  const bool ticks = pace_.next_tick() && !pace_.backlog();
-  for (auto& [id, broker] : brokers_) broker.meter.drive(now, ticks);
+  for (auto& [id, broker] : brokers_) broker.meter.drive(now, pace_.ticks());
   if (client_full_) return nullptr;
   if (now >= sweep_at_) sweep(now);
   if (!ready_.empty() && now >= pace_.due(queued_state())) {

@@ -22,6 +22,7 @@ constexpr microseconds kTurnTime{2'000};
 /// No producers are added for a broker with a shorter round trip than this, because throughput is
 /// then limited by CPU, not by latency.
 constexpr microseconds kNearRoundTrip{500};
+/// On a tick, a producer is added only after this many late samples in a row.
 constexpr int kLateMomentsOnTick = 3;
 constexpr std::int64_t kConnectionBatchesMax = 256;
 /// The in-flight limit is this multiple of the batches that the broker has recently acknowledged

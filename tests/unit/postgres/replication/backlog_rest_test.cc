@@ -10,8 +10,7 @@ namespace {
 /// The rests, in microseconds, within 3.5 MiB that come as 1 KiB every `gap_us`.
 std::vector<std::int64_t> rests(int age_ms, int gap_us, std::size_t waiting = 1024) {
   BacklogRest rest;
-  const WallTime committed(std::chrono::hours(1));
-  rest.on_transaction(committed, committed + std::chrono::milliseconds(age_ms));
+  rest.on_transaction(std::chrono::milliseconds(age_ms));
   std::vector<std::int64_t> found;
   for (int read = 1; read <= 3'584; ++read) {
     const auto time =
