@@ -42,6 +42,9 @@ class ReadPacer {
   void on_transaction() { ++counted_.transactions; }
   void on_keepalive() { ++counted_.keepalives; }
 
+  /// The stream does not count as busy for the present window, whatever its rate.
+  void suspend() { is_suspended_ = true; }
+
   bool pauses() const { return tick_.count() > 0; }
   bool busy() const { return busy_; }
 
@@ -90,7 +93,8 @@ class ReadPacer {
     const MonoTime::duration passed = now - counted_from_;
     const std::int64_t wake_ups = counted_.wake_ups();
     if (passed < kWindow && wake_ups <= busy_in_window_) return;
-    busy_ = pauses() && kWindow * wake_ups > passed * busy_in_window_;
+    busy_ = pauses() && !is_suspended_ && kWindow * wake_ups > passed * busy_in_window_;
+    is_suspended_ = false;
     counted_ = {};
     counted_from_ = now;
   }
@@ -105,6 +109,7 @@ class ReadPacer {
   std::chrono::microseconds tick_;
   std::int64_t busy_in_window_;
   bool busy_ = false;
+  bool is_suspended_ = false;
   Counted counted_;
   MonoTime counted_from_{};
   std::optional<MonoTime> next_read_;

@@ -42,6 +42,7 @@ void ReplicationStream::begin(Now now) {
   last_heard_ = now.mono;
   buffered_ = true;  // What came behind the answer is in libpq's buffer already.
   pacer_.reset();
+  over_unix_socket_ = std::string_view(PQhostaddr(connection_.raw())).empty();
   rest_.reset();
   if (pacer_.pauses() && over_loopback(connection_.raw())) {
     rest_.emplace();
@@ -86,6 +87,13 @@ void ReplicationStream::set_reading(bool on) {
     if (rest_) size_receive_buffer(connection_.raw(), on);
     update_interest();
   }
+}
+
+void ReplicationStream::note_transaction(std::chrono::duration<double> age) {
+  pacer_.on_transaction();
+  if (rest_) rest_->on_transaction(age);
+  // A Unix socket holds so few messages that any pause stops a server which has a backlog.
+  if (over_unix_socket_ && age > stream_rate::kBacklogAge) pacer_.suspend();
 }
 
 std::optional<MonoTime> ReplicationStream::deadline() const {

@@ -54,10 +54,7 @@ class ReplicationStream {
   void set_reading(bool on);
 
   /// A transaction begins that the server has sent this long after its commit.
-  void note_transaction(std::chrono::duration<double> age) {
-    pacer_.on_transaction();
-    if (rest_) rest_->on_transaction(age);
-  }
+  void note_transaction(std::chrono::duration<double> age);
 
   /// Queue a status. When the socket is full the newest one replaces the one that waits.
   void send_status(const StandbyStatus& status, bool reply_requested, Now now);
@@ -91,6 +88,7 @@ class ReplicationStream {
   std::size_t buffer_bytes_ = 0;
   std::optional<std::string> pending_status_;
   MonoTime last_heard_{};
+  bool over_unix_socket_ = false;
   bool reading_ = true;
   bool buffered_ = false;
   bool repeats_ = false;

@@ -125,6 +125,16 @@ TEST_F(ReadPacerTest, StopsAtTheFirstTickThatFindsNothing) {
   EXPECT_TRUE(pacer_.wants_readiness());
 }
 
+TEST_F(ReadPacerTest, TheTickReturnsByItselfAfterASuspension) {
+  const auto suspending = [](ReadPacer& pacer) {
+    pacer.suspend();
+    return keepalive(pacer);
+  };
+  stream(5'000, keepalive);
+  EXPECT_EQ(reads_in_second_second(5'000, suspending), 5'000);
+  EXPECT_EQ(reads_in_second_second(5'000, keepalive), 100);
+}
+
 TEST_F(ReadPacerTest, NeverPausesWhereNoneIsAllowed) {
   pacer_ = ReadPacer({.pause_max = 0us});
   EXPECT_EQ(reads_in_second_second(20'000, transaction(1)), 20'000);
