@@ -208,8 +208,8 @@ class GroupMember {
                   "that one's session has timed out, so stop it if it still runs");
     } else if (fatal == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID && has_left_group()) {
       plan_rejoin(fatal,
-                  "the session timed out, or a try took longer than max.poll.interval.ms; the inbox "
-                  "joins again, and no event is lost");
+                  "the session timed out, or a try took longer than max.poll.interval.ms; the "
+                  "inbox joins again, and no event is lost");
     } else {
       throw std::runtime_error(std::string("the Kafka client has given up: ") + text);
     }
