@@ -62,6 +62,8 @@ class Shell:
             "OUTRIDER_ROUTE__TOPIC": topic,
             "OUTRIDER_DELIVERY__POSITION_TOPIC": f"{topic}.positions",
             "OUTRIDER_DEAD_LETTERS__ON_POISON": "park_key",
+            # The relay would deliver the letters that the examples are about.
+            "OUTRIDER_DEAD_LETTERS__AUTOMATIC_RETRY": "off",
             "OUTRIDER_CLEANUP__RETENTION_MS": "7d",
         }
 
