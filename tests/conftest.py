@@ -16,6 +16,7 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from support import suites  # noqa: E402
+from support.admission import pytest_runtest_protocol  # noqa: E402, F401
 from support.interrupts import pytest_sessionfinish  # noqa: E402, F401
 from support.downloads.aws_tools import no_identity  # noqa: E402
 from support.clients.consumer import Consumer  # noqa: E402
