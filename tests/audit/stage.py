@@ -152,7 +152,7 @@ class Stage:
         """Drop what an episode has made."""
         self.heal()
         cleanup.wait_until(lambda: self._slot_gone(name), PATIENCE_S, f"slot {name} to be free")
-        self.cluster.query(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
+        self.cluster.drop_database(name)
         self.kafka.delete_topics(*topics, missing_ok=True)
 
     def _slot_gone(self, name):

@@ -151,7 +151,7 @@ def test_database_that_is_reset_under_recreate(rig):
     r.connection.close()
     r.cluster.query(f"ALTER DATABASE {r.dbname} ALLOW_CONNECTIONS false")
     end_sessions(r)
-    r.cluster.query(f"DROP DATABASE {r.dbname} WITH (FORCE)")
+    r.cluster.drop_database(r.dbname)
     not_ready_because(r, "does not exist")
     r.cluster.create_database(r.dbname)
     r.reconnect()

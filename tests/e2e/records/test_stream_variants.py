@@ -28,7 +28,7 @@ def test_a_non_transactional_message_has_no_xid_under_wal2json(rig, wanted):
 )
 def test_messages_arrive_as_utf8_from_any_database(rig, encoding, text, like_utf8):
     r = rig(table=None, over={"outbox": {"tables": [], "messages": MESSAGES}})
-    r.cluster.query(f"DROP DATABASE {r.dbname} WITH (FORCE)")
+    r.cluster.drop_database(r.dbname)
     r.cluster.query(f"CREATE DATABASE {r.dbname} ENCODING '{encoding}' TEMPLATE template0")
     r.cluster.install_dead_letters(r.dbname)
     r.cluster.install_message_functions(r.dbname)

@@ -140,7 +140,7 @@ class Rig:
             if self.cluster.running():
                 self.drop_slot()
                 self.cluster.drop_database(self.dbname)
-        except (psycopg2.Error, TimeoutError) as error:
+        except psycopg2.Error as error:
             print(f"database {self.dbname} is left behind: {error}")
 
     # The database -----------------------------------------------------------------------------

@@ -303,14 +303,16 @@ class PostgresCluster:
 
     def drop_database(self, name):
         """The server gives the sessions five seconds to end, which a busy machine may not keep."""
+        read_slots = "SELECT 1 FROM pg_replication_slots WHERE active AND quote_ident(database) = %s"
+
         def dropped():
             with contextlib.closing(self._connect_when_recovered("postgres")) as connection:
                 # The test may have asked for a standby that does not exist.
                 connection.cursor().execute("SET synchronous_commit = local")
                 try:
                     connection.cursor().execute(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
-                except psycopg2.errors.ObjectInUse as error:
-                    if "replication slot" in str(error):  # FORCE does not end its reader.
+                except psycopg2.errors.ObjectInUse:
+                    if self.query(read_slots, (name,)):  # FORCE does not end their readers.
                         raise
                     return False
             return True
