@@ -1,6 +1,6 @@
 """./dev bench: every relay on the same rows, in turns, each run audited.
 
-Exit codes: 0 every line that must hold does, 1 one does not, 2 it could not be measured.
+Exit codes: 0 every line that must hold does, 1 one does not, 2 one could not be measured.
 """
 
 import argparse
@@ -10,7 +10,7 @@ import re
 import sys
 
 from audit.report import machine, plain, today, versions
-from bench import contestants, docs, plans, report, shape_report
+from bench import contestants, docs, goals, plans, report, shape_report
 from bench.runner import Runner, State, say
 from bench.stage import programs_folder
 from support.paths import SUPPORT
@@ -116,12 +116,15 @@ def show(state, scenarios):
         print(f"\nno figure: {line}")
     goal_rows = report.goal_rows(state.runs)
     print(f"\nwhat has to hold\n{plain(goal_rows)}")
+    lost = goals.lost(state.runs, state.data["obstacles"])
+    for goal in lost:
+        print(f"not measured: {goal.text}")
     held = [row[-1] for row in goal_rows[1:]]
     if any("failure" in run and run["contestant"].startswith("outrider") for run in state.runs):
         return DOES_NOT_HOLD
-    if not held:
-        return NOT_MEASURED
-    return DOES_NOT_HOLD if "NO" in held else HOLDS
+    if "NO" in held:
+        return DOES_NOT_HOLD
+    return NOT_MEASURED if lost or not held else HOLDS
 
 
 def main():

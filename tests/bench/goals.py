@@ -204,6 +204,22 @@ def is_judged(scenario, contestant):
                for goal in GOALS for figure in (goal.above, goal.below))
 
 
+def lost(runs, left_out):
+    """The goals that have no figure because a run failed, or could not be made.
+
+    `left_out` names the contestants and scenarios that could not run at all.
+    """
+    failed = {(run["scenario"], run["contestant"]) for run in runs if "failure" in run}
+    begun = {run["scenario"] for run in runs}
+
+    def is_lost(figure):
+        return (figure.scenario in left_out or (figure.scenario, figure.contestant) in failed
+                or (figure.contestant in left_out and figure.scenario in begun))
+
+    return [goal for goal in GOALS if goal.holds(runs) is None
+            and any(is_lost(figure) for figure in (goal.above, goal.below) if figure)]
+
+
 def misses(runs, scenario):
     """Whether paired runs of that scenario miss a limit."""
     return any(isinstance(goal, ByPairs) and goal.above.scenario == scenario

@@ -12,6 +12,7 @@ import xml.etree.ElementTree as xml
 
 import pytest
 
+from bench import __main__ as command
 from bench import contestants, cores, docs, goals, headline, plans, plots, report, shape_report
 from bench.contestants import BrokenContestant
 from bench.runner import Runner, State
@@ -65,6 +66,21 @@ def test_a_line_holds_or_not_or_was_not_measured():
     assert held["beside a bulk job: spilled"] == ("0.00 MB", True)
     assert held["peak memory on loopback"] == ("65.0 MB (bulk, outrider-pgoutput)", False)
     assert held["1,000 events/s, p50: the last release's"] == ("not measured", None)
+
+
+@pytest.mark.parametrize("debezium, obstacles, code", [
+    ({"figures": {"p50_ms": 10}}, {}, command.HOLDS),
+    (None, {}, command.HOLDS),  # It was not asked for.
+    ({"failure": "it ran out of memory"}, {}, command.NOT_MEASURED),
+    (None, {goals.TUNED: "its jars cannot be had"}, command.NOT_MEASURED),
+    ({"figures": {"p50_ms": 10}}, {"sustained-5k-144p-2ms": "not root"}, command.NOT_MEASURED)])
+def test_a_line_that_lost_its_figure_does_not_count_as_held(tmp_path, debezium, obstacles, code):
+    state = State(str(tmp_path / "quick.json"), {})
+    state.data["obstacles"] = obstacles
+    state.add(run(goals.OURS, scenario="foreign-1k", p50_ms=5, peak_mb=30))
+    if debezium:
+        state.add({"scenario": "foreign-1k", "contestant": goals.TUNED, "round": 1, **debezium})
+    assert command.show(state, []) == code
 
 
 @pytest.mark.parametrize("ours, holds", [((100, 120, 130), True), ((125, 126, 130), False)])
