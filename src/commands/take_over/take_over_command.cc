@@ -157,7 +157,10 @@ Result<bool> warn_of_unsent_rows(SqlSession& session, const DoctorInput& input) 
 void print_done(const PipelineConfig& pipeline, const TakeOverPlan& plan,
                 const TakeOverFlags& flags) {
   if (flags.new_slot.empty()) {
-    std::printf("done: start outrider run with the same file, and leave the connector stopped\n");
+    std::printf(
+        "done: slot \"%s\" is ready for %s; start outrider run with the same file and any --set "
+        "that you gave here, and leave the connector stopped\n",
+        pipeline.source.slot.c_str(), to_string(plan.plugin));
     return;
   }
   const std::string old = quote_literal(pipeline.source.slot);

@@ -118,7 +118,9 @@ def test_the_documented_steps_lose_and_repeat_nothing_under_load(init_rig, old, 
         let_events_commit()
         assert rig.relay.stop() == EXIT_OK
         let_events_commit()
-        outrider(*apply)
+        last_line = outrider(*apply).stdout.splitlines()[-1]
+        assert f'slot "{rig.slot}" is ready for {new}' in last_line
+        assert "any --set that you gave" in last_line
         let_events_commit()
         rig.configure({"source": {"plugin": new}}).start()
         let_events_commit()
