@@ -202,8 +202,8 @@ void ReloadRun::conclude(Step& step) {
   }
   if (outcome.state == ReloadedState::standby && !polls(*step.wanted)) {
     warn(outcome.change.name,
-         "another process holds its slot, and relays with its own settings until it is reloaded "
-         "too");
+         "another process holds its slot, and relays with its own settings; reload it too, unless "
+         "you already have");
   } else if (outcome.state == ReloadedState::failed || outcome.state == ReloadedState::not_ready) {
     log_.write(LogLevel::warn, "reload: the pipeline has not become ready",
                {{"pipeline", outcome.change.name}, {"reason", outcome.reason}});

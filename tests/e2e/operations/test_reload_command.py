@@ -257,7 +257,7 @@ def test_a_standby_says_that_the_other_relay_needs_a_reload_too(rig, relay_of):
     r.pipeline["outbox"]["position_headers"] = True
     code, pipelines, result = reloaded(standby)
     assert code == 0 and pipelines["test"]["state"] == "standby" and sender(r) == before
-    assert "until it is reloaded too" in result["warnings"][0]
+    assert "reload it too, unless you already have" in result["warnings"][0]
 
 
 @pytest.fixture
