@@ -441,9 +441,11 @@ Findings check_header_form(const SourceFile& file) {
 }
 
 Findings check_banned_calls(const SourceFile& file) {
-  static constexpr std::array<std::string_view, 10> kBanned = {
-      "sprintf(", "vsprintf(", "strcpy(", "strcat(",    "gets(",
-      "system(",  "rand(",     "atoi(",   "std::regex", "rd_kafka_flush("};
+  // The packages' fmt has its join in another header than Debian's has, so a missing include would
+  // break only the release. base/text.h has a join.
+  static constexpr std::array<std::string_view, 11> kBanned = {
+      "sprintf(", "vsprintf(", "strcpy(",    "strcat(",    "gets(",          "system(",
+      "rand(",    "atoi(",     "std::regex", "fmt::join(", "rd_kafka_flush("};
   Findings findings;
   if (!file.is_cpp()) return findings;
   const std::string text = without_comments_and_literals(file.text);

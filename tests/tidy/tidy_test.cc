@@ -187,6 +187,7 @@ TEST(TidyRules, RefuseAMarkWithoutANumber) {
 TEST(TidyRules, RefuseBannedCallsButNotTheirNamesInText) {
   EXPECT_EQ(check_banned_calls({"src/a.cc", "int i = sprintf(b, \"x\");\n"}).size(), 1U);
   EXPECT_EQ(check_banned_calls({"src/a.cc", "std::regex r;\n"}).size(), 1U);
+  EXPECT_EQ(check_banned_calls({"src/a.cc", "f(fmt::join(a, b));\n"}).size(), 1U);
   EXPECT_EQ(check_banned_calls({"src/a.cc", "snprintf(b, 2, \"sprintf(\"); // gets(\n"}).size(),
             0U);
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/parse_number.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "commands/inbox/inbox_letters.h"
 #include "commands/inbox/inbox_text.h"
@@ -72,11 +73,10 @@ Result<InboxSelection> inbox_selection_of(InboxVerb verb, const InboxFlags& flag
 int report_unknown_letters(const std::set<std::int64_t>& numbers) {
   if (numbers.empty()) return kExitOk;
   std::fflush(stdout);
-  (void)report_error(
-      {ErrorKind::configuration,
-       fmt::format("no matching dead letter has number {}", fmt::join(numbers, ", ")),
-       "it may have taken effect or been discarded; see outrider inbox list",
-       {}});
+  (void)report_error({ErrorKind::configuration,
+                      "no matching dead letter has number " + letter_numbers_text(numbers),
+                      "it may have taken effect or been discarded; see outrider inbox list",
+                      {}});
   return kExitUsage;
 }
 
@@ -118,7 +118,7 @@ std::string inbox_listing_words(const InboxListing& listing) {
   }
   if (all_failed) return inbox_letters_words(listing.shown);
   return fmt::format("{} letter{}: {}", listing.shown, listing.shown == 1 ? "" : "s",
-                     fmt::join(parts, ", "));
+                     join(parts, ", "));
 }
 
 void advise_on_inbox_letters(const InboxListing& listing) {

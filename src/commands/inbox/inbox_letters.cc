@@ -49,7 +49,7 @@ WHERE outrider.{function}(number))";
 std::string inbox_filters_sql(const InboxSelection& selection) {
   std::string sql = fmt::format("number > {} AND number <= {}", selection.after, selection.last);
   if (!selection.numbers.empty()) {
-    sql += fmt::format(" AND number IN ({})", fmt::join(selection.numbers, ", "));
+    sql += " AND number IN (" + letter_numbers_text(selection.numbers) + ")";
   }
   if (!selection.consumer.empty()) sql += " AND consumer = " + quote_literal(selection.consumer);
   if (!selection.type.empty()) sql += " AND event_type = " + quote_literal(selection.type);
@@ -94,6 +94,10 @@ Error inbox_refusal(const ServerError& refusal) {
 }
 
 }  // namespace
+
+std::string letter_numbers_text(const std::set<std::int64_t>& numbers) {
+  return join(numbers, ", ", [](std::int64_t number) { return std::to_string(number); });
+}
 
 Result<QueryResult> InboxLetters::ask(const std::string& sql) {
   OUTRIDER_TRY(session_.send(sql, kInboxStatementMax));

@@ -25,6 +25,9 @@ struct InboxSelection {
   std::int64_t last = std::numeric_limits<std::int64_t>::max();
 };
 
+/// Returns "3, 5, 8", for SQL and for messages.
+std::string letter_numbers_text(const std::set<std::int64_t>& numbers);
+
 struct InboxTally {
   std::int64_t selected = 0;
   std::int64_t last = 0;  ///< The highest number among those.

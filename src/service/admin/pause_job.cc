@@ -1,12 +1,12 @@
 #include "service/admin/pause_job.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <list>
 #include <string>
 #include <utility>
 
+#include "base/text.h"
 #include "postgres/peers/pause_change.h"
 #include "service/pipeline/supervised_pipeline.h"
 
@@ -111,12 +111,11 @@ class PauseJob final : public LetterJob {
 
   void finish() {
     if (!failed_.empty()) {
-      return fail_with(
-          prefixed(fmt::format("cannot {} all relays of pipeline \"{}\"{}: ",
-                               order_ == PauseOrder::resume ? "resume" : "pause",
-                               fmt::join(failed_, "\", \""),
-                               failed_.size() < names_.size() ? " (the others are done)" : ""),
-                   error_));
+      return fail_with(prefixed(
+          fmt::format("cannot {} all relays of pipeline \"{}\"{}: ",
+                      order_ == PauseOrder::resume ? "resume" : "pause", join(failed_, "\", \""),
+                      failed_.size() < names_.size() ? " (the others are done)" : ""),
+          error_));
     }
     finish_with([this](JsonWriter& json) {
       json.name("pipelines").open_array();
