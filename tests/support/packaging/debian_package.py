@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 
+from support.downloads.fetch import for_a_tool
 from support.rigs.relay import ROOT, binary
 
 UNIT = os.path.join(ROOT, "packaging", "systemd", "outrider@.service")
@@ -29,7 +30,8 @@ class DebianPackage:
 
     def __init__(self, folder, library=""):
         done = subprocess.run([os.path.join(ROOT, "packaging", "make-deb.sh"), binary(), folder,
-                               library], capture_output=True, text=True, check=False)
+                               library], capture_output=True, text=True, check=False,
+                              env=for_a_tool(os.environ))
         assert done.returncode == 0, done.stdout + done.stderr
         self.dev, self.path = done.stdout.split()
 
