@@ -304,13 +304,15 @@ class PostgresCluster:
     def drop_database(self, name):
         """The server gives the sessions five seconds to end, which a busy machine may not keep."""
         read_slots = "SELECT 1 FROM pg_replication_slots WHERE active AND quote_ident(database) = %s"
+        # PostgreSQL 12 cannot end the sessions, so there they have to leave by themselves.
+        force = " WITH (FORCE)" if self.version >= 13 else ""
 
         def dropped():
             with contextlib.closing(self._connect_when_recovered("postgres")) as connection:
                 # The test may have asked for a standby that does not exist.
                 connection.cursor().execute("SET synchronous_commit = local")
                 try:
-                    connection.cursor().execute(f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
+                    connection.cursor().execute(f"DROP DATABASE IF EXISTS {name}{force}")
                 except psycopg2.errors.ObjectInUse:
                     if self.query(read_slots, (name,)):  # FORCE does not end their readers.
                         raise
