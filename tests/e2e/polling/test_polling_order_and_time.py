@@ -187,10 +187,11 @@ def test_a_poller_of_the_last_release_shares_the_table(by_init, release):
     r = by_init(NUMBERED).start()
     with contextlib.closing(Relay(r.pipeline)) as old:
         old.start(program=release)
-        # The faster poller may take a whole backlog, so the load lasts until both have a share.
+        # The second poller gets rows only if it asks during a batch that leaves lanes free. It
+        # misses most backlogs of this size, so the load lasts until both have a share.
         rows = 0
         while not all(each.metric("outbox_events_published_total") for each in (old, r.relay)):
-            assert rows < 200_000, "one of the pollers gets no row"
+            assert rows < 1_000_000, "one of the pollers gets no row"
             r.singles(20_000, start=rows + 1, keys=100)
             r.drained()
             rows += 20_000
