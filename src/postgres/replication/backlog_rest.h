@@ -27,7 +27,9 @@ class BacklogRest {
   static constexpr std::chrono::microseconds kRestMax{100'000};
   /// So many reads in a row that leave nothing behind: the server has no queue either.
   static constexpr int kShortReads = 4;
-  static constexpr std::size_t kShortReadBytes = 16 * 1024;
+  /// A short read finds far less than a full window, but up to several times what one of
+  /// ReadPacer's pauses is meant to gather.
+  static constexpr std::size_t kShortReadBytes = std::size_t{64} * 1024;
 
   /// A transaction begins that the server has sent this long after its commit.
   void on_transaction(std::chrono::duration<double> age) {

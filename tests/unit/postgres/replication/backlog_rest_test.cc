@@ -4,6 +4,8 @@
 
 #include <vector>
 
+#include "postgres/replication/read_pacer.h"
+
 namespace outrider {
 namespace {
 
@@ -26,6 +28,12 @@ TEST(BacklogRest, NeverDelaysFreshEvents) { EXPECT_THAT(rests(999, 10), ::testin
 
 TEST(BacklogRest, DoesNotRestWhileTheReaderIsTheSlowerOne) {
   EXPECT_THAT(rests(5'000, 10, 100'000), ::testing::IsEmpty());
+}
+
+// A backlog makes the stream busy, so a reader that has caught up still pauses between its reads.
+// Those pauses are a fraction of a millisecond, and may last several times as long as asked.
+TEST(BacklogRest, TakesWhatAPauseHasGatheredForNoQueue) {
+  EXPECT_THAT(rests(5'000, 2, 4 * ReadPacer::kGatherBytes), ::testing::SizeIs(3));
 }
 
 TEST(BacklogRest, RestsForAsLongAsAQueueTakesToFormAndNoLongerThanTheLimit) {
