@@ -11,6 +11,7 @@
 #include "commands/init/starter_config.h"
 #include "commands/shared/database/admin_session.h"
 #include "config/secrets.h"
+#include "core/route/outbox_layout.h"
 #include "postgres/client/conninfo.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"

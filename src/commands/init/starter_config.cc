@@ -19,6 +19,7 @@
 #include "config/secrets.h"
 #include "config/values.h"
 #include "core/route/outbox_layout.h"
+#include "postgres/client/conninfo.h"
 #include "service/control/control_server.h"
 
 namespace outrider {

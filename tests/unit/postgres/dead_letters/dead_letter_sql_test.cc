@@ -1,5 +1,6 @@
 #include "postgres/dead_letters/dead_letter_sql.h"
 
+#include "core/model/change.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "postgres/client/binary_values.h"
