@@ -8,6 +8,7 @@ import pytest
 
 from support.downloads import released
 from support.rigs.shipped_sql import SQL, run_file
+from support.servers.newest_postgres import ODDEST_CONFORMING_STRINGS
 
 TABLE = """
 CREATE TYPE kind AS ENUM ('e');
@@ -42,7 +43,7 @@ def test_session_settings_change_no_function(postgres, database, monkeypatch):
     for options in (
         "-c search_path=",
         "-c search_path=public,pg_catalog",
-        "-c standard_conforming_strings=off -c backslash_quote=off",
+        f"-c standard_conforming_strings={ODDEST_CONFORMING_STRINGS} -c backslash_quote=off",
         "-c quote_all_identifiers=on -c transform_null_equals=on -c array_nulls=off",
         "-c plpgsql.extra_errors=all -c plpgsql.variable_conflict=use_column",
     ):

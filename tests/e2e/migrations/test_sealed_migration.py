@@ -8,6 +8,7 @@ import pytest
 
 from support.rigs.migrated import OWNER, POLLING
 from support.rigs.neighbours import outrider
+from support.servers.newest_postgres import ODDEST_CONFORMING_STRINGS
 
 ODD = "ящик :a ? 5% ${x} $1 @b #045 \\ | $sealed$\n  next line "
 ODD_TABLES = {"outbox": {"tables": [f'"{ODD}"']}}
@@ -21,7 +22,7 @@ SETUPS = {
 PARAMETER = re.compile(r"[?%\\`]|(?<!:):\w|\$[{(\d]|#\{|@\w|[^\n -~]")
 SETTINGS = {
     "search_path": "trap, pg_catalog",
-    "standard_conforming_strings": "off",
+    "standard_conforming_strings": ODDEST_CONFORMING_STRINGS,
     "backslash_quote": "off",
     "quote_all_identifiers": "on",
     "array_nulls": "off",

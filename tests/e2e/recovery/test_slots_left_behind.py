@@ -55,7 +55,8 @@ def test_a_switch_back_does_not_send_delivered_events_again(kafka, sink):
 
 
 def test_a_switch_back_replays_the_deleted_rows_of_an_open_gap(kafka):
-    with CopyingPair(INSTALLED) as pair:
+    # Without feedback, a standby of version 16 or later invalidates the slot that was left on it.
+    with CopyingPair(INSTALLED, settings={"hot_standby_feedback": "on"}) as pair:
         bank = pair.bank(KafkaDestination(kafka), deletes=True)
         bank.start().sql(bank.burst(10))
         bank.catch_up().stop()

@@ -10,6 +10,8 @@ import unittest
 MAJOR = 19
 IS_CHOSEN = os.environ.get("TEST_POSTGRES") == str(MAJOR)
 LACKING = ("wal2json", "decoderbufs", "pg_repack") if IS_CHOSEN else ()
+# This version refuses "off", the value that could change the meaning of a script.
+ODDEST_CONFORMING_STRINGS = "on" if IS_CHOSEN else "off"
 
 if os.environ.get("TEST_POSTGRES") and not IS_CHOSEN:
     raise RuntimeError(f"TEST_POSTGRES can only be {MAJOR}")
