@@ -58,7 +58,12 @@ def single_units(files: list[str], build: Path) -> list[Unit]:
 
     @cache
     def flags_in(folder: str) -> list[Flag]:
-        return known[max(known, key=lambda other: len(os.path.commonprefix([folder, other])))]
+        nearest = max(known, key=lambda other: len(os.path.commonprefix([folder, other])))
+        if Path(nearest).parts[:1] == Path(folder).parts[:1]:
+            return known[nearest]
+        # The client's headers have no neighbour in the build, and may need any of its libraries.
+        libraries = {flag for flags in known.values() for flag in flags if flag[0] == "-isystem"}
+        return known[nearest] + sorted(libraries)
 
     def flags_of(path: str) -> tuple[Flag, ...]:
         # A header, or a source that the build has not seen yet, borrows its nearest neighbour's.

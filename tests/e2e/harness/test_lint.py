@@ -277,6 +277,18 @@ def test_deep_adds_the_static_analyser(repository):
     assert code == 1 and "src/a/null.cc:3:10" in output and "NullDereference" in output, output
 
 
+def test_a_header_without_a_neighbour_finds_the_libraries_that_the_build_uses(repository):
+    library = repository.write("build/library/library.h", "int version();\n").parent
+    entries = [
+        {"file": "src/a/first.cc", "command": "g++ -c"},
+        {"file": "src/b/second.cc", "command": f"g++ -isystem {library} -c"},
+    ]
+    repository.write("build/ci/compile_commands.json", json.dumps(entries))
+    repository.write("include/client.h", "#pragma once\n#include <library.h>\n")
+    code, output = repository.lint("--deep")
+    assert code == 0, output
+
+
 def test_a_clone_without_the_release_fails_and_says_what_to_do(repository):
     repository.git("tag", "--delete", "release")
     code, output = repository.lint()
