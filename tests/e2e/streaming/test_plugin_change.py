@@ -17,8 +17,10 @@ from support.rigs.large_transactions import TABLES, bulk, events, expect
 from support.rigs.neighbours import outrider
 from support.rigs.receipts import status_of
 from support.rigs.relay import EXIT_OK
+from support.rigs.status_page import assert_fits
 
 NOTICE = "most transactions have no event"
+ON_THE_PAGE = '[data-field="plugin-notice"]'
 
 
 def told(rig, command):
@@ -30,7 +32,7 @@ def plugin_check(rig):
     return next(check for check in checks if check["number"] == 35)
 
 
-def test_status_and_doctor_tell_of_many_transactions_without_an_event(init_rig):
+def test_status_and_doctor_tell_of_many_transactions_without_an_event(init_rig, browser):
     rig = init_rig(TABLES, plugin="wal2json").init().start()
     # The server's rate then does not depend on how long it has served other tests.
     rig.sql("SELECT pg_stat_reset_replication_slot(%s)", (rig.slot,))
@@ -39,6 +41,9 @@ def test_status_and_doctor_tell_of_many_transactions_without_an_event(init_rig):
     expect(rig, [1])
     assert NOTICE not in told(rig, "status")
     assert plugin_check(rig)["verdict"] == "pass"
+    browser.open(f"http://127.0.0.1:{rig.relay.http_port}/")
+    browser.wait_text("#overall", "✓ ready")
+    assert browser.text(ON_THE_PAGE) is None
 
     small_foreign_transactions(rig.cluster, 100_000, rig.dbname)
     rig.wait_confirmed(60)
@@ -49,6 +54,9 @@ def test_status_and_doctor_tell_of_many_transactions_without_an_event(init_rig):
     assert status.splitlines()[0] == "pipeline test: ready, streaming"
     assert NOTICE in status
     assert "docs/guides/plugins.md" in status
+    assert "docs/guides/plugins.md" in browser.wait_text(ON_THE_PAGE, NOTICE)
+    browser.wait_text("#overall", "✓ ready")
+    assert_fits(browser, "plugin-notice")
     check = plugin_check(rig)
     assert check["verdict"] == "warn"
     assert check["found"].startswith(NOTICE)

@@ -35,7 +35,7 @@ function pipelineView(name, open) {
            field("letters-note", "p", { class: "soft" }),
            field("letters", "div", { class: "scroll" })),
       card("Replication slot", false, field("verdicts", "ul", { class: "plain" }),
-           field("slot", "dl")),
+           field("plugin-notice", "p", { class: "soft" }), field("slot", "dl")),
       card("Catch-up", false, field("catch-up", "p"), field("catch-up-figures", "dl")),
       card("In flight", false,
            make("label", {}, field("records"), field("records-meter", "meter")),
@@ -141,6 +141,10 @@ function showGraphs(root, p) {
 function showSlot(root, p) {
   replace(root, "verdicts", p.slot_verdicts, (verdicts) => verdicts.map((verdict) =>
     make("li", { class: verdict.concern }, MARKS[verdict.concern] + " " + verdict.text)));
+  // The notice is advice and no problem, so it leaves the pipeline's state alone.
+  const { message, hint } = p.recent_transactions || {};
+  const notice = message ? `Notice: ${message}. Advice: ${hint}.` : "";
+  put(root, "plugin-notice", notice).hidden = !notice;
   const s = p.slot_health;
   replace(root, "slot", s && { ...s, seen_age_ms: 0 }, () => s === null ? [] : pairs([
     ["WAL kept for it", bytes(s.retained_bytes)], ["not yet confirmed", bytes(s.backlog_bytes)],
