@@ -32,6 +32,7 @@ def reach(r, **wanted):
     wait_until(lambda: counts(r) == wanted, 30, f"the counts of spans to be {wanted}")
 
 
+@pytest.mark.alone  # A relay that stops gives the collector only one second.
 def test_each_event_of_a_backlog_has_one_span_and_the_last_leave_at_the_stop(rig, collector):
     r = rig(HEADERS, **collector.relay_options(OTEL_BSP_SCHEDULE_DELAY=AN_HOUR)).start()
     r.sql(MANY, (1, 5_000))
