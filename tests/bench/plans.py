@@ -22,6 +22,9 @@ BESIDE_RELEASED = tuple(f"{build}-{mode}" for mode in MODES for build in ("outri
 EVERYBODY = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "paced-reader-wal2json",
              "pg-recvlogical-wal2json", "paced-reader-two-slots", "kafka-client",
              "outrider-pgoutput-unpaced", *ALL_RELAYS)
+# Receipts may cost 7 % of the rate, but on shared cores the ratio of one round scatters by twice as
+# much. The median of three rounds would miss that limit, or hide a real miss, by chance.
+RECEIPT_ROUNDS = 15
 
 
 @dataclasses.dataclass(frozen=True)
@@ -95,7 +98,7 @@ def _on_the_table(rows, seconds):
                       ("--set", "source.snapshot=initial"), KEYED_BY_NUMBER),
            ("outrider-snapshot", "released-snapshot"), 3)
     yield (TableDrain("receipts", "a backlog with receipts and without", rows // 2, ()),
-           (OURS, "outrider-no-receipts"), 3)
+           (OURS, "outrider-no-receipts"), RECEIPT_ROUNDS)
 
 
 def figures(rows, seconds):

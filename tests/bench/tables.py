@@ -23,8 +23,10 @@ TIME_ALONE = "ALTER TABLE outbox DROP number, DROP attempts; DROP INDEX outbox_c
 KEYED_BY_NUMBER = "ALTER TABLE outbox DROP CONSTRAINT outbox_pkey, ADD PRIMARY KEY (number)"
 POLLED = ("--set", "source.mode=polling")
 
+# Autovacuum would analyse the seed at some later time, at the cost of whichever run is then timed.
 _SEED = """
-CREATE UNLOGGED TABLE seed AS SELECT i, r.* FROM generate_series(1, {rows}) i, row_of(i, 160) r
+CREATE UNLOGGED TABLE seed WITH (autovacuum_enabled = off) AS
+SELECT i, r.* FROM generate_series(1, {rows}) i, row_of(i, 160) r
 """
 _FILL = """
 DO $body$ DECLARE r seed; BEGIN FOR r IN SELECT * FROM seed ORDER BY i LOOP

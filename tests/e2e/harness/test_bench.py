@@ -130,7 +130,7 @@ def test_a_missed_limit_gets_two_more_rounds(tmp_path, rates, holds):
 
 def test_the_quick_plan_measures_every_target():
     planned = {(item.scenario.name, name) for item in plans.quick(1_000, 1)
-               for name in item.contestants if len(item.rounds_of(name, item.rounds)) == 3}
+               for name in item.contestants if len(item.rounds_of(name, item.rounds)) >= 3}
     for goal in goals.GOALS:
         for figure in filter(None, (goal.above, goal.below)):
             assert (figure.scenario, figure.contestant) in planned, goal.text
