@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "postgres/preflight/preflight_judge.h"
+
 namespace outrider {
 namespace {
 
@@ -135,7 +137,8 @@ std::string plugin_notice(std::string_view prefix, const SourceConfig& source, P
     words +=
         " With wal2json a bulk job on any table of this database holds all events back while the "
         "server decodes that job from disk; none is lost. If you run such jobs, set source.plugin: "
-        "pgoutput, and convert a slot that exists with outrider take-over.";
+        "pgoutput. If the slot exists already, first " +
+        std::string(kChangePluginHint) + ".";
   }
   Notice notice(prefix);
   notice.say("Plugin", words);

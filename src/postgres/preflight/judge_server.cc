@@ -283,7 +283,7 @@ Result<> check_slot_fit(const SlotFacts& slot, const Case& known) {
     return fail(ErrorKind::configuration,
                 name + " was made with output plugin \"" + slot.plugin + "\", source.plugin is \"" +
                     wanted + "\"",
-                "set source.plugin: " + slot.plugin + ", or " + kTakeOverHint);
+                "set source.plugin: " + slot.plugin + ", or " + kChangePluginHint);
   }
   if (sends_at_prepare(slot, known.facts.version_num)) {
     return fail(ErrorKind::configuration,

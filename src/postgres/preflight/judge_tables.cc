@@ -163,8 +163,7 @@ std::string change_plugin(const Case& known, const char* plugin) {
   if (!known.facts.slot) {
     return std::string("set source.plugin: ") + plugin;
   }
-  return std::string("set source.plugin: ") + plugin +
-         " and convert the slot with outrider take-over";
+  return std::string("set source.plugin: ") + plugin + " and " + kChangePluginHint;
 }
 
 Error plugin_obstacle(std::string message, std::string hint) {

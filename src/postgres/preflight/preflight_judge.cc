@@ -106,8 +106,9 @@ Error all_tables_cost(std::string_view cause) {
           std::string(cause) +
               " wal2json sends the inserts of other tables too, so that no partition is missed; "
               "one large row there can cost the relay four times its size in memory",
-          "list the tables that get large rows in source.foreign_tables, or use pgoutput, which "
-          "sends only the outbox (set source.plugin, then run outrider take-over)",
+          "list the tables that get large rows in source.foreign_tables; or, to use pgoutput, "
+          "which sends only the outbox, " +
+              std::string(kChangePluginHint),
           {}};
 }
 

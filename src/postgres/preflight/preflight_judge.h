@@ -37,7 +37,12 @@ struct OutboxTable {
   std::vector<std::string> event_columns;  ///< StartPlan::event_columns.
 };
 
-/// What to do about a slot that has the wrong plugin, or two_phase.
+/// How to move a relay's slot between wal2json and pgoutput. The page gives the order of the steps.
+inline constexpr char kChangePluginHint[] =
+    "convert the slot with outrider take-over, which keeps its unsent events "
+    "(docs/guides/plugins.md)";
+
+/// What to do about another reader's slot that has a foreign plugin, or two_phase.
 inline constexpr char kTakeOverHint[] =
     "keep the slot and its reader running, and run outrider take-over with the same file, which "
     "converts the slot without losing its unsent events (docs/guides/migrating.md)";

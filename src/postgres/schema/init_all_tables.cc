@@ -7,6 +7,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/advice.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/preflight/preflight_judge.h"
 
 namespace outrider {
 namespace {
@@ -50,7 +51,7 @@ Result<> check_all_tables(const SourceConfig& source, const ServerFacts& facts) 
   if (has_slot ? facts.slot->plugin == "wal2json" : source.plugin == PluginChoice::wal2json) {
     return fail(ErrorKind::configuration,
                 "--all-tables is for pgoutput: wal2json reads no publication",
-                has_slot ? "leave it out, or first convert the slot with outrider take-over"
+                has_slot ? "leave it out, or first " + std::string(kChangePluginHint)
                          : "leave it out, or set source.plugin: pgoutput");
   }
   if (facts.publication && !has_all_tables_publication(facts)) return fail(name_is_taken(source));

@@ -86,8 +86,7 @@ const std::vector<RefusalCase>& invalidation_cases() {
          s.catalog.have_slot("pgoutput");
          (*s.catalog.slot)["wal_status"] = "lost";
        },
-       kFatal, "was invalidated by the server (wal_status lost)",
-       "outrider repair --apply"},
+       kFatal, "was invalidated by the server (wal_status lost)", "outrider repair --apply"},
       {"SlotInvalidated",
        [](FakeSetup& s) {
          s.catalog.server["version_num"] = "180000";
@@ -139,7 +138,8 @@ const std::vector<RefusalCase>& slot_cases() {
          s.source.plugin = PluginChoice::wal2json;
        },
        kConfiguration, "was made with output plugin \"pgoutput\", source.plugin is \"wal2json\"",
-       "set source.plugin: pgoutput"},
+       "set source.plugin: pgoutput, or convert the slot with outrider take-over, which keeps its "
+       "unsent events (docs/guides/plugins.md)"},
       {"SlotTemporary",
        [](FakeSetup& s) {
          s.catalog.have_slot("pgoutput");
