@@ -82,9 +82,7 @@ void PollSchedule::on_take_sent(Now now, bool is_brisk) {
 }
 
 void PollSchedule::on_taken(const Taken& taken, Now now) {
-  if (taken.found) {
-    rows_left_ = taken.gate.missed == 0 && (sweeps() ? taken.full : taken.gate.seen > taken.rows);
-  }
+  if (taken.found) rows_left_ = taken.gate.missed == 0 && taken.gate.seen > taken.rows;
   if (taken.gate.missed > 0) shared_until_ = now.mono + kSharedFor;
   backlog_ = taken.found && taken.full;
   for (const std::string& queue : taken.blocked) {

@@ -609,6 +609,7 @@ Result<> PollingSource::take(const std::string& before, Now now) {
                               .heeds_slot = slot_ != PollingSlot::foreign,
                               .rows_max = limit_.rows(),
                               .sweeps = table.schedule.sweeps(),
+                              .counts_rows = tables_.several(),
                               .in_parts = in_parts_,
                               .many_due = look && look->many_due};
   return send(fmt::format("{}{}{}; {}", before, begin_, table.sql->reserve_marks(),

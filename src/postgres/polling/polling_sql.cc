@@ -262,14 +262,20 @@ std::string PollingSql::count_waiting(std::uint64_t cap) const {
 // to it that the slot is looked for after the shared lock is held: whoever makes the slot holds
 // that lock alone meanwhile.
 std::string PollingSql::gate(const Turn& turn, const std::string& wanted) const {
-  std::string lanes = "'*/0'";
+  const std::string oldest_first = table_.due ? earliest_due_first(*table_.due)
+                                              : " ORDER BY o." + quote_always(table_.order.name);
+  // A sweep looks for no lanes, so it has to count the rows to learn whether it leaves any behind.
+  const std::string seen =
+      turn.sweeps && turn.counts_rows
+          ? fmt::format("(SELECT pg_catalog.count(*) FROM (SELECT{} o WHERE {}{} LIMIT {}) f)",
+                        from_, wanted, oldest_first, turn.rows_max + 1)
+          : "0";
+  std::string lanes = "'*/0/' || " + seen;
   if (polling_.ordering == PollingOrder::per_key) {
-    const std::string oldest_first = table_.due ? earliest_due_first(*table_.due)
-                                                : " ORDER BY o." + quote_always(table_.order.name);
     const std::string candidates =
         turn.sweeps
-            ? fmt::format("SELECT lane, 0 AS seen FROM pg_catalog.generate_series(0, {}) lane",
-                          kLanes - 1)
+            ? fmt::format("SELECT lane, {} AS seen FROM pg_catalog.generate_series(0, {}) lane",
+                          seen, kLanes - 1)
             : fmt::format(
                   "SELECT f.lane, pg_catalog.sum(pg_catalog.count(*)) OVER () AS seen FROM (SELECT "
                   "{} AS lane{} o WHERE {}{} LIMIT {}) f GROUP BY f.lane ORDER BY "

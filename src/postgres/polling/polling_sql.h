@@ -64,6 +64,7 @@ class PollingSql {
     bool heeds_slot = true;  ///< False if the slot is known to be another table's.
     std::int64_t rows_max = BatchLimit::kUsualRows;
     bool sweeps = false;  ///< Takes every lane that is free, whether or not it has rows.
+    bool counts_rows = false;  ///< Makes a sweep report PollingGate::seen too.
     bool in_parts = false;  ///< Only kPartRows come at first; next_part_sql() gives more.
     bool many_due = false;  ///< See PollingLook. It changes the plan, but not the rows.
   };

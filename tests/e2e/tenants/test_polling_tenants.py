@@ -155,6 +155,39 @@ def test_tenants_come_and_go_on_the_oldest_and_newest_server(version, victim_kaf
             r.close()
 
 
+# The schema's rename commits with the marks, so the relay gets no further look at the table.
+LEAVE_WITH_THE_MARKS = """
+CREATE FUNCTION leave() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+  IF (SELECT count(*) FROM tenant_a.outbox WHERE processed_at IS NULL) <= {waiting} THEN
+    ALTER SCHEMA tenant_a RENAME TO left_a;
+  END IF;
+  RETURN NULL;
+END $$;
+CREATE TRIGGER leave AFTER UPDATE ON tenant_a.outbox EXECUTE FUNCTION leave();
+"""
+
+
+# The first batch has 200 rows. The second may have 800, if the broker has answered quickly.
+@pytest.mark.parametrize(
+    ("ordering", "rows", "waiting"),
+    [("per_key", 450, 0), ("per_key", 1_000, 0), ("none", 450, 0), ("per_key", 1_001, 800)],
+)
+def test_a_table_that_leaves_after_a_backlog_is_reported_only_if_rows_were_left(
+    tenants, ordering, rows, waiting
+):
+    r = tenants("tenant_a", "tenant_b", over={"source": {"polling": {"ordering": ordering}}})
+    r.sql(LEAVE_WITH_THE_MARKS.format(waiting=waiting))
+    r.start()
+    r.write("tenant_b", 1)
+    r.drain("tenant_b")
+    r.write("tenant_a", rows)
+    r.relay.wait_for_log("no longer polled")
+    ((unsent,),) = r.sql("SELECT count(*) FROM left_a.outbox WHERE processed_at IS NULL")
+    assert len(of_tenant(r.values(), "tenant_a")) == rows - unsent
+    assert (unsent > 0) == (waiting > 0)
+    assert ("had unpublished rows" in r.relay.log_text()) == (unsent > 0)
+
+
 def test_the_migration_that_init_prints_is_all_that_a_tenant_needs(tenants):
     r = tenants()
     printed = r.init("--apply").split("(in psql's syntax):\n")[1]
