@@ -44,8 +44,7 @@ function(outrider_prelude name)
                                             ${PROJECT_SOURCE_DIR}/src/base/result.h)
 endfunction()
 
-# The upgrade tests include this file in the first release's build, which has no target for fmt.
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND TARGET fmt::fmt
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU"
    AND NOT OUTRIDER_SHIP)
   outrider_prelude(prelude_cold -Og)
   # With it GCC 12 warns of overflows in std::string that are not there, so a build in which

@@ -30,11 +30,6 @@ install(DIRECTORY ${OUTRIDER_ROOT}/monitoring/ DESTINATION ${CMAKE_INSTALL_DATAD
 install(DIRECTORY ${OUTRIDER_ROOT}/docs DESTINATION ${doc} COMPONENT program
         REGEX "/images/.*[.]py$|/__pycache__$|/examples/[^/]+/(node_modules|bin|build|target)$"
         EXCLUDE)
-set(MOVED_PAGES_FOLDER ${CMAKE_BINARY_DIR}/moved)
-file(REMOVE_RECURSE ${MOVED_PAGES_FOLDER})
-include(${OUTRIDER_ROOT}/packaging/moved-pages.cmake)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${MOVED_PAGES_INPUTS})
-install(DIRECTORY ${MOVED_PAGES_FOLDER}/ DESTINATION ${doc} COMPONENT program)
 install(FILES ${OUTRIDER_ROOT}/README.md DESTINATION ${doc} COMPONENT program)
 install(FILES ${OUTRIDER_ROOT}/LICENSE DESTINATION ${doc} COMPONENT program)
 install(FILES ${OUTRIDER_ROOT}/packaging/debian/copyright DESTINATION ${doc} COMPONENT program)

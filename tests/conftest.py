@@ -27,8 +27,6 @@ from support.servers.postgres_cluster import PostgresCluster  # noqa: E402
 from support.rigs.relay import Relay  # noqa: E402
 
 _numbers = itertools.count(1)
-# A file that needs a release counts as so short, which lets it wait until that is built.
-_LATE = 4
 
 
 def _keep_away_from_aws():
@@ -75,11 +73,8 @@ def _put_long_files_first(items):
     percent of the one by measured times, and needs no list.
     """
     counts = collections.Counter(item.path for item in items)
-    late = {item.path for item in items if suites.needs_release(item)}
 
     def length(item):
-        if item.path in late:
-            return min(counts[item.path], _LATE)
         return math.inf if item.get_closest_marker("proof") else counts[item.path]
 
     items.sort(key=length, reverse=True)

@@ -1,4 +1,4 @@
-# Part of ./dev: the servers, tools and released relays that tests need beside the packages.
+# Part of ./dev: the servers, tools and released relay that tests need beside the packages.
 # shellcheck shell=bash
 
 # download <name…>: servers and tools of the tests, as tests/support/downloads/__main__.py lists them.
@@ -12,8 +12,7 @@ browser() {
   if apt_offers "$PACKAGES_BROWSER"; then need "the test of the status page" "$PACKAGES_BROWSER"; fi
 }
 
-# released [--all] [--optimised]: the relay of the latest release, or of each, to upgrade from and
-# to compare with.
+# released [--optimised]: the relay of the last release, to upgrade from and to compare with.
 released() {
   say "building the released relay${*:+ ($*)}"
   step build-released env PYTHONPATH=tests "$PYTHON" -m support.downloads.released "$@" ||

@@ -4,12 +4,6 @@
 # A worker with the tests of CI and its servers keeps a good quarter of a core busy.
 readonly CI_WORKERS_PER_CORE=4
 
-# A test that needs a released relay waits for this build of it.
-released_and_lint() {
-  released
-  lint_new lint
-}
-
 # The tests whose time limits hold only while no other test runs.
 test_alone() { python_tests alone tests/e2e -m "alone and not full"; }
 
@@ -35,15 +29,14 @@ test_suite() {
   if $before_check; then finish programs || FAILED=1; fi
 }
 
-# All that test_suite leaves out of CI. The released relay and lint use the processor while tests
-# wait for servers.
+# All that test_suite leaves out of CI. Lint uses the processor while tests wait for servers.
 test_the_rest() {
   # shellcheck disable=SC2086  # A list of words.
   setup_first lint $PACKAGES_BUILD_TESTS python3
   start fetch fetch_test_tools
   build "$PRESET"
   finish fetch || exit 1
-  start lint when_idle released_and_lint
+  start lint when_idle lint_new lint
   ctest_run "$PRESET" rest -LE "^($SUITE_LABELS)\$"
   python_tests rest -n "$(test_workers $CI_WORKERS_PER_CORE)" \
     tests/e2e -m "not suite and not full and not alone"
@@ -73,10 +66,6 @@ test_in_conda() {
 command_test() {
   local kind=${1:-all}
   [[ $# -gt 0 ]] && shift
-  if [[ $kind == where ]]; then
-    setup test
-    exec env PYTHONPATH=tests "$PYTHON" -m support.whereabouts "$@"
-  fi
   record_results
   if ! uses_apt && [[ $kind =~ ^(all|quick|unit|sim|fault)$ ]]; then
     test_in_conda "$kind"
@@ -104,7 +93,7 @@ command_test() {
     clang) setup clang; build clang; ctest_run clang all ;;
     fuzz) setup clang; fuzz_all "${1:-60}" ;;
     full) test_full "$@" ;;
-    *) die "test knows quick, unit, sim, fault, e2e, shipped, asan, fuzz, clang, full and where" ;;
+    *) die "test knows quick, unit, sim, fault, e2e, shipped, asan, fuzz, clang and full" ;;
   esac
   exit "$FAILED"
 }

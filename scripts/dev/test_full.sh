@@ -134,9 +134,7 @@ setup_full() {
 
 test_part() {
   case $PART in
-    long | shipped | rabbitmq | nats) fetch_test_tools; build ci; released --all ;;
-    # No earlier release supports that version of PostgreSQL.
-    postgres) fetch_test_tools; build ci ;;
+    long | shipped | rabbitmq | nats | postgres) fetch_test_tools; build ci; released ;;
   esac
   case $PART in
     ci) test_suite --before-check; test_the_rest ;;

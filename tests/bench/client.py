@@ -14,18 +14,20 @@ import uuid
 
 from bench import emit_cost, inbox_backlogs
 from support import cleanup
-from support.downloads.released import FIFTH
 from support.packaging.client_project import run
 from support.rigs.relay import ROOT
 from support.rigs.shipped_sql import run_file
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 
+#: The commit of 0.4.0, whose headers are the baseline.
+BASELINE = "13f0b04d"
+
 
 def compile_loops(level):
     """Returns the program for each way to consume."""
     folder = cleanup.temporary_directory("outrider-loops-")
-    run("git", "archive", "-o", f"{folder}/old.tar", FIFTH, "include/outrider/client", cwd=ROOT)
+    run("git", "archive", "-o", f"{folder}/old.tar", BASELINE, "include/outrider/client", cwd=ROOT)
     run("tar", "xf", "old.tar", cwd=folder)
     libraries = run("pkg-config", "--cflags", "--libs", "libpq", "rdkafka").split()
     command = ["g++", "-std=c++17", f"-O{level}", f"{ROOT}/tests/bench/client_loops.cc", *libraries]

@@ -12,7 +12,6 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from support import cleanup
-from support.downloads.released import SIXTH
 from support.packaging.client_project import run
 from support.process import memory_kb
 from support.rigs.relay import ROOT
@@ -20,6 +19,8 @@ from support.rigs.shipped_sql import run_file
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 
+#: The commit of 0.5.0, whose headers are the baseline.
+BASELINE = "e99f0e9d"
 CONSUMER = "bench"
 KEYS = 5_000
 LETTERS = 1_000
@@ -59,7 +60,7 @@ class Figures(NamedTuple):
 def compile_drains(level):
     """Returns the program on today's headers, and the one on the release's."""
     folder = cleanup.temporary_directory("outrider-drains-")
-    run("git", "archive", "-o", f"{folder}/old.tar", SIXTH, "include/outrider/client", cwd=ROOT)
+    run("git", "archive", "-o", f"{folder}/old.tar", BASELINE, "include/outrider/client", cwd=ROOT)
     run("tar", "xf", "old.tar", cwd=folder)
     libraries = run("pkg-config", "--cflags", "--libs", "libpq", "rdkafka").split()
     command = ["g++", "-std=c++17", f"-O{level}", f"{ROOT}/tests/bench/inbox_drain.cc", *libraries]

@@ -125,7 +125,7 @@ class Stage:
         self.programs = programs
         self.outrider = outrider
         self.released = os.path.abspath(
-            os.environ.get("RELEASED_BIN") or released.optimised_path(released.LATEST))
+            os.environ.get("RELEASED_BIN") or released.optimised_path())
         self._say = say
         self._network = self.no_distance = self._data = None
         self.shape = LOOPBACK

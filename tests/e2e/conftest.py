@@ -15,7 +15,6 @@ from support.rigs.published import InitRig
 from support.rigs.rig import Rig, merged
 from support.rigs.sink_rig import SinkRig
 from support.rigs.timers import FIXTURE_TIMERS
-from support.upgrades import releases_since
 
 
 @pytest.fixture(scope="session")
@@ -103,16 +102,10 @@ def init_rig(victim_postgres, victim_kafka):
         yield make
 
 
-@pytest.fixture(params=releases_since(released.FIRST))
-def release(request):
-    """The binary of each release; all but the latest are for ./dev test full."""
-    return released.binary(request.param)
-
-
-@pytest.fixture(params=releases_since(released.SECOND))
-def later_release(request):
-    """As release, without the first, which had no checkpoint table or event trigger."""
-    return released.binary(request.param)
+@pytest.fixture(params=[pytest.param(released.LATEST, marks=pytest.mark.full)])
+def release():
+    """The binary of the last release. Its parameter leaves each such test to ./dev test full."""
+    return released.binary()
 
 
 @pytest.fixture(scope="session")

@@ -17,8 +17,6 @@ _LINK = re.compile(r"\]\(([\w./-]+\.md)(?:#([\w-]+))?\)")
 
 def in_text(text):
     """Returns (page, anchor) for each path in the text, and each link of a generated page."""
-    # The first releases had no folders in docs/.
-    generated_into = "docs" if "docs/CONFIGURATION.md" in text else "docs/reference"
     # A command that prints a page names a file to write, and not one to read.
     text = re.sub(r"(print|-docs >) docs/\S+", "", text)
     named = {
@@ -26,31 +24,23 @@ def in_text(text):
         for page, anchor, section in _PATH.findall(text)
     }
     for link, anchor in _LINK.findall(text):
-        named.add((posixpath.normpath(f"{generated_into}/{link}"), anchor))
+        named.add((posixpath.normpath(f"docs/reference/{link}"), anchor))
     return named
 
 
-def _lines(revision, *paths):
+def _lines(*paths):
     """The lines that name a page, each with the next one, in which a string may go on."""
-    command = ["git", "grep", "-h", "-A1", r"\.md", *([revision] if revision else []), "--", *paths]
+    command = ["git", "grep", "-h", "-A1", r"\.md", "--", *paths]
     return subprocess.check_output(command, cwd=CHECKOUT, text=True)
 
 
-def in_sources(revision=None):
-    """What users of a release can come across, or with no revision users of the working tree."""
-    code = _lines(revision, "src", "include", ":!*CMakeLists.txt")
-    if revision:
-        code = re.sub(r"// .*", "", code)  # No user of a release sees its comments.
+def in_sources():
+    """What users can come across in messages and shipped files."""
+    code = _lines("src", "include", ":!*CMakeLists.txt")
     code = re.sub(r'"\n\s*"', "", code)  # Joins the pieces of a C++ string.
     folders = ("monitoring", "deploy", "docker", "packaging", "sql")
-    shipped = _lines(revision, *folders, ":!packaging/moved-pages.*")
+    shipped = _lines(*folders)
     return in_text(code + shipped)
-
-
-def write_redirects(folder):
-    """Writes the pages that a package installs beside the manual, in the package's layout."""
-    script = CHECKOUT / "packaging/moved-pages.cmake"
-    subprocess.run(["cmake", f"-DMOVED_PAGES_FOLDER={folder}", "-P", script], check=True)
 
 
 def not_found(named, *roots):

@@ -152,7 +152,7 @@ FURTHER_CASES = {
     "test_lost_slot.py::test_no_slot_is_made_while_kafka_is_down_or_after_teardown": ("exactly",),
     "test_lost_slot.py::test_recovered_rows_pass_the_filter_and_follow_a_parked_key": ("exactly",),
     "test_provider_rules.py::test_a_start_outlasts_throttling": ("at_least_once",),
-    "test_source_name.py::test_a_collision_is_named_and_a_name_ends_it": ("*-exactly_once",),
+    "test_source_name.py::test_a_collision_is_named_and_a_name_ends_it": ("exactly_once",),
     "test_source_name.py::test_a_move_needs_no_force_where_*": ("at_least_once",),
     "test_source_name.py::test_a_planned_move_needs_no_force": ("exactly_once",),
     "test_stored_gaps.py::test_a_possible_loss_reaches_the_monitoring_*": ("exactly_once",),
@@ -216,10 +216,6 @@ def covers(entry, file, test):
     return entry == file or fnmatch(f"{file}::{test}", entry)
 
 
-def needs_release(item):
-    return bool({"release", "later_release"} & set(item.fixturenames))
-
-
 def _is_further_case(item):
     case = item.name.partition("[")[2].removesuffix("]")
     return bool(case) and any(
@@ -234,7 +230,7 @@ def mark_of(item):
     """The mark that pytest's item gets from these tables, or None."""
     if item.path.name in REPETITIONS or _is_further_case(item):
         return "full"
-    if needs_release(item) or "browser" in item.fixturenames:
+    if "browser" in item.fixturenames:
         return None
     listed = any(covers(entry, item.path.name, item.originalname) for entry in entries())
     return "suite" if listed else None

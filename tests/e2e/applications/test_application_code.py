@@ -72,9 +72,7 @@ def test_an_orm_and_emit_send_trace_context_without_any_set_up(starter, consumer
     ]
 
 
-def test_every_call_of_the_release_still_resolves_after_init_runs_again(
-    starter, consumer, later_release
-):
+def test_every_call_of_the_release_still_resolves_after_init_runs_again(starter, consumer, release):
     def call(statements):
         for function in ("outrider.emit(", "outrider.emit_message("):
             for statement in statements:
@@ -82,7 +80,7 @@ def test_every_call_of_the_release_still_resolves_after_init_runs_again(
         return 2 * len(statements)
 
     helpers = ("--with", "emit,messages,uuidv7")
-    starter.init(*helpers, program=later_release)
+    starter.init(*helpers, program=release)
     starter.sql("CREATE DOMAIN text_key AS varchar; CREATE DOMAIN integer_key AS integer")
     starter.sql("CREATE VIEW depends_on_emit AS SELECT outrider.emit('e', '7', '{}')")
     text = starter.file.read_text()

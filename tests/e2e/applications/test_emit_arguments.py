@@ -77,11 +77,11 @@ def resolutions(starter, documents):
     )
 
 
-def test_an_upgrade_changes_no_call_and_adds_those_with_json(starter, later_release):
+def test_an_upgrade_changes_no_call_and_adds_those_with_json(starter, release):
     released = ["NULL", "'{}'::jsonb"]
     # Some databases give no function to PUBLIC.
     starter.sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
-    starter.init("--with", "emit,messages", program=later_release)
+    starter.init("--with", "emit,messages", program=release)
     starter.sql(f"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA outrider TO {starter.app}")
     before = resolutions(starter, released).items()
     before = {call: found for call, found in before if found.startswith("outrider.emit(")}

@@ -6,7 +6,6 @@ import subprocess
 import pytest
 
 from support.clients.inbox import service_driver
-from support.downloads import released
 
 #: A page of the record, and one more event.
 COPIED_BYTES_MAX = 8192 + 300
@@ -29,12 +28,6 @@ def test_an_event_copies_only_the_last_page_of_the_record(starter, library):
     install(starter)
     sizes = record(starter, library)
     assert len(sizes) == 2 and max(sizes) < COPIED_BYTES_MAX
-
-
-@pytest.mark.full
-def test_the_kit_reads_what_the_functions_of_0_5_0_record(starter):
-    install(starter, released.binary("e99f0e9d"))
-    assert min(record(starter, "libpq")) > COPIED_BYTES_MAX
 
 
 def test_the_kit_of_0_5_0_finds_all_events_in_one_setting(starter):

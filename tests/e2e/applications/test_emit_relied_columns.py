@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-from support.downloads import released
 
 TABLE = "CREATE TABLE outbox (aggregate_id text, event_type text, payload jsonb, meta jsonb, {})"
 POLLED = "id uuid PRIMARY KEY, processed_at timestamptz, created_at timestamptz DEFAULT now()"
@@ -75,18 +74,3 @@ def test_a_function_that_does_not_know_the_order_column_is_reported(starter):
     assert starter.doctor(45)["verdict"] == "pass"
     found = starter.doctor(45, *settings("delivery.order_by=version"))
     assert found["verdict"] == "warn" and "another configuration" in str(found)
-
-
-@pytest.mark.parametrize(("mark", "verdict"), [("processed_at", "warn"), ("processed", "fail")])
-def test_the_functions_of_0_5_0_are_reported_until_init_replaces_them(starter, mark, verdict):
-    starter.sql(TABLE.format(POLLED.replace("processed_at", mark) + ", sequence bigserial"))
-    polled = settings("source.mode=polling", "source.polling.order_by=sequence")
-    starter.init("--with", "emit", *polled, program=released.binary("e99f0e9d"))
-    assert starter.doctor(45)["verdict"] == verdict
-    again = ("init", *admin(starter), "--role", starter.name)
-    assert "init --with emit --apply" in starter.command(*again).stderr
-    assert "init --with emit --apply" not in starter.command(*again, "--with", "emit").stderr
-    assert starter.doctor(45)["verdict"] == "pass"
-    headers = json.dumps({"sequence": 0, mark: "2020-01-01"})
-    starter.as_app("SELECT outrider.emit('e', 1, '1', %s)", headers)
-    assert starter.sql(f"SELECT sequence, {mark} FROM outbox") == [(1, None)]

@@ -1,12 +1,9 @@
 """sql/emit.sql installs the same functions through any tool, and under any session settings."""
 
-import json
 import re
 import textwrap
 
-import pytest
 
-from support.downloads import released
 from support.rigs.shipped_sql import SQL, run_file
 from support.servers.newest_postgres import ODDEST_CONFORMING_STRINGS
 
@@ -59,11 +56,9 @@ def migration(starter, *flags, program=None):
     return textwrap.indent(printed, "\t  ").replace("\n", "\r\n")
 
 
-@pytest.mark.parametrize("first", ["this build", "0.5.0"])
-def test_an_indented_migration_remembers_to_delete_at_once(starter, first):
+def test_an_indented_migration_remembers_to_delete_at_once(starter):
     starter.init()
-    program = released.binary("e99f0e9d") if first == "0.5.0" else None
-    starter.sql(migration(starter, "--with", "emit", "--delete-at-once", program=program))
+    starter.sql(migration(starter, "--with", "emit", "--delete-at-once"))
     polled = ("--set", "pipelines.0.source.mode=polling")
     assert "deletes at once" in str(starter.doctor(45, *polled))
     settings = "SELECT current_setting('search_path'), current_setting('quote_all_identifiers')"
@@ -71,33 +66,3 @@ def test_an_indented_migration_remembers_to_delete_at_once(starter, first):
     assert starter.sql(before + migration(starter, "--only", "emit") + settings) == [("mine", "on")]
     starter.sql("SELECT outrider.emit('e', 1, '1')")
     assert starter.sql("SELECT FROM outbox") == []
-
-
-def test_a_new_installation_keeps_every_setting_that_0_5_0_stored(starter):
-    starter.sql(
-        """CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_id text, event_type text,
-          payload text, meta jsonb, state text, due timestamptz, number bigserial,
-          created_at timestamptz DEFAULT now())"""
-    )
-    options = ["outbox.columns.headers=meta", "outbox.payload_encoding=base64"]
-    options += ["source.mode=polling", "source.polling.due_column=due"]
-    options += ["source.polling.status_column=state", "source.polling.sent_value=sent"]
-    options += ["source.polling.waiting_values=[new]"]
-    flags = [word for option in options for word in ("--set", f"pipelines.0.{option}")]
-    starter.init("--with", "emit", *flags, program=released.binary(released.SIXTH))
-
-    def emitted():
-        for state in ("new", "sent"):
-            headers = json.dumps({"state": state, "due": "2999-01-01"})
-            starter.as_app("SELECT outrider.emit('e', 1, '1', %s)", headers)
-        return starter.sql("DELETE FROM outbox RETURNING payload, state, due, meta")
-
-    # Without the file, the function is the only source of these settings.
-    before = emitted()
-    starter.run("init", "--apply", "--dsn", starter.cluster.dsn(starter.database), "--only", "emit")
-    assert '"version": 2' in str(starter.sql(FUNCTIONS))
-    assert emitted() == before
-    assert before == [
-        ("MQ==", "new", None, {"due": "2999-01-01"}),
-        ("MQ==", None, None, {"due": "2999-01-01", "state": "sent"}),
-    ]

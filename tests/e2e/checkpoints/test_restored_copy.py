@@ -1,11 +1,8 @@
 """A restored copy or a clone has other rows at the same positions: none of them is skipped."""
 
-import time
-
 import pytest
 
 from support.cleanup import wait_until
-from support.downloads import released
 from support.rigs.control import forget_position, obeyed, socket_in
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, letters
 from support.rigs.log_messages import PIPELINE_STOPS
@@ -85,18 +82,6 @@ def test_a_stored_position_skips_no_row_of_a_restored_copy(forked, plugin):
     before = relay_rows(r)
     assert r.relay.stop() == EXIT_OK
     switch(r, "data")
-    write_new_rows(r)
-    r.start(wait_ready=False)
-    stops_and_loses_nothing(r, before)
-
-
-@pytest.mark.full
-def test_nor_does_a_position_of_the_released_relay(forked):
-    r = forked(over=EXACTLY_ONCE)
-    before = relay_rows(r, program=released.binary(released.FIRST))
-    assert r.relay.stop() == EXIT_OK
-    switch(r, "data")
-    time.sleep(1.3)  # Such a position has its time in whole seconds, and nothing else.
     write_new_rows(r)
     r.start(wait_ready=False)
     stops_and_loses_nothing(r, before)

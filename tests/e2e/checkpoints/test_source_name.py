@@ -1,13 +1,11 @@
 """Two servers with the same database and slot names, and one position topic."""
 
 import copy
-import threading
 
 import pytest
 
 from support.clients.consumer import Consumer
 from support.clients.open_transactions import abort_open_transactions
-from support.downloads import released
 from support.proxies.kafka_proxy import Action
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, arrive, relayed
 from support.rigs.positions import doctor_checks, run_command, save_slot, wait_slot_free
@@ -52,7 +50,7 @@ def refuses_to_forget(relay):
 
 
 @GUARANTEES
-def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, delivery, release):
+def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, delivery):
     r = rig(over=delivery)
     relayed(r)
     r.start()
@@ -71,7 +69,7 @@ def test_a_collision_is_named_and_a_name_ends_it(rig, twin, second_server, deliv
     assert run_command(second, "forget-position").returncode == EXIT_OK
 
     assert r.relay.stop() == EXIT_OK
-    r.start(program=release).insert("2")
+    r.start().insert("2")
     arrive(r, [1, 2])
     assert r.relay.log_text().count("adopted") == 1
     assert "not written by Outrider" not in r.relay.log_text()
@@ -109,26 +107,6 @@ def test_the_position_of_a_killed_relay_is_forgotten_by_force(rig, twin):
     assert refuses_to_forget(moved)
     assert run_command(moved, "forget-position", "--force").returncode == EXIT_OK
     assert "adopted" in moved.start().log_text()
-
-
-@pytest.mark.full
-def test_a_position_that_a_released_relay_is_writing_is_not_forgotten(rig, twin):
-    r = rig(over=EXACTLY_ONCE).start(program=released.binary(released.FIRST))
-    r.insert("0")
-    r.wait_confirmed()
-    second, done = twin(r), threading.Event()
-
-    def write():
-        while not done.wait(0.1):
-            r.insert("1")
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        assert refuses_to_forget(second)
-    finally:
-        done.set()
-        writer.join()
 
 
 def test_a_pipeline_that_gets_a_name_keeps_its_checkpoint(rig):

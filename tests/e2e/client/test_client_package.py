@@ -12,12 +12,9 @@ import pytest
 
 from support import cleanup
 from support.cleanup import wait_until
-from support.downloads.released import FIFTH
 from support.packaging import order_service
-from support.rigs.relay import ROOT, binary, pipeline
+from support.rigs.relay import ROOT, binary
 from support.rigs.shipped_sql import run_file
-
-EXAMPLE = "docs/examples/email-service"  # Of that release.
 
 
 def run(*command, **options):
@@ -36,18 +33,6 @@ def prefix(tmp_path_factory):
         f"{folder}/prefix")
     assert not os.path.exists(f"{folder}/prefix/bin")
     return f"{folder}/prefix"
-
-
-@pytest.fixture(scope="module")
-def sample(prefix, tmp_path_factory):
-    """The folder with the release's sql/ and example, and that one's two programs."""
-    folder = str(tmp_path_factory.mktemp("sample"))
-    run("git", "archive", "-o", f"{folder}/files.tar", FIFTH, EXAMPLE, "sql", cwd=ROOT)
-    run("tar", "xf", "files.tar", cwd=folder)
-    run("cmake", "-G", "Ninja", "-S", f"{folder}/{EXAMPLE}", "-B", folder,
-        f"-DCMAKE_PREFIX_PATH={prefix}", "-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror")
-    run("cmake", "--build", folder)
-    return folder
 
 
 WRITER = """
@@ -232,41 +217,3 @@ def test_the_example_passes_its_tests_and_repeats_a_mail_under_the_same_key(
     assert service.stop() == 0
     assert provider.requests == [event, event]
     assert provider.delivered[event]["text"] == "You pay 4990 cents."
-
-
-@pytest.mark.full
-@pytest.mark.parametrize("functions", ["released", "new"])
-def test_the_released_example_sends_one_mail_for_each_order_also_when_it_dies_after_sending(
-        sample, provider, postgres, database, kafka, topic, relay_factory, functions):
-    for file in ("outbox_table.sql", "emit.sql", "inbox.sql", "dead_letters.sql"):
-        run_file(postgres, database, file if functions == "new" else f"{sample}/sql/{file}")
-    with open(os.path.join(sample, EXAMPLE, "schema.sql"), encoding="utf-8") as schema:
-        postgres.psql(schema.read(), database)
-    dsn = postgres.dsn(database)
-    kafka.create_topics(topic, partitions=1)
-    relay = relay_factory(pipeline(dsn, kafka.bootstrap_servers, slot=database, topic=topic)).start()
-    service = Service(f"{sample}/email_service", dsn, kafka.bootstrap_servers, topic,
-                      f"{sample}/{EXAMPLE}/send-mail.sh", MAIL_URL=provider.url)
-    service.start()
-    events = [run(f"{sample}/place_order", dsn, f"{name}@example.com", "4990").strip()
-              for name in ("anna", "bob's")]
-
-    def sent(count):
-        wait_until(lambda: postgres.scalar("SELECT count(*) FROM mails WHERE sent_at IS NOT NULL",
-                                           dbname=database) == count, 30, f"{count} mails")
-
-    sent(2)
-    provider.silent = True
-    events.append(run(f"{sample}/place_order", dsn, "carl@example.com", "1").strip())
-    wait_until(lambda: events[2] in provider.requests, 20, "the third mail at the provider")
-    service.kill()
-    provider.silent = False
-    service.start()
-    sent(3)
-    assert provider.requests.count(events[2]) == 2
-    assert [provider.delivered[event]["to"] for event in events] == [
-        "anna@example.com", "bob's@example.com", "carl@example.com"]
-    assert provider.delivered[events[0]]["text"] == "Thank you. You pay 4990."
-    assert len(provider.delivered) == 3
-    assert service.stop() == 0
-    relay.stop()

@@ -1,4 +1,7 @@
-"""Everything that the releases offered still exists. tests/compatibility has the lists."""
+"""The routes, metrics, exit codes and SQL names that today's manual shows exist in a running relay.
+
+test_docs.py compares the manual's commands, flags and options with the program's help.
+"""
 
 import contextlib
 import functools
@@ -7,27 +10,14 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-import pytest
-import yaml
 
-from support import released_values
 from support.cleanup import wait_until
-from support.downloads.released import revision_of
-from support.rigs.relay import ROOT, binary, check_config, environment
+from support.rigs.relay import ROOT, binary, environment
 from support.rigs.sending import SendingRig
 from support.rigs.shipped_sql import run_file
 from support.servers.elasticmq import SqsDestination
 
-DATA = Path(ROOT, "tests", "compatibility")
 TOO_LARGE = "x" * 2_000_000
-
-
-def released(kind):
-    """What follows the first word in the lines of that kind."""
-    lines = (DATA / "released-interface.txt").read_text().splitlines()
-    found = {line.removeprefix(f"{kind} ") for line in lines if line.startswith(f"{kind} ")}
-    assert found, f"no lines of kind {kind}"
-    return found
 
 
 @functools.cache
@@ -37,72 +27,35 @@ def outrider(*arguments):
     )
 
 
-# The command line and the configuration
+def named(pattern, pages="docs/**/*.md"):
+    """What the manual shows. The changelog and the upgrade steps also name what is gone."""
+    paths = [path for path in Path(ROOT).glob(pages) if path.stem not in ("CHANGELOG", "upgrading")]
+    found = {name for path in paths for name in re.findall(pattern, path.read_text(), flags=re.M)}
+    assert found, pattern
+    return found
 
 
-def test_commands_and_their_flags():
-    def offered(*command, flag):
-        done = outrider(*command, "--help")
-        # Only the column of names counts: a description may mention a flag that is gone.
-        names = ",".join(re.findall(r"^  (-[\w,-]+)", done.stdout, flags=re.M)).split(",")
-        usage = " ".join(("Usage: outrider", *command, "[OPTIONS]"))
-        return done.returncode == 0 and usage in done.stdout and flag in names
-
-    flags = [line.split() for line in sorted(released("flag"))]
-    assert [words for words in flags if not offered(*words[:-1], flag=words[-1])] == []
-
-
-def paths_in(node, prefix=""):
-    if isinstance(node, list):
-        for element in node:
-            yield from paths_in(element, f"{prefix}[]")
-    elif isinstance(node, dict):
-        for name, value in node.items():
-            path = f"{prefix}.{name}".lstrip(".")
-            yield path
-            yield from paths_in(value, path)
-
-
-def test_a_configuration_with_every_option_is_accepted():
-    texts = [file.read_text() for file in sorted(DATA.glob("released-options*.yaml"))]
-    written = {path for text in texts for path in paths_in(yaml.safe_load(text))}
-    assert released("option") - written == set()
-    for text in texts:
-        done = check_config(text)
-        assert done.returncode == 0, done.stderr
-
-    text = (DATA / "released-options.yaml").read_text()
-    refused = check_config(text.replace("days_ahead", "weeks_ahead"))
-    assert refused.returncode == 78 and "weeks_ahead" in refused.stderr, "no option is passed over"
-
-
-@pytest.mark.parametrize("revision", released_values.REVISIONS)
-def test_each_option_alone_takes_the_values_that_a_release_took(revision):
-    withdrawn = released_values.read(DATA / "withdrawn-values.txt")
-    settings = [one for one in released_values.recorded(revision) if one not in withdrawn]
-    assert len(settings) > 200
-    assert released_values.refused(binary(), settings) == {}
-
-
-def test_a_withdrawn_value_is_refused_and_named_in_the_upgrade_steps():
-    page = Path(ROOT, "docs/guides/upgrading.md").read_text()
-    steps = re.search(r"^## What changes\n.*?^## ", page, flags=re.M | re.S)[0]
-    for setting in released_values.read(DATA / "withdrawn-values.txt"):
-        assert released_values.refused(binary(), [setting])
-        assert setting.name in steps
-
-
-def test_the_release_takes_the_values_that_are_recorded_for_it(release):
-    revision = revision_of(release)
-    assert released_values.refused(release, released_values.recorded(revision)) == {}
+def documented_metrics():
+    return named(r"^\| `(outbox_\w+)`", "docs/reference/metrics.md")
 
 
 # HTTP
 
+ROUTES = {
+    "/": "text/html",
+    "/livez": "text/plain",
+    "/readyz": "text/plain",
+    "/readyz/any": "text/plain",
+    "/metrics": "text/plain",
+    "/status": "application/json",
+    "/events": "application/json",
+    "/history": "application/json",
+}
+
 
 def test_routes(rig):
     relay = rig().start().relay
-    for path, media_type in map(str.split, released("route")):
+    for path, media_type in ROUTES.items():
         url = f"http://127.0.0.1:{relay.http_port}{path}"
         with urllib.request.urlopen(url, timeout=10) as answer:
             assert (answer.status, answer.headers.get_content_type()) == (200, media_type), path
@@ -115,14 +68,14 @@ REGISTERED_ONLY = {"outbox_slot_invalidated"}
 SINK_METRICS = "outbox_sink_"
 #: Served under delivery.on_missed_rows: send.
 RECOVERY_METRICS = "outbox_recover"
+#: Served with an exporter of spans, whose own tests read them.
+SPAN_METRICS = "outbox_spans_"
 
 
 def test_metrics(rig, victim_postgres, victim_kafka):
     """Many have a sample only after some event: a snapshot, a cleanup, a dead letter, a stall."""
-    registered = re.findall(r"^\| `(\w+)`", outrider("metrics-docs").stdout, flags=re.M)
-    assert released("metric") - set(registered) == set()
-    elsewhere = (SINK_METRICS, RECOVERY_METRICS)
-    missing = {name for name in released("metric") if not name.startswith(elsewhere)}
+    elsewhere = (SINK_METRICS, RECOVERY_METRICS, SPAN_METRICS)
+    missing = {name for name in documented_metrics() if not name.startswith(elsewhere)}
     missing -= REGISTERED_ONLY
 
     def expect_all_but(*later):
@@ -160,7 +113,7 @@ def test_metrics(rig, victim_postgres, victim_kafka):
 
 
 def unserved(relay, prefix):
-    wanted = {name for name in released("metric") if name.startswith(prefix)}
+    wanted = {name for name in documented_metrics() if name.startswith(prefix)}
     return wanted - set(re.findall(r"# TYPE (\w+)", relay.get("/metrics", 30)[1]))
 
 
@@ -175,11 +128,6 @@ def test_metrics_of_recoveries(victim_postgres, victim_kafka):
 
 
 # Exit codes
-
-
-def test_help_lists_the_exit_codes():
-    listed = outrider("--help").stdout.partition("Exit codes:")[2]
-    assert released("exit") - set(re.findall(r"^ +(\d+) ", listed, flags=re.M)) == set()
 
 
 def test_exit_codes_of_mistakes_before_the_start(rig):
@@ -228,96 +176,12 @@ def test_exit_code_of_a_fenced_relay(rig, victim_kafka):
 
 # What applications use
 
-#: Written as in the list: callers may name arguments, and leave out those in brackets.
-SIGNATURES = """
-SELECT format('%s.%s(%s) %s', pronamespace::regnamespace, proname,
-         (SELECT string_agg(format(CASE WHEN n > pronargs - pronargdefaults THEN '[%s %s]'
-                                        ELSE '%s %s' END,
-                                   proargnames[n], proargtypes[n - 1]::regtype), ', ' ORDER BY n)
-          FROM generate_series(1, pronargs) AS n),
-         coalesce(pg_get_function_result(oid), 'procedure'))
-FROM pg_proc WHERE pronamespace::regnamespace::text IN ('outrider', 'public')
-"""
 
-
-def test_sql_files_and_their_functions(postgres, database):
-    assert released("sql-file") - {file.name for file in Path(ROOT, "sql").iterdir()} == set()
-    for name in ("uuidv7", "outbox_table", "outbox_notify", "emit", "messages", "inbox"):
+def test_the_sql_names_of_the_manual_exist(postgres, database):
+    files = {file.name for file in Path(ROOT, "sql").iterdir()}
+    assert named(r"\bsql/(\w+\.sql)") - files == set()
+    for name in ("uuidv7", "outbox_table", "emit", "messages", "inbox", "dead_letters"):
         run_file(postgres, database, f"{name}.sql")
-    run_file(postgres, database, "dead_letters.sql")
-    run_file(postgres, database, "outbox_table_partitioned.sql", table="partitioned")
-    installed = {signature for (signature,) in postgres.query(SIGNATURES, dbname=database)}
-    assert released("sql-function") - installed == set()
-
-
-#: Uses every public name of the released headers. Structs are filled by position, as callers may.
-CLIENT = """
-#include <outrider/client/emit.h>
-#include <outrider/client/inbox.h>
-
-#include <type_traits>
-
-using namespace outrider;
-using std::chrono::milliseconds;
-using Bytes = std::optional<std::string_view>;
-using Properties = std::map<std::string, std::string>;
-
-#define MEMBER(name, ...) static_assert(std::is_same_v<decltype(name), __VA_ARGS__>)
-
-static_assert(std::is_same_v<SqlValue, std::optional<std::string>>);
-static_assert(std::is_same_v<SqlResult, std::unique_ptr<PGresult, decltype(&PQclear)>>);
-static_assert(std::is_same_v<InboxHandler, std::function<void(PGconn*, const InboxEvent&)>>);
-static_assert(std::is_convertible_v<SqlError*, std::runtime_error*>);
-static_assert(std::string_view(kEmitSql).find("$5") != std::string_view::npos);
-static_assert(std::string_view(kEmitSql).find("$6") == std::string_view::npos);
-MEMBER(NewEvent::event_type, std::string);
-MEMBER(NewEvent::aggregate_id, std::string);
-MEMBER(NewEvent::payload, SqlValue);
-MEMBER(NewEvent::headers, SqlValue);
-MEMBER(NewEvent::aggregate_type, SqlValue);
-MEMBER(InboxOptions::dsn, std::string);
-MEMBER(InboxOptions::consumer, std::string);
-MEMBER(InboxOptions::topics, std::vector<std::string>);
-MEMBER(InboxOptions::kafka, Properties);
-MEMBER(InboxOptions::dead_letter_topic, std::string);
-MEMBER(InboxOptions::attempts_max, int);
-MEMBER(InboxOptions::retry_first, milliseconds);
-MEMBER(InboxOptions::retry_max, milliseconds);
-MEMBER(InboxOptions::log, std::function<void(const std::string&)>);
-MEMBER(InboxEvent::id, std::string);
-MEMBER(InboxEvent::topic, std::string_view);
-MEMBER(InboxEvent::key, Bytes);
-MEMBER(InboxEvent::payload, Bytes);
-MEMBER(InboxEvent::partition, std::int32_t);
-MEMBER(InboxEvent::offset, std::int64_t);
-MEMBER(InboxEvent::message, const rd_kafka_message_t*);
-
-std::string produce(PGconn* database) {
-  SqlResult result = run_sql(database, "BEGIN");
-  result = run_sql(database, "SELECT $1, $2", {"text", std::nullopt});
-  try {
-    emit(database, {"OrderPaid", "17", std::nullopt});
-    return emit(database, NewEvent{"OrderPaid", "17", "{}", "{}", "order"});
-  } catch (const SqlError& error) {
-    throw SqlError(error.what(), error.sqlstate());
-  }
-}
-
-bool consume() {
-  const InboxOptions least{"dbname=shop", "mail", {"orders"}, Properties{}};
-  const InboxOptions most{least.dsn, least.consumer, least.topics, least.kafka, "dead", 5,
-                          milliseconds(1), milliseconds(2), [](const std::string&) {}};
-  Bytes tenant;
-  Inbox inbox(most, [&](PGconn*, const InboxEvent& event) { tenant = event.header("tenant"); });
-  const bool worked = inbox.work(milliseconds(100));
-  inbox.close();
-  return worked;
-}
-"""
-
-
-def test_a_client_of_the_released_headers_compiles():
-    libraries = subprocess.check_output(["pkg-config", "--cflags", "libpq", "rdkafka"], text=True)
-    command = ["g++", "-std=c++17", "-fsyntax-only", f"-I{ROOT}/include", *libraries.split()]
-    done = subprocess.run([*command, "-xc++", "-"], input=CLIENT, capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
+    functions = "SELECT proname FROM pg_proc WHERE pronamespace = 'outrider'::regnamespace"
+    installed = {name for (name,) in postgres.query(functions, dbname=database)}
+    assert named(r"\boutrider\.(\w+)\(") - installed == set()

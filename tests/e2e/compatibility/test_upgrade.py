@@ -1,4 +1,4 @@
-"""What a released relay has stored is picked up whole, and it can read what this one stores."""
+"""What the last release has stored is picked up whole."""
 
 import functools
 import json
@@ -7,7 +7,6 @@ import subprocess
 import pytest
 
 from support.cleanup import wait_until
-from support.downloads import released
 from support.rigs.changing_outbox import PLAIN, ChangingOutbox
 from support.rigs.control import obeyed, socket_in
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES, LETTERS, arrive, letters
@@ -30,7 +29,7 @@ from support.servers.elasticmq import SqsDestination
 
 @pytest.fixture
 def rig(rig):
-    """Only a release's own `init` prepares receipts here, since the early ones knew none."""
+    """Only a release's own `init` prepares receipts here."""
     return functools.partial(rig, setup=NO_RECEIPTS)
 
 
@@ -62,9 +61,9 @@ def ends_with(r, values, delivery=EXACTLY_ONCE):
 
 
 @GUARANTEES
-def test_the_two_versions_take_turns_without_a_duplicate(rig, release, delivery):
+def test_a_clean_stop_is_continued_without_a_duplicate(rig, release, delivery):
     r = rig(plugin="wal2json", over=delivery)
-    for turn, program in enumerate([release, binary(), release]):
+    for turn, program in enumerate([release, binary()]):
         r.start(program=program)
         r.singles(10, start=20 * turn + 1)
         ends_with(r, range(1, 20 * turn + 11))
@@ -72,32 +71,16 @@ def test_the_two_versions_take_turns_without_a_duplicate(rig, release, delivery)
     assert r.relay.log_text().count("adopted") == 1, "a stored position was not found"
 
 
-@GUARANTEES
-def test_a_new_standby_takes_over_from_the_release(rig, release, delivery):
-    r = rig(over=delivery).start(program=release)
-    old, r.relay = r.relay, r.another_relay()
-    with old:
-        r.start()
-        r.singles(10)
-        r.wait_confirmed(90)
-        assert r.relay.role() == "standby"
-        assert old.stop() == EXIT_OK
-    r.singles(10, start=11)
-    ends_with(r, range(1, 21))
-
-
 @pytest.mark.parametrize(
-    ("rollback", "delivery", "idle"),
+    ("delivery", "idle"),
     [
-        pytest.param(False, {}, False, id="at_least_once"),
-        pytest.param(False, EXACTLY_ONCE, False, id="exactly_once"),
-        pytest.param(False, EXACTLY_ONCE, True, id="idle_position"),
-        pytest.param(True, EXACTLY_ONCE, True, id="rollback"),
+        pytest.param({}, False, id="at_least_once"),
+        pytest.param(EXACTLY_ONCE, False, id="exactly_once"),
+        pytest.param(EXACTLY_ONCE, True, id="idle_position"),
     ],
 )
-def test_a_position_ahead_of_its_slot(rig, release, rollback, delivery, idle):
-    writer, reader = (binary(), release) if rollback else (release, binary())
-    r = rig(over=delivery).start(program=writer)
+def test_a_position_ahead_of_its_slot(rig, release, delivery, idle):
+    r = rig(over=delivery).start(program=release)
     rewind = save_slot(r)
     r.singles(50)
     arrive(r, range(1, 51), 60)
@@ -106,16 +89,14 @@ def test_a_position_ahead_of_its_slot(rig, release, rollback, delivery, idle):
     r.relay.kill()
     rewind()
     r.singles(10, start=51)
-    r.start(program=reader)
+    r.start()
     ends_with(r, range(1, 61), delivery)
 
 
-@pytest.mark.parametrize("rollback", [False, True], ids=["upgrade", "rollback"])
-def test_a_split_transaction_goes_on_at_its_next_row(rig, release, rollback):
-    writer, reader = (binary(), release) if rollback else (release, binary())
-    r = rig(over=SPLITTING).start(program=writer)
+def test_a_split_transaction_goes_on_at_its_next_row(rig, release):
+    r = rig(over=SPLITTING).start(program=release)
     stop_in_split_transaction(r)
-    r.start(program=reader)
+    r.start()
     ends_with(r, range(1, 31))
     letters(r, 1)
 
@@ -178,19 +159,16 @@ def test_a_half_finished_snapshot(rig, release, delivery):
     assert len(committed(r)) < 3_010 + 1_000, "the snapshot began anew"
 
 
-# The first release had neither a checkpoint table nor an event trigger.
-
-
-def test_a_checkpoint_in_the_table(sink_rig, elasticmq, later_release):
-    """The versions take turns. The slot that is moved at the end shows that the row is read."""
+def test_a_checkpoint_in_the_table(sink_rig, elasticmq, release):
+    """The slot that is moved at the end shows that the row is read."""
     r = sink_rig(SqsDestination(elasticmq))
-    prepared_by(r, later_release)
-    for turn, program in enumerate([later_release, binary(), later_release]):
+    prepared_by(r, release)
+    for turn, program in enumerate([release, binary()]):
         r.start(program=program).singles(5, start=10 * turn + 1)
         r.wait_confirmed()
         assert r.relay.stop() == EXIT_OK
         r.singles(5, start=10 * turn + 6)
-    r.expect(range(1, 26))
+    r.expect(range(1, 16))
     assert r.relay.log_text().count("adopted") == 1, "a stored checkpoint was not found"
 
     wait_slot_free(r)
@@ -208,7 +186,7 @@ HIDING = {
 
 
 @pytest.fixture(params=HIDING)
-def watched(request, victim_postgres, victim_kafka, later_release):
+def watched(request, victim_postgres, victim_kafka, release):
     """An outbox with the trigger, role and grants of a release's `init`."""
     # PostgreSQL refuses SET UNLOGGED for a table that a publication lists by name.
     members = "TABLES IN SCHEMA app" if request.param == "wal2json" else "TABLE outbox"
@@ -221,7 +199,7 @@ def watched(request, victim_postgres, victim_kafka, later_release):
     try:
         r.pipeline["source"]["dsn"] = victim_postgres.dsn(r.dbname, r.slot)
         r.relay.write_config()
-        prepared_by(r, later_release, role=r.slot)
+        prepared_by(r, release, role=r.slot)
         assert r.sql("SELECT evtname FROM pg_event_trigger")
         yield r
     finally:
@@ -240,8 +218,8 @@ def is_verdict_of_the_receipts(line):
 
 
 @pytest.mark.parametrize("init_again", [False, True], ids=["old_trigger", "after_init"])
-def test_the_log_of_the_event_trigger(watched, later_release, init_again):
-    r = watched.start(program=later_release)
+def test_the_log_of_the_event_trigger(watched, release, init_again):
+    r = watched.start(program=release)
     r.write("first")
     r.wait_confirmed(60)
     wait_until(lambda: stored_position(r).get("catalog"), 60, "the first look to be stored")
@@ -257,7 +235,7 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     r.sql(undo)
     r.write("after")
     check = trigger_check(r)
-    if released.revision_of(later_release) == released.SECOND or check["verdict"] != "pass":
+    if check["verdict"] != "pass":
         assert check["verdict"] == "warn" and "init --apply" in json.dumps(check)
     if init_again:
         init(r, binary(), role=r.slot)
@@ -273,6 +251,5 @@ def test_the_log_of_the_event_trigger(watched, later_release, init_again):
     assert [gap.covers(row) for row in (before, hidden, last)] == [False, True, False], gap
     usual = {json.loads(line)["message"] for line in of_the_release}
     alarms = [line for line in r.complaints() if json.loads(line)["message"] not in usual]
-    if released.has_receipts(later_release):
-        alarms = [line for line in alarms if not is_verdict_of_the_receipts(json.loads(line))]
+    alarms = [line for line in alarms if not is_verdict_of_the_receipts(json.loads(line))]
     assert len(alarms) == 1 and GAP_POSSIBLE in alarms[0], alarms

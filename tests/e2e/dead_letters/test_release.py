@@ -10,7 +10,6 @@ import pytest
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer, Tail
-from support.downloads import released
 from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.busy_key import BUSY, BusyKey
 from support.rigs.control import command, obeyed, socket_in
@@ -20,7 +19,6 @@ from support.rigs.receipts import PLAIN
 from support.rigs.relay import EXIT_OK, EXIT_POISON, binary, environment
 from support.rigs.rig import Rig, first_appearances, merged
 from support.servers import successors
-from support.upgrades import releases_since
 
 PARKING = {
     "route": {"topic": "", "replacement": "${routedByValue}"},
@@ -205,23 +203,6 @@ def test_a_crash_before_a_batch_is_removed_repeats_it_only_under_at_least_once(p
     wait_no_letters(r)
     seen = committed(r, r.topic)
     assert (seen if delivery else first_appearances(seen)) == list(range(1_500))
-
-
-@pytest.mark.parametrize("release", releases_since(released.FIRST_WITH_RECEIPTS), indirect=True)
-def test_a_rollback_after_that_crash_loses_no_letter(parked, release):
-    """A release that knows no batches finds no letter at the position, and sends them again."""
-    r = parked(EXACTLY_ONCE, 10)
-    allow_first(r)
-    with crash_before_removal(r, 5):
-        releasing = in_background(r, *RELEASE)
-    releasing.wait(60)
-    assert (committed(r, r.topic), letters_left(r)) == (list(range(10)), 9)
-    r.sql(f"ALTER TABLE outbox ALTER event_type SET DEFAULT '{r.topic}'")
-    r.start(program=release).insert("10", key=BUSY)
-    obeyed(r.relay, *RELEASE)
-    wait_until(lambda: 10 in committed(r, r.topic), 60, "the key's next event")
-    assert first_appearances(committed(r, r.topic)) == list(range(11))
-    wait_no_letters(r)
 
 
 @pytest.mark.full

@@ -14,11 +14,9 @@ from audit.verdict import NEVER, judge
 from audit.worker import run_episode
 from support.audit import Expected
 from support.clients.consumer import Record
-from support.downloads import released
 from support.proxies import kafka_wire
 from support.proxies.kafka_errors import Error
 from support.proxies.kafka_proxy import Request
-from support.rigs.installation import NO_RECEIPTS
 from support.servers import newest_postgres
 
 # The plan and the command -------------------------------------------------------------------------
@@ -166,13 +164,3 @@ def test_the_short_form_holds(stage, plugin, guarantee, kinds):
     assert report.groups([result])[0].failures() == []
     assert {fault["kind"] for fault in result["faults"]} == set(kinds.split(","))
     assert cluster_report.protocol_faults(result) > 0
-
-
-@pytest.mark.slow
-@pytest.mark.full
-def test_the_audit_finds_what_the_released_relay_loses(stage, monkeypatch):
-    """Timing decides whether a second batch follows a refused one, so a seed may miss."""
-    monkeypatch.setenv("OUTRIDER_BIN", released.binary(released.FIRST))
-    options = "--cluster-faults 6 --plugin pgoutput --only new_topic,expiry_by_timestamp"
-    options += f" --setup {NO_RECEIPTS}"
-    assert any(audited(stage, f"--seed {seed} {options}")["lost"] for seed in range(1, 21))

@@ -11,9 +11,7 @@ from pathlib import Path
 import pytest
 
 from support import named_pages
-from support.downloads.released import VERSIONS
-from support.markdown import anchors, dead_links, without_blocks
-from support.released_values import REVISIONS
+from support.markdown import dead_links, without_blocks
 from support.rigs.relay import ROOT, binary
 
 PAGES = ["README.md"] + sorted(
@@ -65,35 +63,6 @@ def test_links_lead_somewhere(page):
     assert dead_links(Path(ROOT, page)) == []
 
 
-@pytest.fixture(scope="module")
-def redirects(tmp_path_factory):
-    """The folder with the redirects that a package installs beside the manual."""
-    folder = tmp_path_factory.mktemp("redirects")
-    named_pages.write_redirects(folder)
-    return folder
-
-
-@pytest.mark.parametrize("revision", REVISIONS)
-def test_pages_and_sections_that_a_release_names_lead_somewhere(revision, redirects):
-    named = named_pages.in_sources(revision)
-    assert len(named) > 20
-    assert named_pages.not_found(named, ROOT, redirects) == []
-
-
-def test_a_page_only_redirects_if_a_release_names_it_and_it_is_gone(redirects):
-    named = {page for revision in REVISIONS for page, _anchor in named_pages.in_sources(revision)}
-    former = {str(path.relative_to(redirects)) for path in redirects.rglob("*.md")}
-    assert former - named == set()
-    assert former & set(PAGES) == set()
-
-
-def test_each_redirect_leads_to_a_present_page_and_section(redirects):
-    text = "".join(path.read_text() for path in redirects.rglob("*.md"))
-    targets = re.findall(r"\[(docs/[^#\]]+)[^\]]*\]\([^#)]*#?([^)]*)\)", text)
-    assert len(targets) > 100
-    assert named_pages.not_found(set(targets), ROOT) == []
-
-
 def test_pages_and_sections_that_the_sources_name_exist():
     named = named_pages.in_sources()
     assert len(named) > 50
@@ -101,7 +70,8 @@ def test_pages_and_sections_that_the_sources_name_exist():
 
 
 def test_earlier_releases_are_named_only_where_an_upgrade_needs_them():
-    numbers = "|".join({re.escape(re.match(r"[\d.]+", name)[0]) for name in VERSIONS.values()})
+    _present, *earlier = re.findall(r"^## (\d[\d.]+)", read("docs/CHANGELOG.md"), flags=re.M)
+    numbers = "|".join(map(re.escape, earlier))
     # A figure names the build that was measured, such as 0.5.0+1183, and that is no release.
     release = re.compile(rf"(?<![\w.])({numbers})(?![\w+]|\.\d)")
     assert [page for page in PAGES if release.search(without_blocks(read(page)))] == [

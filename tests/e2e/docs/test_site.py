@@ -9,7 +9,6 @@ from support import manual_site, named_pages
 from support.downloads.fetch import run
 from support.markdown import anchors
 from support.paths import CHECKOUT
-from support.released_values import REVISIONS
 
 
 def page_of(site, path):
@@ -28,7 +27,7 @@ def site(tmp_path_factory):
 
 
 # This is one test, because each worker that ran another would build the site again.
-def test_the_site_is_the_manual_with_its_anchors_redirects_and_search(site):
+def test_the_site_is_the_manual_with_its_anchors_and_search(site):
     check_anchors_are_those_of_github(site)
     check_no_list_item_is_taken_for_text(site)
     check_named_pages_exist(site)
@@ -52,7 +51,7 @@ def check_no_list_item_is_taken_for_text(site):
 
 
 def check_named_pages_exist(site):
-    for page, anchor in named_pages.in_sources().union(*map(named_pages.in_sources, REVISIONS)):
+    for page, anchor in named_pages.in_sources():
         ids = heading_ids(page_of(site, page))
         assert not anchor or anchor in ids, f"{page}#{anchor}"
 

@@ -5,17 +5,15 @@ from datetime import datetime
 import pytest
 
 from support.cleanup import wait_until
-from support.downloads import released
 from support.rigs.control import command, obeyed, socket_in
 from support.rigs.field_faults import GUARANTEES
 from support.rigs.footprint import COLUMNS
 from support.rigs.incident import ADMIN
 from support.rigs.open_gaps import open_gaps, wait_gaps
-from support.rigs.positions import doctor_checks, run_command, stored_position, wait_slot_free
+from support.rigs.positions import doctor_checks, run_command, wait_slot_free
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.rigs.status_page import click, enter
 from support.servers.elasticmq import SqsDestination
-from support.upgrades import releases_since
 
 GAPS_CHECK = 110
 
@@ -148,18 +146,3 @@ def test_an_admin_accepts_a_gap_on_the_page(watched, browser):
     assert open_gaps(r.relay)
     click(browser, "#confirm-yes")
     wait_until(lambda: not open_gaps(r.relay), 30, "the gap to end")
-
-
-@pytest.mark.parametrize("release", releases_since(released.LAST_WITHOUT_RECEIPTS), indirect=True)
-def test_a_release_reads_a_checkpoint_with_a_gap(watched, release):
-    r = watched().begin()
-    r.hide()
-    wait_gaps(r.relay)
-    assert r.relay.stop() == EXIT_OK
-    complaints = r.complaints()
-    stored = stored_position(r)["catalog"]
-    assert "possible" in stored
-    r.start(program=release).insert("last")
-    r.expect(["first", "last"])
-    assert r.relay.stop() == EXIT_OK and r.complaints() == complaints
-    assert stored_position(r)["catalog"].split("@")[1] == stored.split("@")[1], "the coverage"

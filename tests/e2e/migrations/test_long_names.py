@@ -7,10 +7,8 @@ import psycopg2
 import pytest
 
 from support.cleanup import wait_until
-from support.downloads import released
 from support.paths import CHECKOUT
 from support.rigs.migrated import POLLING, Team, ensure_role
-from support.upgrades import releases_since
 
 CYRILLIC = "я" + "_" + "ж" * 27  # Its 57 bytes have no character that ends at the 50th.
 TWINS = ["t" * 62 + "1", "t" * 62 + "2"]
@@ -103,22 +101,6 @@ def test_the_clean_up_adds_partitions_to_long_tables_of_long_owners(team):
     assert t.sql("SELECT count(DISTINCT relowner) FROM pg_class WHERE relkind = 'p'") == [(3,)]
     t.start()
     wait_until(lambda: len(names_ending(t, r"_20\d{6}")) >= 30, 60, "ten days of each table")
-
-
-@pytest.mark.parametrize("release", releases_since(released.FIRST_WITH_RECEIPTS), indirect=True)
-def test_the_names_that_a_release_made_are_still_found(team, release):
-    t = team({**POLLING, **listing(TWINS[0])})
-    flags = ("--with", "outbox_table_partitioned")
-    began = t.sql(TODAY)
-    t.complete(*flags, program=release)
-    made = t.sql(RELATIONS)
-    assert t.complete() == [] and t.failures() == []
-    t.complete(*flags)
-    t.cluster.psql(t.run("init", "--role", t.role, *flags).stdout, t.dbname)
-    t.migrate(t.migration(*flags))
-    assert t.sql(RELATIONS) == made or t.sql(TODAY) != began
-    t.run("teardown", "--dsn", t.dsn(), "--tables", "--yes")
-    assert t.sql(RELATIONS) == []
 
 
 def test_a_view_whose_suffix_the_server_had_cut_is_found_and_uninstalled(team):

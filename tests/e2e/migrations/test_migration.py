@@ -6,13 +6,11 @@ import shlex
 import psycopg2
 import pytest
 
-from support.downloads import released
 from support.rigs.migrated import OWNER, POLLING, ensure_role, guide_block
 from support.rigs.neighbours import outrider
 from support.rigs.polled_by_init import NUMBERED, UUID_EVENT
 from support.rigs.recovering import SENDING
 from support.servers import postgres_majors
-from support.upgrades import releases_since
 
 ODD_TABLE = {"outbox": {"tables": ['"Sa les"."it\'s :a $sql$ 5%"']}}
 BY_DAY = {"cleanup": {"method": "drop_partitions", "retention_ms": 86_400_000}}
@@ -24,9 +22,6 @@ SETUPS = {
     "pattern": ({"outbox": {"tables": ["tenant_*.outbox", "sales.outbox"]}}, "relays"),
     "fixed layout": ({}, "outbox_table_debezium,emit"),
 }
-RELEASES = pytest.mark.parametrize(
-    "release", releases_since(released.LAST_WITHOUT_RECEIPTS), indirect=True
-)
 
 
 def test_an_owners_migration_and_the_second_step_deliver_and_recover(team):
@@ -128,18 +123,14 @@ def test_a_migration_indexes_a_teams_table_only_while_it_is_empty(team):
 
 
 @pytest.mark.parametrize("by_superuser", [True, False])
-@RELEASES
 def test_a_migration_upgrades_a_release(team, release, by_superuser):
     t = team()
     if not by_superuser:
         helpers = "outbox_table,dead_letters,publication,emit"
         t.tool(release, "init", "--apply", "--dsn", t.dsn(OWNER), "--role", "", "--only", helpers)
     t.complete("--with", "emit", "--app-role", OWNER, program=release)
-    lacks_emit_bytes = "SELECT to_regproc('outrider.emit_bytes') IS NULL"
-    ((lacked_it,),) = t.sql(lacks_emit_bytes)
     t.migrate(t.migration("--with", "emit"))
     assert ("left for outrider init --apply" in t.notices) == by_superuser
-    assert t.sql(lacks_emit_bytes) == [(by_superuser and lacked_it,)]
     t.complete("--with", "emit")
     t.assert_delivers_with_receipts()
 
@@ -152,25 +143,6 @@ def test_a_migration_fails_if_it_may_not_publish_its_table(team):
         t.migrate(t.migration("--table", "second"))
 
 
-@pytest.mark.full
-@pytest.mark.parametrize(
-    "release", [released.LAST_WITHOUT_RECEIPTS, released.FIRST_WITH_RECEIPTS], indirect=True
-)
-def test_the_view_of_a_release_stays_until_it_is_dropped(team, release):
-    """Later releases make today's view."""
-    t = team(POLLING)
-    t.migrate(NUMBERED + "; ALTER TABLE outbox ALTER event_type TYPE varchar(50)")
-    t.complete(program=release)
-    t.migrate("INSERT INTO outbox (attempts, retry_after) VALUES (1, 'infinity')")
-    assert t.complete() == []
-    assert t.sql("UPDATE outbox_dead_letters SET payload = '7' RETURNING payload") == [("7",)]
-    t.sql("DROP VIEW outbox_dead_letters")
-    assert len(t.complete()) == 1 and t.complete() == []
-    t.migrate(guide_block("Changing a polled table", "sql"))
-    assert t.migrate("TABLE outbox_dead_letters") == t.migrate("TABLE outbox")
-
-
-@RELEASES
 def test_the_owner_can_replace_emit_after_an_administrator_has_upgraded_it(team, release):
     t = team()
     t.migrate(NUMBERED)

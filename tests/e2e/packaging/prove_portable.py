@@ -248,8 +248,8 @@ def _released_debs(folder):
     """By that release's own script and history, which gives the version."""
     source = Path(cleanup.temporary_directory("outrider-released-"), "source")
     _output("git", "clone", "--quiet", "--shared", "--no-checkout", ROOT, source)
-    _output("git", "-C", source, "checkout", "--quiet", "--detach", released.FIRST)
-    _output(source / "packaging/make-deb.sh", released.binary(released.FIRST), folder)
+    _output("git", "-C", source, "checkout", "--quiet", "--detach", released.LATEST)
+    _output(source / "packaging/make-deb.sh", released.binary(), folder)
 
 
 def _install(root, folder):

@@ -9,14 +9,12 @@ import time
 import pytest
 
 from support.cleanup import wait_until
-from support.downloads import released
 from support.proxies.kafka_proxy import Action
 from support.rigs.field_faults import EXACTLY_ONCE, GUARANTEES
 from support.rigs.pair import PARKING, PATIENCE_S
 from support.rigs.positions import save_slot, store_position, stored_position
 from support.rigs.relay import EXIT_OK
 from support.rigs.rig import first_appearances
-from support.upgrades import releases_since
 
 
 @contextlib.contextmanager
@@ -118,29 +116,3 @@ def test_the_last_checkpoint_of_a_deposed_relay_stops_nobody(pair):
     r.second.kill()
     r.second.start()
     assert first_appearances(r.read_through("2")) == ["0", "1", "2"]
-
-
-@GUARANTEES
-@pytest.mark.parametrize("release", releases_since(released.LAST_WITHOUT_RECEIPTS), indirect=True)
-def test_the_release_and_this_build_hand_over_in_both_directions(pair, delivery, release):
-    r = pair(delivery)
-    programs = {r.first: None, r.second: release}
-    for relay, program in programs.items():
-        relay.start(program=program)
-    (active, standby), written = r.relays, 0
-    for way in ("freeze", "freeze", "stop", "stop", "kill", "kill"):
-        r.singles(10, start=written)
-        if way == "freeze":  # The release would repeat what it has in flight while it is frozen.
-            r.wait_confirmed(PATIENCE_S)
-        getattr(active, way)()
-        if way == "freeze":
-            r.end_wal_sender()
-        r.singles(10, start=written + 10)
-        written += 20
-        r.wait_confirmed(PATIENCE_S)
-        active.thaw() if way == "freeze" else active.start(program=programs[active])
-        active.wait_role("standby", programs[active])
-        active, standby = standby, active
-    read = r.read_through(str(written))
-    assert (read if delivery else first_appearances(read)) == list(map(str, range(written + 1)))
-    assert standby.stop() == active.stop() == EXIT_OK

@@ -24,7 +24,7 @@ ROWS_A_KILL = 15_000
 
 
 def prove(short):
-    ways = {"both": (True, released.binary())}
+    ways = {"behind PgBouncer": (True, binary())}
     if not short:
         ways = {
             "directly": (False, binary()),

@@ -7,10 +7,8 @@ import psycopg2
 import pytest
 
 from support.cleanup import wait_until
-from support.downloads import released
 from support.rigs.polled_by_init import BOOKKEEPING, EVENT, NUMBERED, PATIENCE_S, UUID_EVENT
 from support.rigs.relay import Relay
-from support.upgrades import releases_since
 
 SERIAL = f"CREATE TABLE outbox (id bigserial PRIMARY KEY, {EVENT}, {BOOKKEEPING})"
 IN_BLOCKS = f"{SERIAL}; ALTER SEQUENCE outbox_id_seq INCREMENT BY 50"
@@ -181,8 +179,6 @@ def test_a_row_that_is_updated_between_its_choice_and_its_lock_is_sent_once(by_i
     r.expect("12")
 
 
-@pytest.mark.full
-@pytest.mark.parametrize("release", releases_since(released.FIRST_WITH_RECEIPTS), indirect=True)
 def test_a_poller_of_the_last_release_shares_the_table(by_init, release):
     r = by_init(NUMBERED).start()
     with contextlib.closing(Relay(r.pipeline)) as old:

@@ -2,14 +2,12 @@
 
 import pytest
 
-from support.downloads import released
 from support.rigs.control import obeyed
 from support.rigs.neighbours import outrider
 from support.rigs.receipts import ACCEPTING, PLAIN, payloads, rows_sql
 from support.rigs.relay import EXIT_CONFIGURATION
 from support.rigs.sending import REPORTING
 from support.servers.newest_postgres import skip_without
-from support.upgrades import releases_since
 
 
 def run(r, *words, code=0):
@@ -46,18 +44,6 @@ def test_an_open_gap_is_forgotten_only_by_giving_it_up(sending):
     assert "3 rows are missing" in run(r, "forget-position", "--accept-loss").stderr
     assert r.start().read_all() == ["before"]
     assert (r.count_missing(), r.gaps()) == (0, [])
-
-
-@pytest.mark.parametrize("release", releases_since(released.FIRST_WITH_RECEIPTS), indirect=True)
-def test_a_rollback_finds_the_rows_of_a_kept_gap(sending, release):
-    r = sending(REPORTING)
-    r.hide(rows_sql(3))
-    r.wait_missing(3)
-    r.stop()
-    forget(r)
-    r.start(program=release).wait_missing(3)
-    assert r.send_missing() == 3
-    assert r.read_all() == ["before", *payloads(3)]
 
 
 def test_a_kept_gap_that_is_accepted_does_not_return(sending):

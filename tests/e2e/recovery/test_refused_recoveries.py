@@ -2,7 +2,6 @@
 
 import pytest
 
-from support.downloads import released
 from support.rigs.control import command
 from support.rigs.neighbours import outrider
 from support.rigs.published import COLUMNS, NOW
@@ -104,12 +103,11 @@ def test_rows_that_waited_in_the_slot_when_the_receipts_began_keep_a_gap_loud(se
     r.assert_stops(NOTHING, "began while the slot still held rows")
 
 
-def test_a_gap_after_a_run_of_the_last_release_stays_loud(sending, release):
-    without_receipts = {"delivery": {"receipts": "off"}} if released.has_receipts(release) else {}
+def test_a_gap_after_a_run_without_receipts_stays_loud(sending):
     r = sending()
     r.stop()
     own = r.pipeline.pop("delivery")
-    r.configure(without_receipts).start(program=release).write("released")
+    r.configure({"delivery": {"receipts": "off"}}).start().write("without a receipt")
     r.pipeline.pop("delivery", None)
     r.lose().configure({"delivery": own}).assert_stops(NOTHING)
 

@@ -5,13 +5,14 @@ The command waits for its file, a pipe, so that it can be looked at before it co
 
 import contextlib
 import os
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from support.cleanup import wait_until
-from support.released_values import documented_options
+from support.paths import CHECKOUT
 from support.rigs.relay import binary, environment
 
 SECRET = "not-for-others"
@@ -39,8 +40,22 @@ def listed(folder, command, *words):
     return seen
 
 
+def documented_options():
+    """(path, type, default) of each option, as the reference has it."""
+    page = (CHECKOUT / "docs/reference/configuration.md").read_text(encoding="utf-8")
+    for section, table in re.findall(r"^### (.*?)\n(.*?)(?=^#|\Z)", page, flags=re.M | re.S):
+        prefix = section.strip("`") + "." if section.startswith("`") else ""
+        for key, kind, default in re.findall(
+            r"^\| `(\w+)` \| (.*?) \| (.*?) \|", table, flags=re.M
+        ):
+            yield prefix + key, kind, default
+    advanced = page.partition("\n## Advanced options\n")[2]
+    for key, kind, default in re.findall(r"^\| `(\S+)` \| (.*?) \| (.*?) \|", advanced, flags=re.M):
+        yield "pipelines[]." + key, kind, default
+
+
 def secret_overrides():
-    for path, kind, _default in documented_options(binary()):
+    for path, kind, _default in documented_options():
         path = path.replace("[]", ".0")
         section, _, key = path.rpartition(".")
         if kind.startswith("map"):

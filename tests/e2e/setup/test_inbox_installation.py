@@ -5,10 +5,8 @@ import subprocess
 import pytest
 
 from support.clients.inbox_letters import InboxLetters
-from support.downloads import released
 from support.paths import CHECKOUT
 from support.rigs.shipped_sql import run_file
-from support.upgrades import releases_since
 
 PRUNE = "CALL outrider.prune_processed_events('1 day')"
 OLD_IDS = (
@@ -16,9 +14,9 @@ OLD_IDS = (
 )
 
 
-@pytest.fixture(params=releases_since(released.FIRST))
+@pytest.fixture(params=["4cbaf54", "e99f0e9d"])
 def old_inbox(request, postgres, make_database):
-    """A database whose inbox that release's script has installed for the role "mailer"."""
+    """A database whose inbox the script of 0.1.0 or of 0.5.0 has installed for "mailer"."""
     database = make_database("old_inbox")
     postgres.query("CREATE ROLE mailer LOGIN")
     show = ["git", "show", f"{request.param}:sql/inbox.sql"]

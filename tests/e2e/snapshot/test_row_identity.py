@@ -8,8 +8,7 @@ from support.cleanup import wait_until
 from support.rigs.control import obeyed
 from support.rigs.field_faults import EXACTLY_ONCE
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK
-from support.rigs.rig import merged
-from support.rigs.snapshot_gates import SNAPSHOT, Gates, finish
+from support.rigs.snapshot_gates import Gates, finish
 from support.rigs.verify import EXIT_FAILED, Verification, withhold
 
 COLUMNS = """id int NOT NULL, aggregate_type text DEFAULT 'order', aggregate_id text DEFAULT 'k',
@@ -88,21 +87,6 @@ def test_twins_that_have_moved_are_not_skipped(installed):
     r.sql("VACUUM FULL bare")
     assert sorted(finish(r.start())) == [row for row in rows if row not in ("4-0", "5-0")]
     assert r.consumer.read(gate)
-
-
-def test_a_release_has_stored_a_key_that_other_rows_have_too(rig, release):
-    r = rig(table=None, over=merged(SNAPSHOT, EXACTLY_ONCE))
-    r.sql(CHILDREN)
-    gates = Gates(r)
-    rows = fill(r, ["outbox", "one", "bare"], keys=400)  # Its first page ends within key 334.
-    r.sql("UPDATE outbox SET event_type = 'gate' WHERE id = 335")
-    r.start(program=release, wait_ready=False)
-    gates.reached(rows=334)
-    r.relay.kill()
-    gates.open()
-    stored_key = int(gates.stored()["after"][0])
-    wanted = {row for row in rows if int(row.split("-")[0]) >= stored_key and row[:4] != "335-"}
-    assert set(finish(r.start())) >= wanted
 
 
 def test_verify_repairs_the_missing_row_and_no_other_of_its_key(installed):

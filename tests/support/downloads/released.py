@@ -1,75 +1,42 @@
-"""The released relays, each built once from this repository's history.
+"""The relay of the last release, built once from this repository's history.
 
-Upgrade tests let one write what the current build has to pick up. They take the unoptimised build,
-which compiles in a fraction of the time and is kept in $XDG_CACHE_HOME/outrider for all checkouts.
-The benchmark takes an optimised one from build/released, which has this checkout's compiler.
-`.ci/run` builds only LATEST, so a test that needs another release is marked `full`.
+Upgrade tests let it write what the current build has to pick up, and are marked `full`. They take
+the unoptimised build, which compiles in a fraction of the time and is kept in
+$XDG_CACHE_HOME/outrider for all checkouts. The benchmark takes an optimised one from
+build/released, which has this checkout's compiler.
 """
 
 import argparse
 import contextlib
 import functools
 import os
-import re
 import shutil
 import subprocess
 import sys
-import unittest
 from pathlib import Path
 
 from support.file_lock import locked
 from support.paths import BUILD, CHECKOUT
-from support.servers import newest_postgres
 
-# Only the releases that tests tell apart from the others have a name.
-FIRST = "4cbaf54"
-SECOND = "3226b44"
-LAST_WITHOUT_RECEIPTS = "1cc161b1"
-FIFTH = FIRST_WITH_RECEIPTS = "13f0b04d"
-SIXTH = "e99f0e9d"
-#: What each commit calls itself, oldest first. A new release needs only its line here.
-VERSIONS = {
-    FIRST: "0.1.0-4cbaf54",
-    SECOND: "0.1.0-3226b44",
-    "6409c65": "0.2.0+g6409c65",
-    LAST_WITHOUT_RECEIPTS: "0.3.0+g1cc161b1",
-    FIRST_WITH_RECEIPTS: "0.4.0+g13f0b04d",
-    SIXTH: "0.5.0+ge99f0e9d",
-}
-LATEST = list(VERSIONS)[-1]
+#: The last release's commit, and what it calls itself.
+LATEST = "895d4dc7"
+VERSION = "0.6.0+g895d4dc7"
 _FOLDER = BUILD / "released"
 _FLAGS = "-O0 -DNDEBUG -w -pthread -DFMT_CONSTEVAL="
 
 
-def since(oldest):
-    """That release and the later ones."""
-    revisions = list(VERSIONS)
-    return revisions[revisions.index(oldest) :]
-
-
-def revision_of(program):
-    """The release of a path that binary() has returned."""
-    return Path(program).name.split("-")[1]
-
-
-def has_receipts(program):
-    return revision_of(program) in since(FIRST_WITH_RECEIPTS)
-
-
-def optimised_path(revision):
-    return _FOLDER / f"outrider-{revision}"
+def optimised_path():
+    return _FOLDER / f"outrider-{LATEST}"
 
 
 @functools.cache
-def binary(revision=LATEST, optimised=False):
-    """The path of a released binary, which is built if it is not there."""
-    if newest_postgres.IS_CHOSEN:
-        raise unittest.SkipTest(f"no earlier release supports PostgreSQL {newest_postgres.MAJOR}")
-    fast = optimised_path(revision)
-    path = fast if optimised or fast.exists() else _cache() / f"outrider-{revision}-O0"
-    with locked(path.with_name(f"lock-{revision}")):
+def binary(optimised=False):
+    """The path of the released binary, which is built if it is not there."""
+    fast = optimised_path()
+    path = fast if optimised or fast.exists() else _cache() / f"outrider-{LATEST}-O0"
+    with locked(path.with_name(f"lock-{LATEST}")):
         if not _runs(path):
-            _build(revision, path, [] if optimised else _quickly(revision))
+            _build(path, [] if optimised else _quickly())
     return str(path)
 
 
@@ -98,45 +65,29 @@ def extract(revision, folder):
     if archive.returncode != 0:
         raise RuntimeError(f"this clone lacks commit {revision}: run git fetch --unshallow")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    if revision in VERSIONS:
-        (folder / "VERSION").write_text(f"{VERSIONS[revision]}\n")
 
 
-def _quickly(revision):
+def _quickly():
     """CMake's options for the unoptimised build."""
-    here = Path(__file__).resolve().parent
-    if revision == FIRST:
-        injected = here / f"released_{FIRST}.cmake"
-        return [f"-DCMAKE_CXX_FLAGS_RELEASE={_FLAGS}", f"-DCMAKE_PROJECT_INCLUDE={injected}"]
     # Under the build type Release the modules would add their own -O flags.
     options = ["-DCMAKE_BUILD_TYPE=None", f"-DCMAKE_CXX_FLAGS={_FLAGS}"]
-    if revision == SECOND:
-        return options
     if shutil.which("clang++"):
         options.append("-DCMAKE_CXX_COMPILER=clang++")  # It needs less time for this than GCC.
-    return [*options, f"-DCMAKE_PROJECT_INCLUDE={here / 'released_prelude.cmake'}"]
+    prelude = Path(__file__).resolve().with_name("released_prelude.cmake")
+    return [*options, f"-DCMAKE_PROJECT_INCLUDE={prelude}"]
 
 
 def build_unoptimised(source, path):
     """Builds sources that are laid out as those of LATEST, and removes their folder."""
-    _compile(source, path, _quickly(LATEST))
+    _compile(source, path, _quickly())
 
 
-def _rename_quoted(source):
-    """From GCC 14 on, <chrono> brings std::quoted, which wins over the release's own function."""
-    for path in [*source.glob("src/**/*.cc"), *source.glob("src/**/*.h")]:
-        text = path.read_text(encoding="utf-8")
-        if re.search(r"\bquoted\(", text):
-            path.write_text(re.sub(r"\bquoted\b", "quoted_text", text), encoding="utf-8")
-
-
-def _build(revision, path, options):
-    source = _FOLDER / f"source-{revision}"
+def _build(path, options):
+    source = _FOLDER / f"source-{LATEST}"
     shutil.rmtree(source, ignore_errors=True)
     source.mkdir(parents=True)
-    extract(revision, source)
-    if revision == FIRST:
-        _rename_quoted(source)
+    extract(LATEST, source)
+    (source / "VERSION").write_text(f"{VERSION}\n")
     _compile(source, path, options)
 
 
@@ -155,8 +106,5 @@ def _compile(source, path, options):
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--all", action="store_true", help=f"every release, not only {LATEST}")
     parser.add_argument("--optimised", action="store_true", help="as the benchmark needs it")
-    asked = parser.parse_args()
-    for one in reversed(VERSIONS) if asked.all else [LATEST]:
-        print(binary(one, asked.optimised))
+    print(binary(parser.parse_args().optimised))
