@@ -114,7 +114,7 @@ const std::vector<Option> kOptions = {
      {.min = 10, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.confirm_interval_ms),
      "Time between confirmations, at most status_interval_ms. Longer means more repeats after a "
-     "crash. Unless it is set, a pipeline with receipts confirms after 100 events or a second.",
+     "crash. Unless it is set, the relay confirms after 100 events or a second.",
      {.min = 0,
       .max = kHourMs,
       .advanced = true,

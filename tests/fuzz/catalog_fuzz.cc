@@ -24,7 +24,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     (void)(state.checkpoint && has_trace(state.checkpoint->traces, outrider::TraceKind::rewrite));
   }
   const auto gaps = outrider::StoredGaps::decode(text);
-  OUTRIDER_CHECK(gaps.encode().find_first_of(";@") == std::string::npos, "gaps are one field");
   OUTRIDER_CHECK(outrider::StoredGaps::decode(gaps.encode()) == gaps, "gaps survive a round trip");
   if (const auto definition = outrider::ReceiptDefinition::decode(text)) {
     const std::string stored = definition->encode();

@@ -103,10 +103,8 @@ endfunction()
 # in the same way and changes nothing, must survive.
 outrider_mutant(unchanged_relay src/core/relay/relay.cc "window_.fit(path);" "window_.fit(path);")
 
-outrider_mutant(store_that_writes_before_the_slot_is_judged src/core/checkpoint/witness.cc
-  "  wanted_ = Lsn{};\n" "")
-outrider_mutant(relay_that_does_not_record_a_gap src/core/relay/gap_recorder.cc
-  "store_.save(gap_begins_, SaveMode::exact, now);\n  return Step::writing;" "return Step::done;")
+outrider_mutant(store_that_runs_ahead_of_the_slot src/core/checkpoint/witness.cc
+  "std::optional(wanted_)" "std::optional(Lsn::from_wire(wanted_.to_wire() + 100'000))")
 
 outrider_mutant(relay_that_gives_a_message_the_next_position src/core/relay/transaction_handler.cc
   "message.lsn.to_wire() - 1" "message.lsn.to_wire()")
@@ -210,8 +208,6 @@ outrider_mutant(receipts_for_an_unverified_replay src/core/relay/receipt_ledger.
   "history_.has_verified(entry.commit_lsn)" "true")
 outrider_mutant(receipts_that_the_slot_overtakes src/core/relay/stream_handshake.cc
   ", receipts_.durable()})" "})")
-outrider_mutant(receipts_that_leave_the_margin src/core/relay/slot_judge.cc
-  "if (stored && exact)" "if (false)")
 
 outrider_mutant(pair_that_infers_a_hand_over_from_the_slot src/core/relay/stream_handshake.cc
   "tenure_ > 0 && checkpoints.superseded_tenure() >= tenure_"

@@ -201,7 +201,7 @@ void FakeSink::exchange(Now now) {
 // ---- positions and transactions ---------------------------------------------------------------
 
 void FakeSink::open(const SlotIdentity& identity, Now) {
-  book_.open();
+  book_.reset();
   wanted_.reset();
   stored_.reset();
   if (odds_.transactional && begun_at_) {
@@ -214,7 +214,7 @@ void FakeSink::open(const SlotIdentity& identity, Now) {
 }
 
 void FakeSink::withdraw() {
-  book_.withdraw();
+  book_.reset();
   wanted_.reset();
 }
 
@@ -250,16 +250,11 @@ void FakeSink::write_ahead() {
     }
     return;
   }
-  // Earlier releases ran ahead during a snapshot too, which could let a row pass its parked key.
-  const bool as_released = !odds_.full_margin && odds_.policy.on_poison != OnPoison::park_key;
   if (session_ != Session::open) return;
-  std::optional<Lsn> lsn = book_.due(now_.mono, !snapshot_.empty() && !as_released);
+  const std::optional<Lsn> lsn = book_.due(now_.mono);
   if (!lsn) return;
-  if (!odds_.full_margin) {
-    lsn = std::min(*lsn, Lsn::from_wire(book_.wanted().to_wire() + draw(random_, 0, 300)));
-  }
-  writing_ = position({*lsn, {}, 0, 0, snapshot_}, book_.wanted());
-  book_.written(*lsn, now_.mono);
+  writing_ = position({*lsn, {}, 0, 0, snapshot_}, *lsn);
+  book_.written(now_.mono);
 }
 
 /// A transaction is ended at a mark, at once or a few marks later; a long one in the middle.

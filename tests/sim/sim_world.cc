@@ -35,7 +35,6 @@ SimWorld::SimWorld(std::uint64_t seed, bool keyed, bool receipts)
     odds_.failover = 0.02;
     odds_.remake_slot = chance(0.5) ? 0.02 : 0;
   }
-  odds_.full_margin = seed % 4 != 0;
   invariants_.expect_transactions(odds_.transactional);
   if (odds_.random_keys) {
     invariants_.expect_older_rows_in_any_order();
@@ -146,6 +145,10 @@ RelayOptions options_for(const Odds& odds, std::uint64_t seed) {
   options.in_flight_bytes_max = odds.bytes_max;
   options.status_interval = milliseconds(500);
   options.confirm_interval = milliseconds(5);
+  SourceConfig source;
+  source.watch_interval_ms = seed % 4 == 0 ? 1'000 : 100;
+  source.names_confirm_interval = seed % 4 == 1;
+  options.checkpoint_pace = WritePace(source);
   options.reconnect_first = milliseconds(10);
   options.reconnect_max = milliseconds(200);
   options.shutdown_timeout = milliseconds(60'000);
@@ -277,8 +280,7 @@ void SimWorld::restore_backup() {
 /// No more faults, and room for every key that has to be parked.
 void SimWorld::calm_down() {
   calm_ = true;
-  odds_ = Odds{.full_margin = odds_.full_margin,
-               .transactional = odds_.transactional,
+  odds_ = Odds{               .transactional = odds_.transactional,
                .policy = odds_.policy,
                .snapshot = odds_.snapshot,
                .random_keys = odds_.random_keys,

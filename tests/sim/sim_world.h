@@ -73,8 +73,6 @@ struct Odds {
   double long_outage = 0;       ///< Longer than the relay remembers the fault of a topic.
   double failover = 0;
   double remake_slot = 0;  ///< A cluster manager creates the missing slot.
-  /// Checkpoints keep their real margin, which covers all WAL of a run.
-  bool full_margin = false;
   bool transactional = false;
   DeadLetterConfig policy = {};
   /// The relay makes the slot and publishes first what was there before it.
@@ -473,7 +471,7 @@ class SimWorld final : public RelayObserver {
   bool restored_ = false;  ///< And no operator has had the position forgotten since.
   struct {
     bool replaced = false;       ///< Dropped, remade, or restored with a later position.
-    bool within_margin = false;  ///< In the same timeline, and no relay has recorded the gap.
+
     bool accepting = false;      ///< The next process has on_slot_lost: recreate.
     bool forgotten = false;      ///< The operator has deleted the checkpoint.
   } slot_;

@@ -38,11 +38,6 @@ void SimWorld::slot_faults() {
   } else if (chance(odds_.failover / 3)) {
     source_->cut_for_good();
     replace_slot();
-    // Receipts close the margin once they have a position of this timeline.
-    const ReceiptTables::Pipeline& stored = db_.receipts.pipeline;
-    const bool is_exact =
-        has_receipts_ && stored.position.is_valid() && stored.timeline == db_.timeline;
-    slot_.within_margin = !odds_.transactional && !is_exact;
   }
 }
 
@@ -93,7 +88,6 @@ bool SimWorld::slot_justifies(const Error& error) const {
 /// Mostly a supervisor starts the relay again, and nobody has accepted anything.
 void SimWorld::answer_gap(const Error& error) {
   if (!is_gap(error)) return;
-  slot_.within_margin = slot_.within_margin && relay_->phase() != Phase::stopped;
   if (chance(0.2)) {
     slot_.accepting = true;
   } else if (chance(0.1)) {
@@ -102,11 +96,10 @@ void SimWorld::answer_gap(const Error& error) {
   }
 }
 
-/// A new process may pass a gap unreported if the operator has deleted the checkpoint, or if the
-/// slot was replaced within the checkpoint's margin and no relay has lived to record that.
+/// A new process may pass a gap unreported only if the operator has deleted the checkpoint.
 void SimWorld::on_stream_start(Lsn from, bool resumed) {
   invariants_.trace(from.to_wire());
-  if (!resumed && (slot_.forgotten || slot_.within_margin)) {
+  if (!resumed && slot_.forgotten) {
     invariants_.reported_gap(Lsn(), db_.confirmed);
   }
 }

@@ -242,6 +242,7 @@ Result<> Reader::walsender() {
                open_dsn(in_.pipeline.source.dsn, as_the_relay(in_.pipeline, true)));
   OUTRIDER_TRY(const QueryResult rows, session->query("IDENTIFY_SYSTEM"));
   in_.identity.system_id = rows.text(0, "systemid");
+  in_.identity.hosts = session->hosts();
   in_.identity.timeline = parse_number<std::uint32_t>(rows.text(0, "timeline")).value_or(0);
   in_.wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
   if (in_.identity.timeline <= 1) return {};

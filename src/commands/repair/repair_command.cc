@@ -1,6 +1,7 @@
 #include "commands/repair/repair_command.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
@@ -100,6 +101,7 @@ class PipelineRepair {
       print_repair_line("found", foreign->message);
       return print_decision("Is this the right server? " + foreign->hint);
     }
+    OUTRIDER_TRY(accept_hosts());
     if (const std::string decision = decision_on_whole_table(); !decision.empty())
       return print_decision(decision);
     if (!damage_.has_begun && damage_.slot_loss.empty()) {
@@ -252,7 +254,9 @@ class PipelineRepair {
                                                                   .replication = true}));
     OUTRIDER_TRY(const QueryResult rows, sender->query("IDENTIFY_SYSTEM"));
     const SlotIdentity here{rows.text(0, "systemid"), rows.text(0, "dbname"), config_.source.slot,
-                            static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0))};
+                            static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0)),
+                            sender->hosts()};
+    here_ = here;
     std::optional<StoredPosition> stored;
     if (config_.delivery.witness) {
       OUTRIDER_TRY(const auto place, checkpoint_place_of(config_));
@@ -275,6 +279,22 @@ class PipelineRepair {
     }
     if (!damage_.is_other_server) return Trouble();
     return Trouble(transient("the receipts were written on another server", adoption_advice()));
+  }
+
+  /// To apply the repair is to say that this server is no copy beside its original.
+  Result<> accept_hosts() {
+    if (!damage_.checkpoint || check_same_hosts(here_, *damage_.checkpoint)) return {};
+    print_repair_line(
+        "hosts", fmt::format("the slot was last read at {}, and source.dsn names {}; go on only if "
+                             "this server replaces the former one, and is no copy beside it",
+                             fmt::join(damage_.checkpoint->identity.hosts, ", "),
+                             fmt::join(here_.hosts, ", ")));
+    if (!flags_.apply) return {};
+    OUTRIDER_TRY(const auto place, checkpoint_place_of(config_));
+    return place->amend(here_, [this](StoredPosition& stored) {
+      stored.identity.hosts = here_.hosts;
+      return true;
+    });
   }
 
   std::string adoption_advice() const {
@@ -406,6 +426,7 @@ class PipelineRepair {
   Log& log_;
   RunningRelay running_;
   std::unique_ptr<SqlSession> session_;
+  SlotIdentity here_;
   Damage damage_;
   Departures departures_;
   History history_;

@@ -1,15 +1,8 @@
 // The records of the position topic: one key a slot, the newest value counts.
 //
-// Key {"v":1,"database":…,"slot":…}; value {"v":1,"kind":"witness"|"position","system_id":…,
-// "timeline":…,"lsn":…,"flushed_lsn":…,"writer":…,"written_at":…}, within a split transaction
-// "partial_commit_lsn" and "partial_rows", with a dead letter that was sent again "retried_letter",
-// "retried_commit_lsn" and "retried_index",
-// while a snapshot is published "snapshot" (docs/internals/design/sources.md). The tenure,
-// `receipts_from` and the HistoryMark stand in "writer", as
-// name.tenure@lsn;kind;lsn;xid;microseconds. With source.name the key's slot is "name/slot", which
-// released readers take for another slot. The system is not in the key, so that a record of another
-// system is found and judged. Reading is strict; another version is a configuration error. Pure.
-// Format and reasons: docs/internals/design/checkpoints.md.
+// A key names the database and the slot, but not the system, so that a record of another system is
+// found and judged. With source.name its slot is "name/slot". A value is one JSON object; one of an
+// unknown version is a configuration error. Pure. Format: docs/internals/stored-formats.md.
 #pragma once
 
 #include <cstdint>
@@ -22,8 +15,6 @@
 #include "core/ports/position.h"
 
 namespace outrider {
-
-constexpr int kPositionVersion = 1;
 
 std::string encode_position_key(const SlotIdentity& identity, std::string_view source_name = {});
 std::string encode_position(const StoredPosition& position, WallTime written_at);
@@ -46,7 +37,13 @@ enum class PositionKeyIs : std::uint8_t {
 Result<PositionKeyIs> judge_position_key(std::string_view key, const SlotIdentity& identity,
                                          std::string* source_name = nullptr);
 
-/// `whose`: database and slot, as the key says.
-Result<StoredPosition> decode_position(std::string_view value, const SlotIdentity& whose);
+/// `whose`: database and slot, as the key says. `tenure` is for a record that has none, and is above
+/// the numbers of all tenures that began before it was written.
+Result<StoredPosition> decode_position(std::string_view value, const SlotIdentity& whose,
+                                       std::uint64_t tenure = 0);
+
+/// Reads the stored parts of a mark; nothing if one is malformed.
+std::optional<HistoryMark> history_mark_of(std::string_view kind, std::string_view lsn,
+                                           std::string_view xid, std::string_view microseconds);
 
 }  // namespace outrider

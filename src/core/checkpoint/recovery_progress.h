@@ -1,6 +1,6 @@
 // RecoveryProgress is what a checkpoint holds while rows are recovered from the tables.
 //
-// Its text stands in ResumePoint::snapshot, so a release that knows no recovery stops at it. Which
+// Its text stands in ResumePoint::snapshot, and is cheap to make because each row needs one. Which
 // rows are still to be sent is not stored here: they are those without a receipt. Pure. Rules:
 // docs/internals/design/receipts.md.
 #pragma once

@@ -19,11 +19,9 @@
 namespace outrider {
 
 enum class SaveMode : std::uint8_t {
-  /// The store decides when to write, and may store a position ahead of the requested one so that
-  /// it can write less often.
+  /// The store may put the write off.
   lazy,
-  /// Saves the final position at shutdown. The store writes exactly this position, never a later
-  /// one.
+  /// Something waits for the write, such as a stop.
   exact,
 };
 

@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
+#include <vector>
 
 #include "base/lsn.h"
 #include "core/model/dead_letter.h"
@@ -22,8 +24,14 @@ struct SlotIdentity {
   std::string database;
   std::string slot;
   std::uint32_t timeline = 0;  ///< Of the server now; a promotion raises it.
+  /// Those that source.dsn names, as HOST:PORT; empty if they are not known. Only these tell a
+  /// physical copy from its original. They are no part of the slot's name.
+  std::vector<std::string> hosts = {};
 
-  bool operator==(const SlotIdentity&) const = default;
+  bool operator==(const SlotIdentity& other) const {
+    return std::tie(system_id, database, slot, timeline) ==
+           std::tie(other.system_id, other.database, other.slot, other.timeline);
+  }
 };
 
 /// Ties a position to one history of the WAL: a restored copy or a clone has the same system
@@ -72,15 +80,17 @@ inline constexpr char kSnapshotPending[] = "pending";
 
 struct StoredPosition {
   SlotIdentity identity;
-  ResumePoint point;  ///< Of a witness: `lsn` is the reserved one, which may be ahead of the WAL.
-  Lsn flushed;        ///< What the relay had flushed when it wrote this: surely in Kafka.
+  ResumePoint point;  ///< The slot was not confirmed beyond its `lsn`.
+  /// Everything before it is delivered. It is below `point.lsn` only in a witness of record 1,
+  /// which ran ahead by a margin.
+  Lsn flushed;
   bool exactly_once = false;  ///< Written with the records; else a witness.
   std::string writer;         ///< The process that wrote it, by a random name.
-  /// What the source last knew about its catalogue, in its own words; empty: nothing.
+  /// What the source last knew about its catalogue, as a JSON object; empty: nothing.
   std::string catalog = {};
   /// By the writer's clock, cut to whole seconds; only of a record that was read.
   std::optional<WallTime> written_at = {};
-  /// The number under which its writer held the slot; 0 if a release up to 0.3.0 wrote it.
+  /// The number under which its writer held the slot.
   std::uint64_t tenure = 0;
   /// Only relays that keep receipts have confirmed the slot beyond this position. Lsn::max() if the
   /// writer keeps none.

@@ -26,6 +26,7 @@ struct StoredReceipts {
   bool selection_differs = false;
   /// A relay has found the slot lost since the position was stored, and may have replaced it.
   bool slot_was_lost = false;
+  std::string writer = {};  ///< The process that has claimed them last.
 };
 
 class ReceiptStore : public Pollable {

@@ -19,7 +19,7 @@ class SlotReplacement {
   enum class State : std::uint8_t {
     idle,
     busy,
-    needs_checkpoint,  ///< The caller must make the checkpoint exact, and call take_checkpoint().
+    needs_checkpoint,  ///< The caller must load the checkpoint, and call take_checkpoint().
     needs_write,       ///< The caller must store catalog(), and call catalog_stored().
   };
 

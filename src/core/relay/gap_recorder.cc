@@ -1,14 +1,14 @@
 #include "core/relay/gap_recorder.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "core/relay/slot_judge.h"
+
 namespace outrider {
 
-void GapRecorder::begin(const SlotIdentity& identity, Lsn delivered, Now now) {
+void GapRecorder::begin(const SlotIdentity& identity, Now now) {
   identity_ = identity;
-  gap_begins_ = delivered;
   catalog_.clear();
   step_ = Step::loading;
   drive(now);
@@ -18,10 +18,8 @@ void GapRecorder::store_catalog(std::string catalog, Now now) {
   catalog_ = std::move(catalog);
   // The store signs with the timeline for which it was opened, and a position has to keep its own.
   const std::optional<StoredPosition> stored = store_.loaded();
-  if (stored && stored->identity.timeline != identity_.timeline &&
-      (!gap_begins_.is_valid() || stored->identity.timeline > identity_.timeline)) {
+  if (stored && stored->identity.timeline != identity_.timeline) {
     identity_.timeline = stored->identity.timeline;
-    gap_begins_ = Lsn();
     return reload(now);
   }
   step_ = Step::loading;
@@ -45,16 +43,12 @@ void GapRecorder::drive(Now now) {
 
 GapRecorder::Step GapRecorder::rewrite(const StoredPosition& stored, Now now) {
   const SlotIdentity& theirs = stored.identity;
-  if (theirs.system_id != identity_.system_id || theirs.timeline > identity_.timeline) {
+  if (theirs.system_id != identity_.system_id || theirs.timeline != identity_.timeline ||
+      !check_same_hosts(identity_, stored)) {
     return Step::done;
   }
-  // The checkpoint of an earlier timeline ends at the promotion, before any slot that is created
-  // from now on. A process that has streamed always writes, since one of its own checkpoints may
-  // still be in flight.
-  const bool same_timeline = theirs.timeline == identity_.timeline;
-  const bool has_margin = same_timeline && stored.point.lsn > stored.flushed;
-  if (!has_margin && !gap_begins_.is_valid() && catalog_.empty()) return Step::done;
-  if (same_timeline) gap_begins_ = std::max(gap_begins_, stored.flushed);
+  if (stored.point.lsn == stored.flushed && catalog_.empty()) return Step::done;
+  gap_begins_ = stored.flushed;
   store_.note_snapshot(stored.point.snapshot, now);
   store_.note_catalog(catalog_.empty() ? stored.catalog : catalog_, now);
   if (!catalog_.empty()) store_.persist_catalog();

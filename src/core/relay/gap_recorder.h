@@ -1,9 +1,7 @@
-// GapRecorder makes a gap in the slot visible to every later start and standby.
+// GapRecorder rewrites the checkpoint of a lost slot, and leaves its position where it is.
 //
-// An at-least-once checkpoint runs ahead of the slot, and a slot that was replaced within that
-// margin looks sound to the next process. So the relay that sees the gap first rewrites the
-// checkpoint without the margin. That is an ordinary checkpoint, which every release reads and
-// which an operator overrides in the usual ways. Thread: loop. Pure. Rules:
+// It adds the note that the slot is being replaced. And it takes the margin off a witness of record
+// 1, within which the new slot would look sound to the next process. Thread: loop. Pure. Rules:
 // docs/internals/design/checkpoints.md.
 #pragma once
 
@@ -18,9 +16,8 @@ class GapRecorder {
  public:
   explicit GapRecorder(CheckpointStore& store) : store_(store) {}
 
-  /// The store must be open, or opening, for `identity`. `delivered` is this process's position in
-  /// that timeline, or invalid if it has never streamed.
-  void begin(const SlotIdentity& identity, Lsn delivered, Now now);
+  /// The store must be open, or opening, for `identity`.
+  void begin(const SlotIdentity& identity, Now now);
   /// Writes the checkpoint once more, with this catalog text. Requires done() and an open store.
   void store_catalog(std::string catalog, Now now);
   void drive(Now now);

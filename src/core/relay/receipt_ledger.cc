@@ -29,7 +29,7 @@ void ReceiptLedger::claim(const CheckpointStore& checkpoints, const SlotIdentity
                           Lsn slot) {
   const StoredReceipts& stored = store_->loaded();
   const std::optional<StoredPosition> checkpoint = checkpoints.loaded();
-  // A relay without receipts, such as an older release, may have confirmed up to its checkpoint.
+  // A relay without receipts may have confirmed up to its checkpoint.
   receipts_from_ = checkpoint && checkpoint->identity.system_id == identity.system_id
                        ? std::min({checkpoint->receipts_from, checkpoint->point.lsn, slot})
                        : Lsn();
@@ -38,6 +38,7 @@ void ReceiptLedger::claim(const CheckpointStore& checkpoints, const SlotIdentity
   slot_was_lost_ = stored.slot_was_lost;
   if (slot_was_lost_) exact_ = stored.position;
   if (!anew) loaded_position_ = stored.position;
+  is_of_one_writer_ = checkpoint && checkpoint->writer == stored.writer;
   selection_differed_ |= stored.selection_differs;
   store_->claim(checkpoints.writer(), anew);
 }

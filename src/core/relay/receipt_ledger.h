@@ -41,6 +41,8 @@ class ReceiptLedger {
   Lsn loaded_position() const { return loaded_position_; }
   /// The same, but invalid if it was reached with other tables or another filter.
   Lsn position_of_same_selection() const { return selection_differed_ ? Lsn() : loaded_position_; }
+  /// Whether the process that stored that position has written the loaded checkpoint too.
+  bool is_of_one_writer() const { return is_of_one_writer_; }
   /// Drops the rows that are not settled, which the new stream brings again. Call it before the
   /// tracker forgets any. `begins_at` is valid if this relay knows nothing of the rows before it.
   void stream_joined(Lsn begins_at);
@@ -54,6 +56,7 @@ class ReceiptLedger {
   /// The row will be settled although it was neither sent nor stored.
   void withhold(std::uint64_t sequence);
   void count_flushed(std::uint64_t events) { events_ += events; }
+  std::uint64_t flushed_events() const { return events_; }
   /// Passes the settled rows to the store, with as much of `flushed` as they complete.
   void save(Lsn flushed, SaveMode mode);
   /// Has the position stored for a stream that has ended. Call save() first.
@@ -86,6 +89,7 @@ class ReceiptLedger {
   bool has_run_without_ = false;  ///< The last stream of this process wrote no receipts.
   bool selection_differed_ = false;
   bool slot_was_lost_ = false;
+  bool is_of_one_writer_ = false;
   std::optional<Lsn> exact_;
   Lsn loaded_position_;
   Lsn receipts_from_;

@@ -281,8 +281,8 @@ void Relay::settle(Now now) {
     observer_.on_group_acked(since, transactions, now);
   }
   tenure_->handshake.forget_flushed();
-  if (tenure_->tracker.flushed_lsn() > tenure_->confirmer.confirmed() &&
-      tenure_->handshake.ready()) {
+  const bool has_moved = tenure_->tracker.flushed_lsn() > tenure_->confirmer.confirmed();
+  if (tenure_->handshake.ready() && (has_moved || tenure_->handshake.save_deadline())) {
     tenure_->handshake.save(SaveMode::lazy, now);
   }
 }
@@ -306,11 +306,9 @@ void Relay::drive_source(Now now) {
     return;
   }
   Result<> driven = source_.drive(now);
-  if (!driven) {
-    tenure_->handshake.source_failed(driven.error(), now);
-  } else if (source_.state() == SourceState::asking) {
+  if (driven && source_.state() == SourceState::asking) {
     if (!replacement_.pending()) driven = tenure_->handshake.create_slot(now);
-  } else {
+  } else if (driven) {
     if (source_.state() == SourceState::waiting) tenure_->handshake.stood_by();
     tenure_->handshake.note_catalog(now);
   }
@@ -543,7 +541,8 @@ void Relay::advance_stop(Now now) {
     enter(Phase::draining);
   }
   if (shutdown_.requested() && shutdown_.timed_out(now.mono)) replacement_.cancel();
-  if (awaits_gap_record(now) || replacement_.pending()) {
+  const bool awaits_note = tenure_->handshake.gap().pending() && !shutdown_.timed_out(now.mono);
+  if (awaits_note || replacement_.pending()) {
     return;
   }
   // The checkpoint of an invalidated slot is loaded only to record the gap.
@@ -571,34 +570,12 @@ void Relay::serve_replacement(Now now) {
   }
 }
 
-/// A relay that ended now would take its knowledge of the gap with it. So it outlasts the shutdown
-/// timeout, unless it was asked to stop.
-bool Relay::awaits_gap_record(Now now) {
-  if (!tenure_->handshake.gap().pending()) {
-    return false;
-  }
-  const bool late = shutdown_.timed_out(now.mono);
-  if ((late || shutdown_.checkpoint_timed_out(now.mono)) && !std::exchange(gap_wait_told_, true)) {
-    warn_of_unrecorded_gap("the relay stays until it can write the checkpoint");
-  }
-  return !late || !shutdown_.requested();
-}
-
 /// Waiting does not mend a sink or store that has failed for good.
 void Relay::give_up_gap_record() {
   if (stopping() && tenure_->handshake.gap().pending()) {
-    warn_of_unrecorded_gap("the checkpoint cannot be written");
     tenure_->handshake.gap().cancel();
     replacement_.checkpoint_failed();
   }
-}
-
-void Relay::warn_of_unrecorded_gap(const std::string& why) {
-  observer_.on_slot_verdict(
-      false, {gap_warning(why + ": the gap in the slot could not be recorded so far, so the next "
-                                "start may not notice the gap; note the range in the error above, "
-                                "and resend its rows (docs/manual/troubleshooting.md, "
-                                "\"Lost slot\")")});
 }
 
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
@@ -672,7 +649,7 @@ void Relay::finish_or_stop(Now now) {
 }
 
 /// Before the last status: exactly this position is written down, so that after a clean stop a slot
-/// that was advanced shows. With no broker at hand the reservation ahead of it has to do.
+/// that was advanced shows. With no broker at hand it is enough that no event will come again.
 bool Relay::position_settled(Now now) {
   const Lsn flushed = tenure_->handshake.position();
   if (!tenure_->confirmer.confirms() || !shutdown_.drains()) {
@@ -688,7 +665,7 @@ bool Relay::position_settled(Now now) {
       !tenure_->handshake.recovers_rows()) {
     return false;
   }
-  if (open && checkpoints_.settled_at(flushed)) {
+  if (open && tenure_->handshake.is_saved()) {
     return true;
   }
   const bool late = shutdown_.checkpoint_timed_out(now.mono);
@@ -697,7 +674,11 @@ bool Relay::position_settled(Now now) {
     tenure_->handshake.save(SaveMode::exact, now);
   }
   const bool may_come = open && sink_.healthy() && !late;
-  return confirmable() >= tenure_->tracker.flushed_lsn() && !may_come;
+  const Lsn flushed_rows = tenure_->tracker.flushed_lsn();
+  // The next stream begins at the position of the receipts.
+  const bool repeats_nothing = open && !transactional_ && !source_.traits().gives_older_rows &&
+                               (confirmable() >= tenure_->events_end || receipts().in_use());
+  return (repeats_nothing || confirmable() >= flushed_rows) && !may_come;
 }
 
 void Relay::send_status_if_due(Now now) {
@@ -754,8 +735,8 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
     return now.mono;
   }
   std::optional<MonoTime> due = earliest(sink_.deadline(), replacement_.deadline());
-  const bool outlasts_timeout = tenure_->handshake.gap().pending() || replacement_.pending();
-  if (!outlasts_timeout || !shutdown_.timed_out(now.mono)) {
+  due = earliest(due, tenure_->handshake.save_deadline());
+  if (!replacement_.pending() || !shutdown_.timed_out(now.mono)) {
     due = earliest(due, shutdown_.deadline());
   }
   if (receipt_store_ != nullptr) {
@@ -874,10 +855,7 @@ void Relay::serve_peers(Now now) {
 void Relay::lose_source(Error error, Now now) {
   error = on_side(ErrorSide::database, std::move(error));
   pending_.held = false;
-  // Hold the slot until its gap is recorded, or a standby would take it and see no gap.
-  if (!tenure_->handshake.link_up() || !tenure_->handshake.gap().pending()) {
-    source_.close();
-  }
+  source_.close();
   tenure_->handshake.link_lost();
   tenure_->tracker.link_lost();
   if (const Action action = rule_.decide(error, Side::source); action != Action::retry) {

@@ -121,9 +121,7 @@ class Relay {
   void enter(Phase phase);
   void stop_with(Error error, Now now);
   void serve_replacement(Now now);
-  bool awaits_gap_record(Now now);
   void give_up_gap_record();
-  void warn_of_unrecorded_gap(const std::string& why);
   bool abandon_part(Now now);
   void finish_or_stop(Now now);
   void lose_source(Error error, Now now);
@@ -197,7 +195,6 @@ class Relay {
   bool opened_ = false;
   bool paused_here_ = false;
   bool paused_for_all_ = false;
-  bool gap_wait_told_ = false;
   PendingChange pending_;
   Backoff backoff_;
   MonoTime retry_at_{};

@@ -10,6 +10,7 @@
 #include "core/ports/observer.h"
 #include "core/ports/sink.h"
 #include "core/ports/source.h"
+#include "core/ports/write_pace.h"
 #include "core/relay/slot_judge.h"
 #include "core/route/record_mapper.h"
 
@@ -52,6 +53,8 @@ struct RelayOptions {
   std::uint64_t in_flight_bytes_max = 5 * 1024 * 1024;
   std::chrono::milliseconds status_interval{5'000};
   std::chrono::milliseconds confirm_interval{5};
+  /// Without receipts; with them a checkpoint follows their position.
+  WritePace checkpoint_pace = WritePace(SourceConfig());
   std::chrono::milliseconds reconnect_first{100};
   std::chrono::milliseconds reconnect_max{10'000};
   std::chrono::milliseconds shutdown_timeout{30'000};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "base/timestamp_text.h"
 #include "core/checkpoint/recovery_progress.h"
 #include "core/model/remedy.h"
@@ -70,6 +71,22 @@ Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& 
   return {};
 }
 
+Result<> check_same_hosts(const SlotIdentity& identity, const StoredPosition& stored) {
+  const std::vector<std::string>& former = stored.identity.hosts;
+  if (former.empty() || identity.hosts.empty() ||
+      std::ranges::find_first_of(former, identity.hosts) != former.end()) {
+    return {};
+  }
+  return fail(with_gap(
+      {ErrorKind::fatal,
+       named(identity) + " was last read at " + join(former, ", ") + ", and is lost at " +
+           join(identity.hosts, ", ") +
+           ", which may be a copy of that server; nothing is sent, and the checkpoint is unchanged",
+       "if this server replaces the former one, run \"outrider repair\"; if it is a copy, give it "
+       "a destination of its own, and only then run \"outrider adopt\"",
+       "OTHER_HOSTS"}));
+}
+
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
                       SinkKind sink) {
   OUTRIDER_TRY(check_same_cluster(identity, stored, sink));
@@ -117,11 +134,12 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
                 "create it with \"outrider init --apply\", or set delivery.witness: true",
                 "SLOT_MISSING");
   }
+  if (used) OUTRIDER_TRY(judge_server(identity, wal_end, *stored, policy.sink));
+  if (stored) OUTRIDER_TRY(check_same_hosts(identity, *stored));
   if (!used) {
     verdict.adopted = true;
     return verdict;
   }
-  OUTRIDER_TRY(judge_server(identity, wal_end, *stored, policy.sink));
   const Lsn earlier = unrecovered_from(*stored);
   const std::string gap = between(earlier.is_valid() ? earlier : stored->flushed, wal_end);
   const Error lost = with_lost_slot(
@@ -167,6 +185,7 @@ Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamSta
         transient(promotion_warning(identity, start.slot_confirmed_lsn, *stored, policy.sink)));
   }
   if (const Lsn from = unrecovered_from(*stored); from.is_valid()) {
+    OUTRIDER_TRY(check_same_hosts(identity, *stored));
     const Error lost = with_lost_slot(
         {ErrorKind::fatal, named(identity) + " was lost, and its rows are not all recovered",
          lost_slot_hint(), "SLOT_RECREATED"},
@@ -195,6 +214,7 @@ Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamSta
         "unless somebody else moved the slot, and the clean-up keeps the present rows"));
     return verdict;
   }
+  OUTRIDER_TRY(check_same_hosts(identity, *stored));
   const bool made_anew = start.slot_restart_lsn > stored->point.lsn;
   const std::string what =
       promoted && !from_primary
@@ -211,8 +231,7 @@ Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamSta
   return verdict;
 }
 
-/// The loss of a stream that lacks undelivered commits, although its slot has not moved. The
-/// checkpoint's margin does not count, because the slot was never confirmed into it.
+/// The loss of a stream that lacks undelivered commits, although its slot has not moved.
 Trouble skipped_commits(const SlotIdentity& identity, const StreamStart& start,
                         const std::optional<StoredPosition>& stored, const SlotPolicy& policy) {
   const bool is_used = stored && stored->point.snapshot != kSnapshotPending;

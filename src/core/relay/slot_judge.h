@@ -53,6 +53,10 @@ Result<Error> tolerate_loss(const Error& loss, OnSlotLost policy);
 Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& stored,
                             SinkKind sink);
 
+/// For a slot that is not sound. Fails if the checkpoint was written through other hosts, since the
+/// server may then be a copy whose original is still in use.
+Result<> check_same_hosts(const SlotIdentity& identity, const StoredPosition& stored);
+
 /// Fails for a position of another server, or of a history that this server does not have.
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
                       SinkKind sink);
@@ -62,7 +66,7 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
                                        const std::optional<StoredPosition>& stored,
                                        const SlotPolicy& policy);
 
-/// The checkpoint as the judge should see it when the receipts hold the `exact` position beyond
+/// A witness of record 1 as the judge should see it when the receipts hold the `exact` position beyond
 /// which no relay has confirmed the slot.
 std::optional<StoredPosition> without_margin(std::optional<StoredPosition> stored,
                                              std::optional<Lsn> exact);

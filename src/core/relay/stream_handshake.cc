@@ -11,16 +11,17 @@
 
 namespace outrider {
 
-StreamHandshake::StreamHandshake(const SlotPolicy& policy, const RelayPorts& ports,
+StreamHandshake::StreamHandshake(const RelayOptions& options, const RelayPorts& ports,
                                  AckTracker& tracker)
-    : policy_(policy),
+    : policy_(options.slot),
       ports_(ports),
       slot_(ports.source.handshake()),
       tables_(ports.table_recovery),
       tracker_(tracker),
       gap_(ports.checkpoints),
       receipts_(ports.receipts, tracker, history_),
-      rule_(policy, ports.sink.transactional() != nullptr) {}
+      rule_(policy_, ports.sink.transactional() != nullptr),
+      pacer_(options.checkpoint_pace) {}
 
 void StreamHandshake::reconnect(Now now) {
   if (slot_ != nullptr) {
@@ -162,21 +163,9 @@ Result<> StreamHandshake::replace_slot(Now now) {
 bool StreamHandshake::record_missing_slot(Now now) {
   const bool is_lost = !slot_->on_standby_server() || slot_->invalidation();
   if (policy_.witness && is_lost && !gap_.pending() && !gap_.done()) {
-    gap_.begin(ports_.source.identity(), Lsn{}, now);
+    gap_.begin(ports_.source.identity(), now);
   }
   return !gap_.pending();
-}
-
-void StreamHandshake::source_failed(const Error& error, Now now) {
-  const bool slot_gone = error.cause == ErrorCause::slot_lost;
-  // A transactional sink's checkpoint has no margin, and reloading it would abort the records in
-  // flight, of which the server may have no copy now.
-  const bool exact = ever_streamed_ && ports_.sink.transactional() != nullptr;
-  const SlotIdentity& identity = ever_streamed_ ? joined_identity_ : ports_.source.identity();
-  if (!slot_gone || exact || !policy_.witness || identity.slot.empty() || gap_.pending()) {
-    return;
-  }
-  record_gap(now);
 }
 
 void StreamHandshake::record_gap(Now now) {
@@ -185,9 +174,8 @@ void StreamHandshake::record_gap(Now now) {
   if (const auto stored = ports_.checkpoints.loaded(); stored && identity.slot.empty()) {
     identity = stored->identity;
   }
-  const bool knows_more = ever_streamed_ && ports_.sink.transactional() == nullptr;
   ports_.checkpoints.open(identity, now);
-  gap_.begin(identity, knows_more ? position() : Lsn{}, now);
+  gap_.begin(identity, now);
 }
 
 std::optional<StoredPosition> StreamHandshake::known_position() const {
@@ -392,6 +380,10 @@ Result<SlotVerdict> StreamHandshake::judge_or_recover(const std::optional<Stored
     exact->flushed = std::max(
         {exact->flushed, receipts_.loaded_position(), ever_streamed_ ? position() : Lsn()});
   }
+  // A copy's new slot can be below the checkpoint of a busier original, but not below the receipts.
+  if (stored && start_.stored_slot_lsn() > receipts_.exact_position().value_or(Lsn::max())) {
+    OUTRIDER_TRY(check_same_hosts(identity, *stored));
+  }
   RecoveryRule::Decision decision;
   if (tables_ != nullptr && !ever_streamed_ && !has_new_slot_) {
     OUTRIDER_TRY(decision, rule_.decide({identity, start_, exact, fork, receipts_.loaded_position(),
@@ -413,9 +405,6 @@ Result<SlotVerdict> StreamHandshake::judge_or_recover(const std::optional<Stored
 
 Result<> StreamHandshake::validate_slot(std::optional<StoredPosition>& stored, Now now) {
   Result<SlotVerdict> judged = judge_or_recover(stored, now);
-  // The loaded checkpoint shows the gap, but a later one of this relay may still be in flight, and
-  // its margin would hide the gap from the next start.
-  if (!judged && ever_streamed_) source_failed(judged.error(), now);
   // A slot that was replaced while the broker was down has its gap only in the receipts so far.
   if (!judged && judged.error().cause == ErrorCause::slot_lost && receipts_.slot_was_lost()) {
     record_missing_slot(now);
@@ -456,8 +445,8 @@ Result<> StreamHandshake::validate_slot(std::optional<StoredPosition>& stored, N
 
 /// Returns the position before which a slot that has fallen behind need not be replayed. The
 /// receipts share the server's history, so a restore takes their position back too. The checkpoint
-/// has to agree, since a dump may have brought receipts from another copy of the server. While a
-/// gap is open, the replay may hold the only copy of its events.
+/// has to agree or be of the same process, since a dump may have brought receipts from another copy
+/// of the server. While a gap is open, the replay may hold the only copy of its events.
 Lsn StreamHandshake::delivered_before(const std::optional<StoredPosition>& stored) const {
   const Lsn receipted = receipts_.position_of_same_selection();
   if (ports_.sink.transactional() != nullptr || !stored || stored->exactly_once ||
@@ -466,7 +455,8 @@ Lsn StreamHandshake::delivered_before(const std::optional<StoredPosition>& store
     return {};
   }
   if (slot_ == nullptr || slot_->has_open_gap(*stored)) return {};
-  return receipted <= stored->point.lsn ? receipted : stored->flushed;
+  const bool agrees = receipted <= stored->point.lsn || receipts_.is_of_one_writer();
+  return agrees ? receipted : stored->flushed;
 }
 
 Result<StreamHandshake::Joined> StreamHandshake::join(Now now) {
@@ -498,7 +488,7 @@ Result<StreamHandshake::Joined> StreamHandshake::join(Now now) {
       ports_.letter_writer->forget_stores();
     }
   }
-  OUTRIDER_TRY(start_tracker(now));
+  OUTRIDER_TRY(start_tracker());
   Joined joined{first, std::nullopt, 0, orphans_records};
   if (fresh_ && stored && stored->exactly_once) {
     OUTRIDER_TRY(apply(*stored, joined));
@@ -511,14 +501,20 @@ Result<StreamHandshake::Joined> StreamHandshake::join(Now now) {
   joined_at_ = now.mono;
   joined_identity_ = source.identity();
   if (first) tenure_ = ports_.checkpoints.tenure();
+  begin_checkpoints(stored, now);
+  return joined;
+}
+
+void StreamHandshake::begin_checkpoints(const std::optional<StoredPosition>& stored, Now now) {
   // Pass the table snapshot's progress to the checkpoint store before any row is read: after a
   // restart, a checkpoint without that progress would mean that the snapshot is complete. The
   // checkpoint's LSN must not predate the slot.
   const Lsn own = note_position(now);
-  if (!flushed_point().snapshot.empty() || (stored && !stored->point.snapshot.empty())) {
-    ports_.checkpoints.save(own, SaveMode::lazy, now);
-  }
-  return joined;
+  const bool reads_tables =
+      !flushed_point().snapshot.empty() || (stored && !stored->point.snapshot.empty());
+  if (reads_tables) ports_.checkpoints.save(own, SaveMode::lazy, now);
+  const bool has_floor = stored && !reads_tables && ports_.sink.transactional() == nullptr;
+  pacer_.stream_joined(has_floor ? std::min(stored->flushed, start_.server_wal_end) : Lsn());
 }
 
 void StreamHandshake::resume(Now now) {
@@ -532,13 +528,8 @@ void StreamHandshake::resume(Now now) {
   }
 }
 
-Result<> StreamHandshake::start_tracker(Now now) {
-  if (auto started =
-          tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name);
-      !started) {
-    if (policy_.witness) gap_.begin(ports_.source.identity(), position(), now);
-    return started;
-  }
+Result<> StreamHandshake::start_tracker() {
+  OUTRIDER_TRY(tracker_.stream_started(start_.confirmed_flush_lsn, words_of(policy_.sink).name));
   // Fail if our position is beyond the server's WAL: the stream would silently deliver nothing.
   if (start_.server_wal_end.is_valid() && tracker_.flushed_lsn() > start_.server_wal_end) {
     return fail(ErrorKind::fatal,
@@ -597,12 +588,23 @@ void StreamHandshake::remove_retried(Now now) {
 void StreamHandshake::save(SaveMode mode, Now now) {
   OUTRIDER_CHECK(state_ == State::open && joined_, "a checkpoint follows the slot's validation");
   Lsn lsn = note_position(now);
-  // An older release may rewrite this checkpoint to record a gap. If that were beyond the receipts,
-  // it would look as if that release had sent rows.
-  if (mode == SaveMode::lazy && ports_.sink.transactional() == nullptr) {
-    lsn = std::min(lsn, std::max(receipts_.durable(), slot_at_start_));
-  }
+  const bool is_lazy = mode == SaveMode::lazy && ports_.sink.transactional() == nullptr;
+  if (is_lazy) lsn = std::min(lsn, std::max(receipts_.durable(), slot_at_start_));
+  // A snapshot's progress has to go with its position.
+  const bool is_paced = is_lazy && paces_checkpoints() && !ports_.source.traits().gives_older_rows;
+  lsn = pacer_.choose({lsn, receipts_.flushed_events()}, !is_paced, now.mono);
   ports_.checkpoints.save(lsn, mode, now);
+}
+
+/// Receipts and transactions have a pace of their own, which the checkpoint follows.
+bool StreamHandshake::paces_checkpoints() const {
+  return !receipts_.in_use() && ports_.sink.transactional() == nullptr &&
+         ports_.checkpoints.durable() != Lsn::max();
+}
+
+std::optional<MonoTime> StreamHandshake::save_deadline() const {
+  if (!ready() || !paces_checkpoints()) return std::nullopt;
+  return pacer_.due({position(), receipts_.flushed_events()});
 }
 
 void StreamHandshake::save_receipts(SaveMode mode) {
@@ -637,6 +639,10 @@ Lsn StreamHandshake::note_position(Now now) {
 void StreamHandshake::note_catalog(Now now) {
   if (slot_ == nullptr || !ready()) return;
   ports_.checkpoints.note_catalog(slot_->catalog(), now);
+  // Without a first checkpoint, nothing would show that an idle slot was replaced after a crash.
+  if (!pacer_.has_chosen() && !ports_.checkpoints.loaded() && !slot_->catalog().empty()) {
+    save(SaveMode::lazy, now);
+  }
   if (!slot_->has_unstored_gaps()) return;
   if (ports_.checkpoints.persist_catalog()) {
     slot_->gaps_stored();

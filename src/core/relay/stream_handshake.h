@@ -15,12 +15,13 @@
 #include "core/relay/recovery_rule.h"
 #include "core/relay/relay_parts.h"
 #include "core/relay/wal_history.h"
+#include "core/relay/witness_pacer.h"
 
 namespace outrider {
 
 class StreamHandshake {
  public:
-  StreamHandshake(const SlotPolicy& policy, const RelayPorts& ports, AckTracker& tracker);
+  StreamHandshake(const RelayOptions& options, const RelayPorts& ports, AckTracker& tracker);
 
   // When a replication stream starts, the relay calls the following functions in order.
 
@@ -56,10 +57,8 @@ class StreamHandshake {
   void resume(Now now);
 
   void link_lost();
-  /// Begins to record a gap if this error of the source means that the slot is gone.
-  void source_failed(const Error& error, Now now);
-  /// Loads the checkpoint and records the gap in it. Under exactly once that aborts the records in
-  /// flight.
+  /// Loads the checkpoint, for a note about the lost slot. Under exactly once that aborts the
+  /// records in flight.
   void record_gap(Now now);
   /// This relay's own position, or else the checkpoint if it is loaded.
   std::optional<StoredPosition> known_position() const;
@@ -93,6 +92,10 @@ class StreamHandshake {
 
   /// Schedules a checkpoint write at the flushed LSN, up to which all rows are delivered.
   void save(SaveMode mode, Now now);
+  /// When save() has to be called again, although nothing else happens.
+  std::optional<MonoTime> save_deadline() const;
+  /// Whether the checkpoint of a stop is durable.
+  bool is_saved() const { return ports_.checkpoints.settled_at(pacer_.raised(position())); }
   ReceiptLedger& receipts() { return receipts_; }
   const ReceiptLedger& receipts() const { return receipts_; }
   /// Schedules the receipts of the settled rows, and their position once the slot is validated.
@@ -138,11 +141,13 @@ class StreamHandshake {
   bool checkpoint_before_slot(const std::optional<StoredPosition>& stored,
                               const SlotVerdict& verdict, Now now);
   bool record_missing_slot(Now now);
-  Result<> start_tracker(Now now);
+  Result<> start_tracker();
   Result<> apply(const StoredPosition& stored, Joined& joined);
   Result<> checked(Result<> result, Now now);
   void remove_retried(Now now);
+  bool paces_checkpoints() const;
   Lsn note_position(Now now);
+  void begin_checkpoints(const std::optional<StoredPosition>& stored, Now now);
   ResumePoint flushed_point() const { return written({tracker_.flushed_lsn(), {}, 0, 0}); }
   std::chrono::microseconds clock_ahead() const;
   void report(const SlotVerdict& verdict);
@@ -174,6 +179,7 @@ class StreamHandshake {
   WalHistory history_;
   ReceiptLedger receipts_;
   RecoveryRule rule_;
+  WitnessPacer pacer_;
   ResumePoint resumed_;
 };
 

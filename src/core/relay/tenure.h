@@ -17,7 +17,7 @@ namespace outrider {
 struct Tenure {
   Tenure(const RelayOptions& options, const RelayPorts& ports, RelayCounters& counters,
          Traffic& traffic)
-      : handshake(options.slot, ports, tracker),
+      : handshake(options, ports, tracker),
         publisher(options, ports, tracker, handshake, counters, traffic),
         handler(ports, tracker, handshake, publisher, counters, traffic),
         confirmer(options) {}

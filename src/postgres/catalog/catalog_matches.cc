@@ -104,7 +104,7 @@ Findings find_match_changes(const std::optional<CatalogFacts>& good,
 Findings find_unrecorded_returns(const CatalogCheckpoint& before, const CatalogFacts& seen,
                                  const CatalogRules& rules) {
   Findings found;
-  // The checkpoints of releases up to 0.3.0 list no memberships.
+  // A check that lists no membership at all shows nothing about a single one.
   if (rules.plugin != Plugin::pgoutput || !has_trace(before.traces, TraceKind::membership)) {
     return found;
   }

@@ -1,25 +1,42 @@
 #include "postgres/catalog/catalog_state.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <vector>
 
+#include "base/json.h"
 #include "base/parse_number.h"
 #include "base/text.h"
+#include "core/checkpoint/nested_json.h"
 
 namespace outrider {
 namespace {
 
-/// Releases up to 0.3.0 ignore the fields from this one on.
-constexpr std::size_t kGapsField = 7;
-constexpr std::size_t kSlotField = 10;
 /// The year 2255, before which a time fits every clock.
 constexpr std::int64_t kCheckTimeMsMax = 9'000'000'000'000;
 
 std::int64_t take_check_time(std::string_view text) {
   const std::int64_t time_ms = parse_number(text).value_or(0);
   return time_ms > 0 && time_ms <= kCheckTimeMsMax ? time_ms : 0;
+}
+
+std::optional<CatalogCheckpoint> take_stored_check(const JsonDom& json) {
+  const std::optional<Lsn> since = Lsn::parse(json["recorded_since"].text());
+  const std::optional<Lsn> seen_at = Lsn::parse(json["lsn"].text());
+  const auto xid = parse_number<std::uint32_t>(json["xid"].text());
+  CatalogCheckpoint check;
+  check.bookmark = json["bookmark"].text();
+  if (!since || !seen_at || !xid ||
+      check.bookmark.find_first_not_of("0123456789:,/.") != std::string::npos) {
+    return std::nullopt;
+  }
+  for (const JsonDom& trace : json["traces"].elements()) check.traces.insert(trace.text());
+  check.traces.erase("");
+  check.recorded_since = *since;
+  check.lsn = *seen_at;
+  check.xid = *xid;
+  check.time_ms = take_check_time(json["time_ms"].text());
+  check.confirmed_ms = take_check_time(json["confirmed_ms"].text());
+  return check;
 }
 
 }  // namespace
@@ -38,50 +55,36 @@ bool has_trace(const Traces& traces, TraceKind kind, const Traces& other) {
 }
 
 std::string CatalogState::encode() const {
-  const std::string only_gaps = gaps.empty() ? "" : std::string(kGapsField, ';') + gaps;
-  if (identity.empty()) return with_slot(only_gaps, slot);
-  if (!checkpoint) return with_slot(identity + only_gaps, slot) + '@' + coverage.encode();
-  const CatalogCheckpoint& at = *checkpoint;
-  std::string text = fmt::format("{};{};{};{};{};{};{};{}", identity, join(at.traces, ","),
-                                 at.recorded_since.to_string(), at.bookmark, at.lsn.to_string(),
-                                 at.xid, coverage.encode_premises(), gaps);
-  if (at.time_ms != 0 || at.confirmed_ms != 0) {
-    text += fmt::format(";{};{}", at.time_ms, at.confirmed_ms);
+  JsonWriter json;
+  json.open_object();
+  if (!identity.empty()) json.name("identity").text(identity);
+  if (!identity.empty() && checkpoint) {
+    const CatalogCheckpoint& at = *checkpoint;
+    json.name("check").open_object().name("lsn").text(at.lsn.to_string());
+    json.name("xid").number(std::uint64_t{at.xid});
+    json.name("time_ms").number(at.time_ms).name("confirmed_ms").number(at.confirmed_ms);
+    json.name("recorded_since").text(at.recorded_since.to_string());
+    json.name("bookmark").text(at.bookmark).name("traces").open_array();
+    for (const std::string& trace : at.traces) json.text(trace);
+    json.close_array().close_object();
   }
-  return with_slot(text, slot) + '@' + coverage.encode();
-}
-
-std::string CatalogState::with_slot(std::string_view text, std::string_view value) {
-  const std::string_view head = text.substr(0, text.find('@'));
-  std::vector<std::string_view> fields = split_at(head, ';');
-  fields.resize(std::max(fields.size(), kSlotField + 1));
-  fields[kSlotField] = value;
-  std::string joined;
-  for (const std::string_view field : fields) joined.append(field).append(";");
-  return joined.erase(joined.find_last_not_of(';') + 1).append(text.substr(head.size()));
+  if (!identity.empty()) json.name("coverage").text(coverage.encode());
+  if (!identity.empty()) json.name("premises").text(coverage.encode_premises());
+  write_nested(json, "gaps", gaps);
+  if (!slot_kind.empty()) json.name("slot_kind").text(slot_kind);
+  if (!slot_note.empty()) json.name("slot_note").text(slot_note);
+  return json.close_object().json() == "{}" ? "" : json.json();
 }
 
 CatalogState CatalogState::decode(std::string_view text) {
-  const std::string_view head = text.substr(0, text.find('@'));
-  const std::vector<std::string_view> fields = split_at(head, ';');
-  const std::string_view coverage = text.substr(std::min(head.size() + 1, text.size()));
-  CatalogState state{std::string(head.substr(0, head.find(';'))), std::nullopt,
-                     Coverage::decode(coverage, "")};
-  if (fields.size() > kGapsField) state.gaps = fields[kGapsField];
-  if (fields.size() > kSlotField) state.slot = fields[kSlotField];
-  if (fields.size() < 6 || fields[3].find_first_not_of("0123456789:,/.") != std::string::npos) {
-    return state;
-  }
-  const std::optional<Lsn> since = Lsn::parse(fields[2]);
-  const std::optional<Lsn> seen_at = Lsn::parse(fields[4]);
-  if (const auto xid = parse_number<std::uint32_t>(fields[5]); since && seen_at && xid) {
-    state.checkpoint = {parse_traces(fields[1]), *since, std::string(fields[3]), *seen_at, *xid};
-    if (fields.size() > 6) state.coverage = Coverage::decode(coverage, fields[6]);
-    if (fields.size() > kGapsField + 2) {
-      state.checkpoint->time_ms = take_check_time(fields[kGapsField + 1]);
-      state.checkpoint->confirmed_ms = take_check_time(fields[kGapsField + 2]);
-    }
-  }
+  const JsonDom json = JsonDom::parse(text).value_or(JsonDom());
+  CatalogState state;
+  state.identity = json["identity"].text();
+  state.checkpoint = take_stored_check(json["check"]);
+  state.coverage = Coverage::decode(json["coverage"].text(), json["premises"].text());
+  state.gaps = read_nested(text, "gaps");
+  state.slot_kind = json["slot_kind"].text();
+  state.slot_note = json["slot_note"].text();
   return state;
 }
 

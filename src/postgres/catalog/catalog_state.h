@@ -89,15 +89,14 @@ struct CatalogState {
   std::string identity;
   std::optional<CatalogCheckpoint> checkpoint;
   Coverage coverage;
-  std::string gaps = {};  ///< GapBook::encode(). Releases up to 0.3.0 ignore it.
-  std::string slot = {};  ///< See LostSlot. Releases up to 0.4.0 ignore it.
+  std::string gaps = {};       ///< GapBook::encode().
+  std::string slot_kind = {};  ///< See LostSlot, as for the note.
+  std::string slot_note = {};
 
-  /// Serialises the state for the checkpoint. The text is empty until a catalog check has
-  /// succeeded, a gap was opened or `slot` is set.
+  /// Serialises the state as a JSON object for the checkpoint. The text is empty until a catalog
+  /// check has succeeded, a gap was opened or something is known of the slot.
   std::string encode() const;
   static CatalogState decode(std::string_view text);
-  /// Returns a serialised state with another value of `slot`, and all else as it is.
-  static std::string with_slot(std::string_view text, std::string_view value);
   /// Returns true if this state equals `before`, ignoring when each catalog check ran.
   bool renews(CatalogState before) const;
   /// Whether the rows of the table with this OID reached the stream at the last check.

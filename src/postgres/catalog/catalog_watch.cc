@@ -430,7 +430,7 @@ void CatalogWatch::encode() const {
   CatalogState stored = state_;
   stored.gaps = gaps_.encode();
   // A pipeline of logical messages alone never checks the catalog.
-  if (!stored.identity.empty() || rule_.empty()) stored.slot = stream_.slot_kind;
+  if (!stored.identity.empty() || rule_.empty()) stored.slot_kind = stream_.slot_kind;
   seen_ = stored.encode();
   encoded_revision_ = gaps_.revision();
 }

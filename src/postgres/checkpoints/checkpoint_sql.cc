@@ -43,9 +43,11 @@ SET writer = excluded.writer, checkpoint = excluded.checkpoint, revision = )",
 }
 
 Result<std::optional<StoredPosition>> decode_checkpoint(const std::optional<std::string>& record,
-                                                        const SlotIdentity& slot) {
+                                                        const SlotIdentity& slot,
+                                                        std::int64_t revision) {
   if (!record) return std::nullopt;
-  Result<StoredPosition> decoded = decode_position(*record, slot);
+  Result<StoredPosition> decoded =
+      decode_position(*record, slot, static_cast<std::uint64_t>(revision));
   if (decoded) return std::move(*decoded);
   decoded.error().hint =
       "use the version of Outrider that wrote it, or run \"outrider forget-position\"";
@@ -166,9 +168,10 @@ Result<LoadedCheckpoint> take_loaded_checkpoint(const QueryResult& rows, const S
                                                 std::string_view source_name) {
   LoadedCheckpoint loaded;
   if (rows.rows.empty()) return loaded;
-  OUTRIDER_TRY(loaded.stored, decode_checkpoint(rows.value(0, "checkpoint"), slot));
+  const std::int64_t revision = rows.number(0, "revision").value_or(0);
+  OUTRIDER_TRY(loaded.stored, decode_checkpoint(rows.value(0, "checkpoint"), slot, revision));
   if (rows.text(0, "source_name") == source_name) {
-    loaded.revision = {rows.text(0, "writer"), rows.number(0, "revision").value_or(0)};
+    loaded.revision = {rows.text(0, "writer"), revision};
   } else if (loaded.stored && !slot.system_id.empty() &&
              loaded.stored->identity.system_id != slot.system_id) {
     loaded.stored.reset();

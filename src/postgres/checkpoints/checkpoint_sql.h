@@ -18,6 +18,10 @@
 namespace outrider {
 
 bool uses_checkpoint_table(const PipelineConfig& config);
+/// Whether that table is in the source database, so that each checkpoint is WAL for the slot.
+inline bool has_checkpoints_in_source(const PipelineConfig& config) {
+  return uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty();
+}
 /// The connection string of the database that holds the checkpoint table.
 const SecretText& checkpoint_dsn(const PipelineConfig& config);
 const char* checkpoint_dsn_name(const PipelineConfig& config);

@@ -13,10 +13,6 @@
 namespace outrider {
 namespace {
 
-/// This much WAL since the last checkpoint write shows that other sessions are writing: the
-/// checkpoint write alone cannot generate so much, even with full-page images.
-constexpr std::uint64_t kForeignWalBytes = std::uint64_t{1} << 20U;
-
 ConnectionOptions checkpoint_connection(const PipelineConfig& config, const DsnProvider& dsn) {
   ConnectionOptions options =
       SideConnection::options_for(SideConnection::Purpose::checkpoints, config.source, dsn);
@@ -38,7 +34,7 @@ class CheckpointTable final : public DrivenCheckpointStore {
   std::optional<StoredPosition> loaded() const override { return loaded_.stored; }
   void note_snapshot(const std::string& snapshot, Now now) override;
   void note_catalog(std::string_view catalog, Now now) override;
-  bool persist_catalog() override { return durable().is_valid() && !use_.book.is_held(); }
+  bool persist_catalog() override { return !use_.book.is_held(); }
   void note_receipts_from(Lsn lsn) override { receipts_from_ = lsn; }
   void save(Lsn lsn, SaveMode mode, Now now) override;
   Lsn durable() const override { return use_.book.limit(); }
@@ -61,7 +57,6 @@ class CheckpointTable final : public DrivenCheckpointStore {
     State state = State::closed;
     SlotIdentity identity;
     WitnessBook book;
-    Lsn flushed_written;
     bool is_signed = false;
     std::optional<MonoTime> pending_since;
   };
@@ -113,12 +108,10 @@ void CheckpointTable::note_snapshot(const std::string& snapshot, Now /*now*/) {
   use_.book.changed();
 }
 
-// `catalog` includes the server's WAL position, which our own checkpoint writes advance. If only
-// that position changed and the server is idle, do not write, or each write would cause the next.
+// `catalog` includes the server's WAL position, which our own writes advance. If only that has
+// changed, it waits for the next position, or each write would cause the next.
 void CheckpointTable::note_catalog(std::string_view catalog, Now /*now*/) {
   if (catalog == catalog_) return;
-  const bool busy = bytes_between(use_.flushed_written, use_.book.wanted()) >= kForeignWalBytes;
-  if (busy) use_.book.changed();
   if (!CatalogState::decode(catalog).renews(CatalogState::decode(catalog_))) use_.book.hold();
   catalog_ = catalog;
 }
@@ -157,7 +150,7 @@ Result<> CheckpointTable::advance(Now now) {
   if (!is_open()) {
     return send(load_checkpoint_sql(use_.identity, source_name_), &CheckpointTable::on_loaded, now);
   }
-  const std::optional<Lsn> lsn = use_.book.due(now.mono, !snapshot_.empty());
+  const std::optional<Lsn> lsn = use_.book.due(now.mono);
   return lsn ? write(*lsn, now) : Result<>();
 }
 
@@ -169,13 +162,11 @@ Result<> CheckpointTable::send(const std::string& sql, OnRows on_rows, Now now) 
 }
 
 Result<> CheckpointTable::write(Lsn lsn, Now now) {
-  const Lsn flushed = use_.book.wanted();
   StoredPosition position{
-      use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, flushed, false, revision_.writer, catalog_};
+      use_.identity, {lsn, Lsn{}, 0, 0, snapshot_}, lsn, false, revision_.writer, catalog_};
   position.tenure = tenure();
   position.receipts_from = receipts_from_;
-  use_.book.written(lsn, now.mono);
-  use_.flushed_written = flushed;
+  use_.book.written(now.mono);
   use_.pending_since = use_.pending_since.value_or(now.mono);
   ++revision_.number;
   return send(write_checkpoint_sql(use_.identity, source_name_, encode_position(position, now.wall),
@@ -198,11 +189,7 @@ Result<> CheckpointTable::on_created(const QueryResult& /*rows*/, Now /*now*/) {
 
 Result<> CheckpointTable::on_loaded(const QueryResult& rows, Now /*now*/) {
   OUTRIDER_TRY(loaded_, take_loaded_checkpoint(rows, use_.identity, source_name_));
-  std::optional<StoredPosition>& stored = loaded_.stored;
-  // The revision tells the checkpoints of a release without tenures apart.
-  if (stored && stored->tenure == 0) {
-    stored->tenure = static_cast<std::uint64_t>(loaded_.revision.number);
-  }
+  const std::optional<StoredPosition>& stored = loaded_.stored;
   tenures_.loaded(stored);
   use_.is_signed = !stored || stored->writer == writer();
   use_.state = State::open;
@@ -237,7 +224,6 @@ Result<> CheckpointTable::on_failure(Error error, Now now) {
   // No load or write was pending, so there is nothing to retry or report.
   if (!loading && !use_.pending_since) return {};
   use_.book.lost();
-  use_.book.changed();
   if (runner_.note_failure(on_side(ErrorSide::checkpoints, error), now)) {
     note_({LogLevel::warn, "checkpoints: " + describe(error), {}});
   }

@@ -1,11 +1,10 @@
 // A CheckpointStore that uses a row of outrider.checkpoints, for sinks that cannot store one.
 //
 // It schedules writes with WitnessBook, like Kafka's store, uses its own session with
-// synchronous_commit=on, and creates the table if permitted. The stored LSN is far enough ahead to
-// cover the WAL that the write itself generates, so an idle pipeline stops writing. It runs on the
-// event loop thread; only libpq's DNS look-up blocks. drive() returns `configuration` errors while
-// opening, and a `transient` error if another relay has overwritten the checkpoint. Other errors
-// are retried with backoff and reported by trouble(). See docs/internals/design/checkpoints.md.
+// synchronous_commit=on, and creates the table if permitted. It runs on the event loop thread; only
+// libpq's DNS look-up blocks. drive() returns `configuration` errors while opening, and a
+// `transient` error if another relay has overwritten the checkpoint. Other errors are retried with
+// backoff and reported by trouble(). See docs/internals/design/checkpoints.md.
 #pragma once
 
 #include <memory>

@@ -359,7 +359,7 @@ Result<> OutboxCleaner::on_others(const QueryResult& rows, Now now) {
     return next_leaf(now);
   }
   // An idle pipeline with receipts takes its time to pass WAL without events.
-  const milliseconds idle = ReceiptPace::kIntervalMax * ReceiptPace::kIdleIntervalsMax;
+  const milliseconds idle = WritePace::kIntervalMax * WritePace::kIdleIntervalsMax;
   const bool may_idle = slot_->has_receipts() && mark_reached_ && !others_.behind(Lsn());
   if (!held_ && now.mono - marked_at_ < (may_idle ? kMarkPatience + idle : kMarkPatience)) {
     return pause(now, kMarkLook, &OutboxCleaner::ask_others);

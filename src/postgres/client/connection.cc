@@ -596,6 +596,20 @@ int Connection::backend_pid() const { return conn_ == nullptr ? 0 : PQbackendPID
 
 int Connection::server_version() const { return conn_ == nullptr ? 0 : PQserverVersion(conn_); }
 
+std::vector<std::string> Connection::hosts() const {
+  const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> all(PQconninfo(conn_),
+                                                                         &PQconninfoFree);
+  ConninfoParameters parameters;
+  for (const PQconninfoOption* each = all.get(); each != nullptr && each->keyword != nullptr;
+       ++each) {
+    if (each->val != nullptr && *each->val != '\0') parameters[each->keyword] = each->val;
+  }
+  std::set<std::string> addresses;
+  for (DsnHost& each : split_hosts(parameters)) addresses.insert(std::move(each.address));
+  if (addresses.empty() && conn_ != nullptr) addresses.insert(names().address);
+  return {addresses.begin(), addresses.end()};
+}
+
 ServerNames Connection::names() const {
   const char* port = conn_ == nullptr ? nullptr : PQport(conn_);
   return {port == nullptr || *port == '\0' ? host() : host() + ":" + port, options_.dsn_name};

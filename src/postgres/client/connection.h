@@ -142,6 +142,8 @@ class SqlConnection {
   virtual std::optional<MonoTime> deadline() const = 0;
   virtual int backend_pid() const = 0;
   virtual int server_version() const = 0;
+  /// All that the connection string and the environment name, as HOST:PORT.
+  virtual std::vector<std::string> hosts() const { return {}; }
   /// The convenient settings that this server lacks or refuses.
   virtual SettingNames missing_settings() const { return {}; }
 };
@@ -169,6 +171,7 @@ class Connection final : public SqlConnection {
   std::optional<MonoTime> deadline() const override;
   int backend_pid() const override;
   int server_version() const override;
+  std::vector<std::string> hosts() const override;
   SettingNames missing_settings() const override { return missing_settings_; }
   std::string host() const;
   /// The server's process is not the one that was named at login. Known with pin_settings only.

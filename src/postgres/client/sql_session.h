@@ -56,6 +56,8 @@ class SqlSession {
 
   int server_version() const { return connection_->server_version(); }
 
+  std::vector<std::string> hosts() const { return connection_->hosts(); }
+
   const SnapshotNotices& snapshot_notices() const { return connection_->snapshot_notices(); }
 
   /// Does nothing for so long, between two looks at something.

@@ -6,7 +6,6 @@
 
 #include "base/json.h"
 #include "base/parse_number.h"
-#include "base/text.h"
 #include "base/utf8.h"
 
 namespace outrider {
@@ -66,8 +65,7 @@ std::string StoredGaps::encode() const {
     json.name("gone").boolean(gap.rows_may_be_gone).name("accepted").boolean(gap.is_accepted);
     json.close_object();
   }
-  json.close_array().close_object();
-  return replace_all(replace_all(json.json(), ";", "\\u003b"), "@", "\\u0040");
+  return json.close_array().close_object().json();
 }
 
 StoredGaps StoredGaps::decode(std::string_view text) {

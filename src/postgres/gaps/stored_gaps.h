@@ -1,8 +1,7 @@
 // StoredGaps is the form in which a checkpoint holds the open gaps.
 //
-// It is one field of the catalog state (catalog_state.h): JSON without ';' and '@', which separate
-// those fields. A text that cannot be read stands for a possible gap, since it may have held one.
-// Pure.
+// It is a JSON object within the catalog state (catalog_state.h). A text that cannot be read stands
+// for a possible gap, since it may have held one. Pure.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 // LostSlot is what the receipts or the checkpoint know of a pipeline's slot that is gone.
 //
-// A checkpoint has the slot's kind, followed by ",lost" or ",replaced" from the beginning of a
+// A checkpoint has the slot's kind, and the note "lost" or "replaced" from the beginning of a
 // replacement until a relay streams again. `teardown` removes all of that. Pure.
 #pragma once
 
@@ -42,24 +42,21 @@ struct LostSlot {
     return slot;
   }
 
-  /// Takes the kind and the note from CatalogState::slot.
-  static LostSlot decode(const std::string& text) {
-    LostSlot slot{"", text.substr(0, text.find(','))};
-    if (text.ends_with(",lost")) slot.note = Note::lost;
-    if (text.ends_with(",replaced")) slot.note = Note::replaced;
-    return slot;
-  }
-
   static LostSlot of(const StoredPosition& stored) {
-    const LostSlot noted = decode(CatalogState::decode(stored.catalog).slot);
-    return {stored.identity.system_id, noted.kind, stored.identity.timeline, stored.flushed,
-            noted.note};
+    const CatalogState state = CatalogState::decode(stored.catalog);
+    LostSlot slot{stored.identity.system_id, state.slot_kind, stored.identity.timeline,
+                  stored.flushed};
+    if (state.slot_note == "lost") slot.note = Note::lost;
+    if (state.slot_note == "replaced") slot.note = Note::replaced;
+    return slot;
   }
 
   /// Returns a checkpoint's catalog text with this kind and note.
   std::string noted_in(const std::string& catalog) const {
-    if (note == Note::none) return CatalogState::with_slot(catalog, kind);
-    return CatalogState::with_slot(catalog, kind + (note == Note::lost ? ",lost" : ",replaced"));
+    CatalogState state = CatalogState::decode(catalog);
+    state.slot_kind = kind;
+    state.slot_note = note == Note::none ? "" : note == Note::lost ? "lost" : "replaced";
+    return state.encode();
   }
 
   bool has_wal2json() const { return kind.starts_with("wal2json"); }

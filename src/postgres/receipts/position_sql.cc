@@ -17,6 +17,7 @@ std::string load_position_sql(const std::string& slot, bool registers) {
                              quote_literal(slot) + ") ON CONFLICT DO NOTHING; ";
   return fmt::format(
       R"({insert}SELECT format, selection, system_id, timeline, position, slot_kind,
+  writers[1] AS writer,
   writers && '{{lost,replaced}}' AS was_lost,
   'replaced' = ANY (writers) AS was_replaced,
   (SELECT pg_catalog.substring(note, '^gaps (.*)')
@@ -45,6 +46,7 @@ Result<std::optional<StoredReceipts>> take_stored_receipts(const QueryResult& ro
     stored.position = Lsn::parse(rows.text(0, "position")).value_or(Lsn());
     stored.slot_was_lost = rows.is_true(0, "was_lost");
   }
+  stored.writer = rows.text(0, "writer");
   stored.predates_promotion =
       rows.number(0, "timeline").value_or(identity.timeline) != identity.timeline;
   stored.selection_differs = rows.number(0, "selection").value_or(selection) != selection;

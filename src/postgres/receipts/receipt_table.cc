@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "postgres/catalog/slot_notice.h"
+#include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_patterns.h"
@@ -43,7 +44,8 @@ ReceiptTable::ReceiptTable(EventLoop& loop, PipelineConfig config, const DsnProv
       slot_(slot),
       runner_(loop, SideConnection::Purpose::receipts, config_.source, dsn, connector),
       directory_(config_),
-      pace_(config_.source) {}
+      writes_per_position_(has_checkpoints_in_source(config_) ? 2 : 1),
+      pace_(config_.source, writes_per_position_) {}
 
 void ReceiptTable::open(const SlotIdentity& /*identity*/, Now now) {
   withdraw();
@@ -61,7 +63,7 @@ void ReceiptTable::claim(std::string_view writer, bool anew) {
   use_.identity = slot_->identity;
   use_.anew |= anew || use_.loaded.selection_differs;
   use_.durable = anew ? Lsn() : use_.loaded.position;
-  is_urgent_ = true;  // After a promotion, only a new position closes the checkpoint's margin.
+  is_urgent_ = true;  // The first position tells which server and timeline the receipts are of.
 }
 
 void ReceiptTable::withdraw() {
@@ -112,7 +114,7 @@ void ReceiptTable::refresh() {
   if (!directory_.is_refreshing()) directory_.begin_refresh(TableDirectory::Refresh::align);
 }
 
-ReceiptPace::Unwritten ReceiptTable::unwritten() const {
+WritePace::Unwritten ReceiptTable::unwritten() const {
   return {events_ - events_written_, has_unwritten(), bytes_between(use_.durable, use_.wanted),
           use_.awaited > use_.durable};
 }
@@ -288,7 +290,7 @@ Result<> ReceiptTable::on_written(const Answer& answer, Lsn position) {
   use_.durable = std::max(use_.durable, position);
   if (position.is_valid()) use_.holds_rows = false;
   const std::int64_t xid = rows.number(0, "xid").value_or(0);
-  if (xid != lone_xid_ + 1) ++server_activity_;
+  if (xid != lone_xid_ + writes_per_position_) ++server_activity_;
   lone_xid_ = rows.number(0, "oldest_xid") == xid ? xid : 0;
   recovered();
   return {};

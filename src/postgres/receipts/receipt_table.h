@@ -13,10 +13,10 @@
 #include <string>
 
 #include "core/ports/receipt_store.h"
+#include "core/ports/write_pace.h"
 #include "postgres/client/side_connection.h"
 #include "postgres/preflight/wal_context.h"
 #include "postgres/receipts/receipt_batch.h"
-#include "postgres/receipts/receipt_pace.h"
 #include "postgres/receipts/table_directory.h"
 
 namespace outrider {
@@ -91,7 +91,7 @@ class ReceiptTable final : public ReceiptStore {
 
   using OnRows = std::function<Result<>(const QueryResult&)>;
 
-  ReceiptPace::Unwritten unwritten() const;
+  WritePace::Unwritten unwritten() const;
   std::optional<MonoTime> work_due() const;
   Result<> advance(Now now);
   Result<> send(const std::string& sql, OnRows on_rows, Now now);
@@ -109,7 +109,8 @@ class ReceiptTable final : public ReceiptStore {
   const OpenedSlot* const slot_;
   SideConnection runner_;
   TableDirectory directory_;
-  ReceiptPace pace_;
+  const int writes_per_position_;  ///< A checkpoint in the source follows each position.
+  WritePace pace_;
   Use use_;
   EndedStream ended_;
 

@@ -430,6 +430,7 @@ Result<> SlotOpener::identify(Now now) {
 Result<> SlotOpener::on_identified(const QueryResult& rows, Now now) {
   const auto timeline = parse_number<std::uint32_t>(rows.text(0, "timeline")).value_or(0);
   slot_.identity = {rows.text(0, "systemid"), rows.text(0, "dbname"), source_.slot, timeline};
+  slot_.identity.hosts = walsender_.connection().hosts();
   slot_.server_wal_end = Lsn::parse(rows.text(0, "xlogpos")).value_or(Lsn());
   slot_.forks.clear();
   if (invalidated_ && drop_sql_.empty()) {

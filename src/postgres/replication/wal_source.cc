@@ -423,12 +423,10 @@ bool WalSource::plan_slot_like(const StoredPosition& stored) {
 }
 
 std::string WalSource::catalog_before_snapshot(std::string_view former, bool was_lost) const {
-  const CatalogState before = CatalogState::decode(former);
-  LostSlot lost = LostSlot::decode(before.slot);
-  if (was_lost) lost.note = LostSlot::Note::lost;
-  CatalogState kept;
-  kept.gaps = before.gaps;
-  return lost.noted_in(kept.encode());
+  CatalogState kept = CatalogState::decode(former);
+  kept.identity.clear();  // The check of the catalog goes with it.
+  if (was_lost) kept.slot_note = "lost";
+  return kept.encode();
 }
 
 void WalSource::allow_creation() {

@@ -49,6 +49,7 @@ RelayOptions relay_options(const PipelineConfig& config, EventSink& sink, bool d
   options.in_flight_bytes_max = static_cast<std::uint64_t>(config.limits.in_flight_bytes_max);
   options.status_interval = milliseconds(config.source.status_interval_ms);
   options.confirm_interval = milliseconds(config.source.confirm_interval_ms);
+  options.checkpoint_pace = WritePace(config.source);
   options.reconnect_first = milliseconds(config.source.reconnect_first_ms);
   options.reconnect_max = milliseconds(config.source.reconnect_max_ms);
   options.shutdown_timeout = milliseconds(config.limits.shutdown_timeout_ms);
@@ -108,7 +109,7 @@ SlotPolicy slot_policy(const PipelineConfig& config) {
           config.delivery.on_slot_lost,
           makes_slot(config.source),
           config.sink(),
-          uses_checkpoint_table(config) && config.delivery.checkpoint_dsn.empty(),
+          has_checkpoints_in_source(config),
           config.delivery.on_missed_rows == OnMissedRows::send && wants_receipts(config),
           milliseconds(config.source.reconnect_max_ms) + std::chrono::seconds(1),
           config.source.snapshot != SnapshotMode::never};

@@ -88,7 +88,6 @@ def test_a_slot_advanced_before_the_first_checkpoint_is_no_hand_over(rig):
     relay_one(rig)
     rig.hold_restart_lsn()
     rig.wait_confirmed()
-    # After a crash the checkpoint lies ahead of the slot, so it does not show a small gap.
     rig.relay.kill()
     wait_until(lambda: not rig.slot_state()["active"], TIMEOUT_S, "the slot to be free")
     rig.sql("ALTER TABLE outrider.checkpoints ADD CONSTRAINT frozen CHECK (false) NOT VALID")

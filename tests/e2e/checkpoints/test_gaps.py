@@ -1,7 +1,4 @@
-"""A gap in the slot, once seen, stops every later relay until an operator accepts it.
-
-Every gap here is far smaller than the 16 MiB by which an at-least-once checkpoint runs ahead.
-"""
+"""A gap in the slot, once seen, stops every later relay until an operator accepts it."""
 
 import contextlib
 import re
@@ -21,6 +18,7 @@ from support.rigs.failovers import (
     refused_start,
     reported_gaps,
 )
+from support.rigs.installation import NO_RECEIPTS
 from support.rigs.matrix_site import KafkaDestination
 from support.rigs.positions import wait_slot_free
 from support.rigs.published import CLEANING, plain
@@ -235,33 +233,17 @@ def test_without_checkpoints_the_next_start_goes_on(rig):
     r.expect([1, 2])
 
 
-def test_the_relay_stays_until_the_gap_is_recorded(rig, victim_kafka):
-    r = rig(over={"limits": {"shutdown_timeout_ms": 500}})
-    relay_a_row(r)
-    with unseen(r):
-        skip_a_row(r, "dropped")
-        victim_kafka.freeze()
-    wait_until(
-        lambda: not r.relay.running() or "could not be recorded" in r.relay.log_text(),
-        PATIENCE_S,
-        "the shutdown timeout",
-    )
-    assert r.relay.running() and not r.relay.ready()
-    victim_kafka.thaw()
-    assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
-    remake_slot(r)
-    assert reported_gaps(refused_start(r.relay))
-
-
-def test_a_signal_ends_the_wait_for_a_broker_that_cannot_record_the_gap(rig, victim_kafka):
-    r = rig(over={"limits": {"shutdown_timeout_ms": 500}})
+def test_a_gap_that_was_seen_while_the_broker_was_away_stops_the_next_start(rig, victim_kafka):
+    r = rig(over={"limits": {"shutdown_timeout_ms": 500}}, setup=NO_RECEIPTS)
     relay_a_row(r)
     with unseen(r):
         skip_a_row(r, "dropped")
         victim_kafka.freeze()
     r.relay.wait_for_log("SLOT_MISSING")
-    assert r.relay.stop() == EXIT_FATAL
-    assert "the next start may not notice the gap" in r.relay.log_text()
+    r.relay.kill()
+    victim_kafka.thaw()
+    remake_slot(r)
+    assert reported_gaps(refused_start(r.relay))
 
 
 @pytest.mark.parametrize("way", ["recreate", "forget"])

@@ -20,9 +20,9 @@ RECREATING = {**ACCEPTING, "source": {"create_slot": True, "plugin": "wal2json"}
 
 
 def assert_amended(stored, relays):
-    assert "wal2json" in relays["catalog"] and "wal2json" not in stored["catalog"]
-    assert '"kind":"possible"' in stored["catalog"]
-    assert stored["flushed_lsn"] == relays["flushed_lsn"]
+    assert relays["catalog"]["slot_kind"] == "wal2json" and "slot_kind" not in stored["catalog"]
+    assert [gap["kind"] for gap in stored["catalog"]["gaps"]["open"]] == ["possible"]
+    assert stored["lsn"] == relays["lsn"]
 
 
 @pytest.mark.parametrize("guarantee", [{}, EXACTLY_ONCE], ids=["at_least", "exactly"])

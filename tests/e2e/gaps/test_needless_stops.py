@@ -17,17 +17,20 @@ HISTORY = (
 )
 
 
+def stored_check(r):
+    catalog = stored_position(r)["catalog"]
+    return catalog["identity"], catalog["check"]["traces"]
+
+
 def test_a_hand_over_soon_after_a_harmless_change_of_the_publication(watched):
     r = watched(trigger=False).begin()
     with r.another_relay() as other:
         other.start()
-        checked = stored_position(r)["catalog"].split(";")[:2]
+        checked = stored_check(r)
         r.sql(f"{r.unpublish}; {r.publish}")
         with contextlib.closing(r.cluster.connect(r.dbname)) as migration:
             migration.cursor().execute("BEGIN; LOCK TABLE outbox")
-            wait_until(
-                lambda: stored_position(r)["catalog"].split(";")[:2] != checked, 30, "a check"
-            )
+            wait_until(lambda: stored_check(r) != checked, 30, "a check")
             r.relay.freeze()
         r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
         r.insert("by-other")

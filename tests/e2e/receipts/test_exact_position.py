@@ -1,4 +1,4 @@
-"""With receipts a moved slot has no margin to hide in, and nothing passes without its receipt."""
+"""With receipts a slot that is moved by one row is noticed, and nothing passes without its receipt."""
 
 import contextlib
 

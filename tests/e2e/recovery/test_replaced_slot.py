@@ -1,6 +1,6 @@
 """A lost slot is replaced before the relay stops, within limits, and its gap stays loud.
 
-The relay is frozen or killed before each loss, so the gap lies within the checkpoint's margin.
+The relay is frozen or killed before each loss.
 """
 
 import contextlib

@@ -22,13 +22,13 @@ def r(victim_kafka):
 
 def test_a_relay_that_started_after_the_restore_point_is_known_to_keep_receipts(r):
     r.stop()
-    flushed = stored_position(r)["flushed_lsn"]
+    flushed = stored_position(r)["lsn"]
     with recovery_to(r.cluster, "point"):
         r.sql("SELECT pg_create_restore_point('point')")
         r.start().wait_confirmed(PATIENCE_S)
         r.kill()
         # A relay's first checkpoint has this position. Whether a second follows depends on timing.
-        store_position(r, stored_position(r) | {"flushed_lsn": flushed})
+        store_position(r, stored_position(r) | {"lsn": flushed})
     r.reconnect()
     r.write("missed")
     assert r.start().read_all() == ["before", "missed"]

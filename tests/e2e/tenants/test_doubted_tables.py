@@ -128,7 +128,7 @@ def test_the_doubt_about_one_table_does_not_hide_that_another_was_away(tenants):
     r.migrate("seed", "locked", HARMFUL)
     with r.locked("locked"):
         r.relay.thaw()
-        wait_until(lambda: "tenant_locked" in stored_position(r)["catalog"], 30, "its gap")
+        wait_until(lambda: "tenant_locked" in str(stored_position(r)["catalog"]), 30, "its gap")
         r.migrate("away", "a", AWAY)
         r.relay.wait_for_log(SKIPPED)
         r.wait_confirmed(60)

@@ -1,7 +1,6 @@
 """The clean-up, snapshots, verify and republish read the tables that match a pattern."""
 
 import contextlib
-import json
 
 import pytest
 
@@ -60,7 +59,7 @@ def wait_for_cutoff(r, timeout_s=60):
     """Rows that are written from now on are newer than what the clean-up keeps."""
 
     def is_noted():
-        return "created_at=" in stored_position(r).get("catalog", "")
+        return "created_at=" in str(stored_position(r).get("catalog"))
 
     wait_until(is_noted, timeout_s, "the first survey")
 
@@ -264,8 +263,8 @@ def test_tenants_come_and_go_during_a_snapshot(tenants, crash):
     gate_topic, r.topic = f"{r.topic}-gate", f"{r.topic}-made"
     r.kafka.create_topics(r.topic, partitions=1)
     r.start(wait_ready=False).relay.wait_for_log(gate_topic, 60)
-    wait_until(lambda: '"rows":' in stored_position(r).get("snapshot", ""), 60, "progress")
-    progress = json.loads(stored_position(r)["snapshot"])
+    wait_until(lambda: "rows" in stored_position(r).get("snapshot", ""), 60, "progress")
+    progress = stored_position(r)["snapshot"]
     assert progress["rows"] < large and len(progress["tables"]) == 16
     if crash:
         r.relay.kill()

@@ -92,7 +92,7 @@ class PairSink final : public EventSink, public CheckpointStore, public Transact
 
   void open(const SlotIdentity& /*identity*/, Now /*now*/) override {
     producer_.is_open = false;
-    book_.withdraw();
+    book_.reset();
     producer_.requests.emplace_back([this, session = ++session_] {
       if (session != session_) return;
       producer_.epoch = ++kafka_.epoch;
@@ -104,7 +104,7 @@ class PairSink final : public EventSink, public CheckpointStore, public Transact
   }
 
   void withdraw() override {
-    book_.withdraw();
+    book_.reset();
     producer_.wanted = Lsn();
     ++session_;
   }
@@ -168,13 +168,13 @@ class PairSink final : public EventSink, public CheckpointStore, public Transact
     if (search.tenures().foreign_marker() > std::exchange(marker_, marker)) tenures_.supersede();
     tenures_.loaded(loaded_, static_cast<std::uint64_t>(marker));
     earlier_copies_ = search.tenures().earlier_copies();
-    book_.open();
+    book_.reset();
     producer_.committed = loaded_ ? loaded_->point : ResumePoint();
     producer_.is_open = true;
   }
 
   void write_ahead(Lsn lsn, Now now) {
-    producer_.requests.emplace_back([this, value = checkpoint({lsn, Lsn()}, book_.wanted(), now),
+    producer_.requests.emplace_back([this, value = checkpoint({lsn, Lsn()}, lsn, now),
                                      copy = copy_identity(identity(), tenure()),
                                      obsolete = std::exchange(earlier_copies_, {})] {
       put(copy, value);
@@ -182,7 +182,7 @@ class PairSink final : public EventSink, public CheckpointStore, public Transact
       for (const std::string& key : obsolete) kafka_.append({key, std::nullopt});
       book_.durable();
     });
-    book_.written(lsn, now.mono);
+    book_.written(now.mono);
   }
 
   void commit(const ResumePoint& point, Now now) {

@@ -14,7 +14,7 @@
 
 namespace outrider::sim::pair {
 
-/// Each transaction has one event, and a few of them use up a checkpoint's margin.
+/// Each transaction has one event.
 inline constexpr std::uint64_t kLsnStep = 1U << 21U;
 
 inline Lsn commit_of(std::size_t event) { return Lsn::from_wire((event + 2) * kLsnStep); }

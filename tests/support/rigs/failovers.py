@@ -5,6 +5,7 @@ ledger of the promoted standby says which events the new primary has had.
 """
 
 import contextlib
+import os
 import re
 
 import psycopg2.errors
@@ -33,7 +34,7 @@ def reported_gaps(log):
 
 def refused_start(relay):
     """A start that has to end with 69; returns what it logged."""
-    logged = len(relay.log_text())
+    logged = len(relay.log_text()) if os.path.exists(relay.log_path) else 0
     relay.start(wait_ready=False)
 
     def decided():

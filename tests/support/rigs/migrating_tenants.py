@@ -86,7 +86,7 @@ class MigratingTenants(Tenants):
     def start_cleaning(self):
         self.start()
         wait_until(
-            lambda: "created_at=" in stored_position(self).get("catalog", ""), 60, "a first survey"
+            lambda: "created_at=" in str(stored_position(self).get("catalog")), 60, "a first survey"
         )
         return self
 
@@ -153,7 +153,7 @@ class MigratingTenants(Tenants):
         ((oid,),) = self.sql(f"SELECT 'tenant_{name}.outbox'::regclass::oid")
 
         def is_listed():
-            traces = stored_position(self)["catalog"].split(";")[1].split(",")
+            traces = stored_position(self)["catalog"]["check"]["traces"]
             return f"t{oid}" in traces and f"u{oid}" not in traces
 
         wait_until(is_listed, 30, "the table to be in the checkpoint")

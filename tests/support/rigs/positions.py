@@ -1,7 +1,6 @@
 """Stored positions and slots that disagree with them, for the restore and upgrade tests."""
 
 import json
-import re
 import subprocess
 from pathlib import Path
 
@@ -31,9 +30,7 @@ def stored_position(rig):
 
 
 def tenure_of(position):
-    """The number in the record's `writer`, or 0."""
-    found = re.match(r"\w+\.(\d+)", position["writer"])
-    return int(found[1]) if found else 0
+    return position.get("tenure", 0)
 
 
 def store_position(rig, value):
@@ -46,8 +43,8 @@ def store_position(rig, value):
 
 def fill_positions(kafka, topic, count):
     """Append so many checkpoints of other slots, of about 350 bytes each."""
-    value = {"v": 1, "kind": "witness", "system_id": "7", "timeline": 1, "lsn": "0/2"}
-    value |= {"flushed_lsn": "0/1", "writer": "filler", "catalog": "c" * 150}
+    value = {"v": 2, "kind": "witness", "system_id": "7", "timeline": 1, "lsn": "0/2"}
+    value |= {"writer": "filler", "catalog": {"identity": "c" * 150}}
     keys = [{"v": 1, "database": "other", "slot": f"slot_{number}"} for number in range(1_000)]
     lines = [f"{json.dumps(key)}|{json.dumps(value)}\n" for key in keys]
     words = ["kcat", "-P", "-b", kafka.bootstrap_servers, "-t", topic, "-p", "0", "-K", "|"]

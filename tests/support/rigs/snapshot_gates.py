@@ -3,8 +3,6 @@
 A gate is a row whose topic does not exist yet. The relay waits there until the test makes it.
 """
 
-import json
-
 from support.cleanup import wait_until
 from support.rigs.positions import committed, stored_position
 
@@ -48,8 +46,8 @@ class Gates:
 
     def stored(self):
         """The stored progress; empty before the first."""
-        text = stored_position(self._rig).get("snapshot", "")
-        return json.loads(text) if text.startswith("{") else {}
+        progress = stored_position(self._rig).get("snapshot")
+        return progress if isinstance(progress, dict) else {}
 
     def open(self, gate="gate"):
         self._rig.kafka.create_topics(self.topic(gate), partitions=1)

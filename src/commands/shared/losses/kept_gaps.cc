@@ -54,6 +54,7 @@ Result<bool> keep_gaps_in_checkpoint(SqlSession& session, const PipelineConfig& 
   StoredPosition adopted;
   adopted.identity = {rows.text(0, "systemid"), server.database, pipeline.source.slot,
                       static_cast<std::uint32_t>(rows.number(0, "timeline").value_or(0))};
+  adopted.identity.hosts = sender->hosts();
   adopted.flushed = adopted.point.lsn = slot->confirmed_flush_lsn;
   adopted.written_at = std::chrono::floor<std::chrono::seconds>(SystemClock().now().wall);
   CatalogState catalog;

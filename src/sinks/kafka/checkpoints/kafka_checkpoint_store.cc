@@ -45,7 +45,7 @@ void KafkaCheckpointStore::begin_unmarking() {
 void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
   client_.set_time(now);
   pending_since_.reset();
-  schedule_.open();
+  schedule_.reset();
   // The store cannot open until the sink has replaced the failed producer.
   if (!client_.usable()) return;
   if (client_.exactly_once()) {
@@ -69,7 +69,7 @@ void KafkaCheckpointStore::open(const SlotIdentity& identity, Now now) {
 }
 
 void KafkaCheckpointStore::withdraw() {
-  schedule_.withdraw();
+  schedule_.reset();
   client_.transactions().withdraw();
   if (!session_.opening()) return;
   // A session that opened later would look like a new holder's, and fence the real one.
@@ -159,18 +159,17 @@ Result<> KafkaCheckpointStore::drive(bool records_in_flight) {
                          stored->identity == session_.identity() && stored->point.lsn.is_valid();
     client_.transactions().open(applies ? stored->point : ResumePoint{});
   }
-  return client_.exactly_once() ? drive_transactions(records_in_flight) : write_ahead();
+  return client_.exactly_once() ? drive_transactions(records_in_flight) : write_witness();
 }
 
-Result<> KafkaCheckpointStore::write_ahead() {
+Result<> KafkaCheckpointStore::write_witness() {
   // Keep at most one checkpoint write in flight, even across open(), so that each delivery report
   // can be matched to its checkpoint.
   if (!config().witness || use_.writes_in_flight > 0) return {};
-  const std::optional<Lsn> lsn = schedule_.due(client_.now().mono, !snapshot_.empty());
+  const std::optional<Lsn> lsn = schedule_.due(client_.now().mono);
   if (!lsn) return {};
-  OUTRIDER_TRY(const bool written,
-               write(ResumePoint{*lsn, Lsn{}, 0, 0, snapshot_}, schedule_.wanted()));
-  if (written) schedule_.written(*lsn, client_.now().mono);
+  OUTRIDER_TRY(const bool written, write(ResumePoint{*lsn, Lsn{}, 0, 0, snapshot_}));
+  if (written) schedule_.written(client_.now().mono);
   return {};
 }
 
@@ -183,7 +182,7 @@ Result<> KafkaCheckpointStore::drive_transactions(bool records_in_flight) {
       client_.lose_transaction(std::move(begun).error());
       return {};
     }
-    OUTRIDER_TRY(const bool written, write(*point, point->lsn));
+    OUTRIDER_TRY(const bool written, write(*point));
     if (written) {
       transactions.position_written();
     } else {
@@ -200,8 +199,8 @@ Result<> KafkaCheckpointStore::drive_transactions(bool records_in_flight) {
 }
 
 // Produces a checkpoint record. Returns false if the queue is full or the producer has failed.
-Result<bool> KafkaCheckpointStore::write(const ResumePoint& point, Lsn flushed) {
-  StoredPosition position{session_.identity(),    point,   flushed,
+Result<bool> KafkaCheckpointStore::write(const ResumePoint& point) {
+  StoredPosition position{session_.identity(),    point,   point.lsn,
                           client_.exactly_once(), writer_, catalog_};
   position.tenure = tenure();
   position.receipts_from = receipts_from_;

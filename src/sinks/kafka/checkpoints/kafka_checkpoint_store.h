@@ -67,9 +67,9 @@ class KafkaCheckpointStore final : public CheckpointStore, public Transactional 
     std::uint64_t writes_in_flight = 0;
   };
 
-  Result<> write_ahead();
+  Result<> write_witness();
   Result<> drive_transactions(bool records_in_flight);
-  Result<bool> write(const ResumePoint& point, Lsn flushed);
+  Result<bool> write(const ResumePoint& point);
   Result<bool> produce(std::string_view key, std::optional<std::string_view> value);
   void begin_unmarking();
   const DeliveryConfig& config() const { return client_.settings().delivery; }

@@ -50,9 +50,8 @@ void PositionSearch::clear() {
 
 // A checkpoint without a number follows every tenure that began before it was written.
 Result<StoredPosition> PositionSearch::decode(const Newest& record) const {
-  OUTRIDER_TRY(StoredPosition position, decode_position(record.value.value_or(""), identity_));
-  if (position.tenure == 0) position.tenure = static_cast<std::uint64_t>(record.offset + 1);
-  return position;
+  return decode_position(record.value.value_or(""), identity_,
+                         static_cast<std::uint64_t>(record.offset + 1));
 }
 
 std::optional<StoredPosition> PositionSearch::of_this_server(const Newest& record) const {

@@ -45,8 +45,7 @@ Result<> check_position_unused(const ProducerSettings& settings, const SlotIdent
                read_newest(settings, marker_identity(stored.identity)));
   const bool unmarked = marker.own_is_tombstone();
   if (unmarked && marker.end_offset() > search.end_offset()) return {};
-  // Release 0.1.0 writes no markers. At least once, its clean stop leaves an exact checkpoint.
-  const bool may_run = (marker.has_own() && !unmarked) || stored.point.lsn > stored.flushed;
+  const bool may_run = marker.has_own() && !unmarked;
   if (may_run && !identity.system_id.empty() && stored.identity.system_id != identity.system_id) {
     return in_use(stored, "belongs to another server (system identifier " +
                               stored.identity.system_id + "), whose relay runs or was killed");

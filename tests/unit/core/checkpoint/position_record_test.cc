@@ -3,6 +3,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/json.h"
+#include "base/text.h"
+#include "core/checkpoint/recovery_progress.h"
+
 namespace outrider {
 namespace {
 
@@ -35,13 +39,15 @@ TEST(PositionRecord, EncodesWhatTheAdrSays) {
             R"({"v":1,"database":"shop \"eu\"","slot":"outrider"})");
   StoredPosition witness;
   witness.identity = kIdentity;
-  witness.point.lsn = Lsn::from_wire(0x16B374D848);
-  witness.flushed = Lsn::from_wire(0x16B2000000);
+  witness.identity.hosts = {"db1:5432", "db2:5432"};
+  witness.flushed = witness.point.lsn = Lsn::from_wire(0x16B374D848);
+  witness.catalog = R"({"identity":"x"})";
   witness.writer = "5eed";
+  witness.tenure = 42;
   EXPECT_EQ(encode_position(witness, kTime),
-            R"({"v":1,"kind":"witness","system_id":"7301234567890123456","timeline":3,)"
-            R"("lsn":"16/B374D848","flushed_lsn":"16/B2000000","writer":"5eed",)"
-            R"("written_at":"2023-11-14T22:13:20Z"})");
+            R"({"v":2,"kind":"witness","system_id":"7301234567890123456","timeline":3,)"
+            R"("hosts":["db1:5432","db2:5432"],"lsn":"16/B374D848","catalog":{"identity":"x"},)"
+            R"("writer":"5eed","tenure":42,"written_at":"2023-11-14T22:13:20.000Z"})");
 }
 
 TEST(PositionRecord, WhatIsWrittenIsReadBack) {
@@ -51,39 +57,71 @@ TEST(PositionRecord, WhatIsWrittenIsReadBack) {
   EXPECT_EQ(decoded->identity, position.identity);
   EXPECT_EQ(decoded->point, position.point);
   EXPECT_EQ(decoded->flushed, position.flushed);
+  EXPECT_EQ(decoded->catalog, position.catalog);
   EXPECT_TRUE(decoded->exactly_once);
 }
 
-TEST(PositionRecord, TheHistoryMarkNeedsNoNewMember) {
+TEST(PositionRecord, TheMarkTheRecoveryAndTheReceiptsAreMembersOfTheirOwn) {
   StoredPosition position = split_position();
-  position.writer = "5eed";
+  position.identity.hosts = {"db:5432"};
+  position.receipts_from = Lsn();
   position.point.history = {HistoryMark::Kind::commit, Lsn::from_wire(0x16B374E000), 731, kTime};
-  std::string text = encode_position(position, kTime);
-  EXPECT_THAT(text, HasSubstr(R"("writer":"5eed;commit;16/B374E000;731;1700000000000000")"));
-  const auto decoded = decode_position(text, kIdentity);
-  ASSERT_TRUE(decoded) << decoded.error().message;
-  EXPECT_EQ(decoded->point, position.point);
-  EXPECT_EQ(decoded->writer, "5eed");
-  EXPECT_EQ(decoded->written_at, kTime);
-  text.replace(text.find(";731;"), 5, ";x;");
-  EXPECT_THAT(refused(text).message, HasSubstr("malformed"));
+  position.point.snapshot =
+      RecoveryProgress{Lsn::from_wire(1), kTime, "5:-6,7:8,", R"("a b"."c")"}.encode();
+  const std::string text = encode_position(position, kTime);
+  EXPECT_THAT(text, HasSubstr(R"("history":{"kind":"commit","lsn":"16/B374E000","xid":731,)"));
+  EXPECT_THAT(text, HasSubstr(R"("recovery":{"gap_from":"0/1",)"));
+  const StoredPosition decoded = decode_position(text, kIdentity).value();
+  EXPECT_EQ(decoded.point, position.point);
+  EXPECT_EQ(decoded.identity.hosts, position.identity.hosts);
+  EXPECT_EQ(decoded.receipts_from, Lsn());
+  EXPECT_EQ(decoded.written_at, kTime);
+  EXPECT_THAT(refused(replace_all(text, ":731,", R"(:"x",)")).message, HasSubstr("malformed"));
+  EXPECT_THAT(refused(replace_all(text, "5:-6", "x")).message, HasSubstr("malformed"));
 }
 
-TEST(PositionRecord, TheWritersNameSaysFromWhereOnReceiptsAreKept) {
-  StoredPosition position = split_position();
-  position.writer = "5eed";
-  position.tenure = 42;
-  for (const auto& [from, name] :
-       {std::pair(Lsn::max(), R"("5eed.42")"), std::pair(Lsn(), R"("5eed.42@0/0")"),
-        std::pair(Lsn::from_wire(0x1600000001), R"("5eed.42@16/1")")}) {
-    position.receipts_from = from;
-    const std::string text = encode_position(position, kTime);
-    EXPECT_THAT(text, HasSubstr(name));
-    const StoredPosition decoded = decode_position(text, kIdentity).value();
-    EXPECT_EQ(decoded.receipts_from, from);
-    EXPECT_EQ(decoded.writer, "5eed");
-    EXPECT_EQ(decoded.tenure, 42U);
-  }
+std::string record_1(const std::string& writer, const std::string& more = "") {
+  return R"({"v":1,"kind":"witness","system_id":"7","timeline":3,"lsn":"16/B374D848",)" + more +
+         R"("flushed_lsn":"16/B2000000","writer":")" + writer +
+         R"(","written_at":"2023-11-14T22:13:20Z"})";
+}
+
+TEST(PositionRecord, TheWriterOfRecord1IsUnpacked) {
+  const auto decoded = [](const std::string& writer) {
+    return decode_position(record_1(writer), kIdentity, 9).value();
+  };
+  const StoredPosition full = decoded("5eed.42@16/1;commit;16/B374E000;731;1700000000000000");
+  EXPECT_EQ(full.writer, "5eed");
+  EXPECT_EQ(full.tenure, 42U);
+  EXPECT_EQ(full.receipts_from, Lsn::from_wire(0x1600000001));
+  EXPECT_EQ(full.point.history,
+            (HistoryMark{HistoryMark::Kind::commit, Lsn::from_wire(0x16B374E000), 731, kTime}));
+  EXPECT_EQ(full.written_at, kTime);
+  EXPECT_EQ(decoded("5eed").tenure, 9U);
+  EXPECT_EQ(decoded("5eed").receipts_from, Lsn::max());
+  EXPECT_EQ(decoded("5eed").catalog, "");
+  EXPECT_THAT(refused(record_1("5eed;commit;16/B374E000;x;1")).message, HasSubstr("malformed"));
+}
+
+TEST(PositionRecord, AWitnessOfRecord1KeepsItsMarginWhenItIsAmended) {
+  const StoredPosition first = decode_position(record_1("5eed"), kIdentity).value();
+  const StoredPosition second = decode_position(encode_position(first, kTime), kIdentity).value();
+  EXPECT_EQ(second.point.lsn, Lsn::from_wire(0x16B374D848));
+  EXPECT_EQ(second.flushed, Lsn::from_wire(0x16B2000000));
+}
+
+TEST(PositionRecord, TheCatalogOfRecord1IsUnpacked) {
+  const auto catalog_of = [](const std::string& packed) {
+    const std::string member = R"("catalog":)" + json_quoted(packed) + ",";
+    return decode_position(record_1("5eed", member), kIdentity).value().catalog;
+  };
+  EXPECT_EQ(catalog_of(R"(id;t1,n2;0/5;7:7:;0/9;700;1/2/3/4/;{"last":1,"open":[]};11;12;)"
+                       "pgoutput failover,lost@0/1=@x"),
+            R"({"identity":"id","check":{"lsn":"0/9","xid":700,"time_ms":11,"confirmed_ms":12,)"
+            R"("recorded_since":"0/5","bookmark":"7:7:","traces":["t1","n2"]},)"
+            R"("gaps":{"last":1,"open":[]},"slot_kind":"pgoutput failover","slot_note":"lost"})");
+  EXPECT_EQ(catalog_of("id@0/1@"), R"({"identity":"id"})");
+  EXPECT_EQ(catalog_of(";;;;;;;{cut"), R"({"gaps":"{cut"})") << "damaged gaps still count as one";
 }
 
 TEST(PositionRecord, KeyTellsOursFromOthersAndStrangers) {
@@ -131,7 +169,7 @@ TEST(PositionRecord, AnythingElseIsRefused) {
         kind + R"("system_id":1,"timeline":1,)" + lsns + "}",
         kind + R"("system_id":"1","timeline":-1,)" + lsns + "}",
         named + R"("lsn":"zero","flushed_lsn":"0/1"})", named + R"("lsn":"0/1"})",
-        named + lsns + R"(,"x":1})", named + lsns + R"(,"partial_rows":3})",
+        named + lsns + R"(,"tenure":"1"})", named + lsns + R"(,"partial_rows":3})",
         named + lsns + "} x"}) {
     EXPECT_EQ(refused(value).kind, ErrorKind::configuration) << value;
     EXPECT_THAT(refused(value).hint, HasSubstr("delivery.position_topic")) << value;

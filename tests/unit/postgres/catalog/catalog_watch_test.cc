@@ -538,19 +538,6 @@ TEST_F(CatalogWatchTest, KeepsWhatWasStoredUntilItsFirstLook) {
   EXPECT_EQ(watch_.seen(), seen);
 }
 
-TEST_F(CatalogWatchTest, KeepsACoverageStoredWithoutCheckpointUnlessThereAreChildren) {
-  const std::string stored = identity_of(take_catalog(rows_of({healthy()}))) + "@0/100=@at=then";
-  for (const bool children : {false, true}) {
-    watch_ = CatalogWatch(source_config(), outbox_config());
-    begin(Plugin::pgoutput);
-    watch_.remember(stored, false, {});
-    Row row = healthy();
-    row["traces"] = children ? "t16400,i16400" : "t16400";
-    look(row);
-    EXPECT_EQ(watch_.state().coverage.rows_after, children ? "" : "at=then");
-  }
-}
-
 TEST_F(CatalogWatchTest, TrustsTheEventTriggerOnlyWhileItsLogIsUnbroken) {
   Row row = healthy();
   row["traces"] = "t16400,g720";
@@ -589,13 +576,6 @@ TEST_F(CatalogWatchTest, AProbeSufficesOnlyWithAnUnbrokenLogOfTheCurrentTrigger)
   watch_.unchanged(probed);
   EXPECT_EQ(watch_.checked_until(probed.lsn), Lsn::from_wire(0x1000));
   EXPECT_FALSE(watch_.probe_suffices()) << "the clean-up waits for a real check";
-}
-
-TEST(CatalogState, KeepsTheBytesOfEarlierReleases) {
-  for (const char* text : {"12-1@0/100=@2026-02-03 04:05:06+00", "12-1@0/100@",
-                           "12-1;g720,t16400;0/300;9:11:9/17.5;0/1000;900@0/100=@at=then"}) {
-    EXPECT_EQ(CatalogState::decode(text).encode(), text);
-  }
 }
 
 // Patterns ------------------------------------------------------------------------------------

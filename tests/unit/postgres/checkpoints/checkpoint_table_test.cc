@@ -3,11 +3,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "postgres/catalog/catalog_state.h"
 #include "support/cpp/deadline_loop.h"
 #include "support/cpp/fake_checkpoints.h"
 
 namespace outrider {
 namespace {
+
+constexpr char kChanged[] = R"({"identity":"changed"})";
 
 class CheckpointRig {
  public:
@@ -51,24 +54,26 @@ TEST(CheckpointTable, CreatesLoadsAndWritesThroughACutConnection) {
     ASSERT_TRUE(rig.open());
     EXPECT_FALSE(rig.store->loaded());
     ASSERT_TRUE(rig.save(1'000));
-    EXPECT_GT(rig.store->durable(), Lsn::from_wire(1'000));
-    rig.store->note_catalog("changed", rig.loop.now);
+    EXPECT_EQ(rig.store->durable(), Lsn::from_wire(1'000));
+    rig.store->note_catalog(kChanged, rig.loop.now);
     ASSERT_TRUE(rig.rest());
     ASSERT_TRUE(rig.open());
-    EXPECT_EQ(rig.store->loaded().value().catalog, "changed");
+    EXPECT_EQ(rig.store->loaded().value().catalog, kChanged);
     EXPECT_EQ(rig.store->loaded().value().writer, rig.store->writer());
     EXPECT_TRUE(rig.errors.empty());
     EXPECT_FALSE(rig.store->trouble());
   });
 }
 
-TEST(CheckpointTable, ItsOwnWritesCauseNoFurtherOne) {
+TEST(CheckpointTable, ACheckThatFindsNothingNewWaitsForTheNextPosition) {
   FakePostgres server;
   CheckpointRig rig(server);
-  const auto look = [&rig](std::uint64_t lsn, int xid, const std::string& traces) {
-    const std::string place = Lsn::from_wire(lsn).to_string() + ";" + std::to_string(xid);
-    rig.store->note_catalog("id;" + traces + ";0/0;;" + place + "@0/1@", rig.loop.now);
-    return rig.save(lsn);
+  const auto look = [&rig](std::uint64_t lsn, std::uint32_t xid, const std::string& trace) {
+    CatalogState state;
+    state.identity = "id";
+    state.checkpoint = {{trace}, Lsn(), "", Lsn::from_wire(lsn), xid};
+    rig.store->note_catalog(state.encode(), rig.loop.now);
+    return rig.save(1'000);
   };
   ASSERT_TRUE(rig.open());
   ASSERT_TRUE(look(1'000, 700, "t1"));
@@ -76,21 +81,21 @@ TEST(CheckpointTable, ItsOwnWritesCauseNoFurtherOne) {
   EXPECT_EQ(rig.table.writes, 1);
   ASSERT_TRUE(look(30'000, 701, "t2"));
   EXPECT_EQ(rig.table.writes, 2);
-  ASSERT_TRUE(rig.save(2'000'000));
-  ASSERT_TRUE(look(2'000'000, 900, "t2"));
+  ASSERT_TRUE(look(40'000, 900, "t2"));
+  ASSERT_TRUE(rig.save(40'000));
   EXPECT_EQ(rig.table.writes, 3);
+  EXPECT_EQ(CatalogState::decode(rig.table.stored().catalog).checkpoint.value().xid, 900U);
 }
 
-TEST(CheckpointTable, HasNoLeadUntilTheEndOfASnapshotIsStored) {
+TEST(CheckpointTable, StoresTheEndOfASnapshotAtTheSamePosition) {
   FakePostgres server;
   CheckpointRig rig(server);
   ASSERT_TRUE(rig.open());
   rig.store->note_snapshot("page 7", rig.loop.now);
   ASSERT_TRUE(rig.save(1'000));
-  EXPECT_EQ(rig.store->durable(), Lsn::from_wire(1'000));
   rig.store->note_snapshot("", rig.loop.now);
   ASSERT_TRUE(rig.save(1'000));
-  EXPECT_GT(rig.store->durable(), Lsn::from_wire(1'000));
+  EXPECT_EQ(rig.store->durable(), Lsn::from_wire(1'000));
   EXPECT_EQ(rig.table.stored().point.snapshot, "");
 }
 

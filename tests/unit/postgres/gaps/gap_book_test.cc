@@ -23,6 +23,10 @@ Gap gap_in(const std::string& table, int second, Gap::Kind kind = Gap::Kind::pos
           .cause = "a \"cause\"; with @ in it"};
 }
 
+constexpr const char* kCheckedCatalog =
+    R"({"identity":"12-1","check":{"lsn":"0/1000","xid":900,"time_ms":50000,)"
+    R"("confirmed_ms":20000,"recorded_since":"0/300","bookmark":"","traces":["t16400"]}})";
+
 bool book_covers(const GapBook& book, const Gap& wanted) {
   return std::ranges::any_of(book.gaps(), [&wanted](const Gap& gap) {
     return (gap.table.empty() || gap.table == wanted.table) && gap.from <= wanted.from &&
@@ -34,7 +38,7 @@ TEST(GapBook, PassesThroughACatalogStateWithoutChangingTheRest) {
   GapBook book;
   book.open(gap_in("\"a;b@c\".outbox", 10));
   book.open(gap_in("b.outbox", 20, Gap::Kind::missing));
-  for (const char* text : {"", "12-1@0/100@", "12-1;t16400;0/300;;0/1000;900@0/100=@at=then"}) {
+  for (const char* text : {"", R"({"identity":"12-1"})", kCheckedCatalog}) {
     CatalogState state = CatalogState::decode(text);
     state.gaps = book.encode();
     const CatalogState loaded = CatalogState::decode(state.encode());
@@ -128,7 +132,7 @@ TEST(SlotGaps, BeginWhereALaggingRelayHadConfirmed) {
     gaps.note(transient("the gap ends here"));
     StoredPosition stored;
     stored.flushed = Lsn::from_wire(0x800);
-    stored.catalog = "12-1;t16400;0/300;;0/1000;900;;;50000;20000@0/100=@";
+    stored.catalog = kCheckedCatalog;
     gaps.stream_joined(stored);
     ASSERT_EQ(book.gaps().size(), 1U);
     EXPECT_EQ(book.gaps()[0].cause, "the slot is missing");

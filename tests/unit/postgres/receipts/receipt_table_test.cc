@@ -18,9 +18,10 @@ struct ReceiptServer {
 
   Answer answer(const FakeStatement& statement) {
     if (statement.has("AS has_marker")) {
-      return rows_answer({"format", "selection", "system_id", "timeline", "position", "was_lost",
-                          "kept_gaps", "has_marker"},
-                         {{"1", std::nullopt, "1", std::nullopt, "0/10", "f", std::nullopt, "t"}});
+      return rows_answer(
+          {"format", "selection", "system_id", "timeline", "position", "was_lost", "kept_gaps",
+           "has_marker", "writer"},
+          {{"1", std::nullopt, "1", std::nullopt, "0/10", "f", std::nullopt, "t", "writer"}});
     }
     if (statement.has("AS has_time_index")) return fake_candidates();
     if (statement.has("AS is_audit_due")) return fake_registry();

@@ -90,7 +90,9 @@ TEST(SlotReplacer, MakesOneSlotThroughACutConnection) {
 TEST(SlotReplacer, FinishesAReplacementThatACrashHasInterrupted) {
   FakePostgres server;
   ReplacerRig rig(server);
-  rig.checkpoint.catalog = LostSlot::decode("pgoutput,lost").noted_in(rig.checkpoint.catalog);
+  rig.checkpoint.catalog =
+      LostSlot{.system_id = "", .kind = "pgoutput", .note = LostSlot::Note::lost}.noted_in(
+          rig.checkpoint.catalog);
   rig.slots = 1;
   ASSERT_TRUE(rig.ends());
   EXPECT_EQ(rig.slots, 1);

@@ -52,8 +52,10 @@ class LateCheckpointTest : public PositionSearchTest {
     position.point.lsn = position.flushed = Lsn::from_wire(lsn);
     position.writer = std::to_string(tenure);
     position.tenure = tenure;
-    ASSERT_TRUE(
-        search_.take(encode_position_key(key, "eu"), encode_position(position, {}), offset));
+    std::string record = encode_position(position, {});
+    // Only record 1 can lack a number.
+    if (tenure == 0) record.replace(0, 7, R"({"v":1,"flushed_lsn":"0/1",)");
+    ASSERT_TRUE(search_.take(encode_position_key(key, "eu"), record, offset));
   }
 };
 

@@ -1,8 +1,8 @@
-// ReceiptPace decides when receipts and their position are written.
+// WritePace decides when a position is stored: with the receipts, or else in the checkpoint.
 //
-// A write costs the server a transaction, and what is not written repeats after a crash. Each write
-// is itself WAL that the slot has to pass, so an idle pipeline never runs out of positions to
-// store; it stores them ever more rarely. Pure. Thread: loop.
+// A write costs the server a transaction, and what is not written repeats after a crash. A write to
+// the source is itself WAL that the slot has to pass, so an idle pipeline never runs out of
+// positions to store; it stores them ever more rarely. Pure. Thread: loop.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@
 
 namespace outrider {
 
-class ReceiptPace {
+class WritePace {
  public:
   static constexpr std::uint64_t kEventsPerWrite = 100;
   static constexpr std::chrono::milliseconds kIntervalMin{100};
@@ -36,9 +36,11 @@ class ReceiptPace {
     }
   };
 
-  explicit ReceiptPace(const SourceConfig& source)
+  /// `writes`: how many transactions on the source it takes to store one position.
+  explicit WritePace(const SourceConfig& source, int writes = 1)
       : usual_(std::clamp(std::chrono::milliseconds(source.watch_interval_ms), kIntervalMin,
-                          kIntervalMax)) {
+                          kIntervalMax)),
+        idle_intervals_max_(writes * kIdleIntervalsMax) {
     if (source.names_confirm_interval) {
       named_.emplace(std::min(source.confirm_interval_ms, source.status_interval_ms));
     }
@@ -54,11 +56,12 @@ class ReceiptPace {
 
   void written(const Unwritten& work, MonoTime now) {
     written_at_ = now;
-    idle_intervals_ = work.is_idle() ? std::min(2 * idle_intervals_, kIdleIntervalsMax) : 1;
+    idle_intervals_ = work.is_idle() ? std::min(2 * idle_intervals_, idle_intervals_max_) : 1;
   }
 
  private:
   std::chrono::milliseconds usual_;
+  int idle_intervals_max_;
   std::optional<std::chrono::milliseconds> named_;  ///< source.confirm_interval_ms, if it is set.
   MonoTime written_at_{};
   int idle_intervals_ = 1;
