@@ -23,6 +23,7 @@ option(OUTRIDER_FUZZ "Build the fuzzers with libFuzzer (clang)" OFF)
 option(OUTRIDER_SHIP "Harden and fully optimise, as for the packages" OFF)
 option(OUTRIDER_WERROR "Warnings are errors" OFF)
 option(OUTRIDER_SANITIZED_CORE "Also link the core's tests with a sanitized core" OFF)
+option(OUTRIDER_MUTANTS_APART "Build the mutants only for the target simulators" OFF)
 option(OUTRIDER_COVERAGE "Count the lines that are run (clang)" OFF)
 set(OUTRIDER_SANITIZE "" CACHE STRING "Sanitizers, e.g. address,undefined")
 

@@ -1,11 +1,10 @@
-"""Fixtures shared by all Python tests: one broker and one cluster a session, topics by test.
+"""Fixtures shared by all Python tests: a broker and a cluster for each worker, topics by test.
 
 Servers that a test may stop or kill are in e2e/conftest.py.
 """
 
 import collections
 import gc
-import itertools
 import math
 import os
 import shutil
@@ -15,18 +14,19 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from support import suites  # noqa: E402
+from support import file_times, suites  # noqa: E402
 from support.admission import pytest_runtest_protocol  # noqa: E402, F401
 from support.interrupts import pytest_sessionfinish  # noqa: E402, F401
 from support.downloads.aws_tools import no_identity  # noqa: E402
 from support.clients.consumer import Consumer  # noqa: E402
-from support.servers import newest_postgres  # noqa: E402
+from support.unique_numbers import unique_numbers  # noqa: E402
+from support.servers import common_broker, newest_postgres  # noqa: E402
 from support.servers.elasticmq import process_elasticmq  # noqa: E402
 from support.servers.kafka_broker import process_broker  # noqa: E402
 from support.servers.postgres_cluster import PostgresCluster  # noqa: E402
 from support.rigs.relay import Relay  # noqa: E402
 
-_numbers = itertools.count(1)
+_numbers = unique_numbers(1)
 
 
 def _keep_away_from_aws():
@@ -36,7 +36,7 @@ def _keep_away_from_aws():
     os.environ.update(no_identity())
 
 
-def pytest_configure():
+def pytest_configure(config):
     """Servers keep their data in memory where there is plenty, which spares the file system."""
     _keep_away_from_aws()
     needed = 8 * 2**30
@@ -44,6 +44,13 @@ def pytest_configure():
     if (os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free >= needed
             and memory >= 2 * needed):
         os.environ.setdefault("TEST_SERVER_DIR", "/dev/shm")
+    if config.option.xmlpath:
+        config.pluginmanager.register(file_times.Recorder(config.option.xmlpath))
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes():
+    common_broker.start_for_workers()
 
 
 def pytest_ignore_collect(collection_path, config):
@@ -61,9 +68,15 @@ def pytest_collection_modifyitems(items):
             item.add_marker("proof")
         if mark := suites.mark_of(item):
             item.add_marker(mark)
+        if suites.is_placed("alone", item.path, item.originalname):
+            item.add_marker("alone")
         if any(module in item.name for module in newest_postgres.LACKING):
             item.add_marker(pytest.mark.skip("this PostgreSQL lacks a module that the test needs"))
+    for item in suites.spare_among(items):
+        item.add_marker("spare")
     _put_long_files_first(items)
+    # Last, so that a worker can stop its own broker for good.
+    items.sort(key=lambda item: suites.is_placed("common broker", item.path))
 
 
 def _put_long_files_first(items):
@@ -72,7 +85,7 @@ def _put_long_files_first(items):
     Proofs are long, and the number of tests tells of the other files. That order ends within a few
     percent of the one by measured times, and needs no list.
     """
-    counts = collections.Counter(item.path for item in items)
+    counts = collections.Counter(one.path for one in items if not one.get_closest_marker("spare"))
 
     def length(item):
         return math.inf if item.get_closest_marker("proof") else counts[item.path]
@@ -99,10 +112,14 @@ def short():
     return True
 
 
-@pytest.fixture(scope="session")
-def kafka():
-    """A broker that lives as long as the session; use topics of your own."""
-    return process_broker()
+@pytest.fixture(scope="module")
+def kafka(request):
+    """The worker's broker, or the common one if the file is listed; use topics of your own."""
+    if suites.is_placed("common broker", request.path):
+        with common_broker.borrowed() as broker:
+            yield broker
+    else:
+        yield process_broker()
 
 
 @pytest.fixture(scope="session")

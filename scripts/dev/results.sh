@@ -5,10 +5,9 @@ readonly RESULTS=build/results
 RECORDING=""
 TAIL=""
 
-# record_results [--add]: from here on the run ends with the summary, also after a failed build or
-# a signal. With --add, the summary includes the results of the run before.
+# From here on the run ends with the summary, also after a failed build or a signal.
 record_results() {
-  [[ ${1:-} == --add ]] || rm -rf "$RESULTS"
+  rm -rf "$RESULTS"
   mkdir -p "$RESULTS"
   RECORDING=1
   trap 'summarise $?' EXIT

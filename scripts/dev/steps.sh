@@ -86,9 +86,3 @@ stop_started() {
   done
 }
 trap stop_started EXIT
-
-# when_idle <command…>: in a started step, takes only the processor time that nothing else wants.
-when_idle() {
-  renice -n 19 -p "$BASHPID" >/dev/null
-  "$@"
-}

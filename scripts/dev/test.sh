@@ -1,47 +1,49 @@
-# Part of ./dev: `test` and `check`, which together are what CI runs.
+# Part of ./dev: `test`, and `check`, which is what CI runs.
 # shellcheck shell=bash
 
 # A worker with the tests of CI and its servers keeps a good quarter of a core busy.
 readonly CI_WORKERS_PER_CORE=4
 
-# The tests whose time limits hold only while no other test runs.
-test_alone() { python_tests alone tests/e2e -m "alone and not full"; }
+# test_alone <pytest argument…>: the tests whose time limits hold only while no other test runs.
+test_alone() { python_tests alone tests/e2e "$@"; }
 
-fetch_for_test_and_check() {
-  fetch_brokers
-  fetch_test_tools
-}
-
-# test_suite [--before-check]: the contributor's suite; tests/support/suites.py selects its
-# end-to-end tests. Downloads run beside the compiler. The tests leave half of the processor idle,
-# so with that option the programs of test_the_rest are built meanwhile.
+# The contributor's suite; tests/support/suites.py selects its end-to-end tests. Downloads run
+# beside the compiler.
 test_suite() {
-  local before_check=false fetch=fetch_brokers
-  if [[ ${1:-} == --before-check ]]; then before_check=true fetch=fetch_for_test_and_check; fi
   # shellcheck disable=SC2086  # A list of words.
   setup_first test $PACKAGES_BUILD_TESTS python3
-  start fetch "$fetch"
+  start fetch fetch_brokers
   build "$PRESET" suite
   finish fetch || exit 1
-  if $before_check; then start programs when_idle build "$PRESET"; fi
   ctest_run "$PRESET" suite -L "^($SUITE_LABELS)\$"
-  python_tests suite -n "$(test_workers $CI_WORKERS_PER_CORE)" tests/e2e -m "suite and not full"
-  if $before_check; then finish programs || FAILED=1; fi
+  python_tests suite -n "$(test_workers $CI_WORKERS_PER_CORE)" \
+    tests/e2e -m "suite and not full and not spare"
 }
 
-# All that test_suite leaves out of CI. Lint uses the processor while tests wait for servers.
-test_the_rest() {
+unchanged_parts() { env PYTHONPATH=tests "$PYTHON" -m support.unchanged; }
+
+# What CI runs. As a part of the full test it also runs the spare tests, and those whose inputs have
+# not changed. Builds and lint end before any test begins, so that they make none miss a time limit.
+test_ci() {
+  local marks="not full" has_mutants=true ctest_options=() ignored=() part
   # shellcheck disable=SC2086  # A list of words.
   setup_first lint $PACKAGES_BUILD_TESTS python3
   start fetch fetch_test_tools
   build "$PRESET"
   finish fetch || exit 1
-  start lint when_idle lint_new lint
-  ctest_run "$PRESET" rest -LE "^($SUITE_LABELS)\$"
-  python_tests rest -n "$(test_workers $CI_WORKERS_PER_CORE)" \
-    tests/e2e -m "not suite and not full and not alone"
-  finish lint || FAILED=1
-  test_alone
+  if [[ -z $PART ]]; then
+    marks+=" and not spare"
+    for part in $(unchanged_parts); do
+      echo "   left out, because its inputs have not changed: $part"
+      if [[ $part == mutants ]]; then has_mutants=false; else ignored+=("--ignore=$part"); fi
+    done
+  fi
+  if $has_mutants; then build "$PRESET" simulators; else ctest_options=(-LE '^mutant$'); fi
+  lint_new lint || FAILED=1
+  ctest_run "$PRESET" all "${ctest_options[@]}"
+  python_tests ci -n "$(test_workers $CI_WORKERS_PER_CORE)" "${ignored[@]}" \
+    tests/e2e -m "$marks and not alone"
+  test_alone "${ignored[@]}" -m "$marks and alone"
 }
 
 # conda-forge has no wal2json, pg_repack or browser, which many end-to-end tests need.
@@ -72,7 +74,7 @@ command_test() {
     exit "$FAILED"
   fi
   case $kind in
-    all) test_suite "$@" ;;
+    all) test_suite ;;
     quick)
       setup test
       build "$PRESET" suite
@@ -98,15 +100,9 @@ command_test() {
   exit "$FAILED"
 }
 
-# check [--after CODE]: with that option, the summary includes a `./dev test` that ended so.
 command_check() {
   PRESET=ci
-  if [[ ${1:-} == --after ]]; then
-    [[ ${2:-} == 0 ]] || FAILED=1
-    record_results --add
-  else
-    record_results
-  fi
-  test_the_rest
+  record_results
+  test_ci
   exit "$FAILED"
 }

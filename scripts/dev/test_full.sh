@@ -137,7 +137,7 @@ test_part() {
     long | shipped | rabbitmq | nats | postgres) fetch_test_tools; build ci; released ;;
   esac
   case $PART in
-    ci) test_suite --before-check; test_the_rest ;;
+    ci) test_ci ;;
     long) test_long ;;
     deep-lint) configure ci; lint_new deep-lint --deep || FAILED=1 ;;
     shipped) test_shipped_librdkafka ;;

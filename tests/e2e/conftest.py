@@ -7,6 +7,7 @@ import pytest
 from support.downloads import released
 from support.clients.browser import Browser
 from support.clients.kafka_admin import KafkaError
+from support.servers.common_broker import CommonBroker
 from support.servers.kafka_broker import BACK_SOON, KafkaBroker
 from support.clients.open_transactions import abort_open_transactions
 from support.servers.postgres_cluster import PostgresCluster
@@ -50,9 +51,14 @@ def victim_kafka(request):
 
     It is the broker of the fixture `kafka`, since a second one costs each worker a JVM. Tests that
     have the mark `idle_closing` or `full` get one that closes connections after two idle seconds.
+    The other tests of a file that uses the common broker get that one, and may not harm it.
     """
     is_own = any(map(request.node.get_closest_marker, ("idle_closing", "full")))
-    broker = request.getfixturevalue("_idle_closing_kafka" if is_own else "kafka").start()
+    broker = request.getfixturevalue("_idle_closing_kafka" if is_own else "kafka")
+    if isinstance(broker, CommonBroker):
+        yield broker
+        return
+    broker.start()
     # Tests share the position topic, also those that kill a relay without this fixture.
     abort_open_transactions(broker)
     yield broker

@@ -11,10 +11,14 @@ PASSED_AT = "tests/lint/passed-at.txt"
 _SETTINGS = (".clang-tidy", "tests/lint/", "cmake/", "CMakeLists.txt", "CMakePresets.json")
 
 
+def passed_commit() -> str | None:
+    text = Path(PASSED_AT).read_text() if os.path.exists(PASSED_AT) else ""
+    return next((line for line in text.splitlines() if line and line[0] != "#"), None)
+
+
 def affected(singles: list[Unit]) -> tuple[list[Unit], str]:
     """Those that have changed or include a changed file, or all of them; and the reason."""
-    text = Path(PASSED_AT).read_text() if os.path.exists(PASSED_AT) else ""
-    commit = next((line for line in text.splitlines() if line and line[0] != "#"), None)
+    commit = passed_commit()
     if commit is None:
         return singles, f"{PASSED_AT} names no commit"
     try:

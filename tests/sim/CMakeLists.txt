@@ -87,6 +87,8 @@ function(outrider_mutant name file from to)
   target_link_libraries(sim_${name} PRIVATE unoptimised_relay sim_objects)
   target_link_options(sim_${name} PRIVATE LINKER:--allow-multiple-definition)
   add_dependencies(simulators sim_${name})
+  set_target_properties(unoptimised_relay mutant_${name} sim_${name}
+                        PROPERTIES EXCLUDE_FROM_ALL ${OUTRIDER_MUTANTS_APART})
   if(from STREQUAL to)
     set(test sim_passes_${name})
     add_test(NAME ${test} COMMAND sim_${name} --seeds 300)

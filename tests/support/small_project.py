@@ -18,6 +18,7 @@ setup_full() { true; }
 fetch_brokers() { true; }
 fetch_test_tools() { true; }
 test_alone() { true; }
+unchanged_parts() { cat unchanged; }
 released() { true; }
 lint_new() { true; }
 """
@@ -26,7 +27,7 @@ cmake_minimum_required(VERSION 3.25)
 project(small NONE)
 enable_testing()
 add_custom_target(suite ALL sh ${CMAKE_SOURCE_DIR}/compile)
-add_custom_target(simulators)
+add_custom_target(simulators touch has_simulators)
 add_custom_target(fuzzers)
 foreach(label unit sanitized)
   add_test(${label}_program sh ${CMAKE_SOURCE_DIR}/${label})
@@ -45,7 +46,7 @@ import pytest
 @pytest.mark.suite
 def test_holds():
     assert 1 < 2
-def test_holds_in_the_second_command():
+def test_holds_outside_the_suite():
     assert 1 < 2
 """
 
@@ -68,6 +69,7 @@ class Project:
         self.write("tests/conftest.py", "from support.interrupts import pytest_sessionfinish\n")
         for name in ("compile", "unit", "sanitized"):
             self.write(name, "true\n")
+        self.write("unchanged", "")
         self.python_tests("")
         identity = ("-c", "user.name=test", "-c", "user.email=test@example.com")
         for words in (["init"], ["commit", "--allow-empty", "--no-gpg-sign", "--message=first"]):

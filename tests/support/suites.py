@@ -1,10 +1,14 @@
 """Which command runs an end-to-end test.
 
-`./dev test` runs those in FEATURES. `./dev check` runs every other one, so a new file needs no
-entry here. The mark `full` leaves a test to `./dev test full`, wherever it stands.
+`./dev check`, which is CI, runs every test that is neither `full` nor `spare`, so a new file needs
+no entry here. `./dev test` runs those of them that are in FEATURES. Both marks leave a test to
+`./dev test full`: `full` is for long forms, and `spare` for short tests that CI can do without.
+placed_tests.txt lists the spare tests, with the reason for each kind.
 """
 
+import collections
 from fnmatch import fnmatch
+from pathlib import Path
 
 #: What the README names, each with files or `file::test`. They download only brokers and clients.
 FEATURES = {
@@ -98,7 +102,7 @@ REPETITIONS = {
     "prove_change_over.py": ("test_change_over.py", "test_change_over_marks.py"),
     "prove_clean_root.py": ("test_demo.py::test_shows_the_main_job_and_leaves_nothing_behind",),
     "prove_deleted_rows.py": ("test_wal_only.py", "test_gaps.py", "prove_failover_slots.py"),
-    "prove_failed_savepoints.py": ("test_failed_savepoints.py", "prove_streaming.py"),
+    "prove_failed_savepoints.py": ("test_failed_savepoints.py",),
     "prove_failovers.py": ("test_gaps.py", "prove_failover_slots.py"),
     "prove_fast_shutdown.py": ("test_faults_postgres.py::test_shutting_down_primary_is_not_*",),
     "prove_hidden_rows.py": ("test_reconciliation.py",),
@@ -114,7 +118,7 @@ REPETITIONS = {
     "prove_page_load.py": ("test_incident.py", "test_http_rights.py"),
     "prove_pair_audit.py": ("test_tenures.py", "test_final_discards.py", "test_one_service.py"),
     "prove_partitions.py": ("test_schema_changes.py", "prove_ddl_sequences.py"),
-    "prove_patroni_copies.py": ("test_skipped_commits.py", "prove_patroni.py"),
+    "prove_patroni_copies.py": ("test_skipped_commits.py",),
     "prove_poison.py": ("test_refused_rows.py",),
     "prove_polling.py": ("test_polling.py",),
     "prove_position_tail.py": ("test_position_reads.py::test_a_recent_checkpoint_in_a_long_*",),
@@ -194,13 +198,31 @@ FURTHER_CASES = {
     "test_snapshot.py::test_a_table_may_be_altered_within_its_snapshot": ("* ADD note text",),
 }
 
-#: The expression for pytest's -m of each command. Together they select each test once.
-SELECTIONS = {
-    "./dev test": "suite and not full",
-    "./dev check": "not suite and not full and not alone",
-    "./dev check, alone": "alone and not full",
-    "./dev test full": "full",
-}
+_SERVERS = {"postgres", "victim_postgres", "kafka", "victim_kafka", "cluster"}
+
+
+def _read_sections(path):
+    sections = {}
+    for line in path.read_text().splitlines():
+        if line.startswith("["):
+            section = sections[line.strip("[]")] = set()
+        elif line and not line.startswith("#"):
+            section.add(line)
+    return sections
+
+
+#: {section: entries}
+PLACED = _read_sections(Path(__file__).with_name("placed_tests.txt"))
+
+
+def names_of(path, test=None):
+    """The entries of PLACED that would stand for a function of that file."""
+    file = f"{path.parent.name}/{path.name}"
+    return {file, f"{file}::{test}"}
+
+
+def is_placed(section, path, test=None):
+    return not PLACED[section].isdisjoint(names_of(path, test))
 
 
 def entries():
@@ -234,3 +256,42 @@ def mark_of(item):
         return None
     listed = any(covers(entry, item.path.name, item.originalname) for entry in entries())
     return "suite" if listed else None
+
+
+def _is_second_choice(value):
+    """Whether a parameter asks for the plugin or the guarantee that is not the default."""
+    return isinstance(value, str | dict) and (value == "wal2json" or "exactly_once" in str(value))
+
+
+def _repeats_a_default(case, cases):
+    """Whether another case differs from this one only by the default plugin or guarantee."""
+    own = case.callspec.params
+    for other in (each.callspec.params for each in cases):
+        differing = [name for name in own if own[name] != other[name]]
+        if differing and all(
+            _is_second_choice(own[name]) and not _is_second_choice(other[name])
+            for name in differing
+        ):
+            return True
+    return False
+
+
+def _cases_for_ci(path, test, cases):
+    if is_placed("spare", path, test):
+        return []
+    # Without a server a further case costs next to nothing.
+    has_server = not _SERVERS.isdisjoint(cases[0].fixturenames)
+    if len(cases) > 1 and has_server and not is_placed("every plugin and guarantee", path, test):
+        cases = [case for case in cases if not _repeats_a_default(case, cases)]
+    return cases[:1] if is_placed("first case", path, test) else cases
+
+
+def spare_among(items):
+    """Those of pytest's items that get the mark `spare`. They must have the mark `full` by now."""
+    functions = collections.defaultdict(list)
+    for item in items:
+        if not item.get_closest_marker("full"):
+            functions[item.path, item.originalname].append(item)
+    for (path, test), cases in functions.items():
+        kept = _cases_for_ci(path, test, cases)
+        yield from (case for case in cases if case not in kept)

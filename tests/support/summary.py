@@ -60,6 +60,18 @@ def step_times(directory):
     return [*lines, f"   {'all steps, of which some overlap':<48} {cpu_in_all:>6} s of CPU", ""]
 
 
+def costliest_files(directory):
+    """Of the tables that support/file_times.py writes."""
+    texts = (path.read_text() for path in Path(directory).glob("*.times"))
+    files = [line.split() for text in texts for line in text.splitlines()]
+    files.sort(key=lambda file: float(file[2]), reverse=True)
+    lines = [
+        f"   {name:<56} {wall:>6} s {cpu:>6} s of CPU {cases:>4} cases"
+        for name, wall, cpu, cases in files[:5]
+    ]
+    return [*lines, f"   all {len(files)} files are in {directory}/*.times", ""] if files else []
+
+
 def remembered_by_step(directory):
     paths = sorted(Path(directory).glob("*.remembered"))
     return {path.stem: count for path in paths if (count := len(path.read_text().splitlines()))}
@@ -90,7 +102,8 @@ def main(directory, exit_code="0"):
     if exit_code != "0" and not found + broken:
         broken = [failures.Failure("dev", f"ended with exit code {exit_code}; see above", [])]
     total[1] += len(broken)
-    for line in step_times(directory) + table + failures.report(found + broken):
+    times = costliest_files(directory) + step_times(directory)
+    for line in times + table + failures.report(found + broken):
         print(line)
     if total[0] + total[1] == 0:
         print("   no test ran")

@@ -72,14 +72,30 @@ def test_a_good_run_ends_with_its_count(project):
     code, end = project.run()
     assert code == 0 and end.endswith("\n4 passed, 0 failed\n") and "failed:" not in end, end
     timed = re.findall(r"^ +(\S+) +\d+ s +\d+ s of CPU$", end, flags=re.M)
-    assert {"build-ci-suite", "ctest-ci-rest", "pytest-suite", "pytest-rest"} <= set(timed), end
+    assert {"build-ci", "ctest-ci-all", "pytest-ci"} <= set(timed), end
 
 
-def test_a_failure_before_the_first_commands_tests_is_counted(project):
+def test_a_failure_before_the_tests_is_counted(project):
     dev = (project.folder / "dev").read_text()
-    project.write("dev", dev.replace("fetch_brokers() { true; }", "fetch_brokers() { false; }"))
+    project.write(
+        "dev", dev.replace("fetch_test_tools() { true; }", "fetch_test_tools() { false; }")
+    )
     code, end = project.run()
-    assert code == 1 and end.endswith("\n2 passed, 1 failed\n"), end
+    assert code == 1 and end.endswith("\n0 passed, 1 failed\n"), end
+
+
+def test_only_the_full_test_runs_what_is_spare_or_unchanged(project):
+    project.python_tests("@pytest.mark.spare\ndef test_spare():\n    assert 1 < 2\n")
+    project.write("tests/e2e/test_old.py", "def test_old():\n    assert 1 < 2\n")
+    cmake = (project.folder / "CMakeLists.txt").read_text()
+    project.write("CMakeLists.txt", cmake.replace("unit sanitized", "unit sanitized mutant"))
+    project.write("mutant", "test -e has_simulators\n")
+    project.write("unchanged", "mutants\ntests/e2e/test_old.py\n")
+    code, end = project.run()
+    assert code == 0 and end.endswith("\n4 passed, 0 failed\n"), end
+    assert not (project.folder / "build/ci/has_simulators").exists()
+    code, end = project.run("dev", "test", "full", "ci")
+    assert code == 0 and end.endswith("\n7 passed, 0 failed\n"), end
 
 
 def test_each_failed_test_is_named_with_its_last_lines(project):
@@ -97,10 +113,8 @@ def test_each_failed_test_is_named_with_its_last_lines(project):
 def test_a_failed_build_ends_with_its_errors(project):
     project.write("compile", "echo 'a.cc:1:2: error: no such name'; seq 100; exit 1\n")
     code, end = project.run()
-    assert code == 1 and end.endswith("\n0 passed, 2 failed\n"), end
-    assert (
-        "failed: build-ci-suite: ended with exit code 1\n" in end and "error: no such name" in end
-    )
+    assert code == 1 and end.endswith("\n0 passed, 1 failed\n"), end
+    assert "failed: build-ci: ended with exit code 1\n" in end and "error: no such name" in end
 
 
 def test_a_run_that_is_stopped_names_the_test_that_hangs(project):
@@ -109,13 +123,13 @@ def test_a_run_that_is_stopped_names_the_test_that_hangs(project):
     try:
         wait_until((project.folder / "hangs").exists, 120, "the test to hang")
         # A worker begins the test before pytest's controller has printed its name.
-        log = project.folder / "build/results/pytest-rest.log"
+        log = project.folder / "build/results/pytest-ci.log"
         wait_until(lambda: b"::test_hangs" in log.read_bytes(), 120, "pytest to name the test")
     finally:
         process.terminate()
     code, end = summary_of(process)
     assert code == 130 and end.endswith("\n4 passed, 2 failed\n"), end
-    assert "test_small.py::test_fails\n" in end and "failed: pytest-rest: was stopped\n" in end
+    assert "test_small.py::test_fails\n" in end and "failed: pytest-ci: was stopped\n" in end
     assert re.search(r"still running: \S*test_small.py::test_hangs\n", end), end
 
 
@@ -151,9 +165,8 @@ def test_an_interrupted_run_leaves_no_server_and_no_data(project, command, numbe
 def test_a_run_that_times_out_is_a_failure(project):
     project.python_tests(HANGS)
     code, end = project.run(TEST_TIMEOUT="1")
-    # The first command's tests may or may not end within that second.
-    assert code == 1 and re.search(r" passed, [12] failed\n$", end), end
-    assert "failed: pytest-rest: timed out\n" in end
+    assert code == 1 and end.endswith(" passed, 1 failed\n"), end
+    assert "failed: pytest-ci: timed out\n" in end
 
 
 @pytest.mark.parametrize("exit_code", [0, 1])

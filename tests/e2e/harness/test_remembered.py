@@ -76,7 +76,7 @@ class Remembering(Project):
         return self.ran()
 
     def pytest(self, **variables):
-        plugin = ("-p", "support.remembered.plugin", "--remember=ci/pytest-rest")
+        plugin = ("-p", "support.remembered.plugin", "--remember=ci/pytest-ci")
         return self.python(
             "-m", "pytest", *plugin, "-c", "tests/pytest.ini", "tests/e2e", **variables
         )
@@ -90,18 +90,24 @@ def project(tmp_path):
     return Remembering(tmp_path)
 
 
+def in_order(names):
+    """ctest starts its two programs at the same time."""
+    return sorted(names[:2]) + names[2:]
+
+
 def test_an_interrupted_run_goes_on_and_only_the_full_test_remembers(project):
     project.write("tests/e2e/test_three.py", python_tests("first", "second", "third"))
     full = ("dev", "test", "full", "ci")
     began = project.stop_in("second", *full, once_printed="::test_second")
-    assert began == ["unit", "sanitized", "first", "second"]
+    assert in_order(began) == ["sanitized", "unit", "first", "second"]
 
     code, end = project.run(*full)
     assert (code, project.ran()) == (0, ["second", "third"]), end
     assert end.endswith("2 passed now, and 5 earlier with the same inputs\n7 passed, 0 failed\n")
 
     code, end = project.run(".ci/run")
-    assert (code, project.ran()) == (0, ["unit", "sanitized", "first", "second", "third"]), end
+    assert code == 0, end
+    assert in_order(project.ran()) == ["sanitized", "unit", "first", "second", "third"]
     assert "earlier" not in end
 
 

@@ -16,13 +16,14 @@ import psycopg2
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.clients.sql_rows import rows_of
+from support.unique_numbers import unique_numbers
 from support.rigs.installation import (ASK_FOR_RECEIPTS, INIT, NO_RECEIPTS, create_outbox,
                                        create_receipt_tables)
 from support.rigs.relay import EXIT_OK, Relay, pipeline
 from support.servers import newest_postgres
 
 # A test that runs alone gets names as long as in a whole run, and so the same allocations.
-_numbers = itertools.count(101)
+_numbers = unique_numbers(101)
 
 # The first `count` records of read(), which a test has seen while the relay was that process.
 _Expected = collections.namedtuple("_Expected", "count read process")

@@ -64,7 +64,47 @@ def fetch_libs():
 Quorum = collections.namedtuple("Quorum", "cluster_id controller_ports")
 
 
-class KafkaBroker:
+class BrokerTopics:
+    """The topics of the broker at `bootstrap_servers`."""
+
+    _admin = None
+
+    @property
+    def admin(self):
+        """Admin calls that take milliseconds (support/clients/kafka_admin.py)."""
+        if self._admin is None:
+            self._admin = KafkaAdmin(self.bootstrap_servers)
+        return self._admin
+
+    def create_topics(self, *names, partitions=6, config=None, exist_ok=False):
+        """A broker that got no processor for a moment is fenced until it is heard of again."""
+        def created():
+            try:
+                self.admin.create_topics(names, partitions, 1, config, exist_ok)
+            except KafkaError as error:
+                if error.code != KafkaAdmin.INVALID_REPLICATION_FACTOR:
+                    raise
+                return False
+            return True
+
+        cleanup.wait_until(created, 30, "a broker that takes topics")
+
+    def delete_topics(self, *names, missing_ok=False):
+        self.admin.delete_topics(names, missing_ok)
+
+    def topics(self):
+        return self.admin.topics()
+
+    def end_offsets(self, topic):
+        """{partition: end offset}."""
+        return {p: high for p, (_low, high) in self.admin.offsets(topic).items()}
+
+    def count(self, *topics):
+        """Records in the topics (in a broker without transactions)."""
+        return self.admin.count(topics)
+
+
+class KafkaBroker(BrokerTopics):
     """Owns one broker process, its data directory and its two ports.
 
     `measured`: speed is measured against it, so its Java runs as in production.
@@ -85,7 +125,6 @@ class KafkaBroker:
         self.log_path = os.path.join(self.directory, "server.log")
         self._process = None
         self._log_mark = 0
-        self._admin = None
         self._cancel_cleanup = cleanup.at_exit(self._destroy)
         self._write_files(auto_create, log_append_time, message_max_bytes, settings or {})
         self._format((settings or {}).get("log.dirs", self._path("data")))
@@ -164,47 +203,11 @@ class KafkaBroker:
         self._destroy()
         self._cancel_cleanup()
 
-    # Topics -----------------------------------------------------------------------------------
-
-    @property
-    def admin(self):
-        """Admin calls that take milliseconds (support/clients/kafka_admin.py)."""
-        if self._admin is None:
-            self._admin = KafkaAdmin(self.bootstrap_servers)
-        return self._admin
-
-    def create_topics(self, *names, partitions=6, config=None, exist_ok=False):
-        """A broker that got no processor for a moment is fenced until it is heard of again."""
-        def created():
-            try:
-                self.admin.create_topics(names, partitions, 1, config, exist_ok)
-            except KafkaError as error:
-                if error.code != KafkaAdmin.INVALID_REPLICATION_FACTOR:
-                    raise
-                return False
-            return True
-
-        cleanup.wait_until(created, 30, "a broker that takes topics")
-
-    def delete_topics(self, *names, missing_ok=False):
-        self.admin.delete_topics(names, missing_ok)
-
     def delete_all_topics(self, keep=()):
         names = set(self.topics()) - set(keep)
         if names:
             self.delete_topics(*names, missing_ok=True)
             cleanup.wait_until(lambda: names.isdisjoint(self.topics()), 30, "the topics to go")
-
-    def topics(self):
-        return self.admin.topics()
-
-    def end_offsets(self, topic):
-        """{partition: end offset}."""
-        return {p: high for p, (_low, high) in self.admin.offsets(topic).items()}
-
-    def count(self, *topics):
-        """Records in the topics (in a broker without transactions)."""
-        return self.admin.count(topics)
 
     def log_text(self):
         with open(self.log_path, encoding="utf-8", errors="replace") as log:
@@ -314,9 +317,19 @@ def warm_start():
 
 
 @functools.cache
-def process_broker():
-    """The broker that lives as long as this process, and that tests share."""
+def _process_broker():
     return KafkaBroker(settings=BACK_SOON)
+
+
+def process_broker():
+    """The running broker that lives as long as this process, and that its tests share."""
+    return _process_broker().start()
+
+
+def rest_process_broker():
+    """Stops that broker until it is next asked for, because an idle one computes too."""
+    if _process_broker.cache_info().currsize:
+        _process_broker().stop()
 
 
 @contextlib.contextmanager
