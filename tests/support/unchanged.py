@@ -26,9 +26,13 @@ _FOLDERS = {
     ),
     "packaging": (*_BUILD, *_OPTIONS, *_DEPLOYMENT, "dev", ".ci/", ".github/", "scripts/"),
     "deploy": (*_OPTIONS, *_DEPLOYMENT),
+    "client": (*_BUILD, "include/", "sql/", "packaging/", "tests/support/"),
 }
 #: These read the whole checkout, or test the relay itself.
-_ALWAYS = {"test_suites.py", "test_proofs.py", "test_version.py", "test_ca_certificates.py"}
+_ALWAYS = {
+    *("test_suites.py", "test_proofs.py", "test_version.py", "test_ca_certificates.py"),
+    *("test_client_package.py", "test_inbox_letters.py", "test_producer_sql.py"),
+}
 
 
 def unaffected(changed):

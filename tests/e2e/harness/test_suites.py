@@ -62,6 +62,7 @@ def test_a_case_is_spare_only_beside_its_twin_with_the_default_plugin_and_guaran
         ("tests/lint/passed-at.txt", set()),
         ("src/core/relay/relay.cc", {"mutants"}),
         ("tests/e2e/harness/test_dev.py", {"harness"}),
+        ("sql/inbox.sql", {"client"}),
         ("deploy/helm/outrider/values.yaml", {"deploy", "packaging"}),
     ],
 )
@@ -69,7 +70,7 @@ def test_a_change_runs_the_parts_whose_input_it_is(monkeypatch, path, runs):
     monkeypatch.chdir(CHECKOUT)
     left_out = list(unchanged.unaffected({path}))
     parts = {line.removeprefix("tests/e2e/").partition("/")[0] for line in left_out}
-    assert {"mutants", "harness", "packaging", "deploy"} - parts == runs
+    assert {"mutants", "harness", "packaging", "deploy", "client"} - parts == runs
     assert "tests/e2e/harness/test_suites.py" not in left_out
 
 
