@@ -93,3 +93,29 @@ def test_a_person_says_that_the_copy_replaces_production(production, command):
         relay.start(timeout_s=PATIENCE_S)
         wait_until(lambda: 99 in r.received(), PATIENCE_S, "the copy's row", 0.2)
     assert sorted(r.received()) == [0, 1, 2, 99]
+
+
+def test_a_copy_retries_no_dead_letter_of_production():
+    retrying = {"dead_letters": {"on_poison": "park_key", "retry_first_ms": 100}}
+    with (
+        WebhookReceiver() as receiver,
+        MajorCluster(INSTALLED, dead_letters=False) as primary,
+        Standby(primary) as standby,
+    ):
+        over = merged(BARE, retrying)
+        destination = WebhookDestination(receiver)
+        r = FailoverRig(primary, standby, destination, over=over, receipts=True)
+        with contextlib.closing(r):
+            r.connect_by(primary.port)
+            r.start(timeout_s=PATIENCE_S).commit(1)
+            r.wait_confirmed(PATIENCE_S)
+            receiver.script = lambda _request: 400
+            r.commit(1)
+            wait_until(lambda: r.sql("SELECT 1 FROM outrider.dead_letters"), PATIENCE_S, "a letter")
+            standby.wait_replayed(PATIENCE_S)
+            standby.promote()
+            r.stop()
+            receiver.script = destination.answer
+            requests = len(receiver.requests)
+            assert_copy_is_refused(r, SENDING)
+            assert len(receiver.requests) == requests

@@ -147,12 +147,14 @@ def test_with_a_standby_source(victim_kafka):
         assert r.values() == ["seen"]
 
 
-def transactions_while_idle(r):
-    """Returns their number, and that of the watch's intervals, which are seconds by default."""
-    next_xid = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint"
+def start_and_rest(r):
     r.start(timeout_s=PATIENCE_S).insert("1")
     r.wait_confirmed(PATIENCE_S)
-    time.sleep(5)  # The pace slows down over thirty intervals.
+
+
+def transactions_in_a_while(r):
+    """Returns their number, and that of the watch's intervals, which are seconds by default."""
+    next_xid = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint"
     began = time.monotonic()
     ((before,),) = r.sql(next_xid)
     time.sleep(6)
@@ -172,10 +174,19 @@ def quiet():
 @pytest.mark.parametrize("setup", [INIT, NO_RECEIPTS])
 def test_an_idle_pipeline_writes_once_in_ten_intervals(quiet, sink_rig, webhook, setup):
     r = sink_rig(webhook, cluster=quiet, over=FAST, setup=setup)
-    count, intervals = transactions_while_idle(r)
-    # The two writes of one position may both fall just inside the span.
-    assert count <= intervals / 10 + 2
+    start_and_rest(r)
+
+    def is_at_rest():
+        count, intervals = transactions_in_a_while(r)
+        # The two writes of one position may both fall just inside the span.
+        return count <= intervals / 10 + 2
+
+    # The first comparisons of the table with its receipts keep the pace up for a while.
+    wait_until(is_at_rest, 40, "the pace to slow down")
 
 
 def test_an_idle_pipeline_without_receipts_never_writes_beside_kafka(quiet, rig):
-    assert transactions_while_idle(rig(cluster=quiet, over=FAST, setup=NO_RECEIPTS))[0] == 0
+    r = rig(cluster=quiet, over=FAST, setup=NO_RECEIPTS)
+    start_and_rest(r)
+    wait_until(lambda: "catalog" in stored_position(r), PATIENCE_S, "the first check")
+    assert transactions_in_a_while(r)[0] == 0

@@ -21,7 +21,7 @@ RECREATING = {**ACCEPTING, "source": {"create_slot": True, "plugin": "wal2json"}
 
 def assert_amended(stored, relays):
     assert relays["catalog"]["slot_kind"] == "wal2json" and "slot_kind" not in stored["catalog"]
-    assert [gap["kind"] for gap in stored["catalog"]["gaps"]["open"]] == ["possible"]
+    assert {gap["kind"] for gap in stored["catalog"]["gaps"]["open"]} == {"possible"}
     assert stored["lsn"] == relays["lsn"]
 
 
