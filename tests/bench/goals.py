@@ -175,6 +175,8 @@ def _on_the_table():
                        at_least=0.95)
     yield ratio("backlog with receipts: the rate without", "receipts", "rows_per_s",
                 OURS, "outrider-no-receipts", ByPairs, at_least=0.93)
+    yield ratio("backlog without receipts: the last release's rate", "receipts", "rows_per_s",
+                "outrider-no-receipts", "released-no-receipts", ByPairs, at_least=0.97)
 
 
 def _spans():

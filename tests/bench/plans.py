@@ -98,7 +98,7 @@ def _on_the_table(rows, seconds):
                       ("--set", "source.snapshot=initial"), KEYED_BY_NUMBER),
            ("outrider-snapshot", "released-snapshot"), 3)
     yield (TableDrain("receipts", "a backlog with receipts and without", rows // 2, ()),
-           (OURS, "outrider-no-receipts"), RECEIPT_ROUNDS)
+           (OURS, "outrider-no-receipts", "released-no-receipts"), RECEIPT_ROUNDS)
 
 
 def figures(rows, seconds):
