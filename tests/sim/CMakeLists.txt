@@ -144,7 +144,7 @@ outrider_mutant(relay_that_keeps_the_tracker_over_a_new_producer src/core/relay/
 outrider_mutant(relay_that_confirms_past_the_witness src/core/relay/stream_handshake.cc
   "std::min(tracker_.flushed_lsn(), ports_.checkpoints.durable())" "tracker_.flushed_lsn()")
 
-outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/core/relay/publisher.cc
+outrider_mutant(relay_that_sends_a_row_whose_letter_is_stored src/core/relay/dead_letterer.cc
   "return letter.content ==" "return !letter.mapped && letter.content ==")
 
 # A core that forgets the order within a transaction: a row the sink cannot take now is set aside
@@ -171,7 +171,7 @@ outrider_mutant(relay_that_forgets_the_order_within_a_transaction src/core/relay
     late.value = aside[2];
     late.headers.push_back({\"id\", aside[3]});
     while (*ports_.sink.produce(late, row.sequence - 1, {}, now) == ProduceStatus::busy) {}
-    producer_.isolator.sent(row.sequence - 1, Sent::in_batch);
+    outlet_.isolator().sent(row.sequence - 1, Sent::in_batch);
     aside[0].clear();
   }")
 outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/core/relay/relay.cc
@@ -180,21 +180,25 @@ outrider_mutant(relay_that_sends_a_held_row_after_the_last_status src/core/relay
 # "A dead letter is in flight" ends with an answer only, not with its producer. A counter that the
 # simulator leaves alone holds the number of letters at the last answer.
 outrider_mutant(relay_that_remembers_a_dead_letter_of_a_lost_producer src/core/relay/publisher.cc
-  "  if (how == Sent::as_dead_letter) {"
-  "  if (!letter_topic_.empty() && counters_.dead_letters > counters_.truncates) {"
-  "  if (!is_retry(sequence) &&"
-  "  counters_.truncates = counters_.dead_letters;\n  if (!is_retry(sequence) &&"
-  "  producer_ = PerProducer{}"
-  "  if (producer_.isolator.isolating()) counters_.truncates = counters_.dead_letters;
-  producer_ = PerProducer{}")
-outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/core/relay/publisher.cc
+  "  counters_.topic_faults += refused"
+  "  if (ports_.letter_writer == nullptr && counters_.dead_letters > counters_.truncates) {
+    return fail(ErrorKind::fatal, \"a dead letter cannot be kept\", \"\");
+  }
+  counters_.topic_faults += refused"
+  "  if (!DeadLetterRetry::owns(sequence) &&"
+  "  counters_.truncates = counters_.dead_letters;\n  if (!DeadLetterRetry::owns(sequence) &&"
+  "  outlet_.producer_lost()"
+  "  if (outlet_.isolator().isolating()) counters_.truncates = counters_.dead_letters;
+  outlet_.producer_lost()")
+outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/core/relay/outlet.cc
   "producer_ = PerProducer{}" "producer_.marked = ResumePoint{}")
-outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/core/relay/publisher.cc
+outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/core/relay/dead_letterer.cc
   "answers_->take_followers(sequence)" "{}")
 outrider_mutant(retry_that_removes_letters_that_are_not_delivered
   src/core/relay/dead_letter_retry.cc
   "!batch_.is_delivered(index)" "!batch_.is_delivered(0)")
-outrider_mutant(relay_without_a_breaker src/core/relay/publisher.cc "policy_.dead_lettered();" "")
+outrider_mutant(relay_without_a_breaker src/core/relay/dead_letterer.cc
+  "book_.policy.dead_lettered();" "")
 outrider_mutant(relay_that_confirms_an_unchecked_position src/core/relay/stream_handshake.cc
   "{durable, history_.verified(), " "{durable, ")
 outrider_mutant(relay_that_reconnects_behind_its_last_commit src/core/relay/stream_handshake.cc

@@ -47,13 +47,20 @@ Result<> check_outcome(MapOutcome outcome, bool message) {
 
 }  // namespace
 
-DeadLetterRetry::DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& config,
-                                 bool exactly_once, std::optional<std::uint64_t> jitter_seed)
-    : mapper_(mapper),
-      config_(config),
-      automatic_(retries_automatically(config)),
-      exactly_once_(exactly_once) {
-  if (jitter_seed) jitter_.emplace(*jitter_seed);
+DeadLetterRetry::DeadLetterRetry(const RelayOptions& options, const RelayPorts& ports,
+                                 const AckTracker& tracker, const StreamHandshake& handshake,
+                                 const RelayCounters& counters, Outlet& outlet, LetterBook& book)
+    : ports_(ports),
+      transactions_(ports.sink.transactional()),
+      answers_(ports.sink.refusals()),
+      config_(options.dead_letters),
+      automatic_(retries_automatically(config_)),
+      tracker_(tracker),
+      handshake_(handshake),
+      counters_(counters),
+      outlet_(outlet),
+      book_(book) {
+  if (answers_ != nullptr) jitter_.emplace(options.random_seed);
 }
 
 /// True: no run is left.
@@ -94,7 +101,7 @@ void DeadLetterRetry::begin_job(RetryRequest request, bool automatic) {
     whole_key.parked_key = std::move(request.filter.parked_key);
     request.filter = std::move(whole_key);
   }
-  job_ = Job{std::move(request), automatic, ReleasePace(exactly_once_)};
+  job_ = Job{std::move(request), automatic, ReleasePace(transactions_ != nullptr)};
 }
 
 void DeadLetterRetry::inherit(RetryProgress progress) {
@@ -123,7 +130,7 @@ void DeadLetterRetry::let_rows_catch_up(bool rows_are_behind, Now now) {
   }
 }
 
-void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
+void DeadLetterRetry::drive(DeadLetterReader& place, bool is_allowed, Now now) {
   needs_timer_ = false;
   if (job_) job_->pace.drive(now.mono);
   if (fetching_) {
@@ -148,7 +155,7 @@ void DeadLetterRetry::drive(DeadLetterReader& place, bool may_begin, Now now) {
   if (is_cancelled() && !end_run()) {
     return;
   }
-  if (!may_begin || held_) {
+  if (!is_allowed || held_) {
     return;
   }
   if (!job_ && automatic_ && now.mono >= next_automatic_) {
@@ -212,7 +219,7 @@ void DeadLetterRetry::prepare(DeadLetterReader& place, Now now) {
   if (!built) {
     const Error& error = built.error();
     return error.kind == ErrorKind::transient ? await_mapper(error, now)
-                                              : refused(place, error, true, now);
+                                              : count_refusal(place, error, true, now);
   }
   record_ = std::move(*built);
   if (away_.contains(destination_of(*record_, FaultScope::topic)) ||
@@ -270,8 +277,9 @@ Result<> DeadLetterRetry::map_raw_row(StoredLetter& letter) {
   const std::optional<LogicalMessage>& message = raw->message();
   MappedRow mapped;
   OUTRIDER_TRY(const MapOutcome outcome,
-               message ? mapper_.map_message(*message, context, mapped)
-                       : mapper_.map(raw->insert(layout_of(raw->relation())), context, mapped));
+               message
+                   ? ports_.mapper.map_message(*message, context, mapped)
+                   : ports_.mapper.map(raw->insert(layout_of(raw->relation())), context, mapped));
   OUTRIDER_TRY(check_outcome(outcome, message.has_value()));
   Record& record = mapped.record;
   put_annotations(raw->annotations(), record);
@@ -349,14 +357,14 @@ void DeadLetterRetry::take_commit(const ResumePoint& point, DeadLetterReader& pl
   end_batch(place, now);
 }
 
-void DeadLetterRetry::lost(DeadLetterReader& place, Now now) {
+void DeadLetterRetry::producer_lost(Now now) {
   if (batch_.empty()) return;
   in_doubt_ = true;
   job_->pace.batch_lost(batch_.size(), now.mono);
-  end_batch(place, now);
+  end_batch(*ports_.letter_reader, now);
 }
 
-void DeadLetterRetry::delivered(std::uint64_t sequence, DeadLetterReader& place, Now now) {
+void DeadLetterRetry::count_delivery(std::uint64_t sequence, DeadLetterReader& place, Now now) {
   batch_.deliver(batch_.index_of(sequence));
   ++progress_.delivered;
   if (!batch_.is_complete()) return;
@@ -412,7 +420,7 @@ milliseconds DeadLetterRetry::next_delay(const StoredLetter& letter, bool uses_a
   return delay - milliseconds(sooner(*jitter_));
 }
 
-void DeadLetterRetry::refused(DeadLetterReader& place, const Error& error, bool uses_attempt,
+void DeadLetterRetry::count_refusal(DeadLetterReader& place, const Error& error, bool uses_attempt,
                               Now now) {
   const StoredLetter& letter = letters_.front();
   rest_until_ = now.mono + kRest;
@@ -468,7 +476,7 @@ void DeadLetterRetry::parked(std::string_view key) {
   }
 }
 
-std::optional<MonoTime> DeadLetterRetry::deadline() const {
+std::optional<MonoTime> DeadLetterRetry::run_deadline() const {
   if (held_) {
     return std::nullopt;
   }

@@ -1,11 +1,11 @@
 // DeadLetterRetry: sends dead letters again, by command or by themselves.
 //
-// Reads letters from the place in pages, in the order they were stored, and offers one record at a
-// time; the relay sends it alone, so a refusal is this letter's own. Letters of a parked key go in
-// order and in batches, and stop at the first that is refused; when none is left the key is
-// released. Only a refusal of the record counts as an attempt; a topic or route that is away burns
-// none, and the run goes on without its letters and their parked keys. Owns the letters being sent
-// (bounded by the place's fetch limits). Thread: loop. Pure.
+// Reads letters from the place in pages, in the order they were stored, and takes turns with the
+// rows to send one alone, so a refusal is this letter's own. Letters of a parked key go in order
+// and in batches, and stop at the first that is refused; when none is left the key is released.
+// Only a refusal of the record counts as an attempt; a topic or route that is away burns none, and
+// the run goes on without its letters and their parked keys. Owns the letters being sent (bounded
+// by the place's fetch limits). Thread: loop. Pure.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +22,8 @@
 #include "core/ports/dead_letter_store.h"
 #include "core/relay/destination.h"
 #include "core/relay/letter_batch.h"
+#include "core/relay/letter_book.h"
+#include "core/relay/outlet.h"
 #include "core/relay/release_pace.h"
 #include "core/route/raw_row.h"
 #include "core/route/record_mapper.h"
@@ -59,9 +61,12 @@ class DeadLetterRetry {
   static constexpr std::uint32_t kPage = 100;
   static constexpr std::uint64_t kSequenceBit = LetterBatch::kSequenceBit;
 
-  /// With a `jitter_seed`, letters that failed together do not come back together.
-  DeadLetterRetry(RecordMapper& mapper, const DeadLetterConfig& config, bool exactly_once,
-                  std::optional<std::uint64_t> jitter_seed);
+  /// True if the sequence number is that of a retried letter, and not of a row.
+  static bool owns(std::uint64_t sequence) { return (sequence & kSequenceBit) != 0; }
+
+  DeadLetterRetry(const RelayOptions& options, const RelayPorts& ports, const AckTracker& tracker,
+                  const StreamHandshake& handshake, const RelayCounters& counters, Outlet& outlet,
+                  LetterBook& book);
 
   bool start(RetryRequest request);
   const RetryProgress& progress() const { return progress_; }
@@ -74,66 +79,29 @@ class DeadLetterRetry {
   /// being sent. True as soon as none is on its way; ask again until then.
   bool hold(bool on);
 
-  /// Prolongs the rows' turn after a batch that has stopped them. Call it before drive().
-  void let_rows_catch_up(bool rows_are_behind, Now now);
-  /// Read what is to be sent next. `may_begin`: else only what was asked for is taken.
-  void drive(DeadLetterReader& place, bool may_begin, Now now);
+  /// Advances the retries, once per event loop iteration. Returns true if dead letters were resent
+  /// to a transactional sink; the caller must then call mark() to commit them.
+  bool serve(bool stopping, bool row_is_held, Now now);
+  void mark(Now now);
+  /// True if no further row should be read, because it is the retry's turn.
+  bool rows_wait() const;
+  /// True if not even a row that has been read may be sent.
+  bool blocks_rows() const;
   bool reading() const { return fetching_; }
-
-  /// A record waits to be sent, and rows have had their turn since the last one.
-  bool wants_turn(Now now) const {
-    return record_ && batch_.empty() && !held_ && !is_cancelled() && now.mono >= rest_until_;
-  }
-  /// Rows should wait between two transactions, so that a release can reach its key's last letter.
-  bool holds_rows() const { return job_ && job_->pace.holds_rows(); }
-
-  /// The letter at hand and its record. It is the first of the batch that is or will be sent.
-  const StoredLetter& letter() const { return letters_.front(); }
-  const Record& record() const { return *record_; }
-  /// True if that letter is likely to be refused, and so makes a batch by itself.
-  bool goes_alone() const { return !is_trusted(letter(), *record_); }
-
-  /// The letters that the sink has taken, and the one that would be next.
-  std::size_t batch_size() const { return batch_.size(); }
-  const StoredLetter& next_letter() const { return letters_[batch_.size()]; }
-  std::uint64_t next_sequence() const { return batch_.next_sequence(); }
-  /// Returns the record of next_letter(), if there is one that may join the batch.
-  std::optional<Record> next_record();
-  void sent() { batch_.add(); }
-  const StoredLetter& letter_of(std::uint64_t sequence) const {
-    return letters_[batch_.index_of(sequence)];
-  }
-  Record record_of(const StoredLetter& letter) const;
-  /// Names the batch in a checkpoint.
-  void name_batch(ResumePoint& point) const;
-
-  void delivered(std::uint64_t sequence, DeadLetterReader& place, Now now);
-  /// Kafka has refused this letter among other records, so it is next sent alone.
-  void suspect(std::uint64_t sequence) { job_->suspects.insert(letter_of(sequence).number); }
   std::size_t suspects() const { return job_ ? job_->suspects.size() : 0; }
-  /// Ends the batch at a letter that the sink has refused, which becomes the one at hand. Those
-  /// before it were delivered, and the sink no longer has those behind it.
-  void stop_at(std::uint64_t sequence, DeadLetterReader& place, Now now);
+  std::optional<MonoTime> deadline(Now now) const;
+
+  // The sink's answers about a retried letter.
+  void delivered(std::uint64_t sequence, Now now);
+  void refused(const Refused& report, PoisonIsolator::Sent how, Now now);
+  void turned_down(const TurnedDown& report, Now now);
   /// The producer was replaced: what is not delivered is sent again.
-  void lost(DeadLetterReader& place, Now now);
+  void producer_lost(Now now);
   /// The checkpoint was read again, and tells whether a lost batch was committed.
   void session_opened(const std::optional<StoredPosition>& stored, DeadLetterReader& place,
                       Now now);
-  /// The letter at hand was refused.
-  void refused(DeadLetterReader& place, const Error& error, bool uses_attempt, Now now);
-  /// Its topic or route is away: the letter is left for another run, no attempt is burnt.
-  void give_up(const Error& error, Now now, FaultScope scope = FaultScope::topic);
-
-  /// A key of which no letter is left.
-  std::optional<std::string> take_released_key();
   /// A row of this key was parked just now: the key is not free yet.
   void parked(std::string_view key);
-
-  std::optional<MonoTime> deadline() const;
-  /// Returns when holds_rows() ends at the latest.
-  std::optional<MonoTime> hold_deadline() const {
-    return job_ ? job_->pace.deadline() : std::nullopt;
-  }
 
  private:
   struct Job {
@@ -144,6 +112,59 @@ class DeadLetterRetry {
     std::set<Destination> working = {};    ///< The topics that have taken a letter of this release.
     std::set<std::int64_t> suspects = {};  ///< By number; at most a page.
   };
+
+  // The turn, in dead_letter_turn.cc.
+  bool may_begin() const;
+  bool awaits_commit() const;
+  bool unresolved() const;
+  bool follows_lost_row(const StoredLetter& letter) const;
+  bool send_batch(bool alone, Now now);
+  ProduceResult send_letter(const Record& record, PoisonIsolator::Sent how, Now now);
+  void rejected(const Rejection& error, Now now, Blame blame = Blame::record);
+
+  /// Prolongs the rows' turn after a batch that has stopped them. Call it before drive().
+  void let_rows_catch_up(bool rows_are_behind, Now now);
+  /// Read what is to be sent next. `is_allowed`: else only what was asked for is taken.
+  void drive(DeadLetterReader& place, bool is_allowed, Now now);
+  /// A record waits to be sent, and rows have had their turn since the last one.
+  bool wants_turn(Now now) const {
+    return record_ && batch_.empty() && !held_ && !is_cancelled() && now.mono >= rest_until_;
+  }
+  /// Rows should wait between two transactions, so that a release can reach its key's last letter.
+  bool holds_rows() const { return job_ && job_->pace.holds_rows(); }
+  /// Returns when holds_rows() ends at the latest.
+  std::optional<MonoTime> hold_deadline() const {
+    return job_ ? job_->pace.deadline() : std::nullopt;
+  }
+  std::optional<MonoTime> run_deadline() const;
+
+  /// The letter at hand. It is the first of the batch that is or will be sent.
+  const StoredLetter& letter() const { return letters_.front(); }
+  /// True if that letter is likely to be refused, and so makes a batch by itself.
+  bool goes_alone() const { return !is_trusted(letter(), *record_); }
+  /// The letters that the sink has taken, and the one that would be next.
+  std::size_t batch_size() const { return batch_.size(); }
+  const StoredLetter& next_letter() const { return letters_[batch_.size()]; }
+  std::uint64_t next_sequence() const { return batch_.next_sequence(); }
+  /// Returns the record of next_letter(), if there is one that may join the batch.
+  std::optional<Record> next_record();
+  const StoredLetter& letter_of(std::uint64_t sequence) const {
+    return letters_[batch_.index_of(sequence)];
+  }
+  Record record_of(const StoredLetter& letter) const;
+  /// Names the batch in a checkpoint.
+  void name_batch(ResumePoint& point) const;
+
+  void count_delivery(std::uint64_t sequence, DeadLetterReader& place, Now now);
+  /// Ends the batch at a letter that the sink has refused, which becomes the one at hand. Those
+  /// before it were delivered, and the sink no longer has those behind it.
+  void stop_at(std::uint64_t sequence, DeadLetterReader& place, Now now);
+  /// The letter at hand was refused.
+  void count_refusal(DeadLetterReader& place, const Error& error, bool uses_attempt, Now now);
+  /// Its topic or route is away: the letter is left for another run, no attempt is burnt.
+  void give_up(const Error& error, Now now, FaultScope scope = FaultScope::topic);
+  /// A key of which no letter is left.
+  std::optional<std::string> take_released_key();
 
   bool is_cancelled() const { return progress_.running && progress_.cancelled; }
   void begin_job(RetryRequest request, bool automatic);
@@ -163,10 +184,20 @@ class DeadLetterRetry {
   void put_down(Now now);
   std::uint64_t layout_of(const Relation& relation);
 
-  RecordMapper& mapper_;
+  const RelayPorts ports_;
+  Transactional* const transactions_;
+  Refusals* const answers_;
   const DeadLetterConfig config_;
   const bool automatic_;
-  const bool exactly_once_;
+  const AckTracker& tracker_;
+  const StreamHandshake& handshake_;
+  const RelayCounters& counters_;
+  Outlet& outlet_;
+  LetterBook& book_;
+
+  bool has_turn_ = false;
+  bool is_next_ = false;  ///< It gets its turn when the open PostgreSQL transaction ends.
+  /// With a sink that has Refusals, letters that failed together do not come back together.
   std::optional<std::minstd_rand> jitter_;
   std::optional<Job> job_;
   std::deque<RetryRequest> waiting_;  ///< Keys to release, in this run.

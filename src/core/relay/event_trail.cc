@@ -1,14 +1,9 @@
 #include "core/relay/event_trail.h"
 
 #include "core/relay/dead_letter_retry.h"
-#include "core/relay/publisher.h"
+#include "core/relay/outlet.h"
 
 namespace outrider {
-namespace {
-
-bool is_of_retry(std::uint64_t sequence) { return (sequence & DeadLetterRetry::kSequenceBit) != 0; }
-
-}  // namespace
 
 EventTrail::EventTrail(EventTracer* tracer, const ChangeSource& source)
     : tracer_(tracer), source_(source) {
@@ -59,14 +54,14 @@ void EventTrail::forget(std::uint64_t sequence) {
 void EventTrail::producer_lost() {
   if (tracer_ == nullptr) return;
   for (const std::uint64_t sequence : tracer_->under_way()) {
-    if (is_of_retry(sequence)) tracer_->forget(sequence);
+    if (DeadLetterRetry::owns(sequence)) tracer_->forget(sequence);
   }
 }
 
 void EventTrail::rejoined(const AckTracker& tracker, bool committed, Now now) {
   if (tracer_ == nullptr) return;
   for (const std::uint64_t sequence : tracer_->under_way()) {
-    if (is_of_retry(sequence) || tracker.awaits(sequence)) continue;
+    if (DeadLetterRetry::owns(sequence) || tracker.awaits(sequence)) continue;
     if (committed) {
       tracer_->settled(sequence, {}, now.wall);
     } else {

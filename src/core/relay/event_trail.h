@@ -1,4 +1,4 @@
-// EventTrail tells a tracer what Publisher does with each event, if the pipeline has a tracer.
+// EventTrail tells a tracer what the relay does with each event, if the pipeline has a tracer.
 //
 // It decides which events under way the tracer must give up: a tenure's at its end, retries with
 // their producer, and rows that a new stream will not bring again. So the tracer never holds more

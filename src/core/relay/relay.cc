@@ -104,7 +104,7 @@ void Relay::turn(Now now) {
   serve_receipts(now);
   serve_reports(now);
   serve_place(now);
-  if (auto answered = tenure_->publisher.answer_refusals(now); !answered) {
+  if (auto answered = tenure_->publisher.letters().answer_refusals(now); !answered) {
     stop_with(on_side(ErrorSide::dead_letters, std::move(answered).error()), now);
   }
   tenure_->handshake.gap().drive(now);
@@ -208,7 +208,7 @@ void Relay::serve_reports(Now now) {
       continue;
     }
     if (auto* turned_down = std::get_if<TurnedDown>(&report)) {
-      tenure_->publisher.turned_down(std::move(*turned_down));
+      tenure_->publisher.letters().turned_down(std::move(*turned_down));
       continue;
     }
     settle(now);  // What is acknowledged counts, whatever becomes of the rest.
@@ -248,15 +248,15 @@ void Relay::serve_place(Now now) {
       shutdown_.skip_drain();
     }
   }
-  tenure_->publisher.poll_store(now);
+  tenure_->publisher.letters().poll_store(now);
   settle(now);
 }
 
 void Relay::serve_retry(Now now) {
-  if (tenure_->publisher.serve_retry(stopping(), pending_.held, now)) {
+  if (tenure_->publisher.retry().serve(stopping(), pending_.held, now)) {
     // Rows of the open transaction that became letters have no mark yet; this may be one's.
     tenure_->handler.mark_rows(now);
-    tenure_->publisher.mark_retry(now);
+    tenure_->publisher.retry().mark(now);
   }
 }
 
@@ -376,7 +376,7 @@ bool Relay::may_pull() const {
     case Phase::streaming:
     case Phase::paused:
       return tenure_->handshake.ready() && has_room() && !paused_by_operator() &&
-             !tenure_->publisher.rows_wait_for_retry() && !rests_for_recovery();
+             !tenure_->publisher.retry().rows_wait() && !rests_for_recovery();
     case Phase::draining:
       // To the end of the transaction, or of what has to be checked, and no further.
       return shutdown_.drains() && has_room() &&
@@ -717,7 +717,7 @@ void Relay::update_waking(Now now) {
   sink_.set_reading(phase_ == Phase::streaming);
   sink_.set_next_tick(phase_ == Phase::streaming ? source_.next_tick() : std::nullopt);
   sink_.expect_more(phase_ == Phase::streaming && !source_.awaits_acknowledgement() &&
-                    !tenure_->publisher.rows_wait_for_retry());
+                    !tenure_->publisher.retry().rows_wait());
   sink_.set_stream_waiting(source_.awaits_acknowledgement() && source_.traits().replays &&
                            source_.traits().gives_older_rows);
   sink_.set_waking(!read || *read > now.mono + kReportPatience);
@@ -744,7 +744,7 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   }
   if (place_ != nullptr) {
     due = earliest(due, place_->deadline());
-    due = earliest(due, stopping() ? std::nullopt : tenure_->publisher.retry_deadline(now));
+    due = earliest(due, stopping() ? std::nullopt : tenure_->publisher.retry().deadline(now));
   }
   if (pending_.held && tenure_->publisher.held_until() > now.mono) {
     due = earliest(due, tenure_->publisher.held_until());

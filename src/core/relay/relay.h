@@ -71,11 +71,15 @@ class Relay {
   /// See DeadLetterRetry::hold().
   bool hold_retries(bool on) { return tenure_->publisher.retry().hold(on); }
 
-  /// See Publisher.
-  std::optional<StuckEvent> stuck_event() const { return tenure_->publisher.stuck_event(); }
-  Result<StuckEvent> skip(std::string_view event_id) { return tenure_->publisher.skip(event_id); }
+  /// See DeadLetterer.
+  std::optional<StuckEvent> stuck_event() const {
+    return tenure_->publisher.letters().stuck_event();
+  }
+  Result<StuckEvent> skip(std::string_view event_id) {
+    return tenure_->publisher.letters().skip(event_id);
+  }
   SkipState skip_state(std::uint64_t sequence) const {
-    return tenure_->publisher.skip_state(sequence);
+    return tenure_->publisher.letters().skip_state(sequence);
   }
 
   /// Why rows wait although both links are up; nothing when they do not.
