@@ -66,7 +66,7 @@ struct JsonError {
                                                         JsonHandler& handler);
 
 /// A JSON value that keeps its parsed document alive. A missing or mistyped value reads as null or
-/// empty, so that a newer CLI can read the replies of an older relay.
+/// empty, so a reader needs no check at each level.
 class JsonDom {
  public:
   static std::optional<JsonDom> parse(std::string_view text);

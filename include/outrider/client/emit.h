@@ -84,7 +84,7 @@ std::vector<std::string> emit_events(Transaction&& transaction,
   return ids;
 }
 
-// What follows takes only JSON, as jsonb, but works with the SQL functions of every release.
+// What follows is simpler: it takes only a libpq connection, and the payload and headers as JSON.
 
 struct NewEvent {
   std::string event_type;           ///< "OrderPlaced"; becomes part of the topic's name.
@@ -94,20 +94,13 @@ struct NewEvent {
   SqlValue aggregate_type = std::nullopt;
 };
 
-/// What emit() runs, with the members of NewEvent in their order: for other database libraries.
-inline constexpr char kEmitSql[] =
-    "SELECT outrider.emit($1::text, $2::text, $3::jsonb, $4::jsonb, $5::text)";
-
 /// Returns the event's id. Throws std::logic_error outside of a transaction: the event would be
 /// told of even if the change that it tells of failed.
 inline std::string emit(PGconn* connection, const NewEvent& event) {
-  if (PQtransactionStatus(connection) == PQTRANS_IDLE) {
-    throw std::logic_error("outrider::emit() needs the transaction of the change: BEGIN first");
-  }
-  const SqlResult result = run_sql(
-      connection, kEmitSql,
+  const client_detail::Rows rows = client_detail::run_emit(
+      connection, "SELECT outrider.emit($1::text, $2::text, $3::jsonb, $4::jsonb, $5::text)",
       {event.event_type, event.aggregate_id, event.payload, event.headers, event.aggregate_type});
-  return PQgetvalue(result.get(), 0, 0);
+  return rows[0][0].value_or("");
 }
 
 }  // namespace outrider

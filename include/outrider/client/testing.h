@@ -24,7 +24,7 @@ namespace client_detail {
 /// sql/emit.sql appends each event to the JSON array in this setting. So a rollback takes an event
 /// back, and one whose row is deleted at once is seen too. An append copies the array, so the array
 /// is only one page of the record, and begins with the page's number N. The function moves a full
-/// page to the setting outrider.emitted_N; that of an earlier release never does.
+/// page to the setting outrider.emitted_N.
 inline constexpr char kRecordEventsSql[] = "SET outrider.emitted = '[0]'";
 inline constexpr char kIsRecordingSql[] =
     "SELECT 1 WHERE current_setting('outrider.emitted', true) <> ''";

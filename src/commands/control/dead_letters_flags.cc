@@ -10,7 +10,7 @@ namespace {
 
 void add_numbers_and_ids(CLI::App& command, LetterFlags& flags) {
   command.add_option("NUMBER,--number", flags.numbers, "dead-letter numbers, as list shows them");
-  command.add_option("--id,--ids", flags.ids, "only these event ids");
+  command.add_option("--id", flags.ids, "only these event ids");
 }
 
 void add_filters(CLI::App& command, CommandFlags& all) {

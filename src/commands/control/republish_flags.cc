@@ -11,7 +11,7 @@ void add_republish(CLI::App& app, CommandLine& line) {
                                     "publish rows that are still in the outbox again", "republish");
   RepublishFlags& flags = control.republish;
   republish->add_option("--where", flags.where, "only rows that satisfy this SQL condition");
-  republish->add_option("--id,--ids", flags.ids, "only these event ids");
+  republish->add_option("--id", flags.ids, "only these event ids");
   add_time_range(*republish, "only rows inserted", control.since, control.until);
   republish->add_option("--time-column", flags.time_column)
       ->description("column with the time of insertion (default: created_at, cleanup.time_column)");

@@ -47,7 +47,7 @@ bool needs_attention(const JsonDom& pipeline) {
 
 /// The relay's message is its state, such as "NOT READY for 3 s", a colon, and the details.
 std::pair<std::string, std::string> state_and_details(const JsonDom& pipeline) {
-  const std::string message = pipeline_message(pipeline);
+  const std::string message = shown_text(pipeline["message"].text());
   const std::size_t colon = message.find(": ");
   if (colon == std::string::npos) return {message, ""};
   return {message.substr(0, colon), message.substr(colon + 2)};
@@ -144,7 +144,7 @@ std::string backlog_rows(const JsonDom& pipeline) {
   }
   out += recovery_row(pipeline["recovery"]);
   if (sends_snapshot(pipeline)) out += snapshot_row(pipeline["snapshot"]);
-  // Relays of earlier releases call a pipeline that sends rows from its tables "standing still".
+  // While rows come from the tables, the row above already shows the progress.
   if (!recovers(pipeline) && !sends_snapshot(pipeline)) {
     out += status_row("catch-up", pipeline["catch_up"]["text"].text());
   }
@@ -210,9 +210,7 @@ std::string trouble_rows(const JsonDom& pipeline) {
     }
     return status_row(label, text);
   };
-  const std::string sink = pipeline.has("sink")
-                               ? row(shown_text(pipeline["sink"].text()), pipeline["sink_trouble"])
-                               : row("kafka", pipeline["kafka_trouble"]);
+  const std::string sink = row(shown_text(pipeline["sink"].text()), pipeline["sink_trouble"]);
   return row("dead letters wait", pipeline["dead_letters"]["trouble"]) +
          row("database", pipeline["database_trouble"]) + sink +
          row("checkpoints", pipeline["checkpoint_trouble"]) +

@@ -13,8 +13,7 @@ void add_demo(CLI::App& app, CommandLine& line) {
       app.add_subcommand("demo", "run a demonstration on a temporary database and Kafka");
   auto& flags = line.add_own_flags<DemoFlags>();
   demo->add_flag("--keep", flags.keep, "leave everything running at the end");
-  demo->add_option("--bootstrap-servers,--kafka", flags.kafka,
-                   "use this broker (HOST:PORT) instead");
+  demo->add_option("--bootstrap-servers", flags.kafka, "use this broker (HOST:PORT) instead");
   demo->add_option("--dsn", flags.dsn, "use this database instead, in a schema of its own");
   line.add_example(
       *demo, "Watch a relay go through crashes and outages. This needs only PostgreSQL's programs.",

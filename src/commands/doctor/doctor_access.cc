@@ -55,7 +55,7 @@ Outcome check_grants(const DoctorInput& in) {
   if (faults.empty()) return passed(fmt::format("the role has {}", join(needed, ", ")));
   Outcome outcome = failed(faults, "outrider init --apply grants on all tables at once");
   if (!relay_needs_them) {
-    // Only warn: streaming works without SELECT, and set-ups from earlier releases lack that grant.
+    // Only warn: streaming works without SELECT, which --minimal-grants leaves out.
     outcome.verdict = Verdict::warn;
     outcome.found += ": events are relayed, but verify and republish fail";
   }

@@ -245,12 +245,6 @@ Outcome polled_table(const DoctorInput& in) {
 
 Outcome ddl_recorded(const DoctorInput& in) {
   if (in.server.rule.empty()) return skipped("no outbox table is configured");
-  if (in.more.trigger_is_old) {
-    return {Verdict::warn,
-            "the event trigger is from an earlier release: it slows all DDL in this database, and "
-            "the text of a statement can mislead it into hiding rows",
-            install_trigger()};
-  }
   if (std::optional<Outcome> fault = trigger_fault(in)) return std::move(*fault);
   if (in.more.records_ddl && !in.server.in_recovery) {
     return passed("the event trigger watches every outbox table");

@@ -136,7 +136,6 @@ Result<> Reader::trigger(SqlSession& session) {
   OUTRIDER_TRY(const QueryResult rows,
                session.query(event_trigger_watches_sql(source, in_.server.rule)));
   in_.more.records_ddl = !rows.rows.empty();
-  in_.more.trigger_is_old = in_.more.records_ddl && rows.text(0, "version") == "1";
   return {};
 }
 

@@ -59,7 +59,7 @@ Outcome running_relay(const DoctorInput& in) {
                                  : "no relay is running at control.socket");
   }
   const JsonDom& pipeline = *relay.pipeline;
-  const std::string message = pipeline_message(pipeline);
+  const std::string message = shown_text(pipeline["message"].text());
   // If the relay exited with an error, only warn: doctor's other checks show whether it persists.
   if (!relay.running) return {Verdict::warn, "no relay is running; the last one said: " + message};
   if (!pipeline["ready"].is_true()) return {Verdict::fail, message};

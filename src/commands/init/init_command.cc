@@ -41,7 +41,7 @@
 #include "postgres/schema/init_receipts.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/receipt_state.h"
-#include "postgres/schema/schema_upgrade.h"
+#include "postgres/schema/dead_letter_schema.h"
 #include "service/pipeline/polled_overlap.h"
 #include "service/pipeline/table_list_check.h"
 
@@ -468,46 +468,12 @@ Result<bool> comes_from_wal(SqlSession& session, const PipelineConfig& pipeline)
   return !rows.rows.empty();
 }
 
-/// The version of schema outrider; nothing: there is none.
-Result<std::optional<int>> schema_version(SqlSession& session) {
-  OUTRIDER_TRY(const QueryResult there, session.query(schema_present_sql()));
-  if (there.text(0, "has_table") != "t") return std::optional<int>();
-  if (there.text(0, "has_version") != "t") return std::optional<int>(0);
-  OUTRIDER_TRY(const QueryResult rows, session.query(dead_letter_version_sql()));
-  OUTRIDER_TRY(const int version,
-               parse_schema_version(rows.rows.empty() ? std::nullopt : rows.rows.front().front()));
-  return std::optional<int>(version);
-}
-
-Result<> upgrade(SqlSession& session, const InitFlags& flags) {
-  OUTRIDER_TRY(const QueryResult server, session.query(server_statement(kName)));
-  const std::string where = "schema outrider of database \"" + server.text(0, "database") + "\"";
-  OUTRIDER_TRY(const std::optional<int> version, schema_version(session));
-  if (!version) {
-    return fail(ErrorKind::configuration,
-                "there is nothing to upgrade: " + where + " has no dead-letter table",
-                "make it with outrider init --apply, or name the database of dead_letters.dsn with "
-                "--dsn");
-  }
-  OUTRIDER_TRY(const std::string sql, schema_upgrade_sql(*version));
-  if (sql.empty()) {
-    std::printf("nothing to do: %s has version %d, which is this release's\n", where.c_str(),
-                *version);
-    return {};
-  }
-  if (!flags.apply) {
-    std::printf("-- %s: from version %d to %d\n\\set ON_ERROR_STOP on\nBEGIN;\n%sCOMMIT;\n",
-                where.c_str(), *version, kDeadLetterSchemaVersion, sql.c_str());
-    return {};
-  }
-  // Statements that are sent together are one transaction (manual, "Simple Query").
-  if (auto done = session.query(sql); !done) {
-    const Error& error = done.error();
-    return fail(error.code == kNoPrivilege ? with_administrator_hint(error, flags) : error);
-  }
-  std::printf("%s is upgraded from version %d to %d\n", where.c_str(), *version,
-              kDeadLetterSchemaVersion);
-  return {};
+/// Whether the dead-letter table has lost the row with its version, as in a dump of the schema.
+Result<bool> lacks_version(SqlSession& session) {
+  OUTRIDER_TRY(const QueryResult objects, session.query(dead_letter_objects_present_sql()));
+  if (objects.rows.empty()) return false;
+  OUTRIDER_TRY(const QueryResult version, session.query(dead_letter_version_sql()));
+  return version.rows.empty();
 }
 
 /// `session` is null if there is no database to look at.
@@ -528,9 +494,7 @@ Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options
 
 Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const InitFlags& flags) {
   if (target.conninfo.empty()) {
-    const std::string flag = flags.upgrade ? "--upgrade"
-                             : flags.apply ? "--apply"
-                                           : "--write-config";
+    const std::string flag = flags.apply ? "--apply" : "--write-config";
     return fail(ErrorKind::configuration, flag + " needs a database to connect to",
                 "give --dsn, or -c with a file whose pipeline has source.dsn");
   }
@@ -574,22 +538,18 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
                             std::vector<Error>& warnings) {
   PipelineConfig pipeline = target.pipeline;
   options.all_tables = flags.all_tables && suits_all_tables(pipeline);
-  if (target.conninfo.empty() && !flags.upgrade && !flags.apply) {
+  if (target.conninfo.empty() && !flags.apply) {
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
     options.receipts = plan_receipts(pipeline, options);
     OUTRIDER_TRY(print_script(pipeline, options, nullptr, {}));
     return options.helpers_only ? "" : slot_advice("-- ", pipeline, {}, options.plugin, true);
   }
   OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
-  if (flags.upgrade) {
-    OUTRIDER_TRY(upgrade(*session, flags));
-    return std::string();
-  }
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   options.database = facts.database;
   options.lacks_version =
-      options.wants("dead_letters", true) && schema_version(*session).value_or(std::nullopt) == 0;
+      options.wants("dead_letters", true) && lacks_version(*session).value_or(false);
   OUTRIDER_TRY(follow_installed_emit(*session, facts, pipeline, options, warnings));
   OUTRIDER_TRY(options.has_slot, comes_from_wal(*session, pipeline));
   if (!options.helpers_only) propose_columns(*session, pipeline, facts, run_of(flags), warnings);
@@ -710,7 +670,7 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
                 as_comment_text(flags.write_config).c_str(),
                 file_is_new ? "written" : "already there");
   }
-  if (flags.apply && !flags.upgrade && !options.helpers_only) {
+  if (flags.apply && !options.helpers_only) {
     std::fputs(next_steps_text(targets, flags, options).c_str(), stdout);
   }
   std::fputs(advice.c_str(), stdout);
@@ -739,7 +699,7 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
   OUTRIDER_TRY(std::string text, starter_config_text(loaded, flags, admin));
   PipelineConfig& pipeline = target.pipeline;
   const std::string comment = missed_rows_comment(loaded, pipeline);
-  // An earlier release may have written this file, without the comment or the mapping below.
+  // A file without the comment or the mapping below counts as written too.
   const auto is_written = [&] {
     return file_has_text(flags.write_config, text) ||
            file_has_text(flags.write_config, text + comment);

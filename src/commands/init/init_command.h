@@ -30,7 +30,6 @@ struct InitFlags {
   bool all_tables = false;
   bool failover = false;          ///< Short for source.failover_slot.
   bool no_failover = false;       ///< Sets that option to false.
-  bool upgrade = false;           ///< Of Outrider's own schema, instead of all the rest.
   std::vector<std::string> with;  ///< Files of sql/ to install too.
   std::vector<std::string> only;  ///< Files of sql/ to install, instead of all the rest.
   std::string app_role;

@@ -9,13 +9,12 @@ namespace {
 void add_init_row_flags(CLI::App& init, InitFlags& flags) {
   init.add_option("--payload-type", flags.payload_type,
                   "the payload column of a new outbox (default: jsonb); bytea suits protobuf")
-      ->check(CLI::IsMember({"jsonb", "json", "text", "bytea"}))
-      ->excludes("--upgrade");
+      ->check(CLI::IsMember({"jsonb", "json", "text", "bytea"}));
   init.add_flag("--delete-at-once", flags.delete_at_once,
                 "with emit: delete each row in its own transaction; a lost slot then loses events")
-      ->excludes("--upgrade", "--only");
+      ->excludes("--only");
   init.add_flag("--keep-rows", flags.keep_rows, "with emit: undo --delete-at-once")
-      ->excludes("--upgrade", "--delete-at-once");
+      ->excludes("--delete-at-once");
 }
 
 }  // namespace
@@ -43,30 +42,26 @@ void add_init(CLI::App& app, CommandLine& line) {
       ->excludes("--failover");
   init->add_flag("--no-event-trigger", flags.no_event_trigger,
                  "leave out the event trigger that records DDL on the outbox");
-  init->add_flag("--upgrade", flags.upgrade, "only upgrade Outrider's own schema to this release");
   init->add_flag("--all-tables", flags.all_tables,
                  "for a table pattern: publish the inserts of all tables, so that no migration "
-                 "waits for the publication (needs a superuser; bulk jobs then delay events)")
-      ->excludes("--upgrade");
+                 "waits for the publication (needs a superuser; bulk jobs then delay events)");
   init->add_option("--with", flags.with, "also install these SQL helpers, such as emit,uuidv7")
-      ->delimiter(',')
-      ->excludes("--upgrade");
+      ->delimiter(',');
   init->add_option("--only", flags.only, "install these SQL helpers and nothing else")
       ->delimiter(',')
-      ->excludes("--with", "--upgrade");
+      ->excludes("--with");
   init->add_option("--app-role", flags.app_role,
-                   "the application's role, which may then write the outbox and use the helpers")
-      ->excludes("--upgrade");
+                   "the application's role, which may then write the outbox and use the helpers");
   init->add_flag("--minimal-grants", flags.minimal_grants,
                  "grant SELECT on the outbox only if the running relay needs it; INSERT ... "
                  "RETURNING, verify and republish fail without it");
   add_init_row_flags(*init, flags);
   init->add_option("--write-config", flags.write_config,
                    "write a starter configuration to this new file (see --bootstrap-servers)")
-      ->excludes("--config", "--debezium", "--only", "--upgrade");
+      ->excludes("--config", "--debezium", "--only");
   init->add_flag("--migration", flags.migration,
                  "print plain SQL that installs or upgrades the schema, for a migration tool")
-      ->excludes("--apply", "--upgrade", "--write-config");
+      ->excludes("--apply", "--write-config");
   line.add_example(*init, "Print the SQL, and change nothing.",
                    "init --dsn 'host=db.internal dbname=shop user=postgres'");
   line.add_example(

@@ -44,9 +44,9 @@ Result<std::vector<InitTarget>> all_pipelines(const Config& config, const InitFl
   OUTRIDER_TRY(const SourceDatabases sources, source_databases(config));
   OUTRIDER_TRY(const std::string admin_conninfo, resolve_conninfo({flags.dsn}));
   OUTRIDER_TRY(const ConninfoParameters admin, parse_conninfo(admin_conninfo, "--dsn"));
-  // With --upgrade or --only, --dsn may name a database that no pipeline reads, such as a
+  // With --only, --dsn may name a database that no pipeline reads, such as a
   // consumer's or the dead-letter database. It is then used unchanged.
-  const bool elsewhere = (flags.upgrade || !flags.only.empty()) && admin.contains("dbname") &&
+  const bool elsewhere = !flags.only.empty() && admin.contains("dbname") &&
                          !sources.names.contains(only_keys(admin, {"dbname"}));
   const bool one_server = sources.servers.size() == 1;
   if (!one_server && !elsewhere && server_of(admin) != server_of({})) {

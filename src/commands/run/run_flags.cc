@@ -16,7 +16,7 @@ void add_run(CLI::App& app, CommandLine& line) {
   run->add_option("--until-lsn", flags.until.lsn,
                   "publish what was committed before this WAL position, then stop");
   run->add_option(
-      "--until,--until-time", flags.until.time,
+      "--until-time", flags.until.time,
       "publish what was committed before this time, such as 2026-02-03T04:05:06Z, then stop");
   as_duration(run->add_option("--until-idle", flags.until.idle_seconds))
       ->description(

@@ -209,7 +209,7 @@ class Trace {
     if (answer.state == event_state::kDeadLetter && answer.number) {
       words = {"dead-letters", "retry", "--number", std::to_string(*answer.number)};
     } else if (answer.reason == "missing") {
-      words = {"republish", "--ids=" + answer.id, "--table", answer.table};
+      words = {"republish", "--id=" + answer.id, "--table", answer.table};
     } else if (!answer.behind.empty()) {
       words = {"trace", "--id=" + answer.behind};
     } else {

@@ -78,10 +78,8 @@ Result<ColumnSettings> ColumnSettings::from(const Properties& properties) {
                          settings.interval_as_text));
   OUTRIDER_TRY(read_word(properties, "include.unknown.datatypes",
                          Choice{{{"false", false}, {"true", true}}}, settings.unknown_types));
-  // Release 0.1.0 imported any word for these two, and ran with it.
-  const NameAdjustment none = NameAdjustment::none;
-  settings.field_names = read_name_adjustment(properties, kFieldNamesKey).value_or(none);
-  settings.schema_names = read_name_adjustment(properties, kSchemaNamesKey).value_or(none);
+  OUTRIDER_TRY(settings.field_names, read_name_adjustment(properties, kFieldNamesKey));
+  OUTRIDER_TRY(settings.schema_names, read_name_adjustment(properties, kSchemaNamesKey));
   OUTRIDER_TRY(take_columns(properties, settings));
   if (const auto digits = properties.find("money.fraction.digits"); digits != properties.end()) {
     const auto number = read_integer<std::int16_t>(trimmed(digits->second));

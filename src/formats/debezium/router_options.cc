@@ -109,9 +109,9 @@ Result<RouterOptions> RouterOptions::from(const DebeziumProperties& properties) 
   OUTRIDER_TRY(read_word(properties, "table.json.payload.null.behavior",
                          Words<bool, 2>{{{"ignore", false}, {"optional_bytes", true}}},
                          options.json.nulls_as_bytes));
-  // Debezium refuses an unknown word here, but release 0.3.0 ran with it.
-  options.json.keeps_empty_arrays =
-      is_word(find_property(properties, kEmptyArraysKey).value_or(""), "optional_string");
+  OUTRIDER_TRY(read_word(properties, kEmptyArraysKey,
+                         Words<bool, 2>{{{"ignore", false}, {"optional_string", true}}},
+                         options.json.keeps_empty_arrays));
   OUTRIDER_TRY(options.expand, read_switch(properties, "table.expand.json.payload", false));
   OUTRIDER_TRY(options.empty_is_tombstone,
                read_switch(properties, "route.tombstone.on.empty.payload", false));
@@ -119,9 +119,9 @@ Result<RouterOptions> RouterOptions::from(const DebeziumProperties& properties) 
   if (has_telemetry) {
     options.trace =
         find_property(properties, "tracing.span.context.field").value_or("tracingspancontext");
-    // Debezium refuses an unknown word here, but release 0.4.0 ran with it.
-    options.trace_is_json =
-        is_word(find_property(properties, "tracing.span.context.format").value_or(""), "json");
+    OUTRIDER_TRY(read_word(properties, "tracing.span.context.format",
+                           Words<bool, 2>{{{"properties", false}, {"json", true}}},
+                           options.trace_is_json));
   }
   if (options.expand) {  // Else nobody looks at the word.
     OUTRIDER_TRY(options.json.names, read_name_adjustment(properties, kFieldNamesKey));

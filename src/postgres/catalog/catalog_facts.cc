@@ -24,7 +24,7 @@ SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
   floor(date_part('epoch', statement_timestamp()) * 1000)::int8 AS time_ms
 FROM pg_current_snapshot() s)";
 
-constexpr char kMembersDigest[] = R"(concat({}, ' ', (
+constexpr char kMembersDigest[] = R"(concat(' ', (
 SELECT sum((SELECT sum(hashtextextended(concat_ws(' ', m.oid, m.xmin,
               (SELECT xmin FROM pg_namespace WHERE oid = m.relnamespace)), 0))
             FROM pg_class m WHERE m.oid = ANY ({})))
@@ -80,7 +80,8 @@ WHERE m.oid = ANY ({tree}))";
 constexpr char kHistory[] = R"((SELECT *, (SELECT json_object_agg(root, span) FROM (
   SELECT root, json_build_object('from', min(lsn), 'until', max(next)) AS span FROM (
     SELECT state ->> 'root' AS root, lsn, lead(lsn, 1, 'FFFFFFFF/0') OVER (ORDER BY e.id) AS next
-    FROM outrider_ddl.watched x, LATERAL (SELECT {3} AS oldest OFFSET 0) o, outrider_ddl.log e
+    FROM outrider_ddl.watched x, LATERAL (SELECT outrider_ddl.oldest_needed(x) AS oldest OFFSET 0) o,
+      outrider_ddl.log e
     WHERE (x.slot, x.schema_name, x.table_name, x.publication) = ({0}, t.schema_name::text
       COLLATE "default", t.table_name::text COLLATE "default", {1})
       AND e.watched = x.id AND e.id >= oldest) e WHERE root IS NOT NULL GROUP BY 1) r
@@ -99,7 +100,7 @@ SELECT w.lsn, w.snapshot, w.oldest_xid, w.next_xid, w.digest, w.time_ms, slot.*,
   CASE WHEN {asks_for_server_run} AND NOT pg_is_in_recovery() THEN
     (SELECT (date_part('epoch', greatest(pg_postmaster_start_time(), stats_reset)) * 1e6)::int8
      FROM pg_stat_archiver) END AS server_run,
-  (SELECT CASE WHEN NOT pg_is_in_recovery() THEN {trigger_version} END {trigger}) AS log
+  (SELECT CASE WHEN NOT pg_is_in_recovery() AND {is_converted} THEN 1 END {trigger}) AS log
 FROM ({position} OFFSET 0) w LEFT JOIN (
   SELECT catalog_xmin, restart_lsn, EXISTS (SELECT FROM pg_replication_slots
     WHERE catalog_xmin IS NOT NULL AND slot_name <> {slot}) AS other_slots
@@ -147,13 +148,10 @@ std::string tied_by(const char* catalog, const char* oid, const char* to = "dept
 
 /// `since`: the expression for the snapshot after which the log has no new entries.
 std::string position_sql(const CatalogQuestion& question, const char* since) {
-  const char* log = question.log != TriggerLog::none && question.is_recorded()
-                        ? "(SELECT sum(id) FROM outrider_ddl.log)"
-                        : "''";
   return fmt::format(kPosition, kNextXidSql,
                      question.trusts_log()
                          ? fmt::format("outrider_ddl.version({})", since)
-                         : fmt::format(kMembersDigest, log, table_tree_sql("c.oid"),
+                         : fmt::format(kMembersDigest, table_tree_sql("c.oid"),
                                        outbox_tables_sql(question.rule)));
 }
 
@@ -293,13 +291,11 @@ std::string catalog_statement(const CatalogQuestion& question) {
                          : "coalesce(slot.catalog_xmin, xid(w.oldest_xid))"));
   const std::string from =
       question.flushed.is_valid() ? std::to_string(question.flushed.to_wire()) : "";
-  // The trigger's first version does not grant this function.
-  const char* oldest = question.log == TriggerLog::current ? "outrider_ddl.oldest_needed(x)" : "0";
   const std::string history =
       !reads_log ? "(SELECT NULL AS recorded_since, NULL AS next_bookmark, NULL AS past_members, "
                    "NULL AS recorded_gaps, NULL AS roots)"
                  : fmt::format(kHistory, slot, publication,
-                               quote_literal(last ? last->bookmark : from), oldest);
+                               quote_literal(last ? last->bookmark : from));
   const std::string resume = fmt::format(
       "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = off; DO {}; COMMIT; ",
       quote_literal("BEGIN PERFORM outrider_ddl.resume(" + slot +
@@ -308,7 +304,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
       kLook, arg("resume", reads_log && question.resume_log ? resume : ""), arg("slot", slot),
       arg("position", position_sql(question, "s")), arg("asks_for_slot", question.asks_for_slot),
       arg("asks_for_server_run", question.asks_for_server_run),
-      arg("trigger", kEventTriggerRow), arg("trigger_version", kEventTriggerVersion),
+      arg("trigger", kEventTriggerRow), arg("is_converted", kEventTriggerIsConverted),
       arg("filter", since_15 ? "pr.prqual" : "NULL"), arg("list", since_15 ? "pr.prattrs" : "NULL"),
       arg("asks_for_rows", question.asks_for_rows), arg("tree", tree),
       arg("tables", tables_sql(question)), arg("publication", publication), arg("schemas", schemas),

@@ -90,8 +90,8 @@ struct CatalogTable {
   bool joined_before_inserts = false;
 };
 
-/// Whether the event trigger's log can be read, and which release installed the trigger.
-enum class TriggerLog : std::uint8_t { none, first_version, current };
+/// Whether the event trigger's log can be read.
+enum class TriggerLog : std::uint8_t { none, current };
 
 struct CatalogFacts {
   std::string snapshot;  ///< Of the look.

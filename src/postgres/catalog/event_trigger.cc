@@ -91,24 +91,18 @@ std::string rule_json(const SourceConfig& source, const TableRule& rule, const M
       fmt::arg("patterns", rule.has_patterns() ? patterns : ""));
 }
 
-/// Returns SQL that selects `columns` if the trigger is installed and the SQL condition `current`
-/// holds. For an old trigger without outrider_ddl.rules(), `first_version` is tested instead. A DO
-/// block does the test, since a plain query cannot refer to objects that may be missing.
-std::string select_if_installed(const std::string& columns, const std::string& first_version,
-                                const std::string& current) {
+/// Returns SQL that selects `columns` if the trigger is installed and `condition` holds. A DO block
+/// does the test, since a plain query cannot refer to objects that may be missing.
+std::string select_if_installed(const std::string& columns, const std::string& condition) {
   const std::string block = fmt::format(
       "BEGIN "
-      "IF NOT EXISTS (SELECT {trigger}) "
-      "OR pg_catalog.to_regclass('outrider_ddl.watched') IS NULL THEN "
-      "RETURN; "
-      "ELSIF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL THEN "
-      "PERFORM pg_catalog.set_config('outrider.found', ({first_version})::text, true); "
-      "ELSE "
-      "PERFORM pg_catalog.set_config('outrider.found', ({current})::text, true); "
+      "IF EXISTS (SELECT {trigger}) "
+      "AND pg_catalog.to_regclass('outrider_ddl.watched') IS NOT NULL "
+      "AND pg_catalog.to_regproc('outrider_ddl.rules') IS NOT NULL THEN "
+      "PERFORM pg_catalog.set_config('outrider.found', ({condition})::text, true); "
       "END IF; "
       "END",
-      fmt::arg("trigger", kEventTriggerRow), fmt::arg("first_version", first_version),
-      fmt::arg("current", current));
+      fmt::arg("trigger", kEventTriggerRow), fmt::arg("condition", condition));
   return "DO " + quote_literal(block) + "; SELECT " + columns + " " + kEventTriggerRow +
          " AND pg_catalog.current_setting('outrider.found', true) = 'true'";
 }
@@ -135,11 +129,12 @@ EXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN
 std::string event_trigger_installed_sql(const SourceConfig& source, const TableRule& rule,
                                         const MatchGrant& grant) {
   const std::string same = installed_rule(source.slot) + " = " + rule_json(source, rule, grant);
-  return select_if_installed("1", "false", same) + kAllEnabled + " AND NOT EXISTS (SELECT FROM (" +
+  return select_if_installed("1", same) + kAllEnabled + " AND NOT EXISTS (SELECT FROM (" +
          shipped_parts_sql() + ") part WHERE NOT current)";
 }
 
-// An earlier release has fewer functions, so a part is missing only if one of its own needs it.
+// A trigger that init has yet to upgrade has fewer functions, so a part is missing only if one of
+// its own needs it.
 std::string event_trigger_state_sql(const SourceConfig& source, const TableRule& rule) {
   return fmt::format(
       R"(SET LOCAL search_path = pg_catalog;
@@ -164,47 +159,24 @@ FROM (SELECT bool_or(NOT current) AS outdated, string_agg('outrider_ddl.' || nam
 }
 
 std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule) {
-  const std::string first_version = fmt::format(
-      R"({has_only_names}
-  AND NOT EXISTS (
-    SELECT {slot}, {publication}, *
-    {listed}
-    EXCEPT
-    SELECT slot, publication, schema_name, table_name
-    FROM outrider_ddl.watched))",
-      fmt::arg("has_only_names", !rule.has_patterns()),
-      fmt::arg("slot", quote_literal(source.slot)),
-      fmt::arg("publication", quote_literal(source.publication)),
-      fmt::arg("listed", listed_tables(rule)));
-  return select_if_installed(fmt::format("{} AS version", kEventTriggerVersion), first_version,
-                             installed_rule(source.slot) + " @> " + rule_json(source, rule, {})) +
-         kAllEnabled;
+  const std::string watches = installed_rule(source.slot) + " @> " + rule_json(source, rule, {});
+  return select_if_installed("1", watches) + kAllEnabled;
 }
 
 std::string event_trigger_serves_sql(const std::string& slot) {
-  return select_if_installed(
-      "pg_catalog.pg_has_role(en.nspowner, 'USAGE') AS may_remove",
-      "EXISTS (SELECT FROM outrider_ddl.watched WHERE slot = " + quote_literal(slot) + ")",
-      installed_rule(slot) + " IS NOT NULL");
+  return select_if_installed("pg_catalog.pg_has_role(en.nspowner, 'USAGE') AS may_remove",
+                             installed_rule(slot) + " IS NOT NULL");
 }
 
 std::string remove_event_trigger_sql(const std::string& slot) {
-  return "DO " + quote_literal(fmt::format(
-                     "BEGIN "
-                     "IF pg_catalog.to_regproc('outrider_ddl.rules') IS NULL THEN "
-                     "DELETE FROM outrider_ddl.log "
-                     "WHERE watched IN (SELECT id FROM outrider_ddl.watched WHERE slot = {slot}); "
-                     "IF EXISTS (SELECT FROM outrider_ddl.watched WHERE slot <> {slot}) THEN "
-                     "DELETE FROM outrider_ddl.watched WHERE slot = {slot}; "
-                     "RETURN; "
-                     "END IF; "
-                     "ELSIF outrider_ddl.rules() - {slot} <> '{{}}' THEN "
-                     "PERFORM outrider_ddl.watch({slot}, NULL); "
-                     "RETURN; "
-                     "END IF; "
-                     "DROP SCHEMA outrider_ddl CASCADE; "
-                     "END",
-                     fmt::arg("slot", quote_literal(slot))));
+  return "DO " + quote_literal(fmt::format("BEGIN "
+                                           "IF outrider_ddl.rules() - {slot} <> '{{}}' THEN "
+                                           "PERFORM outrider_ddl.watch({slot}, NULL); "
+                                           "RETURN; "
+                                           "END IF; "
+                                           "DROP SCHEMA outrider_ddl CASCADE; "
+                                           "END",
+                                           fmt::arg("slot", quote_literal(slot))));
 }
 
 }  // namespace outrider

@@ -20,13 +20,10 @@ inline constexpr char kEventTriggerRow[] =
     "JOIN pg_catalog.pg_namespace en ON en.oid = ef.pronamespace "
     "WHERE e.evtname = 'outrider_ddl_end' AND en.nspname = 'outrider_ddl'";
 
-/// The SQL expression for the event trigger's version: 2 if outrider_ddl_drop exists, else 1.
-inline constexpr char kEventTriggerVersion[] =
-    R"(CASE
-  WHEN EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = 'outrider_ddl_drop')
-    THEN 2
-  ELSE 1
-END)";
+/// The condition that the trigger has today's layout. The first one counts as absent until
+/// sql/event_trigger.sql has converted it.
+inline constexpr char kEventTriggerIsConverted[] =
+    "EXISTS (SELECT FROM pg_catalog.pg_event_trigger WHERE evtname = 'outrider_ddl_drop')";
 
 /// The privileges that the event trigger grants to `role` on each new table that matches an outbox
 /// pattern. If `role` is empty, the previously registered role and privileges stay in effect.
@@ -50,8 +47,7 @@ std::string event_trigger_installed_sql(const SourceConfig& source, const TableR
 /// that are `disabled`, its `missing` parts, and whether it is `switched_off` or `outdated`.
 std::string event_trigger_state_sql(const SourceConfig& source, const TableRule& rule);
 
-/// Builds a query for the trigger's `version`. It returns a row only if the trigger is enabled and
-/// watches all tables that `rule` selects.
+/// Builds a query that returns a row if the trigger is enabled and watches all tables of `rule`.
 std::string event_trigger_watches_sql(const SourceConfig& source, const TableRule& rule);
 
 /// Builds a query that returns a row if the slot is registered with the trigger. Its column

@@ -113,15 +113,11 @@ Result<> judge_dead_letter_version(const QueryResult& version, const QueryResult
   if (found == wanted) {
     return {};
   }
-  const bool newer = !version.rows.empty() && (found.size() > wanted.size() ||
-                                               (found.size() == wanted.size() && found > wanted));
   return fail(ErrorKind::configuration,
               "the dead-letter table in database \"" + facts.text(0, "database") +
                   "\" has version " + found + " and this release needs " + wanted,
-              newer ? "a newer release made it: run that release"
-                    : std::string("as an administrator run: outrider init --upgrade --apply --dsn "
-                                  "'the database of ") +
-                          (own_dsn ? "dead_letters.dsn'" : "source.dsn'"));
+              version.rows.empty() ? dead_letter_install_hint(facts, own_dsn)
+                                   : "a newer release made it: run that release");
 }
 
 }  // namespace outrider

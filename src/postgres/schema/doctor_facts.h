@@ -69,7 +69,6 @@ struct DoctorFacts {
   std::vector<TableUse> tables;
   std::vector<MovingKey> moving_keys;
   QueryResult trigger;          ///< Of event_trigger_state_sql().
-  bool trigger_is_old = false;  ///< Release 3226b44 installed it.
   bool records_ddl = false;  ///< The event trigger is enabled and watches every outbox table.
 };
 

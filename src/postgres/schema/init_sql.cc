@@ -25,7 +25,6 @@
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
 #include "postgres/schema/plpgsql_writer.h"
-#include "postgres/schema/schema_upgrade.h"
 #include "postgres/table/long_names.h"
 #include "postgres/table/usable_index.h"
 
@@ -328,7 +327,7 @@ InitStatement message_functions(bool replace) {
           .installed = message_functions_present_sql()};
 }
 
-Result<> add_dead_letters(const InitOptions& options, std::vector<InitStatement>& statements) {
+void add_dead_letters(const InitOptions& options, std::vector<InitStatement>& statements) {
   const std::string& role = options.role;
   statements.push_back({
       InitPart::dead_letters,
@@ -337,11 +336,7 @@ Result<> add_dead_letters(const InitOptions& options, std::vector<InitStatement>
       dead_letter_objects_present_sql(),
   });
   statements.back().tables = tables_created_by(sql_file_objects("dead_letters"));
-  if (options.lacks_version) {
-    OUTRIDER_TRY(const std::string upgrade, schema_upgrade_sql(0));
-    statements.back().sql = without_last_semicolon(upgrade);
-    statements.back().present.clear();
-  }
+  if (options.lacks_version) statements.back().present.clear();
   if (!role.empty()) {
     statements.push_back({
         InitPart::grant,
@@ -350,7 +345,6 @@ Result<> add_dead_letters(const InitOptions& options, std::vector<InitStatement>
         dead_letter_grants_present_sql(role),
     });
   }
-  return {};
 }
 
 void add_checkpoints(const std::string& role, std::vector<InitStatement>& statements) {
@@ -529,7 +523,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
         !options.helpers.contains("relays") && pipeline.delivery.receipts != Receipts::on;
   }
   if (functions) statements.push_back(message_functions(options.helpers.contains("messages")));
-  if (dead_letters) OUTRIDER_TRY(add_dead_letters(options, statements));
+  if (dead_letters) add_dead_letters(options, statements);
   if (checkpoints) {
     add_checkpoints(options.role, statements);
   }

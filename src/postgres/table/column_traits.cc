@@ -26,7 +26,7 @@ std::string column_default_sql(std::string_view attribute) {
 }
 
 // A column may own its sequence, or only name it in its default, as a copy of a table does. The
-// cache of such a sequence causes only a warning, since released versions polled by it. A larger
+// cache of such a sequence causes only a warning, since tables are polled by such columns. A larger
 // step means that writers take ids in blocks, unless they cannot write the column.
 std::string sequence_cache_sql(std::string_view attribute) {
   return fmt::format(

@@ -167,7 +167,7 @@ def test_verify_and_republish_work_or_give_a_grant_to_paste(starter, consumer, m
     starter.start()
     (record,) = consumer.read_until(starter.name, 1, 120)
     assert starter.doctor(48)["verdict"] == ("warn" if minimal else "pass")
-    for words in (["verify"], ["republish", "--ids", record.header("id").decode()]):
+    for words in (["verify"], ["republish", "--id", record.header("id").decode()]):
         if minimal:
             starter.sql(re.search(r"GRANT .*", starter.command(*words, code=78).stderr).group())
         starter.command(*words)

@@ -56,7 +56,7 @@ def test_an_event_that_arrives_twice_is_processed_once(
 
     subprocess.run([*produce, "4990", TRACEPARENT], check=True, timeout=180, **where)
     (first,) = consumer.read_until(starter.name, 1, 120)
-    starter.command("republish", "--ids", first.header("id").decode())
+    starter.command("republish", "--id", first.header("id").decode())
     consumer.read_until(starter.name, 2, 120)
     poisoned = [b"9"] if language == "python" else []  # The other examples stop at such an event.
     if poisoned:

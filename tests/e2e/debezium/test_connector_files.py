@@ -214,10 +214,6 @@ VALUES = [
     ({"errors.tolerance": "warn"}, "dead_letters/on_poison", "stop", "tolerance: is neither"),
     ({"publication.autocreate.mode": " "}, "source/create_publication", True, "mode: is empty"),
     ({"snapshot.mode": "schema_only"}, "source/snapshot", "never", None),
-    *(
-        ({key: "true"}, OWN + key, None, key + ": is not none")
-        for key in ("schema.name.adjustment.mode", "field.name.adjustment.mode")
-    ),
     (
         {"driver.sslmode": "verify-full", "database.sslmode": "prefer"},
         "source/slot",

@@ -96,7 +96,6 @@ def test_a_key_that_would_change_which_rows_are_sent_gets_a_warning(check):
         "signal.data.collection": "public.signals",
         "event.processing.failure.handling.mode": "skip",
         "event.converting.failure.handling.mode": "fail",
-        "transforms.outbox.table.json.payload.empty.array.behavior": "keep",
     }
     done = check(settings)
     assert done.returncode == 0, done.stderr

@@ -127,11 +127,9 @@ def test_the_class_of_a_format_makes_the_headers(through_nats):
     keys = {
         "debezium.format.header": "json",
         "debezium.format.header.class": "org.apache.kafka.connect.storage.SimpleHeaderConverter",
-        "debezium.format.value.class": "org.example.Converter",
     }
-    headers, log = through_nats(keys)
+    headers, _log = through_nats(keys)
     assert headers["id"] == ID.format(0)
-    assert "debezium.format.value.class: is not a supported converter" in log
 
 
 @pytest.mark.parametrize("name", [name for name in http_cases.CASES if name != "batches"])

@@ -82,7 +82,6 @@ def test_all_commands_read_the_same_times_and_ids(rig):
         [number],
         ["--number", number],
         ["--id", event],
-        ["--ids", event],
     ):
         for verb in ("list", "show", "retry --dry-run", "discard --dry-run"):
             lines = command(r.relay, "dead-letters", *verb.split(), *words)[1]
@@ -109,7 +108,7 @@ def test_republish_fails_for_an_id_that_is_not_in_the_outbox(rig):
     for ids in ([UNKNOWN_ID], [known, UNKNOWN_ID]):
         code, _lines, errors = command(r.relay, "republish", "--id", *ids)
         assert code == EXIT_USAGE and f"1 of {len(ids)} ids" in errors
-    obeyed(r.relay, "republish", "--id", known, "--ids", known)
+    obeyed(r.relay, "republish", "--id", known, "--id", known)
     r.expect(["one"] * 3)
 
 

@@ -260,7 +260,7 @@ def test_lost_slot_after_the_relay_has_exited(init_rig):
     assert (done.returncode, done.stdout) == (EXIT_FATAL, "") and "MISSING" in done.stderr
     r.configure({"delivery": {"on_slot_lost": "recreate"}}).start(timeout_s=PATIENCE_S)
     r.sql(f"GRANT SELECT ON outbox TO {r.slot}")
-    obeyed(r.relay, "republish", "--ids", EVENT)
+    obeyed(r.relay, "republish", "--id", EVENT)
     obeyed(r.relay, "gaps", "accept", "--all")
     expect_recovery(r)
 

@@ -65,7 +65,7 @@ def test_headers_tell_equal_ids_apart_on_every_path(rig, plugin):
     r.start().records(2)
     write(r, "stream")
     r.records(4)
-    obeyed(r.relay, "republish", "--ids", "2")
+    obeyed(r.relay, "republish", "--id", "2")
     first, second = ["a/outbox/1", "B/events/1"], ["a/outbox/2", "B/events/2"]
     assert identities(r.records(6)) == first + second + second
     Verification(r.relay, 0)

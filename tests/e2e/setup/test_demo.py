@@ -192,7 +192,7 @@ def test_uses_real_servers_and_removes_its_own_there(kafka, postgres, database, 
     schemas = "SELECT nspname FROM pg_namespace ORDER BY 1"
     before = postgres.query(schemas, dbname=database)
     topics_before = _topics(kafka)
-    demo = Demo("--kafka", kafka.bootstrap_servers, "--dsn", postgres.dsn(database))
+    demo = Demo("--bootstrap-servers", kafka.bootstrap_servers, "--dsn", postgres.dsn(database))
     code = demo.wait()
     assert code == 0, demo.text()
     assert_shows_everything(demo.text())
@@ -205,7 +205,7 @@ def test_uses_real_servers_and_removes_its_own_there(kafka, postgres, database, 
 
 
 def test_a_signal_removes_its_own_from_real_servers(kafka, postgres, database):
-    demo = Demo("--kafka", kafka.bootstrap_servers, "--dsn", postgres.dsn(database))
+    demo = Demo("--bootstrap-servers", kafka.bootstrap_servers, "--dsn", postgres.dsn(database))
     demo.wait_for("4. kill -9")
     time.sleep(0.5)
     demo.process.send_signal(signal.SIGINT)

@@ -200,32 +200,17 @@ def test_the_checks_that_the_manual_names_are_listed():
     assert len(named) > 10 and named - set(listed) == set()
 
 
-def test_the_schema_is_upgraded_once_and_letters_stay(postgres, database, unique):
+def test_init_restores_the_version_that_a_dump_of_the_schema_lacks(postgres, database):
     def init(*arguments):
         return subprocess.run([binary(), "init", "--dsn", postgres.dsn(database), *arguments],
                               capture_output=True, text=True, timeout=60, check=False,
                               env=environment())
 
-    none = init("--upgrade", "--apply")
-    assert none.returncode == 78 and "nothing to upgrade" in none.stderr
     postgres.install_dead_letters(database)
-    assert "nothing to do" in init("--upgrade", "--apply").stdout
     postgres.query("DELETE FROM outrider.schema_version", None, database)
-    postgres.psql("ALTER TABLE outrider.dead_letters DROP COLUMN last_outcome;"
-                  " DROP VIEW outrider.outbox_dead_letters", database)
-    printed = init("--upgrade")
-    assert printed.returncode == 0 and "from version 0 to 1" in printed.stdout
-    assert postgres.query("TABLE outrider.schema_version", None, database) == []
-    done = init("--upgrade", "--apply")
+    done = init("--only", "dead_letters", "--role", "", "--apply")
     assert done.returncode == 0, done.stderr
-    assert "upgraded from version 0 to 1" in done.stdout
     assert postgres.query("TABLE outrider.schema_version", None, database) == [("dead_letters", 1)]
-    postgres.query("SELECT last_outcome FROM outrider.dead_letters", None, database)
-    postgres.query("TABLE outrider.outbox_dead_letters", None, database)
-    assert "nothing to do" in init("--upgrade").stdout
-    postgres.query("UPDATE outrider.schema_version SET version = 99", None, database)
-    newer = init("--upgrade", "--apply")
-    assert newer.returncode == 78 and "newer release" in newer.stderr
 
 
 # Other major versions ---------------------------------------------------------------------------

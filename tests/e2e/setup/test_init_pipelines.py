@@ -90,7 +90,6 @@ def test_a_failure_names_its_pipeline_and_a_repeat_goes_on(
     make_database("second")
     run_init("-c", file, "--apply", *ROLE)
     assert slots(postgres, "late_") == {"late_a": "first", "late_b": "second"}
-    assert run_init("-c", file, "--upgrade").stdout.count("nothing to do") == 2
 
     # A helper may go into a database that no pipeline reads.
     mails = make_database("mails")

@@ -351,7 +351,7 @@ def test_republish_by_id_and_what_it_refuses(rig):
           " ('00000000-0000-0000-0000-000000000001', %s, 'one'),"
           " ('00000000-0000-0000-0000-000000000002', NULL, 'two')", (r.topic,))
     r.start()
-    code, lines, _errors = command(r.relay, "republish", "--ids",
+    code, lines, _errors = command(r.relay, "republish", "--id",
                                    "00000000-0000-0000-0000-000000000001",
                                    "00000000-0000-0000-0000-000000000002")
     assert code == EXIT_POISON
@@ -379,7 +379,7 @@ def test_republish_gives_the_servers_own_error_at_once(rig):
             ("--where", "1 / (payload::int - 2) = 0", DIVISION_BY_ZERO),
             ("--where", "1 = (SELECT generate_series(1, 2))", CARDINALITY_VIOLATION),
             ("--since", "nonsense", INVALID_DATETIME_FORMAT),
-            ("--ids", "abc", INVALID_TEXT_REPRESENTATION)):
+            ("--id", "abc", INVALID_TEXT_REPRESENTATION)):
         outcomes = [command(r.relay, "republish", option, wrong, *dry)
                     for dry in ((), ("--dry-run",))]
         for code, _lines, errors in outcomes:

@@ -60,7 +60,7 @@ def test_the_collectors_own_receiver_accepts_every_kind_of_span(start_shop):
         ids = [row[0] for row in shop.as_app(many, "Placed", b"p", json.dumps(CONTEXT))]
         ((refused,),) = shop.as_app(EMIT, "Placed", bytes(2_000_000), json.dumps(CONTEXT))
         wait_until(lambda: len(collector.spans()) >= 5_001, 120, "the spans", 0.5)
-        shop.command("republish", "--ids", ids[0])
+        shop.command("republish", "--id", ids[0])
         wait_until(lambda: len(collector.spans()) >= 5_002, 60, "the late span", 0.5)
         *direct, late = collector.spans()
 

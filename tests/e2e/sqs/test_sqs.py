@@ -130,7 +130,7 @@ def test_rows_with_one_event_id_and_republished_rows_all_arrive(sink_rig, elasti
     rig.sql(f"INSERT INTO outbox (id, payload) VALUES {row}")
     rig.expect(["same"] * 3)
     for total in (6, 9):
-        control.obeyed(rig.relay, "republish", "--ids", EVENT_ID)
+        control.obeyed(rig.relay, "republish", "--id", EVENT_ID)
         rig.expect(["same"] * total)
     assert {message.attributes["id"] for message in rig.records()} == {EVENT_ID}
 

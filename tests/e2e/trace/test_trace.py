@@ -182,7 +182,7 @@ def test_a_discarded_dead_letter_that_was_republished_is_delivered(traced):
     s.trace(event, source="dead_letters")
     s.run("dead-letters discard", "--id", event)
     s.route_all_to_the_topic()
-    s.run("republish", "--ids", event)
+    s.run("republish", "--id", event)
     s.expect_delivered(event, source="kafka")
 
 

@@ -27,11 +27,6 @@ LEFT JOIN (
   ON true
 ORDER BY 1)";
 
-constexpr char kFirstVersionRulesSql[] =
-    R"(SELECT slot, publication, '' AS pattern, schema_name, table_name
-FROM outrider_ddl.watched
-ORDER BY 1, 2)";
-
 ConninfoParameters known_parameters(const SecretText& dsn) {
   return parameters_without_passwords(dsn).value_or(ConninfoParameters());
 }
@@ -55,11 +50,10 @@ Result<std::vector<SlotRegistration>> read_registrations(SqlSession& session) {
   std::vector<SlotRegistration> all;
   OUTRIDER_TRY(QueryResult rows,
                session.query(fmt::format(
-                   "SELECT pg_catalog.to_regproc('outrider_ddl.rules') IS NOT NULL AS has_rules {}",
+                   "SELECT {} AND pg_catalog.to_regproc('outrider_ddl.rules') IS NOT NULL",
                    kEventTriggerRow)));
   if (rows.rows.empty()) return all;
-  const bool has_rules = rows.is_true(0, "has_rules");
-  OUTRIDER_TRY(rows, session.query(has_rules ? kRegisteredRulesSql : kFirstVersionRulesSql));
+  OUTRIDER_TRY(rows, session.query(kRegisteredRulesSql));
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const std::string slot = rows.text(row, "slot");
     const std::string publication = rows.text(row, "publication");

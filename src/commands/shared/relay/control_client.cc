@@ -65,12 +65,6 @@ Result<RelayReply> query_relay(const std::string& socket, std::string_view comma
               "see the relay's log, and try again");
 }
 
-std::string pipeline_message(const JsonDom& pipeline) {
-  if (pipeline.has("message")) return shown_text(pipeline["message"].text());
-  return (pipeline["ready"].is_true() ? "ready, " : "NOT READY, ") +
-         shown_text(pipeline["reason"].text());
-}
-
 Result<std::optional<JsonDom>> relay_status(const std::string& socket) {
   Result<RelayConnection> line = RelayConnection::ask(socket, "status", {});
   if (!line && line.error().kind == ErrorKind::configuration) return fail(line.error());

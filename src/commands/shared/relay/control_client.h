@@ -70,9 +70,6 @@ Result<std::optional<JsonDom>> relay_status(const std::string& socket);
 /// --socket, or else the socket of the configuration.
 Result<std::string> control_socket_path(const LoadRequest& request, const CommandFlags& flags);
 
-/// Returns a one-line summary of a pipeline from the status JSON.
-std::string pipeline_message(const JsonDom& pipeline);
-
 struct RelayReply {
   std::vector<JsonDom> rows;
   JsonDom result;  ///< Null if the answer was cut off at `rows_max`.

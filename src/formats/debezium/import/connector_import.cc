@@ -81,7 +81,7 @@ class Importer {
   }
 
   Result<ConnectorImport> run() {
-    draft_.sink = choose_sink(settings_, !request_.bootstrap_servers.empty());
+    OUTRIDER_TRY(draft_.sink, choose_sink(settings_, !request_.bootstrap_servers.empty()));
     for (const ConnectorSetting& setting : settings_) {
       if (setting.is_read) draft_.values[setting.key] = setting.value;
     }

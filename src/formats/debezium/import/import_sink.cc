@@ -1,5 +1,7 @@
 #include "formats/debezium/import/import_sink.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "formats/debezium/property_word.h"
@@ -31,13 +33,21 @@ std::string_view sink_of_key(std::string_view key) {
   return is_for_kafka ? "kafka" : "";
 }
 
-std::string choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for) {
+Result<std::string> choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for) {
   const ConnectorSetting* type = find_setting(settings, "debezium.sink.type");
   std::string sink = type == nullptr ? "" : to_lower(trimmed(type->value));
-  // Release 0.2.0 sent the events of such a file to its brokers, and an upgrade must not move them.
-  const bool was_for_kafka = (sink == "http" || sink == "nats-jetstream") &&
-                             find_setting(settings, "bootstrap.servers") != nullptr;
-  if (is_kafka_asked_for || was_for_kafka || find_server_sink(sink) == nullptr) sink = "kafka";
+  if (is_kafka_asked_for || find_server_sink(sink) == nullptr) sink = "kafka";
+  // Such a file may have been in use for either destination, so any choice could move its events.
+  const ConnectorSetting* brokers = find_setting(settings, "bootstrap.servers");
+  if (brokers != nullptr && (sink == "http" || sink == "nats-jetstream")) {
+    return fail(
+        ErrorKind::configuration,
+        fmt::format("names two destinations: \"{}\" is {}, and \"{}\" names Kafka's brokers",
+                    type->written, sink, brokers->written),
+        fmt::format("to keep sending to Kafka, set \"{}\" to kafka; to send to {}, remove "
+                    "\"{}\"",
+                    type->written, sink, brokers->written));
+  }
   for (ConnectorSetting& setting : settings) {
     const std::string_view own = sink_of_key(setting.key);
     if (!setting.is_read || own.empty() || own == sink) continue;

@@ -38,8 +38,8 @@ std::span<const KeyRule> http_keys();
 std::span<const KeyRule> nats_keys();
 
 /// Returns the sink to use: "kafka" or a ServerSink's type. Flags the `settings` that belong to
-/// other sinks as ignored.
-std::string choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for);
+/// other sinks as ignored. Errors: an HTTP or NATS sink beside Kafka's brokers.
+Result<std::string> choose_sink(ConnectorSettings& settings, bool is_kafka_asked_for);
 
 /// Flags the HTTP sink's login keys as ignored, except those of its authentication.type.
 void leave_out_unused_logins(ConnectorSettings& settings);

@@ -117,11 +117,7 @@ KeyVerdict take_flush_source(ImportDraft& /*draft*/, const std::string& value) {
 }
 
 KeyVerdict take_flush_mode(ImportDraft& draft, const std::string& value) {
-  // Release 0.1.0 ran with other spellings of the word.
-  if (value != "manual" && is_word(value, "manual")) {
-    return {kIgnored, "positions are confirmed all the same", true};
-  }
-  return take_flush_source(draft, value == "manual" ? "false" : "true");
+  return take_flush_source(draft, is_word(value, "manual") ? "false" : "true");
 }
 
 KeyVerdict take_snapshot(ImportDraft& draft, const std::string& value) {

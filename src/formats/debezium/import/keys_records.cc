@@ -54,7 +54,7 @@ KeyVerdict take_trace_column(ImportDraft& draft, const std::string& value) {
 
 KeyVerdict take_trace_format(ImportDraft& draft, const std::string& value) {
   if (!is_word(value, "json") && !is_word(value, "properties")) {
-    return {kIgnored, "is neither json nor properties, so the context is read as properties", true};
+    return {kRejected, "is neither json nor properties"};
   }
   draft.properties["transforms." + draft.router + ".tracing.span.context.format"] = value;
   return hint_of_tracing(draft, kHonoured);
@@ -115,11 +115,10 @@ KeyVerdict take_converter(ImportDraft& draft, const std::string& value) {
           "and, for keys and values, Confluent's AvroConverter"};
 }
 
-// Release 0.1.0 ran with any word.
 template <const char* kKey>
 KeyVerdict take_adjustment(ImportDraft& draft, const std::string& value) {
   if (!read_name_adjustment(KeyValues{{kKey, value}}, kKey)) {
-    return {kIgnored, "is not none, avro or avro_unicode, so names stay as they are", true};
+    return {kRejected, "is not none, avro or avro_unicode"};
   }
   draft.properties[kKey] = value;
   return {};
@@ -137,7 +136,7 @@ KeyVerdict take_invalid_operation(ImportDraft& draft, const std::string& value) 
 
 KeyVerdict take_empty_arrays(ImportDraft& draft, const std::string& value) {
   if (!is_word(value, "ignore") && !is_word(value, "optional_string")) {
-    return {kIgnored, "is neither ignore nor optional_string, so empty arrays vanish", true};
+    return {kRejected, "is neither ignore nor optional_string"};
   }
   draft.properties["transforms." + draft.router + "." + kEmptyArraysKey] = value;
   return {};

@@ -148,14 +148,6 @@ void add_without_prefix(ConnectorSetting setting, ConnectorSettings& out) {
   out.push_back(std::move(setting));
 }
 
-bool is_converter_for(std::string_view key, std::string_view name) {
-  if (name == "org.apache.kafka.connect.storage.SimpleHeaderConverter") {
-    return key == "header.converter";
-  }
-  return name == "org.apache.kafka.connect.converters.ByteArrayConverter" ||
-         std::ranges::count(kServerFormats, name, &ServerFormat::converter) > 0;
-}
-
 /// Replaces a format name such as "json" in the setting `key` with its Kafka Connect converter
 /// class, unless the converter's `class` option names another.
 void choose_converter(ConnectorSettings& settings, const std::string& key) {
@@ -173,11 +165,6 @@ void choose_converter(ConnectorSettings& settings, const std::string& key) {
   }
   const auto named = find(key + ".class");
   if (named == settings.end()) return;
-  // Release 0.3.0 ran with an unknown class beside a format, so that is no reason to refuse.
-  if (word != "clientprovided" && !is_converter_for(key, trimmed(named->value))) {
-    named->leave_out("is not a supported converter, so records have the format " + word, true);
-    return;
-  }
   find(key)->leave_out("the format's class decides", false);
   named->key = key;
 }

@@ -47,12 +47,6 @@ TEST(StatusSummary, NamesTheStateAndLeavesDetailsToTheRows) {
             "pipeline a: ready, but with GAPS for 3 s; EVENTS MAY BE MISSING");
 }
 
-TEST(StatusSummary, ReadsARelayThatReportsNoFault) {
-  const std::string text = text_of_pipelines(R"({"name":"a","reason":"starting: kafka: down"})");
-  EXPECT_THAT(text, StartsWith("pipeline a: NOT READY, starting\n"));
-  EXPECT_THAT(text, HasSubstr("kafka: down"));
-}
-
 TEST(StatusSummary, RowsFromTheTableAreNoStandstill) {
   const std::string standing = R"("ready":true,"catch_up":{"text":"standing still"},)";
   for (const char* work : {R"("snapshot":{"state":"reading","published":5,"total":10})",
@@ -68,8 +62,8 @@ TEST(StatusSummary, AProblemInAnyRowOfAnyPipelineShowsInTheFirstLine) {
   for (const std::string problem :
        {R"("slot_verdicts":[{"concern":"act"}])", R"("table_problems":{"first":[{}]})",
         R"("stuck_event":{"event_id":"e"})"}) {
-    EXPECT_THAT(text_of_pipelines(R"({"name":"a","ready":true,"reason":"streaming"},
-                                     {"name":"b","ready":true,"reason":"streaming",)" +
+    EXPECT_THAT(text_of_pipelines(R"({"name":"a","ready":true,"message":"ready, streaming"},
+                                     {"name":"b","ready":true,"message":"ready, streaming",)" +
                                   problem + "}"),
                 StartsWith("pipeline b: ready, streaming; needs attention\n"));
   }

@@ -445,12 +445,5 @@ TEST(Doctor, ASilentRelayFailsAndOneThatTurnsUsAwayDoesNot) {
   EXPECT_EQ(verdict_of(in, kRelayCheck), Verdict::warn);
 }
 
-TEST(Doctor, UnderstandsTheStatusOfAnEarlierRelease) {
-  DoctorInput in = good();
-  in.relay = {true, {}, JsonDom::parse(R"({"ready":false,"reason":"kafka: down"})")};
-  EXPECT_EQ(verdict_of(in, kRelayCheck), Verdict::fail);
-  EXPECT_EQ(outcome_of(in, kRelayCheck).found, "NOT READY, kafka: down");
-}
-
 }  // namespace
 }  // namespace outrider

@@ -541,7 +541,7 @@ TEST_F(CatalogWatchTest, KeepsWhatWasStoredUntilItsFirstLook) {
 TEST_F(CatalogWatchTest, TrustsTheEventTriggerOnlyWhileItsLogIsUnbroken) {
   Row row = healthy();
   row["traces"] = "t16400,g720";
-  row["log"] = "2";
+  row["log"] = "1";
   row["recorded_since"] = "0/300";
   EXPECT_EQ(look(row).kind, Kind::repeat);
   EXPECT_EQ(look(row).kind, Kind::nothing);
@@ -552,27 +552,27 @@ TEST_F(CatalogWatchTest, TrustsTheEventTriggerOnlyWhileItsLogIsUnbroken) {
   EXPECT_EQ(look(row).kind, Kind::doubt);
 }
 
-TEST_F(CatalogWatchTest, AProbeSufficesOnlyWithAnUnbrokenLogOfTheCurrentTrigger) {
-  const auto suffices = [this](const char* version, const char* since, const char* xmaxes) {
+TEST_F(CatalogWatchTest, AProbeSufficesOnlyWithAnUnbrokenLogOfTheTrigger) {
+  const auto suffices = [this](const char* log, const char* since, const char* xmaxes) {
     Row row = healthy();
-    row["log"] = version;
+    row["log"] = log;
     row["recorded_since"] = since;
     row["xmaxes"] = xmaxes;
     look(row);
     look(row);
     return watch_.probe_suffices();
   };
-  EXPECT_FALSE(suffices("1", "0/300", "0"));
-  EXPECT_FALSE(suffices("2", "", "0"));
-  EXPECT_FALSE(suffices("2", "0/300", "900")) << "DDL is in progress";
-  EXPECT_TRUE(suffices("2", "0/300", "0"));
+  EXPECT_FALSE(suffices("0", "0/300", "0"));
+  EXPECT_FALSE(suffices("1", "", "0"));
+  EXPECT_FALSE(suffices("1", "0/300", "900")) << "DDL is in progress";
+  EXPECT_TRUE(suffices("1", "0/300", "0"));
   CatalogFacts probed;
   probed.lsn = Lsn::from_wire(0x5000);
   int probes = 0;
   for (; watch_.probe_suffices(); ++probes) watch_.unchanged(probed);
   EXPECT_EQ(probes, 20);
   EXPECT_EQ(watch_.last_good(), probed.lsn);
-  EXPECT_TRUE(suffices("2", "0/300", "0"));
+  EXPECT_TRUE(suffices("1", "0/300", "0"));
   watch_.unchanged(probed);
   EXPECT_EQ(watch_.checked_until(probed.lsn), Lsn::from_wire(0x1000));
   EXPECT_FALSE(watch_.probe_suffices()) << "the clean-up waits for a real check";

@@ -76,12 +76,12 @@ TEST(DeadLetterFacts, AnotherVersionIsRefusedWithTheWayOut) {
   const QueryResult facts = facts_with("", "");
   EXPECT_THAT(judge_dead_letter_version(version_of("2"), facts, false).error().hint,
               HasSubstr("newer release"));
-  EXPECT_THAT(judge_dead_letter_version(version_of("0"), facts, false).error().hint,
-              HasSubstr("outrider init --upgrade --apply"));
   QueryResult none;
   none.columns = {"version"};
   EXPECT_THAT(judge_dead_letter_version(none, facts, false).error().message,
               HasSubstr("version none"));
+  EXPECT_EQ(judge_dead_letter_version(none, facts, false).error().hint,
+            dead_letter_install_hint(facts, false));
 }
 
 }  // namespace

@@ -163,12 +163,30 @@ TEST(ImportSink, KnativesVariableWinsOverTheUrl) {
   EXPECT_THAT(http("", how).yaml, HasSubstr(R"(url: "http://127.0.0.1:2/")"));
 }
 
-TEST(ImportSink, AnHttpFileWithBrokersStillSendsToKafka) {
-  const ConnectorImport import =
-      http("debezium.sink.kafka.producer.bootstrap.servers=k:9092\n~authentication.type=jwt\n");
-  EXPECT_EQ(refusal_of(import), "");
-  EXPECT_THAT(import.yaml, AllOf(HasSubstr("k:9092"), Not(HasSubstr("webhook:"))));
-  EXPECT_TRUE(warns_of(import, "debezium.sink.type"));
+TEST(ImportSink, AFileWithBrokersBesideItsSinkIsRefusedUnlessKafkaIsAskedFor) {
+  const std::string brokers = "debezium.sink.kafka.producer.bootstrap.servers=k:9092\n";
+  ImportRequest to_kafka;
+  to_kafka.bootstrap_servers = "k:9092";
+  for (const std::string sink : {"http", "nats-jetstream"}) {
+    const Result<ConnectorImport> refused = try_server(sink, brokers);
+    ASSERT_FALSE(refused) << sink;
+    EXPECT_THAT(refused.error().message, HasSubstr("two destinations"));
+    EXPECT_THAT(refused.error().hint, HasSubstr(R"(set "debezium.sink.type" to kafka)"));
+    EXPECT_THAT(try_server(sink, brokers, to_kafka).value().yaml, HasSubstr("kafka:"));
+  }
+}
+
+TEST(ImportSink, AWordThatDebeziumWouldRefuseIsRefused) {
+  for (const std::string line : {
+           "debezium.format.value.class=org.example.Converter",
+           "debezium.source.field.name.adjustment.mode=other",
+           "debezium.source.schema.name.adjustment.mode=other",
+           "debezium.source.lsn.flush.mode=MANUAL",
+           "debezium.transforms.outbox.table.json.payload.empty.array.behavior=keep",
+           "debezium.transforms.outbox.tracing.span.context.format=xml",
+       }) {
+    EXPECT_THAT(refusal_of(rabbit(line + "\n")), HasSubstr(line.substr(0, line.find('='))));
+  }
 }
 
 TEST(ImportSink, RequestsThatWouldDifferAreRefusedByName) {
