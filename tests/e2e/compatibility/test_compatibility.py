@@ -10,7 +10,6 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-
 from support.cleanup import wait_until
 from support.rigs.relay import ROOT, binary, environment
 from support.rigs.sending import SendingRig
