@@ -1,7 +1,6 @@
 // Inputs of Debezium's outbox event router and what the real one made of them (Kafka Connect 4.3.1,
 // Java 17), from router_vectors.json. The values of expanded payloads are of 3.8.0.Final, and the
-// rest of 3.7.1, whose router is otherwise the same. Those with "decode" or "raw" are of 3.6.1, and
-// so is S92, whose unknown word later releases refuse.
+// rest of 3.7.1, whose router is otherwise the same. Those with "decode" or "raw" are of 3.6.1.
 //
 // A vector is a configuration and changes that go through one router in order. An outcome has the
 // topic, partition, timestamp, schemas (as JsonConverter prints them) and the bytes of each
