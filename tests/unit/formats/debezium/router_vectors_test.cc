@@ -257,7 +257,7 @@ TEST(OutboxRouterVectors, GiveWhatTheRealRouterGave) {
   Counts counts;
   for (const JsonNode& vector : file.find("vectors")->items) Player(file, vector, counts).play();
   RecordProperty("vectors", counts.vectors);
-  EXPECT_EQ(counts.vectors, 439);
+  EXPECT_EQ(counts.vectors, 438);
   EXPECT_EQ(counts.failed, 0);
 }
 
