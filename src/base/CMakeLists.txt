@@ -1,10 +1,11 @@
 # Headers alone. Their CMake packages differ from release to release, or are missing.
 find_path(OUTRIDER_RAPIDJSON rapidjson/reader.h REQUIRED)
 find_path(OUTRIDER_UTF8CPP utf8/core.h PATH_SUFFIXES utf8cpp REQUIRED)
+find_package(OpenSSL REQUIRED COMPONENTS Crypto)
 
 outrider_module(base tl::expected)
 target_include_directories(outrider_base SYSTEM PRIVATE ${OUTRIDER_RAPIDJSON} ${OUTRIDER_UTF8CPP})
-target_link_libraries(outrider_base PRIVATE fmt::fmt ${CMAKE_DL_LIBS})
+target_link_libraries(outrider_base PRIVATE fmt::fmt OpenSSL::Crypto ${CMAKE_DL_LIBS})
 
 # RapidJSON's stack adds to a null pointer to find out that it has to allocate.
 set_source_files_properties(json.cc PROPERTIES COMPILE_OPTIONS -fno-sanitize=pointer-overflow

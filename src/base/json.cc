@@ -1,6 +1,7 @@
 #include "base/json.h"
 
 #include "base/check.h"
+#include "base/json_prefix.h"
 #include "base/parse_number.h"
 #include "base/utf8.h"
 
@@ -52,8 +53,8 @@ using Reader = rapidjson::GenericReader<Encoding, Encoding>;
 /// Adapts RapidJSON's SAX events to a JsonHandler: pairs keys with values, and limits the depth.
 class Events {
  public:
-  Events(std::string_view text, Stream& in, JsonHandler& handler, bool hide_root)
-      : text_(text), in_(in), handler_(handler), hide_root_(hide_root) {}
+  Events(std::string_view text, Stream& in, JsonHandler& handler, bool hide_root, int depth_max)
+      : text_(text), in_(in), handler_(handler), hide_root_(hide_root), depth_max_(depth_max) {}
 
   bool Key(const char* text, unsigned size, bool /*copy*/) {
     if (skipped_ == 0) key_ = {text, size};
@@ -70,7 +71,7 @@ class Events {
   bool EndObject(unsigned size) { return end(JsonKind::object, size); }
   bool EndArray(unsigned size) { return end(JsonKind::array, size); }
 
-  bool too_deep() const { return entered_ > kJsonDepthMax || skipped_ > kJsonDepthMax; }
+  bool too_deep() const { return entered_ > depth_max_ || skipped_ > depth_max_; }
 
  private:
   bool value(JsonKind kind, std::string_view text) {
@@ -97,6 +98,7 @@ class Events {
   Stream& in_;
   JsonHandler& handler_;
   bool hide_root_;
+  int depth_max_;
   std::string_view key_;
   int entered_ = 0;
   /// The nesting depth inside an array or object that is passed to the handler as raw text.
@@ -199,9 +201,13 @@ const char* syntax_error(const rapidjson::ParseResult& result, std::size_t at, b
   }
 }
 
+enum class JsonRoot : std::uint8_t { members_of_object, whole_value, first_value };
+
 /// All callees are inlined, since a call per token is much of the cost of parsing a short message.
 [[gnu::flatten]] std::optional<JsonError> read_json(std::string_view text, std::string& scratch,
-                                                    JsonHandler& handler, bool members_of_object) {
+                                                    JsonHandler& handler, JsonRoot root,
+                                                    int depth_max = kJsonDepthMax) {
+  const bool members_of_object = root == JsonRoot::members_of_object;
   const std::size_t padded = text.size() + sizeof(std::uint64_t);
   if (scratch.size() < padded || scratch.size() > std::max(padded, kScratchBytesKept)) {
     std::string().swap(scratch);
@@ -211,10 +217,13 @@ const char* syntax_error(const rapidjson::ParseResult& result, std::size_t at, b
   Stream in(scratch.data());
   rapidjson::SkipWhitespace(in);
   if (members_of_object && in.Peek() != '{') return JsonError{"an object is expected", in.Tell()};
-  Events events(text, in, handler, members_of_object);
+  Events events(text, in, handler, members_of_object, depth_max);
   rapidjson::ParseResult result = Reader().Parse<rapidjson::kParseInsituFlag>(in, events);
   std::size_t at = in.Tell();
   if (!result.IsError() && at == text.size()) return std::nullopt;
+  const bool has_value =
+      !result.IsError() || result.Code() == rapidjson::kParseErrorDocumentRootNotSingular;
+  if (has_value && root == JsonRoot::first_value) return std::nullopt;
   if (events.too_deep()) return JsonError{"it is nested too deeply", at - 1};
   if (result.Code() == rapidjson::kParseErrorTermination) return JsonError{handler.refusal(), at};
   if (in.lone_surrogate) result.Set(rapidjson::kParseErrorStringUnicodeSurrogateInvalid);
@@ -277,7 +286,13 @@ std::string_view view_of(const rapidjson::Value& text) {
 
 std::optional<JsonError> read_json_object(std::string_view text, std::string& scratch,
                                           JsonHandler& handler) {
-  return read_json(text, scratch, handler, true);
+  return read_json(text, scratch, handler, JsonRoot::members_of_object);
+}
+
+std::optional<JsonError> read_json_prefix(std::string_view text, int depth_max,
+                                          JsonHandler& handler) {
+  std::string scratch;
+  return read_json(text, scratch, handler, JsonRoot::first_value, depth_max);
 }
 
 std::optional<JsonDom> JsonDom::parse(std::string_view text) {
@@ -285,7 +300,7 @@ std::optional<JsonDom> JsonDom::parse(std::string_view text) {
   const auto generate = [&](rapidjson::Document& document) {
     std::string scratch;
     DomBuilder builder(document);
-    valid = !read_json(text, scratch, builder, false);
+    valid = !read_json(text, scratch, builder, JsonRoot::whole_value);
     return valid;
   };
   auto document = std::make_shared<rapidjson::Document>();

@@ -1,5 +1,7 @@
 #include "base/timestamp_text.h"
 
+#include <fmt/core.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -133,20 +135,10 @@ std::optional<std::string> rfc3339_text(std::int64_t epoch_ms) {
   if (epoch_ms < -62'167'219'200'000 || year > 9999) {
     return std::nullopt;
   }
-  std::string text = "0000-00-00T00:00:00.000Z";
-  const auto put = [&text](std::size_t last, std::int64_t value) {
-    for (; value > 0; value /= 10) {
-      text[last--] = static_cast<char>('0' + value % 10);
-    }
-  };
-  put(3, year);
-  put(6, static_cast<unsigned>(date.month()));
-  put(9, static_cast<unsigned>(date.day()));
-  put(12, clock.hours().count());
-  put(15, clock.minutes().count());
-  put(18, clock.seconds().count());
-  put(22, clock.subseconds().count());
-  return text;
+  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", year,
+                     static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
+                     clock.hours().count(), clock.minutes().count(), clock.seconds().count(),
+                     clock.subseconds().count());
 }
 
 }  // namespace outrider

@@ -83,9 +83,7 @@ ConfigChanges compare_configs(Config before, Config after) {
   for (const Option* option : differing_options({&before}, {&after})) {
     changes.process.push_back({std::string(option->path), option->rule.reloads});
   }
-  changes.settings = changes.process;
-  for (std::size_t i = 0; i < after.pipelines.size(); ++i) {
-    PipelineConfig& fresh = after.pipelines[i];
+  for (PipelineConfig& fresh : after.pipelines) {
     PipelineChange& change = changes.pipelines.emplace_back(PipelineChange{fresh.name});
     PipelineConfig* old = named(before, fresh.name);
     if (old == nullptr) {
@@ -94,7 +92,6 @@ ConfigChanges compare_configs(Config before, Config after) {
     }
     for (const Option* option : differing_options({&before, old}, {&after, &fresh})) {
       change.settings.emplace_back(option->path.substr(option->path.find('.') + 1));
-      changes.settings.push_back({option->concrete_path(i), option->rule.reloads});
       change.kind = std::max(change.kind, option->rule.reloads ? Kind::adjusted : Kind::restarted);
     }
     if (change.kind != Kind::restarted && other_slots_differ(before, after, fresh.cleanup)) {
@@ -106,9 +103,6 @@ ConfigChanges compare_configs(Config before, Config after) {
     if (named(after, old.name) == nullptr) {
       changes.pipelines.push_back({old.name, Kind::removed});
     }
-  }
-  if (changes.pipelines.size() > std::min(before.pipelines.size(), after.pipelines.size())) {
-    changes.settings.push_back({"pipelines", false});  // One was added or removed.
   }
   return changes;
 }

@@ -13,7 +13,7 @@
 namespace outrider {
 
 struct SettingChange {
-  std::string path;      ///< "pipelines[0].limits.in_flight_records_max", as in the newer one.
+  std::string path;      ///< "log.level"
   bool reloads = false;  ///< False: counts from the next start.
 };
 
@@ -34,7 +34,6 @@ struct PipelineChange {
 struct ConfigChanges {
   std::vector<SettingChange> process;
   std::vector<PipelineChange> pipelines;  ///< All of the newer one, then those that it lacks.
-  std::vector<SettingChange> settings = {};  ///< All of the above as paths, as SIGHUP tells them.
 
   bool any() const;
 };

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "config/layers.h"
 #include "config/options.h"
+#include "config/text_file.h"
 #include "config/yaml.h"
 
 namespace outrider {
@@ -40,7 +41,8 @@ Result<std::string> read_config_file(const std::string& path, bool may_wait) {
   std::string text(kConfigBytesMax + 1, '\0');
   text.resize(std::fread(text.data(), 1, text.size(), file.get()));
   if (std::ferror(file.get()) != 0) return cannot_read();
-  return text;
+  if (text.size() > kConfigBytesMax) return text;  // It may end within a character.
+  return utf8_file_text(path, text);
 }
 
 // The place of a fault that may lie past the last line, or nowhere.
@@ -200,9 +202,8 @@ Result<ConfigReport> report_config(const LoadRequest& given) {
                   problems, request, {});
   }
   OUTRIDER_TRY(const std::string text, read_config_file(*path, request.may_wait));
-  const std::string ascii = replace_all(text, std::string(1, '\0'), "");  // It may be UTF-16.
-  const bool is_ours = ascii.find("pipelines") != std::string::npos;
-  const bool is_connector = ascii.find("io.debezium.") != std::string::npos;
+  const bool is_ours = text.find("pipelines") != std::string::npos;
+  const bool is_connector = text.find("io.debezium.") != std::string::npos;
   // Of a file that is too large only the beginning was read, which must not be translated.
   if (!request.translate || text.size() > kConfigBytesMax) {
     ConfigReport report = report_text(*path, text, request, text);

@@ -1,7 +1,5 @@
 #include "config/secrets.h"
 
-#include <fmt/core.h>
-
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -16,10 +14,12 @@
 #include <vector>
 
 #include "base/java_properties.h"
+#include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "config/conninfo_target.h"
 #include "config/references.h"
+#include "config/text_file.h"
 
 namespace outrider {
 namespace {
@@ -31,7 +31,8 @@ tl::unexpected<Error> unreadable(const std::string& path, const std::string& why
 
 /// One entry of a Java properties file, as Kafka's own file provider reads it.
 Result<std::string> read_entry(const std::string& path, const std::string& key) {
-  OUTRIDER_TRY(const std::string content, read_secret_file(path));
+  OUTRIDER_TRY(const std::string bytes, read_secret_file(path));
+  OUTRIDER_TRY(const std::string content, utf8_file_text(path, bytes));
   const auto entries = parse_java_properties(content);
   if (!entries)
     return unreadable(path, "a \\u in it has no four digits; write \\\\ for a backslash");
@@ -62,16 +63,10 @@ Result<std::string> read_reference(const Glyph& glyph) {
 }
 
 std::string escape(const std::string& value, ConninfoForm form) {
+  if (form == ConninfoForm::percent) return percent_encoded(value);
   std::string out;
   for (char c : value) {
-    unsigned char byte = static_cast<unsigned char>(c);
-    if (form == ConninfoForm::percent) {
-      bool unreserved = is_alnum(c) || c == '-' || c == '.' || c == '_' || c == '~';
-      if (!unreserved) {
-        out += fmt::format("%{:02X}", byte);
-        continue;
-      }
-    } else if (c == '\'' || c == '\\' || (is_space(c) && form == ConninfoForm::unquoted)) {
+    if (c == '\'' || c == '\\' || (is_space(c) && form == ConninfoForm::unquoted)) {
       out += '\\';
     }
     out += c;
@@ -203,9 +198,8 @@ Result<std::string> read_secret_file(const std::string& path) {
   // Blank lines at the end go, but spaces that end the last line may be part of a password.
   const std::size_t blank = content.find_first_of("\r\n", content.find_last_not_of(" \t\r\n") + 1);
   content.resize(std::min(blank, content.size()));
-  if (content.find('\0') != std::string::npos) {
-    return unreadable(path, "it holds a zero byte; if it is UTF-16, save it as UTF-8");
-  }
+  // A password is bytes in any encoding, but no library takes one with a zero byte.
+  if (content.find('\0') != std::string::npos) return utf8_file_text(path, content);
   return content;
 }
 

@@ -84,9 +84,8 @@ YamlFault traced_to_no_break_space(std::string_view text, YamlFault fault) {
   return fault;
 }
 
-/// A lone CR ends a line in YAML, but not for the library. UTF-16, which has zero bytes, stays.
+/// A lone CR ends a line in YAML, but not for the library.
 std::string with_line_feeds(const std::string& text) {
-  if (text.find('\0') != std::string::npos) return text;
   return replace_all(replace_all(text, "\r\n", "\n"), "\r", "\n");
 }
 

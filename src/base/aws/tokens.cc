@@ -7,26 +7,13 @@
 
 #include "base/aws/library.h"
 #include "base/base64.h"
+#include "base/percent_encoding.h"
 #include "base/text.h"
 
 namespace outrider {
 namespace {
 
 constexpr std::chrono::seconds kTokenLifetime{900};
-
-std::string percent_encoded(std::string_view text) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  std::string encoded;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (is_alnum_or({&c, 1}, "-._~")) {
-      encoded += c;
-    } else {
-      encoded += {'%', kHex[byte >> 4U], kHex[byte & 15U]};
-    }
-  }
-  return encoded;
-}
 
 /// The IPv4 and dual-stack domains of all AWS partitions.
 constexpr std::string_view kAwsDomains[] = {".amazonaws.com",    ".api.aws",

@@ -4,7 +4,6 @@
 // every string. Thread: the one that owns the handle.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -31,15 +30,6 @@ void set_curl_authorities(void* curl, const CaCertificates& authorities);
 /// Sets the TLS client certificate and its key. An empty `certificate_file` means none.
 void set_curl_client_certificate(void* curl, const std::string& certificate_file,
                                  const std::string& key_file, const std::string& key_password);
-
-/// A CURLOPT_WRITEFUNCTION that appends to a std::string, and aborts a transfer over the limit.
-template <std::size_t kBytesMax>
-std::size_t append_curl_reply(char* bytes, std::size_t /*one*/, std::size_t size, void* to) {
-  auto& reply = *static_cast<std::string*>(to);
-  if (reply.size() + size > kBytesMax) return 0;
-  reply.append(bytes, size);
-  return size;
-}
 
 /// Says in a few words how the network failed, or nothing if the CURLcode is not about it.
 std::string_view curl_network_failure(int code);

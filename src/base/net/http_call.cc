@@ -22,6 +22,11 @@ bool is_connection_failure(int code) {
          code == CURLE_SSL_CERTPROBLEM || code == CURLE_ABORTED_BY_CALLBACK;
 }
 
+bool is_tls_failure(int code) {
+  return code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
+         code == CURLE_SSL_CERTPROBLEM || code == CURLE_SSL_CACERT_BADFILE;
+}
+
 /// Whether another server behind the same address might not fail. The other statuses are about the
 /// request or its rate.
 bool may_be_fault_of_server(long status) {
@@ -37,7 +42,10 @@ bool is_header_text(std::string_view text) {
 
 HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::milliseconds timeout,
                    std::size_t answer_bytes_max)
-    : handle_(curl_easy_init()), parsed_url_(curl_url()), answer_bytes_max_(answer_bytes_max) {
+    : handle_(curl_easy_init()),
+      parsed_url_(curl_url()),
+      answer_bytes_max_(answer_bytes_max),
+      error_details_(CURL_ERROR_SIZE, '\0') {
   OUTRIDER_CHECK(handle_ != nullptr && parsed_url_ != nullptr, "libcurl is started and has memory");
   const bool secure = url.starts_with("https:");
   set_curl_url(handle_, url, secure ? ProxyUse::from_environment : ProxyUse::never);
@@ -67,6 +75,7 @@ HttpCall::HttpCall(const std::string& url, const HttpTls& tls, std::chrono::mill
   curl_easy_setopt(handle_, CURLOPT_HEADERDATA, this);
   curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, on_body);
   curl_easy_setopt(handle_, CURLOPT_WRITEDATA, this);
+  curl_easy_setopt(handle_, CURLOPT_ERRORBUFFER, error_details_.data());
   // The host's bundle takes long to parse, while a private authority's file may be replaced.
   if (ca_file != default_ca_certificates().file) {
     curl_easy_setopt(handle_, CURLOPT_CA_CACHE_TIMEOUT, 1L);
@@ -90,6 +99,10 @@ void HttpCall::set_timeout(std::chrono::milliseconds timeout) {
 
 void HttpCall::set_send_size(std::size_t bytes) {
   curl_easy_setopt(handle_, CURLOPT_UPLOAD_BUFFERSIZE, static_cast<long>(bytes));
+}
+
+void HttpCall::set_login(const std::string& user_info) {
+  curl_easy_setopt(handle_, CURLOPT_USERPWD, user_info.c_str());
 }
 
 int HttpCall::on_connected(void* self, char* /*peer*/, char* /*own*/, int /*peer_port*/,
@@ -121,6 +134,11 @@ void HttpCall::post(std::string headers, std::string_view body, std::shared_ptr<
 void HttpCall::post(std::string headers, std::string body) {
   const auto owner = std::make_shared<const std::string>(std::move(body));
   post(std::move(headers), *owner, owner);
+}
+
+void HttpCall::get(std::string headers) {
+  post(std::move(headers), {}, nullptr);
+  curl_easy_setopt(handle_, CURLOPT_HTTPGET, 1L);
 }
 
 void HttpCall::only_connect() {
@@ -172,6 +190,7 @@ HttpReply HttpCall::finish(int code) {
   reply.timed_out = code == CURLE_OPERATION_TIMEDOUT;
   reply.untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
   reply.bad_certificate = code == CURLE_SSL_CERTPROBLEM;
+  if (is_tls_failure(code)) reply.tls_failure = error_details_.substr(0, error_details_.find('\0'));
   reply.held_back = code == CURLE_ABORTED_BY_CALLBACK;
   reply.body = code == CURLE_WRITE_ERROR ? "its answer is too large"
                                          : curl_easy_strerror(static_cast<CURLcode>(code));

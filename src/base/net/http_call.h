@@ -1,4 +1,4 @@
-// HttpCall is a libcurl easy handle that posts HTTP/1.1 requests, one after another.
+// HttpCall is a libcurl easy handle that sends HTTP/1.1 requests, one after another.
 //
 // It follows no redirect, and reads only so much of an answer. Only HTTPS goes through a proxy
 // (https_proxy, no_proxy). Call start_curl() first. Thread: its owner's.
@@ -31,6 +31,7 @@ struct HttpReply {
   bool has_retry_after = false;  ///< True also if that header asks for no pause.
   /// Without a response: true if there was a connection, so the server may have got the request.
   bool connected = false;
+  std::string tls_failure = {};  ///< libcurl's details, if TLS could not be set up.
 };
 
 /// Returns true if `text` can stand in a header's line as it is.
@@ -56,6 +57,8 @@ class HttpCall {
   /// The URL must have the scheme of the first one.
   void set_url(const std::string& url);
   void set_timeout(std::chrono::milliseconds timeout);
+  /// Sends "user:password" by basic authentication, unless a request has its own Authorization.
+  void set_login(const std::string& user_info);
   /// Lets a response count once its headers are complete, whatever becomes of its body.
   void accept_cut_bodies() { needs_body_ = false; }
   /// Lets one turn of the loop send up to `bytes` of a body, and not only libcurl's 64 KiB.
@@ -67,6 +70,7 @@ class HttpCall {
   /// Prepares a request. Each line of `headers` ends in '\n'. `owner` keeps `body` alive.
   void post(std::string headers, std::string_view body, std::shared_ptr<const void> owner);
   void post(std::string headers, std::string body);
+  void get(std::string headers);
   /// Makes the call connect, with TLS, and send no request. Success gives the status 200.
   void only_connect();
 
@@ -93,6 +97,7 @@ class HttpCall {
   long status_ = 0;  ///< Set once the headers of the final response are complete.
   std::size_t header_bytes_ = 0;
   std::string answer_;
+  std::string error_details_;  ///< libcurl's error buffer.
 };
 
 }  // namespace outrider

@@ -1,6 +1,7 @@
-// Splits an HTTP URL, so that it can be validated, and named in a message without its secrets.
+// Splits an HTTP URL with libcurl's parser, so that it can be validated, and named in a message
+// without its secrets.
 //
-// It accepts less than libcurl does, so that both find the same host. Pure.
+// The host is therefore the one to which libcurl connects. Pure.
 #pragma once
 
 #include <optional>
@@ -10,20 +11,16 @@
 namespace outrider {
 
 struct HttpUrl {
-  std::string origin() const { return std::string(scheme) + std::string(address); }
+  std::string origin() const { return scheme + "://" + host + (port.empty() ? "" : ":" + port); }
 
-  std::string_view scheme;     ///< "http://" or "https://".
-  std::string_view user_info;  ///< With its "@", or empty.
-  std::string_view address;    ///< The host, and the port if there is one.
-  std::string_view host;
-  std::string_view path;  ///< With the query.
+  std::string scheme;     ///< "http" or "https".
+  std::string user_info;  ///< "user:password", or empty.
+  std::string host;
+  std::string port;  ///< Empty if the URL has none.
+  std::string path;  ///< With the query. It begins with "/".
 };
 
-/// The parts point into `url`. A fragment, a blank or a character outside ASCII makes it invalid.
+/// A fragment, a blank or a character outside ASCII makes a URL invalid.
 std::optional<HttpUrl> split_http_url(std::string_view url);
-
-/// Appends `text`, with %XX for each byte that is not a letter, a digit or one of `kept`.
-void append_percent_encoded(std::string& out, std::string_view text,
-                            std::string_view kept = "-._~");
 
 }  // namespace outrider

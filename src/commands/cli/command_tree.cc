@@ -47,7 +47,8 @@ CommandTree command_tree(const CLI::App& app, const CommandLine& line) {
   tree.examples = line.examples_of(app);
   for (const CLI::Option* option : app.get_options({})) tree.options.push_back(option_of(*option));
   for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
-    tree.commands.push_back(command_tree(*command, line));
+    // An empty group is CLI11's mark of a hidden command.
+    if (!command->get_group().empty()) tree.commands.push_back(command_tree(*command, line));
   }
   return tree;
 }

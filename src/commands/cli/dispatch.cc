@@ -39,7 +39,9 @@ void add_command_group(CLI::App& app, CommandLine& line, const CommandGroup& gro
   const std::size_t first = app.get_subcommands({}).size();
   for (const AddCommand add_command : group.commands) add_command(app, line);
   const std::vector<CLI::App*> commands = app.get_subcommands({});
-  for (std::size_t i = first; i < commands.size(); ++i) commands[i]->group(group.heading);
+  for (std::size_t i = first; i < commands.size(); ++i) {
+    if (!commands[i]->get_group().empty()) commands[i]->group(group.heading);
+  }
 }
 
 }  // namespace

@@ -16,11 +16,10 @@
 namespace outrider {
 namespace {
 
-/// Adds a command that prints a page of the reference.
-void add_page(CLI::App& app, CommandLine& line, const std::string& name, const std::string& file,
+/// Adds a command that generates a page of our reference. The help does not list it.
+void add_page(CLI::App& app, const std::string& name, const std::string& file,
               std::string (*page)()) {
-  CLI::App* command = app.add_subcommand(name, "print docs/reference/" + file);
-  line.add_example(*command, "Save the page for this release.", name + " > " + file);
+  CLI::App* command = app.add_subcommand(name, "print docs/reference/" + file)->group("");
   command->callback([page] { std::fputs(page().c_str(), stdout); });
 }
 
@@ -51,9 +50,9 @@ void add_documentation(CLI::App& app, CommandLine& line) {
   const CLI::Option* all = listing->add_flag("--all")->description("also advanced ones");
   line.add_example(*listing, "Look up the options of the clean-up.", "options | grep -A 3 cleanup");
   listing->callback([all] { std::fputs(options_help(all->count() > 0).c_str(), stdout); });
-  add_page(app, line, "config-docs", "configuration.md", configuration_markdown);
-  add_page(app, line, "metrics-docs", "metrics.md", metrics_markdown);
-  add_page(app, line, "debezium-docs", "debezium.md", debezium_markdown);
+  add_page(app, "config-docs", "configuration.md", configuration_markdown);
+  add_page(app, "metrics-docs", "metrics.md", metrics_markdown);
+  add_page(app, "debezium-docs", "debezium.md", debezium_markdown);
   add_generated(app, line);
 }
 

@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "base/utf8.h"
 #include "core/route/json_members.h"
 #include "core/route/role_names.h"
 
@@ -30,6 +31,12 @@ Result<> MessageReader::read(std::string_view content) {
   parts_.headers = std::move(headers);
   in_headers_ = false;
   content_ = content;
+  // PostgreSQL converts no logical message, so text arrives in the database's encoding.
+  if (!is_utf8(content)) {
+    return fail(ErrorKind::poison, "is not UTF-8",
+                "pass convert_to(…, 'UTF8') to pg_logical_emit_message(), or use "
+                "outrider.emit_message(), which outrider init --apply --only messages upgrades");
+  }
   if (const auto error = read_json_object(content, scratch_, *this)) {
     return fail(
         ErrorKind::poison,

@@ -1,5 +1,3 @@
-find_package(CURL 7.85 REQUIRED)
-
 outrider_module(registry outrider_base outrider_loop outrider_route)
-target_link_libraries(outrider_registry PRIVATE outrider_net CURL::libcurl)
+target_link_libraries(outrider_registry PRIVATE outrider_net)
 outrider_unit(outrider_registry cold "/registry_(http|protocol)" ${OUTRIDER_COLD})

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "base/json.h"
-#include "base/net/http_url.h"
+#include "base/percent_encoding.h"
 
 namespace outrider {
 namespace {

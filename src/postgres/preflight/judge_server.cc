@@ -3,7 +3,6 @@
 
 #include "base/text.h"
 #include "core/model/remedy.h"
-#include "postgres/client/message_encoding.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
@@ -359,11 +358,6 @@ void add_warnings(const Case& known, StartPlan& plan) {
         std::string(has_named_marks ? "and their condition" : "\"processed_at IS NULL\""));
   }
   for (const std::string& each : plan.first_slot_warnings) plan.warnings.push_back(each);
-  if (MessageEncoding(facts.encoding, known.outbox, known.route).unsupported()) {
-    plan.warnings.push_back(
-        "this system cannot convert messages from encoding " + facts.encoding +
-        ": run outrider init --only messages again, whose functions write UTF-8");
-  }
   if (facts.slot && facts.slot->wal_status == "unreserved") {
     plan.warnings.push_back(
         "replication slot \"" + known.source.slot +

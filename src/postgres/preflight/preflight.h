@@ -36,7 +36,6 @@ inline bool makes_slot(const SourceConfig& source) {
 /// What to do to begin streaming, once everything that can be judged beforehand is right.
 struct StartPlan {
   int server_version_num = 0;
-  std::string encoding;                      ///< Of the database.
   std::chrono::microseconds clock_ahead{0};  ///< The server's, of ours, when the stream starts.
   Plugin plugin = Plugin::pgoutput;
   std::string plugin_reason;  ///< Why this one, for the log.

@@ -275,7 +275,6 @@ Result<> plan_stream(const Case& known, const std::vector<OutboxTable>& tables, 
 Result<StartPlan> judge_case(const Case& known, std::optional<Plugin> instead) {
   StartPlan plan;
   plan.server_version_num = known.facts.version_num;
-  plan.encoding = known.facts.encoding;
   plan.output_plugin_libraries = known.facts.output_plugin_libraries;
   OUTRIDER_TRY(check_server(known));
   OUTRIDER_TRY(check_synchronous(known));

@@ -36,7 +36,6 @@ WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
       claim_(claim),
       progress_(progress),
       resolver_(resolver),
-      message_encoding_(slot.plan.encoding, settings.outbox, settings.route),
       silence_(std::chrono::milliseconds(source_.silence_probe_ms)) {
   if (slot.streams_open_transactions) {
     gate_.emplace(static_cast<std::size_t>(source_.streaming_bytes_max),
@@ -219,8 +218,6 @@ Result<bool> WalStream::on_data(const XLogData& data, Change& change, Now now) {
     const std::chrono::duration<double> age = age_at(data.sent_at, begin->commit_time);
     connection_.note_transaction(age);
     progress_.transaction_age = age;
-  } else if (auto* logical = std::get_if<LogicalMessage>(&change)) {
-    message_encoding_.to_utf8(*logical);
   }
   if (progress_.bound.passed_by(change)) {
     progress_.bound_reached = true;
@@ -267,7 +264,6 @@ void WalStream::release_change() {
   }
   connection_.release_message();
   decoder_.release_change();
-  message_encoding_.release();
 }
 
 void WalStream::set_reading(bool on) {

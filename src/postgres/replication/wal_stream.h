@@ -13,7 +13,6 @@
 
 #include "base/stage_timer.h"
 #include "core/decode/decoder.h"
-#include "postgres/client/message_encoding.h"
 #include "postgres/preflight/wal_context.h"
 #include "postgres/replication/commit_gate.h"
 #include "postgres/replication/planned_reconnect.h"
@@ -114,7 +113,6 @@ class WalStream {
   Progress& progress_;
 
   RelationResolver resolver_;
-  MessageEncoding message_encoding_;
   SilenceJudge silence_;
   std::optional<CommitGate> gate_;
   Lsn given_end_;  ///< The end LSN of the last transaction passed to the relay core.

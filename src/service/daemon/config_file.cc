@@ -64,12 +64,6 @@ ConfigFile::ConfigFile(LoadRequest load, RenewLoad renew, Config first, MonoTime
   regular_ = std::filesystem::is_regular_file(path_, failed);
 }
 
-Result<Config> ConfigFile::read_all() {
-  OUTRIDER_TRY(ConfigReading reading, checked_reading({load_}));
-  remember(reading.config);
-  return std::move(reading.config);
-}
-
 Result<PipelineConfig> ConfigFile::read_pipeline(const std::string& name) {
   OUTRIDER_TRY(Config fresh, read_again(load_));
   remember(fresh);

@@ -45,8 +45,7 @@ class ConfigFile {
   const std::string& path() const { return path_; }
   bool can_reload() const { return renew_ != nullptr; }
 
-  /// read_all() and read_pipeline() reread the file and block. read_all() validates every pipeline.
-  Result<Config> read_all();
+  /// Rereads the file, and blocks.
   Result<PipelineConfig> read_pipeline(const std::string& name);
 
   DetachedCall<Result<ConfigReading>> read_for_reload(MonoTime now) const;

@@ -33,35 +33,14 @@ Config Reloader::running() const {
 }
 
 void Reloader::on_sighup() {
-  const Result<Config> fresh = file_.read_all();
-  if (!fresh) {
-    log_.write(LogLevel::error,
-               "SIGHUP: the configuration is refused as a whole, nothing has changed: " +
-                   fresh.error().message,
-               {{"hint", fresh.error().hint}});
+  Result<std::shared_ptr<const ReloadReport>> report = request_reload({});
+  if (!report) {
+    log_.write(LogLevel::error, "SIGHUP: " + report.error().message,
+               {{"hint", report.error().hint}});
     return;
   }
-  // Compare the file's log level with the live one, which a control command may have changed.
-  process_.log.level = log_.level();
-  const std::vector<SettingChange> changes = compare_configs(running(), *fresh).settings;
-  const std::string applied = join(paths_of(changes, true), ", ");
-  const std::string waiting = join(paths_of(changes, false), ", ");
-  // Log the changed settings under the more verbose of the old and new log levels.
-  log_.set_level(std::min(log_.level(), fresh->log.level));
-  log_.write(LogLevel::info, "SIGHUP: the configuration was read again",
-             {{"applied", applied.empty() ? "nothing has changed" : applied}});
-  if (!waiting.empty()) {
-    log_.write(LogLevel::warn, "SIGHUP: some changed settings take effect only at the next start",
-               {{"settings", waiting},
-                {"hint", "outrider reload applies those of pipelines to the running process"}});
-  }
-  log_.set_level(fresh->log.level);
-  process_.log.level = fresh->log.level;
-  for (const PipelineConfig& wanted : fresh->pipelines) {
-    if (PipelineSet::Member* member = set_.find(wanted.name)) {
-      PipelineSet::set_limits(*member, wanted.limits);
-    }
-  }
+  log_.write(LogLevel::info, "SIGHUP: reloading the configuration");
+  signalled_ = std::move(*report);
 }
 
 Result<std::shared_ptr<const ReloadReport>> Reloader::request_reload(

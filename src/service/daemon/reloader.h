@@ -1,9 +1,8 @@
 // Reloader: applies a changed configuration to the running process.
 //
-// SIGHUP applies the settings that need no stop. `outrider reload` also adds, restarts and removes
-// pipelines: it reads and checks the whole file first, so that a bad one changes nothing, and then
-// hands over to a ReloadRun. Reloads run one after the other. Thread: loop. The file, the set and
-// the log outlive it.
+// `outrider reload` and SIGHUP add, restart and remove pipelines. It reads and checks the whole
+// file first, so that a bad one changes nothing, and then hands over to a ReloadRun. Reloads run
+// one after the other. Thread: loop. The file, the set and the log outlive it.
 #pragma once
 
 #include <chrono>
@@ -59,6 +58,8 @@ class Reloader final : public ConfigControl {
   Config process_;
   /// The reloads waiting to run, at most one per control client.
   std::deque<std::weak_ptr<ReloadReport>> queued_;
+  /// Keeps the reload of the last SIGHUP in the queue, as a control client keeps its own.
+  std::shared_ptr<const ReloadReport> signalled_;
   std::shared_ptr<ReloadReport> report_;  ///< The report of the running reload.
   std::optional<DetachedCall<Result<ConfigReading>>> reading_;
   std::optional<ReloadRun> run_;

@@ -1,7 +1,8 @@
 #include "service/observe/bearer_token.h"
 
+#include <openssl/crypto.h>
+
 #include <algorithm>
-#include <cstddef>
 
 #include "base/text.h"
 
@@ -22,14 +23,8 @@ bool bearer_matches(std::string_view authorization, std::string_view token) {
   }
   std::string_view given = authorization.substr(kScheme.size());
   given.remove_prefix(std::min(given.find_first_not_of(' '), given.size()));
-  // Volatile: no early end may be made of the loop.
-  volatile unsigned difference = given.size() == token.size() ? 0U : 1U;
-  for (std::size_t i = 0; i < given.size(); ++i) {
-    const auto a = static_cast<unsigned char>(given[i]);
-    const auto b = static_cast<unsigned char>(token[i % token.size()]);
-    difference = difference | (static_cast<unsigned>(a) ^ static_cast<unsigned>(b));
-  }
-  return difference == 0;
+  return given.size() == token.size() &&
+         CRYPTO_memcmp(given.data(), token.data(), token.size()) == 0;
 }
 
 bool is_bearer_token(std::string_view token) {

@@ -1,7 +1,7 @@
 // Bearer tokens of HTTP requests: who knows the secret may ask (RFC 6750).
 //
-// Pure functions. The comparison takes as long as the text that the client sent is long, whatever
-// the token is, so that nobody can feel their way to it. Thread: any. The token is never logged.
+// Pure functions. The time of the comparison does not depend on the token's characters, so that
+// nobody can feel their way to it. Thread: any. The token is never logged.
 #pragma once
 
 #include <string_view>

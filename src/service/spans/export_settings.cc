@@ -9,6 +9,7 @@
 #include "base/net/curl_setup.h"
 #include "base/net/http_url.h"
 #include "base/parse_number.h"
+#include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "base/version.h"
@@ -75,22 +76,6 @@ class Variables {
   const ReadVariable& read_;
   std::vector<std::string>& warnings_;
 };
-
-std::optional<std::string> percent_decoded(std::string_view text) {
-  std::string decoded;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    if (text[at] != '%') {
-      decoded += text[at];
-      continue;
-    }
-    const std::string_view digits = text.substr(at + 1, 2);
-    const std::optional<std::uint32_t> byte = parse_hex(digits);
-    if (digits.size() < 2 || !byte) return std::nullopt;
-    decoded += static_cast<char>(*byte);
-    at += digits.size();
-  }
-  return decoded;
-}
 
 /// Reads "name=value,name=value", in which both parts are percent-encoded.
 std::optional<Pairs> parse_pairs(std::string_view text) {

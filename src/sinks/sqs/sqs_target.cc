@@ -13,8 +13,8 @@ constexpr std::string_view kTopicMark = "${topic}";
 constexpr std::string_view kFifoEnding = ".fifo";
 
 std::optional<HttpUrl> split_url(std::string_view url) {
-  const std::optional<HttpUrl> parts = split_http_url(url);
-  return parts && parts->user_info.empty() && !parts->path.starts_with('?') ? parts : std::nullopt;
+  std::optional<HttpUrl> parts = split_http_url(url);
+  return parts && parts->user_info.empty() ? parts : std::nullopt;
 }
 
 bool is_queue_path(std::string_view path) {

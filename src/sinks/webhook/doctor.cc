@@ -30,7 +30,7 @@ Outcome webhook_endpoint(const WebhookFacts& access) {
   const std::string found = access->origin + " takes connections; --test-event also tests its path";
   const HttpUrl url = split_http_url(access->origin).value_or(HttpUrl{});
   const bool local = url.host == "localhost" || url.host == "127.0.0.1" || url.host == "[::1]";
-  if (local || url.scheme == "https://") return passed(found);
+  if (local || url.scheme == "https") return passed(found);
   return {Verdict::warn,
           found + "; events and logins travel unencrypted",
           {FixKind::none, {}, "use https://, unless the network is trusted"}};

@@ -7,6 +7,7 @@
 #include "base/base64.h"
 #include "base/net/curl_setup.h"
 #include "base/net/http_url.h"
+#include "base/percent_encoding.h"
 #include "base/text.h"
 
 namespace outrider {
@@ -32,7 +33,7 @@ Result<> read_url(WebhookAccess& access, std::string_view text) {
   access.url = trim(text, kBlanks);
   const std::optional<HttpUrl> url = split_http_url(access.url);
   const std::string plain = replace_all(url ? url->path : "", kTopicPlace, "");
-  if (!url || (std::string(url->user_info) + plain).find("${") != std::string::npos) {
+  if (!url || (url->user_info + plain).find("${") != std::string::npos) {
     return bad_setting("url is not an HTTP URL",
                        "write https://host:port/path, percent-encoded, and ${topic} only in the "
                        "path or the query");
@@ -96,12 +97,6 @@ Result<> read_headers(WebhookAccess& access, const WebhookSecrets& resolve) {
   return bad_setting("content_type is not one line of ASCII", "write one such as application/json");
 }
 
-std::string form_encoded(std::string_view text) {
-  std::string encoded;
-  append_percent_encoded(encoded, text);
-  return encoded;
-}
-
 // RFC 6749, 2.3.1 and 4.4.2.
 Result<> read_oauth(WebhookAccess& access, const WebhookSecrets& resolve) {
   const WebhookOauthConfig& oauth = access.config.oauth;
@@ -113,7 +108,7 @@ Result<> read_oauth(WebhookAccess& access, const WebhookSecrets& resolve) {
   OUTRIDER_TRY(const std::string id, resolve(oauth.client_id));
   OUTRIDER_TRY(const std::string secret, resolve(oauth.client_secret));
   const auto add = [&form = access.token_form](std::string_view name, std::string_view value) {
-    if (!value.empty()) form += "&" + form_encoded(name) + "=" + form_encoded(value);
+    if (!value.empty()) form += "&" + percent_encoded(name) + "=" + percent_encoded(value);
   };
   access.token_form = "grant_type=client_credentials";
   add("scope", oauth.scope);
@@ -126,7 +121,7 @@ Result<> read_oauth(WebhookAccess& access, const WebhookSecrets& resolve) {
     add("client_id", id);
     add("client_secret", secret);
   } else {
-    const std::string login = form_encoded(id) + ":" + form_encoded(secret);
+    const std::string login = percent_encoded(id) + ":" + percent_encoded(secret);
     access.token_headers += "Authorization: Basic " + base64(login, Base64::standard) + "\n";
   }
   return {};
@@ -161,7 +156,7 @@ Result<WebhookAccess> WebhookAccess::of(const WebhookConfig& config,
 }
 
 std::string WebhookAccess::url_of(std::string_view topic) const {
-  return replace_all(url, kTopicPlace, form_encoded(topic));
+  return replace_all(url, kTopicPlace, percent_encoded(topic));
 }
 
 // Percent-encoding is not enough, because servers decode dots and slashes before they resolve them.

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/hex.h"
 #include "base/json.h"
-#include "base/net/http_url.h"
+#include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "sinks/keyed/transport.h"

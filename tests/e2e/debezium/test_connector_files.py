@@ -113,7 +113,7 @@ CONNECT_FORMS = {
     "rest-answer": json.dumps(ANSWER),
     "rest-expanded": json.dumps({"sink": {"info": SINK}, "sales": {"info": ANSWER}}),
     "array": json.dumps([SINK, ANSWER]),
-    "utf-16": json.dumps(ANSWER).encode("utf-16"),
+    "byte-order-mark": json.dumps(ANSWER).encode("utf-8-sig"),
     "properties": properties(NAMED),
     "properties-with-colons": properties(NAMED, ": "),
     "trailing-blanks": properties(NAMED).replace("\n", " \t\r\n"),
@@ -374,11 +374,18 @@ def test_the_way_on_from_confluent_cloud(imported):
     assert imported(copy)["route/router"] == "debezium"
 
 
-def test_null_is_not_set_and_latin_1_keeps_its_letters(imported):
+def test_null_is_not_set(imported):
     made = imported(json.dumps({**BASE, "slot.name": None}))
     assert made["source/slot"] == "debezium" and "slot.name: is null" in made.told
-    made = imported(properties({**BASE, "database.user": "zoë"}).encode("latin-1"))
-    assert "user='zoë'" in made["source/dsn"] and "ISO-8859-1" in made.told
+
+
+def test_only_utf8_is_read(imported):
+    text = properties({"database.password": "hunter2ë", **BASE, "database.user": "zoë"})
+    assert "user='zoë'" in imported(text)["source/dsn"]
+    for encoding, cause in (("latin-1", "line 1 is not UTF-8"), ("utf-16", "iconv -f UTF-16")):
+        made = imported(text.encode(encoding))
+        assert made.code == EXIT_CONFIGURATION and cause in made.told
+        assert "hunter2" not in made.told and not made.text
 
 
 def test_no_piece_of_a_password_is_told(imported):

@@ -52,8 +52,7 @@ COMMANDS = {
     "dead-letters release": lambda setup: parks(setup),
 }
 #: These start from a connector's file, a consumer or nothing, not from what init has set up.
-OTHER_COMMANDS = """import-debezium take-over sql demo options config-docs metrics-docs
-    debezium-docs completion man inbox""".split()
+OTHER_COMMANDS = "import-debezium take-over sql demo options completion man inbox".split()
 
 
 def parks(setup):

@@ -19,7 +19,7 @@ from support.servers.postgres_cluster import PostgresCluster
 PATIENCE_S = 120
 EVENT_ID = "0198c5f2-7a3e-7c41-9b6d-2f4e8a1d5c07"
 #: These need no server.
-OFFLINE = ("sql", "options", "config-docs", "metrics-docs", "debezium-docs", "completion", "man")
+OFFLINE = ("sql", "options", "completion", "man")
 #: About 30 kB that do not compress.
 LARGE = "(SELECT jsonb_agg(md5(random()::text)) FROM generate_series(1, 1000))"
 
@@ -38,6 +38,14 @@ def test_each_command_has_an_example_and_none_of_the_parsers_notes():
         assert examples, words
         assert all(each.split()[1 : len(words) + 1] == list(words) for each in examples), words
         assert "Excludes:" not in text and "Needs:" not in text, words
+
+
+def test_the_generators_of_our_pages_are_not_advertised():
+    for words in (["--help"], ["man"], ["completion", "bash"]):
+        assert "metrics-docs" not in subprocess.check_output([binary(), *words], text=True).replace(
+            "\\-", "-"
+        )
+    assert subprocess.check_output([binary(), "metrics-docs"], text=True).startswith("# Metrics")
 
 
 class Shell:

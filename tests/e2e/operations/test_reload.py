@@ -1,4 +1,4 @@
-"""SIGHUP reads the configuration again; `outrider log-level` changes one thing without it."""
+"""SIGHUP is a reload; `outrider log-level` changes one thing without it."""
 
 import os
 import signal
@@ -8,37 +8,31 @@ from support.rigs.log_messages import RELOAD_REFUSED
 from support.rigs.relay import EXIT_OK, EXIT_USAGE
 
 LIMIT = "outbox_in_flight_records_limit"
+PATIENCE_S = 60
 
 
-def reload(relay):
+def reload(relay, outcome="reload: done"):
     """Send SIGHUP and return what the relay says to it."""
     mark = len(relay.log_text())
     os.kill(relay.pid, signal.SIGHUP)
-    relay.wait_for_log("SIGHUP: ", 10, after=mark)
-    # A second look: the line that names what waits for a start follows at once.
-    relay.get("/livez")
+    relay.wait_for_log(outcome, PATIENCE_S, after=mark)
     return relay.log_text()[mark:]
 
 
-def test_sighup_applies_level_and_limits_and_names_the_rest(rig):
+def test_sighup_applies_limits_and_restarts_a_changed_pipeline(rig):
     r = rig().start()
-    config = r.relay.config
-    config["log"]["level"] = "debug"
-    config["pipelines"][0]["limits"] = {"in_flight_records_max": 123}
-    config["pipelines"][0]["route"]["topic"] = "another"
-    config["pipelines"][0]["kafka"]["properties"] = {"linger.ms": "7"}
+    r.pipeline["limits"] = {"in_flight_records_max": 123}
     r.relay.write_config()
     said = reload(r.relay)
-    assert "pipelines[0].limits.in_flight_records_max" in said and "log.level" in said
-    assert "only at the next start" in said
-    assert "pipelines[0].route.topic" in said and "pipelines[0].kafka.properties" in said
+    assert "limits.in_flight_records_max" in said and "stopping the pipeline" not in said
     assert r.relay.metric(LIMIT) == 123
     r.insert("1")
-    r.expect([1])  # In its old topic.
-    assert "nothing has changed" in reload(r.relay)
-    config["log"]["level"] = "error"
+    r.pipeline["kafka"]["properties"] = {"linger.ms": "7"}
     r.relay.write_config()
-    assert "log.level" in reload(r.relay)
+    assert "stopping the pipeline to start it again" in reload(r.relay)
+    r.insert("2")
+    r.expect([1, 2])
+    assert "stopping the pipeline" not in reload(r.relay)
 
 
 def test_a_broken_file_is_refused_as_a_whole(rig):
@@ -48,17 +42,16 @@ def test_a_broken_file_is_refused_as_a_whole(rig):
     config["log"]["level"] = "debug"
     config["pipelines"][0]["limits"] = {"in_flight_records_max": 123, "in_flight_rows": 1}
     r.relay.write_config()
-    said = reload(r.relay)
-    assert RELOAD_REFUSED in said and "in_flight_rows" in said
+    assert "in_flight_rows" in reload(r.relay, RELOAD_REFUSED)
     del config["pipelines"][0]["limits"]["in_flight_rows"]
     config["pipelines"][0]["kafka"]["properties"] = {"acks": "1"}
     r.relay.write_config()
-    assert "acks" in reload(r.relay)
+    assert "acks" in reload(r.relay, RELOAD_REFUSED)
     with open(r.relay.config_path, "w", encoding="utf-8") as out:
         out.write("version: 1\npipelines: [")
-    assert RELOAD_REFUSED in reload(r.relay)
+    assert "not valid YAML" in reload(r.relay, RELOAD_REFUSED)
     os.remove(r.relay.config_path)
-    assert "cannot read the configuration" in reload(r.relay)
+    assert "cannot read the configuration" in reload(r.relay, RELOAD_REFUSED)
     assert r.relay.metric(LIMIT) == before
     r.insert("1", "2")
     r.expect([1, 2])
@@ -74,8 +67,7 @@ def test_log_level_by_command_holds_until_sighup(rig):
     mark = len(r.relay.log_text())
     obeyed(r.relay, "status")
     r.relay.wait_for_log("command received", after=mark)  # A line of level debug.
-    said = reload(r.relay)
-    assert "log.level" in said
+    reload(r.relay)
     mark = len(r.relay.log_text())
     obeyed(r.relay, "status")
     assert "command received" not in r.relay.log_text()[mark:]
@@ -91,7 +83,7 @@ def test_sighup_waits_for_nobody_and_makes_the_control_socket_again(rig):
     os.remove(path)
     os.mkfifo(path)
     os.remove(r.relay.config["control"]["socket"])
-    said = reload(r.relay)
+    said = reload(r.relay, RELOAD_REFUSED)
     assert "is not a regular file" in said and "restart the relay" in said
     assert "the control socket was gone and has been made again" in r.relay.log_text()
     r.insert("1")

@@ -26,7 +26,7 @@ def test_a_non_transactional_message_has_no_xid_under_wal2json(rig, wanted):
     ("encoding", "text", "like_utf8"),
     [("LATIN1", "é ü", "Ã©"), ("WIN1251", "заказ €", "Рё"), ("EUC_JP", "注文①", "端")],
 )
-def test_messages_arrive_as_utf8_from_any_database(rig, encoding, text, like_utf8):
+def test_messages_are_utf8_in_any_database_or_become_dead_letters(rig, encoding, text, like_utf8):
     r = rig(table=None, over={"outbox": {"tables": [], "messages": MESSAGES}})
     r.cluster.drop_database(r.dbname)
     r.cluster.query(f"CREATE DATABASE {r.dbname} ENCODING '{encoding}' TEMPLATE template0")
@@ -35,14 +35,11 @@ def test_messages_arrive_as_utf8_from_any_database(rig, encoding, text, like_utf
     r.reconnect()
     r.connection.set_client_encoding("UTF8")
     r.start()
-    # As text, which is what the released functions emit.
+    # As text, so in the database's encoding.
     r.sql(
-        "SELECT pg_logical_emit_message(true, 'outrider', json_build_object('annotate',"
-        " json_build_object('by', %(t)s))::text);"
         "SELECT pg_logical_emit_message(true, 'outrider', json_build_object('id', 'a',"
-        " 'event_type', 'made', 'aggregate_id', %(t)s,"
-        " 'payload', to_jsonb(%(t)s::text)::text)::text)",
-        {"t": text},
+        " 'event_type', 'made', 'aggregate_id', 'k', 'payload', %s)::text)",
+        (text,),
     )
     for each in (text, like_utf8):
         r.sql(
@@ -50,9 +47,15 @@ def test_messages_arrive_as_utf8_from_any_database(rig, encoding, text, like_utf
             "SELECT outrider.emit_message('made', %(t)s, to_jsonb(%(t)s::text))",
             {"t": each},
         )
-    assert [(record.key, record.value, record.header("by")) for record in r.records(3)] == [
-        (each.encode(), f'"{each}"'.encode(), each.encode()) for each in (text, text, like_utf8)
+    assert [(record.key, record.value, record.header("by")) for record in r.records(2)] == [
+        (each.encode(), f'"{each}"'.encode(), each.encode()) for each in (text, like_utf8)
     ]
+    r.wait_confirmed(60)
+    ((message, holds_bytes),) = r.sql(
+        "SELECT message, position(convert_to(%s, %s) IN raw_row) > 0 FROM outrider.dead_letters",
+        (text, encoding),
+    )
+    assert "is not UTF-8" in message and holds_bytes
 
 
 def with_two_phase_slot(rig, plugin):

@@ -79,7 +79,7 @@ def test_printed_defaults_mean_the_same_when_they_are_fed_back(check):
         assert f"# not set: {option}: " in again
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_a_connectors_file_under_the_wrong_flag_is_recognised(check, encoding):
     properties = "".join(f"{key}={value}\n" for key, value in CONNECTOR.items())
     for text in (json.dumps({"name": "shop", "config": CONNECTOR}), properties):
@@ -91,6 +91,15 @@ def test_a_column_in_a_topic_leads_to_the_routed_value(check, option):
     written = FILE + f"    route:\n      {option}: shop.${{event_type}}\n"
     assert "${routedByValue}" in check(written, code=EXIT_CONFIGURATION)
     check(FILE + "    route:\n      replacement: shop.${routedByValue}\n")
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "latin-1"])
+def test_a_file_that_is_not_utf8_is_refused_with_the_command_that_converts_it(check, encoding):
+    text = FILE + "# Zoë\n"
+    assert check(text, encoding="utf-8-sig") == check(text)
+    told = check(text, encoding=encoding, code=EXIT_CONFIGURATION)
+    source = "ISO-8859-1" if encoding == "latin-1" else "UTF-16"
+    assert "is not UTF-8" in told and f"iconv -f {source} -t UTF-8 " in told
 
 
 def test_lines_may_end_in_cr(check):

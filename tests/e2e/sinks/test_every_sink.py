@@ -475,7 +475,7 @@ def test_init_writes_a_file_that_runs_with_an_unprivileged_role(broker):
 
 
 @full
-def test_a_reload_names_the_sinks_setting_and_a_restart_takes_it(broker):
+def test_a_reload_takes_the_sinks_new_settings(broker):
     with broker.proxy() as proxy:
         r = start(broker.rig(over=broker.through(proxy)))
         r.insert("1")
@@ -484,8 +484,7 @@ def test_a_reload_names_the_sinks_setting_and_a_restart_takes_it(broker):
         r.pipeline.update(broker.destination.section(r.topic))
         r.relay.write_config()
         os.kill(r.relay.pid, signal.SIGHUP)
-        r.relay.wait_for_log(f"pipelines[0].{broker.sink}.", PATIENCE_S)
-        obeyed(r.relay, "restart")
+        r.relay.wait_for_log("reload: done", PATIENCE_S)
     r.insert("2")
     r.expect([1, 2])
     r.wait_confirmed()

@@ -17,6 +17,7 @@ _DRIVER_SOURCES = (
     "src/base/loop/detached.cc",
     "src/base/base64.cc",
     "src/base/clock.cc",
+    "src/base/percent_encoding.cc",
     "src/base/result.cc",
     "src/base/text.cc",
     "tests/e2e/security/aws_token_driver.cc",
@@ -60,7 +61,7 @@ def build_driver():
             *(f"-I{CHECKOUT}/src", "-isystem", library / "include"),
             *(f"-L{library}/lib", f"-Wl,-rpath,{library}/lib"),
             *(f"-laws-c-{part}" for part in ("auth", "http", "io", "sdkutils", "common")),
-            "-lfmt",
+            *("-lfmt", "-lcrypto"),
         )
 
     return fetched("aws/token-driver", digest.hexdigest(), compile_in) / "driver"

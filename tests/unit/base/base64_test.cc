@@ -20,5 +20,11 @@ TEST(Base64, ReadsBase64UrlWithAndWithoutPadding) {
   EXPECT_EQ(decode_base64url("a+/b"), std::nullopt);
 }
 
+TEST(Base64, ReadsWrappedLinesButNoPaddingInTheMiddle) {
+  EXPECT_EQ(decode_base64("YW\r\nJj+w==\n", Base64::standard), "abc\xFB");
+  EXPECT_EQ(decode_base64("YQ==YQ==", Base64::standard), std::nullopt);
+  EXPECT_EQ(decode_base64("YW J", Base64::standard), std::nullopt);
+}
+
 }  // namespace
 }  // namespace outrider

@@ -10,7 +10,6 @@ namespace outrider {
 namespace {
 
 using testing::ElementsAre;
-using testing::IsEmpty;
 
 Config sample() {
   Config config;
@@ -32,7 +31,7 @@ std::vector<std::string> shown(const std::vector<SettingChange>& changes) {
 }
 
 TEST(Changes, NoneBetweenEqualConfigurations) {
-  EXPECT_THAT(compare_configs(sample(), sample()).settings, IsEmpty());
+  EXPECT_FALSE(compare_configs(sample(), sample()).any());
 }
 
 TEST(Changes, TellWhatAReloadAppliesFromWhatWaitsForAStart) {
@@ -42,22 +41,11 @@ TEST(Changes, TellWhatAReloadAppliesFromWhatWaitsForAStart) {
   after.pipelines[1].limits.in_flight_records_max = 7;
   after.pipelines[1].kafka.properties["sasl.password"].raw = "second";
   after.pipelines[0].outbox.headers.push_back({"trace", ""});
-  EXPECT_THAT(
-      shown(compare_configs(sample(), after).settings),
-      ElementsAre("log.level reloads", "log.format restart", "pipelines[0].outbox.headers restart",
-                  "pipelines[1].kafka.properties restart",
-                  "pipelines[1].limits.in_flight_records_max reloads"));
-}
-
-TEST(Changes, KnowAPipelineByItsName) {
-  Config after = sample();
-  std::swap(after.pipelines[0], after.pipelines[1]);
-  after.pipelines[0].limits.in_flight_bytes_max = 2'048;
-  EXPECT_THAT(shown(compare_configs(sample(), after).settings),
-              ElementsAre("pipelines[0].limits.in_flight_bytes_max reloads"));
-  after.pipelines[1].name = "c";
-  EXPECT_THAT(shown(compare_configs(sample(), after).settings),
-              ElementsAre("pipelines[0].limits.in_flight_bytes_max reloads", "pipelines restart"));
+  const ConfigChanges changes = compare_configs(sample(), after);
+  EXPECT_THAT(shown(changes.process), ElementsAre("log.level reloads", "log.format restart"));
+  EXPECT_THAT(changes.pipelines.at(0).settings, ElementsAre("outbox.headers"));
+  EXPECT_THAT(changes.pipelines.at(1).settings,
+              ElementsAre("kafka.properties", "limits.in_flight_records_max"));
 }
 
 TEST(Changes, SayWhatAReloadDoesToEachPipeline) {

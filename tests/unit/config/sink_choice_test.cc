@@ -93,10 +93,11 @@ TEST(SinkChoice, PrintShowsOneSinkAndNoPassword) {
 TEST(SinkChoice, AnotherSinkWaitsForARestart) {
   const auto changes = compare_configs(load_config_text("o.yaml", minimal_file())->config,
                                        load_config_text("o.yaml", sinkless_file(kSqsLine))->config)
-                           .settings;
-  ASSERT_EQ(changes.size(), 2U);
-  EXPECT_EQ(changes[1].path, "pipelines[0].sqs.queue_url");
-  EXPECT_FALSE(changes[0].reloads || changes[1].reloads);
+                           .pipelines;
+  ASSERT_EQ(changes.size(), 1U);
+  EXPECT_EQ(changes[0].kind, PipelineChange::Kind::restarted);
+  ASSERT_EQ(changes[0].settings.size(), 2U);
+  EXPECT_EQ(changes[0].settings[1], "sqs.queue_url");
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
 // ConnectorSource: a Debezium connector's file in place of a configuration (--debezium).
 //
 // Gives LoadRequest the function that makes YAML of the file, and keeps what the last import said
-// about each key. Tables are looked up in the database once for each object, so that SIGHUP never
-// waits. Thread: one at a time.
+// about each key. Tables are looked up in the database once for each object, so that rereading the
+// file never waits. Thread: one at a time.
 #pragma once
 
 #include <optional>

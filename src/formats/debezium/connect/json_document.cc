@@ -5,6 +5,8 @@
 #include <cstdlib>
 #include <system_error>
 
+#include "base/json_prefix.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "base/utf8.h"
 
@@ -56,217 +58,106 @@ void settle_members(JsonNode& object) {
   sort();
 }
 
-class Parser {
- public:
-  explicit Parser(std::string_view text) : text_(text) {}
-
-  /// False leaves `why` set.
-  bool value(std::size_t depth, JsonNode& node);
-
-  const char* why = "";
-  const char* code = "";
-  std::size_t at = 0;
-
- private:
-  bool wrong(const char* reason) {
-    why = reason;
-    return false;
-  }
-  bool has(char c) const { return at < text_.size() && text_[at] == c; }
-  void skip_blanks() {
-    while (at < text_.size() &&
-           std::string_view(" \t\n\r").find(text_[at]) != std::string_view::npos) {
-      ++at;
-    }
-  }
-  bool literal(std::string_view word);
-  bool container(std::size_t depth, JsonNode& node);
-  bool string(std::size_t length_max, std::string& out);
-  bool escape(std::string& out);
-  bool hex_unit(std::uint32_t& unit);
-  std::size_t digits();
-  bool number(JsonNode& node);
-  void integer(std::string_view token, JsonNode& node);
-
-  std::string_view text_;
-  std::size_t values_ = 0;
-};
-
-bool Parser::value(std::size_t depth, JsonNode& node) {
-  if (++values_ > kJsonValuesMax) {
-    code = kJsonTooLarge;
-    return wrong("it has too many values");
-  }
-  skip_blanks();
-  if (at >= text_.size()) return wrong("it ends early");
-  switch (text_[at]) {
-    case '{':
-    case '[':
-      return container(depth + 1, node);
-    case '"':
-      node.kind = JsonNode::Kind::string;
-      return string(kJsonTextMax, node.text);
-    case 't':
-      node.integer = 1;
-      node.kind = JsonNode::Kind::boolean;
-      return literal("true");
-    case 'f':
-      node.kind = JsonNode::Kind::boolean;
-      return literal("false");
-    case 'n':
-      return literal("null");
-    default:
-      return number(node);
-  }
+/// Returns the UTF-16 unit of the \u escape at the beginning of `text`, or 0.
+std::uint32_t escaped_unit(std::string_view text) {
+  if (text.size() < 6 || !text.starts_with("\\u")) return 0;
+  return parse_hex(text.substr(2, 4)).value_or(0);
 }
 
-bool Parser::literal(std::string_view word) {
-  if (!text_.substr(at).starts_with(word)) return wrong("a value is expected");
-  at += word.size();
-  return true;
-}
-
-bool Parser::container(std::size_t depth, JsonNode& node) {
-  if (depth > kJsonNestingMax) return wrong("it is nested too deeply");
-  const bool is_object = text_[at++] == '{';
-  const char close = is_object ? '}' : ']';
-  node.kind = is_object ? JsonNode::Kind::object : JsonNode::Kind::array;
-  skip_blanks();
-  if (has(close)) {
-    ++at;
-    return true;
-  }
-  while (true) {
-    JsonNode* item = nullptr;
-    if (is_object) {
-      skip_blanks();
-      if (!has('"')) return wrong("a name is expected");
-      auto& member = node.members.emplace_back();
-      if (!string(kJsonNameMax, member.first)) return false;
-      skip_blanks();
-      if (!has(':')) return wrong("a colon is expected");
-      ++at;
-      item = &member.second;
+/// Jackson accepts an escape that names half of a surrogate pair, and RapidJSON only its bytes.
+std::string with_lone_surrogates_unescaped(std::string_view text) {
+  std::string out;
+  for (std::size_t at = 0; (at = text.find('\\')) != std::string_view::npos;) {
+    out += text.substr(0, at);
+    text.remove_prefix(at);
+    const std::uint32_t unit = escaped_unit(text);
+    const bool is_pair = unit >> 10U == 0x36 && escaped_unit(text.substr(6)) >> 10U == 0x37;
+    if (unit >> 11U == 0x1B && !is_pair) {
+      append_utf8(unit, out);
+      text.remove_prefix(6);
     } else {
-      item = &node.items.emplace_back();
-    }
-    if (!value(depth, *item)) return false;
-    skip_blanks();
-    if (has(close)) break;
-    if (!has(',')) return wrong("a comma is expected");
-    ++at;
-  }
-  ++at;
-  if (is_object) settle_members(node);
-  return true;
-}
-
-bool Parser::string(std::size_t length_max, std::string& out) {
-  for (++at; at < text_.size(); ++at) {
-    const std::size_t start = at;
-    while (at < text_.size() && text_[at] != '"' && text_[at] != '\\' &&
-           static_cast<unsigned char>(text_[at]) >= 0x20U) {
-      ++at;
-    }
-    out += text_.substr(start, at - start);
-    if (at >= text_.size()) break;
-    if (text_[at] == '"') {
-      ++at;
-      return out.size() <= length_max || java_length(out) <= length_max ||
-             wrong("a string is too long");
-    }
-    if (text_[at] != '\\') return wrong("a control character stands in a string");
-    if (!escape(out)) return false;
-  }
-  return wrong("a string has no end");
-}
-
-/// From the backslash to the last character of the escape.
-bool Parser::escape(std::string& out) {
-  constexpr std::string_view kNames = "\"\\/bfnrt";
-  constexpr std::string_view kMeant = "\"\\/\b\f\n\r\t";
-  if (++at >= text_.size()) return wrong("a string has no end");
-  if (const std::size_t found = kNames.find(text_[at]); found != std::string_view::npos) {
-    out += kMeant[found];
-    return true;
-  }
-  std::uint32_t unit = 0;
-  if (text_[at] != 'u' || !hex_unit(unit)) return wrong("a string has an unknown escape");
-  if (unit >= 0xD800U && unit < 0xDC00U && text_.substr(at + 1).starts_with("\\u")) {
-    const std::size_t after_high = at;
-    std::uint32_t low = 0;
-    at += 2;
-    if (!hex_unit(low)) return wrong("a string has an unknown escape");
-    if (low >= 0xDC00U && low < 0xE000U) {
-      unit = 0x10000U + ((unit - 0xD800U) << 10U) + (low - 0xDC00U);
-    } else {
-      at = after_high;  // The next escape stands for itself.
+      const std::string_view kept = text.substr(0, is_pair ? 12 : 2);
+      out += kept;
+      text.remove_prefix(kept.size());
     }
   }
-  append_utf8(unit, out);
-  return true;
+  return out.append(text);
 }
 
-/// Four digits after the `u`.
-bool Parser::hex_unit(std::uint32_t& unit) {
-  if (text_.size() - at < 5) return false;
-  const char* first = text_.data() + at + 1;
-  const auto [end, error] = std::from_chars(first, first + 4, unit, 16);
-  at += 4;
-  return error == std::errc() && end == first + 4;
-}
-
-std::size_t Parser::digits() {
-  const std::size_t start = at;
-  while (at < text_.size() && is_digit(text_[at])) ++at;
-  return at - start;
-}
-
-bool Parser::number(JsonNode& node) {
-  const std::size_t start = at;
-  if (has('-')) ++at;
-  const bool zero_first = has('0');
-  std::size_t count = digits();
-  if (count == 0 || (zero_first && count > 1)) return wrong("a value is expected");
-  bool whole = true;
-  if (has('.')) {
-    whole = false;
-    ++at;
-    const std::size_t fraction = digits();
-    if (fraction == 0) return wrong("a digit is expected");
-    count += fraction;
-  }
-  if (has('e') || has('E')) {
-    whole = false;
-    ++at;
-    if (has('+') || has('-')) ++at;
-    const std::size_t exponent = digits();
-    if (exponent == 0) return wrong("a digit is expected");
-    count += exponent;
-  }
-  if (count > kJsonDigitsMax) return wrong("a number is too long");
-  const std::string_view token = text_.substr(start, at - start);
-  if (whole) {
-    integer(token, node);
-    return true;
-  }
-  node.kind = JsonNode::Kind::real;
-  const auto parsed = std::from_chars(token.data(), token.data() + token.size(), node.real);
-  if (parsed.ec == std::errc::result_out_of_range) {
-    node.real = std::strtod(std::string(token).c_str(), nullptr);  // Infinity or zero.
-  }
-  return true;
-}
-
-void Parser::integer(std::string_view token, JsonNode& node) {
-  const auto parsed = std::from_chars(token.data(), token.data() + token.size(), node.integer);
-  if (parsed.ec != std::errc()) {
+void set_number(std::string_view token, JsonNode& node) {
+  const char* const end = token.data() + token.size();
+  if (token.find_first_of(".eE") != std::string_view::npos) {
+    node.kind = JsonNode::Kind::real;
+    if (std::from_chars(token.data(), end, node.real).ec == std::errc::result_out_of_range) {
+      node.real = std::strtod(std::string(token).c_str(), nullptr);  // Infinity or zero.
+    }
+  } else if (std::from_chars(token.data(), end, node.integer).ec != std::errc()) {
     node.kind = JsonNode::Kind::big_integer;
   } else {
     const bool is_small = node.integer == static_cast<std::int32_t>(node.integer);
     node.kind = is_small ? JsonNode::Kind::int32 : JsonNode::Kind::int64;
   }
 }
+
+/// Builds the tree, and applies Jackson's limits.
+class JsonTreeBuilder final : public JsonHandler {
+ public:
+  bool enter(std::string_view key, JsonKind kind) override {
+    JsonNode::Member& opened = open_.emplace_back();
+    opened.first = key;
+    opened.second.kind = kind == JsonKind::object ? JsonNode::Kind::object : JsonNode::Kind::array;
+    return true;
+  }
+
+  bool leave(JsonKind kind, unsigned /*size*/) override {
+    JsonNode::Member closed = std::move(open_.back());
+    open_.pop_back();
+    if (kind == JsonKind::object) settle_members(closed.second);
+    return add(std::move(closed));
+  }
+
+  bool value(std::string_view key, const JsonValue& value) override {
+    JsonNode node;
+    if (value.kind == JsonKind::boolean) {
+      node.kind = JsonNode::Kind::boolean;
+      node.integer = value.text == "true" ? 1 : 0;
+    } else if (value.kind == JsonKind::string) {
+      if (is_longer(value.text, kJsonTextMax)) return refuse("a string is too long");
+      node.kind = JsonNode::Kind::string;
+      node.text = value.text;
+    } else if (value.kind == JsonKind::number) {
+      const auto digits = std::ranges::count_if(value.text, is_digit);
+      if (std::cmp_greater(digits, kJsonDigitsMax)) return refuse("a number is too long");
+      set_number(value.text, node);
+    }
+    return add({std::string(key), std::move(node)});
+  }
+
+  bool has_too_many_values() const { return values_ > kJsonValuesMax; }
+  JsonNode take() { return std::move(root_); }
+
+ private:
+  static bool is_longer(std::string_view text, std::size_t length_max) {
+    return text.size() > length_max && java_length(text) > length_max;
+  }
+
+  bool add(JsonNode::Member member) {
+    if (++values_ > kJsonValuesMax) return refuse("it has too many values");
+    if (is_longer(member.first, kJsonNameMax)) return refuse("a string is too long");
+    if (open_.empty()) {
+      root_ = std::move(member.second);
+    } else if (JsonNode& parent = open_.back().second; parent.kind == JsonNode::Kind::object) {
+      parent.members.push_back(std::move(member));
+    } else {
+      parent.items.push_back(std::move(member.second));
+    }
+    return true;
+  }
+
+  JsonNode root_;
+  std::vector<JsonNode::Member> open_;
+  std::size_t values_ = 0;
+};
 
 }  // namespace
 
@@ -279,15 +170,13 @@ const JsonNode* JsonNode::find(std::string_view name) const {
 }
 
 Result<JsonNode> read_json_document(std::string_view text) {
-  Parser parser(text);
-  JsonNode root;
-  if (!parser.value(0, root)) {
+  JsonTreeBuilder builder;
+  if (const auto error = read_json_prefix(with_lone_surrogates_unescaped(text), static_cast<int>(kJsonNestingMax), builder)) {
     return fail(ErrorKind::poison,
-                std::string("the text is no JSON that can be read: ") + parser.why + " at byte " +
-                    std::to_string(parser.at),
-                "set table.expand.json.payload to false", parser.code);
+                "the text is no JSON that can be read: " + error->why + " at byte " + std::to_string(error->at),
+                "set table.expand.json.payload to false", builder.has_too_many_values() ? kJsonTooLarge : "");
   }
-  return root;
+  return builder.take();
 }
 
 }  // namespace outrider

@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
 #include <string_view>
 #include <utility>
 
 #include "base/java_properties.h"
 #include "base/text.h"
-#include "base/utf8.h"
 #include "formats/debezium/import/connect_settings.h"
 #include "formats/debezium/import/connector_document.h"
 #include "formats/debezium/import/server_settings.h"
@@ -16,47 +14,6 @@
 
 namespace outrider {
 namespace {
-
-/// What `>` writes in Windows PowerShell. `text` begins with the byte order mark.
-std::string from_utf16(std::string_view text) {
-  const std::size_t high = text.front() == '\xFE' ? 0 : 1;
-  const auto unit = [text, high](std::size_t at) {
-    return static_cast<std::uint32_t>(static_cast<unsigned char>(text[at + high])) << 8U |
-           static_cast<unsigned char>(text[at + 1 - high]);
-  };
-  std::string out;
-  for (std::size_t at = 2; at + 1 < text.size(); at += 2) {
-    std::uint32_t code = unit(at);
-    if (code >> 10U == 0x36 && at + 3 < text.size() && unit(at + 2) >> 10U == 0x37) {
-      at += 2;
-      code = 0x10000 + ((code & 0x3FFU) << 10U) + (unit(at) & 0x3FFU);
-    }
-    append_utf8(code >> 11U == 0x1B ? 0xFFFD : code, out);
-  }
-  return out;
-}
-
-/// Line by line, so that one old comment does not spoil the values.
-std::string to_utf8(std::string_view file, std::vector<std::string>& notices) {
-  if (file.starts_with("\xFF\xFE") || file.starts_with("\xFE\xFF")) return from_utf16(file);
-  const char line_end = file.find('\n') == std::string_view::npos ? '\r' : '\n';
-  std::string out;
-  std::size_t number = 0;
-  bool is_told = false;
-  for (const std::string_view line : split_at(without_byte_order_mark(file), line_end)) {
-    if (++number > 1) out += '\n';
-    if (is_utf8(line)) {
-      out += line;
-      continue;
-    }
-    for (const char byte : line) append_utf8(static_cast<unsigned char>(byte), out);
-    if (!trimmed(line).starts_with('#') && !std::exchange(is_told, true)) {
-      notices.push_back("line " + std::to_string(number) +
-                        " is not UTF-8: such lines are read as ISO-8859-1, like Java's properties");
-    }
-  }
-  return out;
-}
 
 bool is_json_text(std::string_view text) {
   text = trimmed(text);
@@ -189,12 +146,10 @@ Result<ConnectorSettings> read_setting_lines(const std::string& text) {
 }
 
 Result<ConnectorFile> read_connector_file(const std::string& file, const ImportRequest& request) {
-  std::vector<std::string> notices;
-  const std::string text = to_utf8(file, notices);
+  const std::string text = file.find('\n') == file.npos ? replace_all(file, "\r", "\n") : file;
   Result<ConnectorFile> any = read_any_form(text, request);
   if (!any && is_terraform_text(text)) return fail(settings_in_code("a Terraform file"));
   OUTRIDER_TRY(ConnectorFile read, std::move(any));
-  read.notices.insert(read.notices.end(), notices.begin(), notices.end());
   read.is_of_server = is_of_debezium_server(read.settings);
   if (read.is_of_server) {
     read.settings = from_debezium_server(std::move(read.settings), request.environment);

@@ -1,4 +1,4 @@
-// The keys and values of a connector's configuration, whatever form and encoding the file has.
+// The keys and values of a connector's configuration, whatever form the file has.
 //
 // JSON, YAML, properties and lists of variables, of Kafka Connect or of Debezium Server: all become
 // the keys of today's connector here. Pure. Errors: `configuration`, with the place and never a

@@ -1,8 +1,7 @@
 // Numbers as Java prints them: what Debezium's converters put on the wire.
 //
-// For double and float that is the text of Java 17: before Java 19 it is not always the shortest
-// one (1.9999999999999998E23 for 2e23), and consumers may compare it. Pure functions. Errors:
-// none; every value has a text.
+// For double and float that is the text of Java 19 and later. Pure functions. Errors: none; every
+// value has a text.
 #pragma once
 
 #include <string>

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/parse_number.h"
+#include "base/percent_encoding.h"
 #include "base/text.h"
 
 namespace outrider {
@@ -23,18 +24,9 @@ std::pair<std::string_view, std::string_view> cut_uri(std::string_view text, cha
 /// Percent-decodes a URI component and adds it to `parts` unless it is empty. Returns false for a
 /// malformed escape.
 bool add_uri_part(UriParts& parts, const char* name, std::string_view text) {
-  std::string plain;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      plain += text[i];
-      continue;
-    }
-    const std::optional<std::uint32_t> byte = parse_hex(text.substr(i + 1, 2));
-    if (!byte || i + 2 >= text.size()) return false;
-    plain += static_cast<char>(*byte);
-    i += 2;
-  }
-  if (!plain.empty()) parts[name] = std::move(plain);
+  std::optional<std::string> plain = percent_decoded(text);
+  if (!plain) return false;
+  if (!plain->empty()) parts[name] = std::move(*plain);
   return true;
 }
 

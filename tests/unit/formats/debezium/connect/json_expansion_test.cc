@@ -73,6 +73,14 @@ TEST(JsonExpansion, HasJacksonsLimits) {
   EXPECT_EQ(expanded("{\"" + std::string(50'001, 'n') + "\":1}"), "text");
 }
 
+TEST(JsonDocument, KeepsHalfOfASurrogatePairAndIgnoresWhatFollowsTheValue) {
+  const JsonNode read =
+      read_json_document(R"(["\ud83d\ud83d\ude00\ude00", "\\ud83d", 1e999] x)").value();
+  EXPECT_EQ(read.items.at(0).text, "\xED\xA0\xBD\xF0\x9F\x98\x80\xED\xB8\x80");
+  EXPECT_EQ(read.items.at(1).text, R"(\ud83d)");
+  EXPECT_GT(read.items.at(2).real, 1e308);
+}
+
 TEST(JsonExpansion, TakesManyMembersInTime) {
   std::string text = "{";
   for (int i = 0; i < 50'000; ++i) text += "\"m" + std::to_string(i) + "\":[{\"x\":1}],";

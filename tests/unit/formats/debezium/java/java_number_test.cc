@@ -9,8 +9,8 @@
 namespace outrider {
 namespace {
 
-// What OpenJDK 17 prints, among it the texts that are not the shortest.
-TEST(JavaNumber, PrintsDoublesAsJava17) {
+// The texts that Double.toString specifies since Java 19.
+TEST(JavaNumber, PrintsDoublesAsJava) {
   const std::pair<double, const char*> texts[] = {
       {0.0, "0.0"},
       {-0.0, "-0.0"},
@@ -22,11 +22,11 @@ TEST(JavaNumber, PrintsDoublesAsJava17) {
       {9999999.0, "9999999.0"},
       {1e7, "1.0E7"},
       {12345678.9, "1.23456789E7"},
-      {2e23, "1.9999999999999998E23"},
-      {1e23, "9.999999999999999E22"},
-      {8.41e21, "8.409999999999999E21"},
-      {3.227054175137197e17, "3.2270541751371968E17"},
-      {5.684341886080802e-14, "5.6843418860808015E-14"},
+      {2e23, "2.0E23"},
+      {1e23, "1.0E23"},
+      {8.41e21, "8.41E21"},
+      {3.227054175137197e17, "3.227054175137197E17"},
+      {5.684341886080802e-14, "5.684341886080802E-14"},
       {9007199254740993.0, "9.007199254740992E15"},
       {1.7976931348623157e308, "1.7976931348623157E308"},
       {2.2250738585072014e-308, "2.2250738585072014E-308"},
@@ -37,8 +37,10 @@ TEST(JavaNumber, PrintsDoublesAsJava17) {
   for (const auto& [value, text] : texts) EXPECT_EQ(java_double_text(value), text);
 }
 
-TEST(JavaNumber, PrintsFloatsAsJava17) {
+TEST(JavaNumber, PrintsFloatsAsJava) {
   EXPECT_EQ(java_float_text(0.1F), "0.1");
+  EXPECT_EQ(java_float_text(0.001F), "0.001");
+  EXPECT_EQ(java_float_text(9999999.0F), "9999999.0");
   EXPECT_EQ(java_float_text(1.4e-45F), "1.4E-45");
   EXPECT_EQ(java_float_text(3.4028235e38F), "3.4028235E38");
   EXPECT_EQ(java_float_text(16777216.0F), "1.6777216E7");
