@@ -6,8 +6,22 @@
 #include "base/text.h"
 #include "config/layers.h"
 #include "config/secrets.h"
+#include "postgres/client/conninfo.h"
 
 namespace outrider {
+namespace {
+
+/// Nobody can tell where the password is in a connection string that libpq rejects.
+std::string advised_override(const std::string& set) {
+  const std::string path = set.substr(0, set.find('='));
+  if (!path.ends_with("dsn") || path == set) return shown_override(set);
+  const SecretText dsn{set.substr(path.size() + 1)};
+  const Result<std::string> text = resolve_with_stand_ins(dsn);
+  const bool is_readable = only_references(dsn.raw) || (text && parse_conninfo(*text, path));
+  return is_readable ? shown_override(set) : path + "=" + std::string(kMask);
+}
+
+}  // namespace
 
 AdvisedCommands::AdvisedCommands(GivenFlags given, const Config& config,
                                  const PipelineConfig& pipeline)
@@ -23,7 +37,7 @@ std::string AdvisedCommands::on_pipeline(Words words) const {
 std::string AdvisedCommands::to_relay(Words words) const {
   add_file(words);
   for (const std::string& set : given_.sets) {
-    if (shown_override(set) == set) words.insert(words.end(), {"--set", set});
+    if (advised_override(set) == set) words.insert(words.end(), {"--set", set});
   }
   add_socket(words);
   add_pipeline(words);
@@ -59,7 +73,7 @@ void AdvisedCommands::add_source(Words& words) const {
   }
   for (const std::string& table : given_.tables) words.insert(words.end(), {"--table", table});
   for (const std::string& set : given_.sets) {
-    words.insert(words.end(), {"--set", shown_override(set)});
+    words.insert(words.end(), {"--set", advised_override(set)});
   }
 }
 
@@ -73,7 +87,7 @@ void AdvisedCommands::add_pipeline(Words& words) const {
 
 std::string AdvisedCommands::line_of(const Words& words) const {
   const auto is_masked = [&words](const std::string& set) {
-    const std::string shown = shown_override(set);
+    const std::string shown = advised_override(set);
     return shown != set && std::ranges::count(words, shown) > 0;
   };
   std::string line = "outrider " + join(words, " ", shell_word);
