@@ -23,9 +23,22 @@
 --   SELECT outrider.retry_inbox_letter(17);    -- a running inbox hands it to its handler again
 --   SELECT outrider.discard_inbox_letter(17);  -- it never takes effect
 \set ON_ERROR_STOP on
+-- The variable app stays unset, since a script that follows in this session would grant to it.
+\if :{?app}
+SELECT :'app' AS inbox_app \gset
+\else
+\set inbox_app
+\endif
 
-SELECT 'CREATE SCHEMA outrider'
-WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
+-- The rest is one DO block, which gets psql's variables in `given`.
+SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
+  'DECLARE given CONSTANT jsonb := ', pg_catalog.quote_literal(pg_catalog.jsonb_build_object(
+    'app', :'inbox_app')), ';', $install$
+  command text;
+BEGIN
+IF NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') THEN
+  CREATE SCHEMA outrider;
+END IF;
 
 -- Collation "C": an upgrade of the system's own would put the index, and so uniqueness, at risk.
 CREATE TABLE IF NOT EXISTS outrider.processed_events (
@@ -67,6 +80,7 @@ CREATE TABLE IF NOT EXISTS outrider.inbox_dead_letters (
 -- A key may be too long for an index, and its start is cheaper to get than a hash. A search for a
 -- key's first letter compares that start by BETWEEN, and sorts by it. With an equality, the primary
 -- key would give the same order, and the planner would read it whole once most letters share a key.
+FOREACH command IN ARRAY ARRAY(
 SELECT 'CREATE INDEX ' || name || ' ON outrider.' || definition
 FROM (VALUES
   ('processed_events_age', 'processed_events (processed_at)'),
@@ -75,7 +89,10 @@ FROM (VALUES
   ('inbox_dead_letters_due',
    'inbox_dead_letters (consumer, retry_at, number) WHERE retry_at IS NOT NULL AND behind IS NULL')
 ) AS indexes(name, definition)
-WHERE pg_catalog.to_regclass('outrider.' || name) IS NULL \gexec
+WHERE pg_catalog.to_regclass('outrider.' || name) IS NULL
+) LOOP
+  EXECUTE command;
+END LOOP;
 
 CREATE OR REPLACE FUNCTION outrider.inbox_text(bytes bytea) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog AS $function$
@@ -201,6 +218,7 @@ $procedure$;
 
 -- Whoever prunes has to see which ids belong to a letter. SELECT is the right to go by, because
 -- pruning needs it and it shows those ids anyway, while DELETE may come from pg_write_all_data.
+FOREACH command IN ARRAY ARRAY(
 SELECT 'GRANT SELECT (event_id, consumer) ON outrider.inbox_dead_letters TO '
        || CASE granted.grantee WHEN 0 THEN 'PUBLIC' ELSE granted.grantee::regrole::text END
 FROM pg_catalog.pg_class ids,
@@ -208,14 +226,21 @@ FROM pg_catalog.pg_class ids,
 WHERE ids.oid = 'outrider.processed_events'::regclass AND granted.privilege_type = 'SELECT'
   AND NOT pg_catalog.has_column_privilege(
     CASE granted.grantee WHEN 0 THEN 'public' ELSE pg_catalog.pg_get_userbyid(granted.grantee) END,
-    'outrider.inbox_dead_letters', 'event_id', 'SELECT') \gexec
+    'outrider.inbox_dead_letters', 'event_id', 'SELECT')
+) LOOP
+  EXECUTE command;
+END LOOP;
 
-\if :{?app}
-GRANT USAGE ON SCHEMA outrider TO :"app";
-GRANT SELECT, INSERT, DELETE ON outrider.processed_events TO :"app";
-GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.inbox_dead_letters TO :"app";
-GRANT EXECUTE ON ROUTINE outrider.list_inbox_letters(), outrider.inbox_text(bytea),
-  outrider.note_inbox_events(text[], text, text[], bytea[]),
-  outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint),
-  outrider.prune_processed_events(interval, integer) TO :"app";
-\endif
+IF given ->> 'app' <> '' THEN
+  EXECUTE format($grants$
+    GRANT USAGE ON SCHEMA outrider TO %1$I;
+    GRANT SELECT, INSERT, DELETE ON outrider.processed_events TO %1$I;
+    GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.inbox_dead_letters TO %1$I;
+    GRANT EXECUTE ON ROUTINE outrider.list_inbox_letters(), outrider.inbox_text(bytea),
+      outrider.note_inbox_events(text[], text, text[], bytea[]),
+      outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint),
+      outrider.prune_processed_events(interval, integer) TO %1$I;
+  $grants$, given ->> 'app');
+END IF;
+END
+$install$))) \gexec

@@ -11,16 +11,27 @@
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
 
-CREATE OR REPLACE FUNCTION :"schema".outrider_wake() RETURNS trigger
+-- The rest is one DO block, which gets psql's variables in `given`.
+SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
+  'DECLARE given CONSTANT jsonb := ', pg_catalog.quote_literal(pg_catalog.jsonb_build_object(
+    'schema', :'schema', 'table', :'table')), ';', $install$
+  schema_name CONSTANT text := given ->> 'schema';
+  outbox CONSTANT text := format('%I.%I', schema_name, given ->> 'table');
+BEGIN
+EXECUTE format($create$
+CREATE OR REPLACE FUNCTION %I.outrider_wake() RETURNS trigger
 LANGUAGE plpgsql AS $function$
 BEGIN
   PERFORM pg_catalog.pg_notify('outrider', TG_RELID::pg_catalog.text);
   RETURN NULL;
 END
-$function$;
+$function$
+$create$, schema_name);
 
-SELECT format('CREATE TRIGGER outrider_wake AFTER INSERT ON %I.%I FOR EACH STATEMENT '
-              'EXECUTE FUNCTION %I.outrider_wake()', :'schema', :'table', :'schema')
-WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
-                  WHERE tgname = 'outrider_wake'
-                    AND tgrelid = format('%I.%I', :'schema', :'table')::regclass) \gexec
+IF NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
+               WHERE tgname = 'outrider_wake' AND tgrelid = outbox::regclass) THEN
+  EXECUTE format('CREATE TRIGGER outrider_wake AFTER INSERT ON %s FOR EACH STATEMENT '
+                 'EXECUTE FUNCTION %I.outrider_wake()', outbox, schema_name);
+END IF;
+END
+$install$))) \gexec

@@ -85,42 +85,57 @@ SELECT outbox AS view_table, quote_literal(view) AS view_name,
 FROM (VALUES (:'table', '_dead_letters')) AS v(base, suffix),
      LATERAL (SELECT :derived_names) AS derived(names),
      format('%I.%I', :'schema', base) AS outbox, format('%I.%I', :'schema', names[1]) AS view \gset
--- begin of objects
 -- What was refused for good; the relay sets retry_after to infinity then. PostgreSQL refuses to
 -- alter a column that a view names, so this view hands the whole row to two functions. It names
 -- only attempts and retry_after, which can therefore be updated through it.
-SELECT NOT EXISTS (:view_present) AS view_is_missing, :view_name AS view \gset
-\if :view_is_missing
+SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
+  'DECLARE given CONSTANT jsonb := ', pg_catalog.quote_literal(pg_catalog.jsonb_build_object(
+    'view_table', :'view_table', 'view_name', :'view_name',
+    'view_waits', :'view_waits', 'view_present', :'view_present')), ';', $install$
+  is_present boolean;
+  view_name text;
+  view_owner regrole;
+  view_columns text;
+BEGIN
+EXECUTE format('SELECT EXISTS (%s), %s', given ->> 'view_present', given ->> 'view_name')
+INTO is_present, view_name;
+IF is_present THEN
+  RETURN;
+END IF;
 -- The planner inlines this function, and so finds the index of the refused rows.
-SELECT format('CREATE OR REPLACE FUNCTION %s(o anyelement) RETURNS boolean LANGUAGE sql STABLE '
-              'AS %L', :'view', 'SELECT ' || :'view_waits') \gexec
-CREATE OR REPLACE FUNCTION :view(o anyelement, field text, OUT value text)
+EXECUTE format('CREATE OR REPLACE FUNCTION %s(o anyelement) RETURNS boolean LANGUAGE sql STABLE '
+               'AS %L', view_name, 'SELECT ' || (given ->> 'view_waits'));
+EXECUTE 'CREATE OR REPLACE FUNCTION ' || view_name || $create$(o anyelement, field text, OUT value text)
 LANGUAGE plpgsql STABLE AS $function$
 BEGIN
   EXECUTE pg_catalog.format('SELECT ($1).%I', field) INTO value USING o;
 EXCEPTION WHEN undefined_column THEN
   value := NULL;
 END
-$function$;
-GRANT EXECUTE ON FUNCTION :view(anyelement), :view(anyelement, text) TO PUBLIC;
+$function$
+$create$;
+EXECUTE format('GRANT EXECUTE ON FUNCTION %1$s(anyelement), %1$s(anyelement, text) TO PUBLIC',
+               view_name);
 
-SELECT relowner::regrole::text AS view_owner, (
+SELECT relowner, (
   SELECT string_agg(CASE WHEN attname IN ('attempts', 'retry_after') THEN attname::text
-    ELSE format('%s(o.*, %L)::%s AS %2$I', :'view', attname, CASE typnamespace
+    ELSE format('%s(o.*, %L)::%s AS %2$I', view_name, attname, CASE typnamespace
       WHEN 'pg_catalog'::regnamespace THEN format_type(atttypid, -1) ELSE 'text' END) END,
     ', ' ORDER BY attnum)
   FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid
-  WHERE attrelid = c.oid AND attnum > 0) AS view_columns
-FROM pg_catalog.pg_class c WHERE oid = :'view_table'::regclass \gset
-SELECT format('CREATE VIEW %s AS SELECT %s FROM %s o WHERE %1$s(o.*) AND attempts > 0 '
-              'AND retry_after = ''infinity''', :'view', :'view_columns', :'view_table') \gexec
-SELECT format('ALTER VIEW %1$s OWNER TO %2$s; ALTER FUNCTION %1$s(anyelement) OWNER TO %2$s; '
-              'ALTER FUNCTION %1$s(anyelement, text) OWNER TO %2$s', :'view', :'view_owner')
-FROM pg_catalog.pg_class WHERE oid = :'view'::regclass AND (current_setting('is_superuser')::boolean
-  OR pg_has_role(:'view_owner'::regrole, 'USAGE')
-     AND has_schema_privilege(:'view_owner'::regrole, relnamespace, 'CREATE')) \gexec
-\endif
--- end of objects
+  WHERE attrelid = c.oid AND attnum > 0)
+INTO view_owner, view_columns
+FROM pg_catalog.pg_class c WHERE oid = (given ->> 'view_table')::regclass;
+EXECUTE format('CREATE VIEW %s AS SELECT %s FROM %s o WHERE %1$s(o.*) AND attempts > 0 '
+               'AND retry_after = ''infinity''', view_name, view_columns, given ->> 'view_table');
+IF current_setting('is_superuser')::boolean OR pg_has_role(view_owner, 'USAGE') AND (
+    SELECT has_schema_privilege(view_owner, relnamespace, 'CREATE')
+    FROM pg_catalog.pg_class WHERE oid = view_name::regclass) THEN
+  EXECUTE format('ALTER VIEW %1$s OWNER TO %2$s; ALTER FUNCTION %1$s(anyelement) OWNER TO %2$s; '
+                 'ALTER FUNCTION %1$s(anyelement, text) OWNER TO %2$s', view_name, view_owner);
+END IF;
+END
+$install$))) \gexec
 \elif :is_new
 -- Receipts and the clean-up find rows by their time.
 CREATE INDEX ON :"schema".:"table" (created_at);

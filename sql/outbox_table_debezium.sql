@@ -9,21 +9,29 @@
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
 
-SELECT format('CREATE SCHEMA IF NOT EXISTS %I', :'schema')
-WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = :'schema') \gexec
+-- The rest is one DO block, which gets psql's variables in `given`.
+SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
+  'DECLARE given CONSTANT jsonb := ', pg_catalog.quote_literal(pg_catalog.jsonb_build_object(
+    'schema', :'schema', 'table', :'table')), ';', $install$
+  schema_name CONSTANT text := given ->> 'schema';
+  -- The id is a UUIDv7, which keeps the writes to its index together. Built-in functions make it, so
+  -- that an INSERT needs no further grant. PostgreSQL 12 has no gen_random_uuid(), and random ids.
+  new_id CONSTANT text := CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL
+    THEN 'concat(lpad(to_hex((date_part(''epoch'', clock_timestamp()) * 1000)::bigint), '
+         '12, ''0''), ''7'', substr(gen_random_uuid()::text, 16))::uuid'
+    ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid' END;
+BEGIN
+IF NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = schema_name::name) THEN
+  EXECUTE format('CREATE SCHEMA IF NOT EXISTS %I', schema_name);
+END IF;
 
--- The id is a UUIDv7, which keeps the writes to its index together. Built-in functions make it, so
--- that an INSERT needs no further grant. PostgreSQL 12 has no gen_random_uuid(), and random ids.
-SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL
-            THEN 'concat(lpad(to_hex((date_part(''epoch'', clock_timestamp()) * 1000)::bigint), '
-                 '12, ''0''), ''7'', substr(gen_random_uuid()::text, 16))::uuid'
-            ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
-       END AS new_id \gset
-
-CREATE TABLE IF NOT EXISTS :"schema".:"table" (
-  id            uuid         PRIMARY KEY DEFAULT :new_id,
+EXECUTE format($table$
+CREATE TABLE IF NOT EXISTS %I.%I (
+  id            uuid         PRIMARY KEY DEFAULT %s,
   aggregatetype varchar(255) NOT NULL,
   aggregateid   varchar(255) NOT NULL,
   type          varchar(255) NOT NULL,
   payload       jsonb
-);
+)$table$, schema_name, given ->> 'table', new_id);
+END
+$install$))) \gexec

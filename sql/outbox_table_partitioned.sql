@@ -14,68 +14,29 @@
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif
-\if :{?days_ahead} \else \set days_ahead 7 \endif
+\if :{?days_ahead} \else \set days_ahead \endif
 \if :{?time_column} \else \set time_column created_at \endif
 
-SELECT format('CREATE SCHEMA IF NOT EXISTS %I', :'schema')
-WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = :'schema') \gexec
-
--- The id is a UUIDv7, which keeps the writes to its index together. Built-in functions make it, so
--- that an INSERT needs no further grant. PostgreSQL 12 has no gen_random_uuid(), and random ids.
-SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL
-            THEN 'concat(lpad(to_hex((date_part(''epoch'', clock_timestamp()) * 1000)::bigint), '
-                 '12, ''0''), ''7'', substr(gen_random_uuid()::text, 16))::uuid'
-            ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
-       END AS new_id \gset
-
-SELECT to_regclass(format('%I.%I', :'schema', :'table')) IS NULL AS is_new \gset
-
-CREATE TABLE IF NOT EXISTS :"schema".:"table" (
-  id             uuid        NOT NULL DEFAULT :new_id,
-  aggregate_type text        NOT NULL,
-  aggregate_id   text        NOT NULL,
-  event_type     text        NOT NULL,
-  payload        jsonb,
-  :"time_column" timestamptz NOT NULL DEFAULT now(),
-  attempts       integer     NOT NULL DEFAULT 0,
-  processed_at   timestamptz,
-  headers        jsonb,
-  PRIMARY KEY (id, :"time_column")
-) PARTITION BY RANGE (:"time_column");
-
-\if :is_new
--- The order of insertion. Before PostgreSQL 17 an identity would not serve an INSERT into a partition.
-ALTER TABLE :"schema".:"table" ADD COLUMN number bigserial;
-ALTER TABLE :"schema".:"table" ALTER COLUMN number DROP NOT NULL;
-SELECT format('GRANT USAGE ON SEQUENCE %s TO PUBLIC',
-              pg_get_serial_sequence(format('%I.%I', :'schema', :'table'), 'number')) \gexec
--- Receipts and the clean-up find rows by their time.
-CREATE INDEX ON :"schema".:"table" (:"time_column");
-\endif
-
-CREATE OR REPLACE FUNCTION :"schema".outrider_refuse_created_at_change() RETURNS trigger
-LANGUAGE plpgsql AS $function$
-BEGIN
-  RAISE EXCEPTION 'created_at of an outbox row must not change'
-    USING ERRCODE = 'integrity_constraint_violation',
-          HINT = 'it is the partition key; a moved row would be published again';
-END
-$function$;
-
-SELECT format('CREATE TRIGGER outrider_created_at_is_fixed BEFORE UPDATE ON %I.%I FOR EACH ROW '
-              'WHEN (OLD.%I IS DISTINCT FROM NEW.%I) '
-              'EXECUTE FUNCTION %I.outrider_refuse_created_at_change()',
-              :'schema', :'table', :'time_column', :'time_column', :'schema')
-WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_trigger
-                  WHERE tgname = 'outrider_created_at_is_fixed'
-                    AND tgrelid = format('%I.%I', :'schema', :'table')::regclass)
-  -- PostgreSQL 12 has no such triggers on partitioned tables, and is polled only.
-  AND current_setting('server_version_num')::integer >= 130000 \gexec
-
+-- The rest is one DO block, which gets psql's variables in `given`.
+SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
+  'DECLARE given CONSTANT jsonb := ', pg_catalog.quote_literal(pg_catalog.jsonb_build_object(
+    'schema', :'schema', 'table', :'table',
+    'days_ahead', :'days_ahead', 'time_column', :'time_column')), ';', $install$
+  schema_name CONSTANT text := given ->> 'schema';
+  outbox CONSTANT text := format('%I.%I', schema_name, given ->> 'table');
+  time_column CONSTANT text := given ->> 'time_column';
+  days_ahead CONSTANT integer := coalesce(nullif(given ->> 'days_ahead', ''), '7')::integer;
+  is_new CONSTANT boolean := to_regclass(outbox) IS NULL;
+  -- The id is a UUIDv7, which keeps the writes to its index together. Built-in functions make it, so
+  -- that an INSERT needs no further grant. PostgreSQL 12 has no gen_random_uuid(), and random ids.
+  new_id CONSTANT text := CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL
+    THEN 'concat(lpad(to_hex((date_part(''epoch'', clock_timestamp()) * 1000)::bigint), '
+         '12, ''0''), ''7'', substr(gen_random_uuid()::text, 16))::uuid'
+    ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid' END;
 -- The names made of `base` and `suffix`. The first is the one to use: where it would exceed 63 bytes,
 -- a digest replaces the end of `base`. The others are those that earlier releases made. Each script
 -- that needs this expression has the same text, and the program reads it from outbox_table.sql.
-SELECT $derived_names$(
+derived_names CONSTANT text := $derived_names$(
   SELECT (array_agg(stem || digest || suffix ORDER BY kept DESC)
             FILTER (WHERE octet_length(stem || digest || suffix) <= 63))[1]
          || array_agg(stem || suffix)
@@ -85,36 +46,89 @@ SELECT $derived_names$(
          THEN '_' || left(encode(sha256(convert_to(base, 'UTF8')), 'hex'), 8) END) AS digest
   WHERE CASE getdatabaseencoding() WHEN 'SQL_ASCII'  -- It would cut within a character.
     THEN ascii(substr(base, kept + 1)) NOT BETWEEN 128 AND 191 ELSE true END
-)::name[]$derived_names$ AS derived_names \gset
+)::name[]$derived_names$;
+  name_query CONSTANT text :=
+    'SELECT (' || derived_names || ')[1] FROM (VALUES ($1, $2)) AS given(base, suffix)';
+  partition_name text;
+  default_partition regclass;
+  day_start timestamp;
+  has_rows boolean;
+BEGIN
+IF NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = schema_name::name) THEN
+  EXECUTE format('CREATE SCHEMA IF NOT EXISTS %I', schema_name);
+END IF;
 
-SELECT format('CREATE TABLE IF NOT EXISTS %I.%I PARTITION OF %I.%I DEFAULT',
-              :'schema', (:derived_names)[1], :'schema', :'table')
-FROM (VALUES (:'table', '_default')) AS given(base, suffix)
-WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_partitioned_table
-                  WHERE partrelid = format('%I.%I', :'schema', :'table')::regclass
-                    AND partdefid <> 0) \gexec
+EXECUTE format($table$
+CREATE TABLE IF NOT EXISTS %1$s (
+  id             uuid        NOT NULL DEFAULT %2$s,
+  aggregate_type text        NOT NULL,
+  aggregate_id   text        NOT NULL,
+  event_type     text        NOT NULL,
+  payload        jsonb,
+  %3$I           timestamptz NOT NULL DEFAULT now(),
+  attempts       integer     NOT NULL DEFAULT 0,
+  processed_at   timestamptz,
+  headers        jsonb,
+  PRIMARY KEY (id, %3$I)
+) PARTITION BY RANGE (%3$I)
+$table$, outbox, new_id, time_column);
 
-SELECT format('%I.%I', n.nspname, c.relname) AS default_partition
-FROM pg_catalog.pg_partitioned_table p
-JOIN pg_catalog.pg_class c ON c.oid = p.partdefid
-JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-WHERE p.partrelid = format('%I.%I', :'schema', :'table')::regclass \gset
+IF is_new THEN
+  -- The order of insertion. Before PostgreSQL 17 an identity would not serve an INSERT into a partition.
+  EXECUTE format('ALTER TABLE %s ADD COLUMN number bigserial', outbox);
+  EXECUTE format('ALTER TABLE %s ALTER COLUMN number DROP NOT NULL', outbox);
+  EXECUTE format('GRANT USAGE ON SEQUENCE %s TO PUBLIC', pg_get_serial_sequence(outbox, 'number'));
+  -- Receipts and the clean-up find rows by their time.
+  EXECUTE format('CREATE INDEX ON %s (%I)', outbox, time_column);
+END IF;
 
-SELECT format('CREATE TABLE IF NOT EXISTS %I.%I PARTITION OF %I.%I '
-              'FOR VALUES FROM (%L) TO (%L)',
-              :'schema', (:derived_names)[1], :'schema', :'table',
-              to_char(day, 'YYYY-MM-DD 00:00:00+00'),
-              to_char(day + interval '1 day', 'YYYY-MM-DD 00:00:00+00'))
-FROM generate_series(date_trunc('day', now() AT TIME ZONE 'UTC'),
-                     date_trunc('day', now() AT TIME ZONE 'UTC')
-                       + :'days_ahead'::integer * interval '1 day',
-                     interval '1 day') AS day,
-     LATERAL (VALUES (:'table', to_char(day, '_YYYYMMDD'))) AS given(base, suffix)
-WHERE NOT EXISTS (SELECT FROM :default_partition
-                  WHERE :"time_column" >= day AT TIME ZONE 'UTC'
-                    AND :"time_column" < (day + interval '1 day') AT TIME ZONE 'UTC')
-  -- A day that is there may have another name, as from an earlier release.
-  AND NOT EXISTS (SELECT FROM pg_catalog.pg_inherits JOIN pg_catalog.pg_class c ON c.oid = inhrelid
-                  WHERE inhparent = format('%I.%I', :'schema', :'table')::regclass
-                    AND split_part(pg_get_expr(relpartbound, c.oid), '''', 2)
-                        IN ((day AT TIME ZONE 'UTC')::text, day::text, day::date::text)) \gexec
+EXECUTE format($create$
+CREATE OR REPLACE FUNCTION %I.outrider_refuse_created_at_change() RETURNS trigger
+LANGUAGE plpgsql AS $function$
+BEGIN
+  RAISE EXCEPTION 'created_at of an outbox row must not change'
+    USING ERRCODE = 'integrity_constraint_violation',
+          HINT = 'it is the partition key; a moved row would be published again';
+END
+$function$
+$create$, schema_name);
+
+-- PostgreSQL 12 has no such triggers on partitioned tables, and is polled only.
+IF current_setting('server_version_num')::integer >= 130000 AND NOT EXISTS (
+    SELECT FROM pg_catalog.pg_trigger
+    WHERE tgname = 'outrider_created_at_is_fixed' AND tgrelid = outbox::regclass) THEN
+  EXECUTE format('CREATE TRIGGER outrider_created_at_is_fixed BEFORE UPDATE ON %s FOR EACH ROW '
+                 'WHEN (OLD.%2$I IS DISTINCT FROM NEW.%2$I) '
+                 'EXECUTE FUNCTION %3$I.outrider_refuse_created_at_change()',
+                 outbox, time_column, schema_name);
+END IF;
+
+IF NOT EXISTS (SELECT FROM pg_catalog.pg_partitioned_table
+               WHERE partrelid = outbox::regclass AND partdefid <> 0) THEN
+  EXECUTE name_query INTO partition_name USING given ->> 'table', '_default'::text;
+  EXECUTE format('CREATE TABLE IF NOT EXISTS %I.%I PARTITION OF %s DEFAULT',
+                 schema_name, partition_name, outbox);
+END IF;
+SELECT partdefid INTO default_partition
+FROM pg_catalog.pg_partitioned_table WHERE partrelid = outbox::regclass;
+
+FOR ahead IN 0..days_ahead LOOP
+  day_start := date_trunc('day', now() AT TIME ZONE 'UTC') + ahead * interval '1 day';
+  -- A day that is there may have another name.
+  CONTINUE WHEN EXISTS (
+    SELECT FROM pg_catalog.pg_inherits JOIN pg_catalog.pg_class c ON c.oid = inhrelid
+    WHERE inhparent = outbox::regclass
+      AND split_part(pg_get_expr(relpartbound, c.oid), '''', 2)
+          IN ((day_start AT TIME ZONE 'UTC')::text, day_start::text, day_start::date::text));
+  EXECUTE format('SELECT EXISTS (SELECT FROM %s WHERE %2$I >= $1 AND %2$I < $2)',
+                 default_partition, time_column)
+  INTO has_rows
+  USING day_start AT TIME ZONE 'UTC', (day_start + interval '1 day') AT TIME ZONE 'UTC';
+  CONTINUE WHEN has_rows;
+  EXECUTE name_query INTO partition_name USING given ->> 'table', to_char(day_start, '_YYYYMMDD');
+  EXECUTE format('CREATE TABLE IF NOT EXISTS %I.%I PARTITION OF %s FOR VALUES FROM (%L) TO (%L)',
+                 schema_name, partition_name, outbox, to_char(day_start, 'YYYY-MM-DD 00:00:00+00'),
+                 to_char(day_start + interval '1 day', 'YYYY-MM-DD 00:00:00+00'));
+END LOOP;
+END
+$install$))) \gexec

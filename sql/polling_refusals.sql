@@ -10,6 +10,12 @@
 \if :{?role} \else \set role outrider_relay \endif
 \if :{?polled} \else \set polled '{}' \endif
 
+-- The rest is one DO block, which gets psql's variables in `given`.
+SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
+  'DECLARE given CONSTANT jsonb := ', pg_catalog.quote_literal(pg_catalog.jsonb_build_object(
+    'role', :'role', 'polled', :'polled')), ';', $install$
+  polled_tables text;
+BEGIN
 CREATE SCHEMA IF NOT EXISTS outrider;
 
 CREATE TABLE IF NOT EXISTS outrider.polling_refusals (
@@ -23,22 +29,27 @@ CREATE TABLE IF NOT EXISTS outrider.polling_refusals (
 );
 
 -- COMMENT would wait for a VACUUM of the table, so none is repeated.
-SELECT format('COMMENT ON TABLE outrider.polling_refusals IS %L',
-              'Rows that Kafka refused, by table and place. '
-              'retry_after is infinity for those that were given up.')
-WHERE obj_description('outrider.polling_refusals'::regclass, 'pg_class') IS NULL \gexec
+IF obj_description('outrider.polling_refusals'::regclass, 'pg_class') IS NULL THEN
+  COMMENT ON TABLE outrider.polling_refusals IS 'Rows that Kafka refused, by table and place. '
+    'retry_after is infinity for those that were given up.';
+END IF;
 
 -- This comment lists the polled tables. outrider init makes no slot for them, because a slot would
 -- not see their waiting rows. Unlike a row, a comment is in schema dumps and reaches no subscriber.
-SELECT format('COMMENT ON COLUMN outrider.polling_refusals.relation IS %L',
-              concat_ws(chr(10), listed, string_agg(DISTINCT name, chr(10) ORDER BY name)))
+SELECT concat_ws(chr(10), listed, string_agg(DISTINCT name, chr(10) ORDER BY name))
+INTO polled_tables
 FROM col_description('outrider.polling_refusals'::regclass, 1) AS listed,
-     unnest(:'polled'::text[]) AS name
+     unnest((given ->> 'polled')::text[]) AS name
 WHERE strpos(concat(chr(10), listed, chr(10)), chr(10) || name || chr(10)) = 0
-GROUP BY listed \gexec
+GROUP BY listed;
+IF FOUND THEN
+  EXECUTE format('COMMENT ON COLUMN outrider.polling_refusals.relation IS %L', polled_tables);
+END IF;
 
-SELECT format(statement, :'role')
-FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
-             ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.polling_refusals TO %I'))
-  AS grants(statement)
-WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
+IF EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = (given ->> 'role')::name) THEN
+  EXECUTE format('GRANT USAGE ON SCHEMA outrider TO %1$I; '
+                 'GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.polling_refusals TO %1$I',
+                 given ->> 'role');
+END IF;
+END
+$install$))) \gexec

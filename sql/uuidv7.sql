@@ -10,16 +10,15 @@
 -- uuidv7() of its own. The function is used by tables: drop it after them.
 \set ON_ERROR_STOP on
 
-SELECT 'CREATE SCHEMA outrider'
-WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') \gexec
-
--- PostgreSQL 12 has no gen_random_uuid().
-SELECT CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid()'
-            ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid'
-       END AS new_id \gset
+DO $install$
+BEGIN
+IF NOT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'outrider') THEN
+  CREATE SCHEMA outrider;
+END IF;
 
 -- RFC 9562: 48 bits of milliseconds since 1970, then random ones but for version (7) and variant.
-SELECT format($create$
+-- PostgreSQL 12 has no gen_random_uuid().
+EXECUTE format($create$
 CREATE OR REPLACE FUNCTION outrider.uuidv7() RETURNS uuid
 LANGUAGE sql VOLATILE PARALLEL SAFE AS $function$
   SELECT encode(
@@ -28,4 +27,7 @@ LANGUAGE sql VOLATILE PARALLEL SAFE AS $function$
                   2, 128 | (get_byte(tail, 2) & 63)), 'hex')::uuid
   FROM substring(uuid_send(%s) FROM 7) AS tail
 $function$
-$create$, :'new_id') \gexec
+$create$, CASE WHEN to_regproc('gen_random_uuid') IS NOT NULL THEN 'gen_random_uuid()'
+               ELSE 'md5(random()::text || random()::text || clock_timestamp()::text)::uuid' END);
+END
+$install$;

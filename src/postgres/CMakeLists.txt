@@ -19,7 +19,6 @@ outrider_unity_group(outrider_postgres receipts "/recovery/reconciler\\.cc$")
 outrider_unit(outrider_postgres receipt_rows "/(receipt_batch|receipt_table|table_directory)\\.cc$"
               ${OUTRIDER_HOT})
 outrider_unit(outrider_postgres schema "/postgres/schema/" ${OUTRIDER_COLD})
-outrider_embed(outrider_postgres kConcurrentIndexSql schema/concurrent_index.sql.in)
 set(hot polled_batch polling_source digest_set row_identity snapshot_reader snapshot_source
         streamed_rows table_rows table_source)
 list(JOIN hot "|" hot)

@@ -215,11 +215,8 @@ class StepRunner {
   Result<QueryResult> execute(const InitStatement& statement) {
     // A new slot waits for the transactions that are open, but nobody waits for it.
     if (statement.part == InitPart::slot) return session_.query(kSlotPatience + statement.sql);
-    if (statement.script.empty()) return session_.query(statement.sql);
-    const RunStatement query = [this](const std::string& sql) { return session_.query(sql); };
-    OUTRIDER_TRY(statement.part == InitPart::index
-                     ? build_index(session_, statement)
-                     : run_psql_script(statement.script, statement.variables, query));
+    if (statement.index_steps.empty()) return session_.query(statement.sql);
+    OUTRIDER_TRY(build_index(session_, statement));
     return QueryResult();
   }
 

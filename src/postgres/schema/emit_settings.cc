@@ -301,7 +301,7 @@ ColumnMapping emit_columns(const OutboxConfig& outbox) {
   return columns;
 }
 
-PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitOptions& options) {
+ScriptSettings emit_setting_variables(const PipelineConfig& pipeline, const InitOptions& options) {
   const auto word = [](bool is_on) { return is_on ? "on" : "off"; };
   const bool encodes = pipeline.outbox.payload_encoding == PayloadEncoding::base64;
   // An empty value keeps what is installed: --only is often run without the configuration.

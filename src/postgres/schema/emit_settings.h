@@ -44,7 +44,7 @@ Result<> follow_installed_emit(SqlSession& session, const ServerFacts& facts,
 ColumnMapping emit_columns(const OutboxConfig& outbox);
 
 /// Returns the settings as variables of sql/emit.sql.
-PsqlVariables emit_setting_variables(const PipelineConfig& pipeline, const InitOptions& options);
+ScriptSettings emit_setting_variables(const PipelineConfig& pipeline, const InitOptions& options);
 
 /// Returns a query with a row if the functions are installed with that setting.
 std::string emit_deletes_sql(bool deletes);

@@ -20,10 +20,10 @@ bool is_installable(std::string_view file) { return file != "queries" && file !=
 bool is_table_file(std::string_view file) { return file.starts_with("outbox_table"); }
 
 /// `object` names what the file makes: a trigger on the outbox, or something in schema outrider.
-InitStatement script_statement(std::string_view file, std::string purpose, PsqlVariables variables,
+InitStatement script_statement(std::string_view file, std::string purpose, ScriptSettings variables,
                                const std::string& object) {
-  InitStatement statement{InitPart::functions, std::move(purpose), {}, {}};
-  statement.variables = variables;
+  InitStatement statement{
+      InitPart::functions, std::move(purpose), script_block_sql(file, variables), {}};
   statement.installed = fmt::format(
       "{view} "
       "UNION ALL {table} "
@@ -35,12 +35,11 @@ InitStatement script_statement(std::string_view file, std::string purpose, PsqlV
       fmt::arg("view", relation_present("outrider", object)),
       fmt::arg("table", relation_present(variables["schema"], variables["table"])),
       fmt::arg("name", object));
-  statement.script = sql_file_text(file);
-  statement.tables = tables_created_by(statement.script);
+  statement.tables = tables_created_by(sql_file_text(file));
   return statement;
 }
 
-PsqlVariables table_variables(const QualifiedName& table) {
+ScriptSettings table_variables(const QualifiedName& table) {
   return {{"schema", table.schema}, {"table", table.table}};
 }
 
@@ -62,6 +61,7 @@ std::vector<Column> columns_created_by(std::string_view file) {
   text.remove_prefix(text.find("\nCREATE TABLE"));
   std::vector<Column> columns;
   for (const std::string_view line : split_at(text, '\n')) {
+    if (line.starts_with(')')) break;
     if (!line.starts_with("  ")) continue;
     columns.emplace_back().name = line.substr(2, line.find(' ', 2) - 2);
   }
@@ -78,13 +78,13 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
                 "install it separately: outrider init --only emit --table NAME");
   }
   const ColumnMapping columns = emit_columns(pipeline.outbox);
-  PsqlVariables variables = table_variables(tables.front());
-  variables.insert({{"id_column", columns.id},
-                    {"event_type_column", columns.event_type},
-                    {"aggregate_id_column", columns.aggregate_id},
-                    {"aggregate_type_column", columns.aggregate_type},
-                    {"payload_column", columns.payload},
-                    {"headers_column", columns.headers},
+  ScriptSettings variables = table_variables(tables.front());
+  variables.insert({{"id", columns.id},
+                    {"event_type", columns.event_type},
+                    {"aggregate_id", columns.aggregate_id},
+                    {"aggregate_type", columns.aggregate_type},
+                    {"payload", columns.payload},
+                    {"headers", columns.headers},
                     {"redirect", "off"}});
   variables.merge(emit_setting_variables(pipeline, options));
   InitStatement statement = script_statement(
@@ -204,12 +204,12 @@ Result<InitStatement> fixed_layout_statement(std::string_view file, const Qualif
   InitStatement statement =
       script_statement(file, "outbox table " + quote_table_name(table) + ", if it is missing",
                        table_variables(table), "");
-  statement.tables = tables_created_by(statement.script, table);
+  statement.tables = tables_created_by(sql_file_text(file), table);
   return statement;
 }
 
 InitStatement partitions_statement(const QualifiedName& table, const CleanupConfig& cleanup) {
-  PsqlVariables variables = table_variables(table);
+  ScriptSettings variables = table_variables(table);
   variables["time_column"] = cleanup.time_column;
   InitStatement statement =
       script_statement("outbox_table_partitioned", "daily partitions of " + quote_table_name(table),
@@ -234,11 +234,12 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
     statements.push_back(std::move(emit));
   }
   if (options.helpers.contains("inbox")) {
-    PsqlVariables variables;
+    ScriptSettings variables;
     if (!options.app_role.empty()) variables["app"] = options.app_role;
     statements.push_back(
         script_statement("inbox", "inbox table outrider.processed_events, and its dead letters",
                          std::move(variables), "processed_events"));
+    if (!options.app_role.empty()) statements.back().ungranted_sql = script_block_sql("inbox", {});
     statements.back().additions = relation_present("outrider", "inbox_dead_letters");
   }
   // Pipelines that read the WAL skip outbox_notify and polling_refusals, which serve only polling.

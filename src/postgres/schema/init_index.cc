@@ -9,10 +9,52 @@
 #include "postgres/client/sql_text.h"
 
 namespace outrider {
-
-extern const std::string_view kConcurrentIndexSql;
-
 namespace {
+
+// CREATE INDEX CONCURRENTLY cannot run in a DO block. So each step is a query whose values are
+// statements, as for psql's \gexec. It sees `build.how`, which is CONCURRENTLY or empty, and
+// `wanted`, which has a row while the index is missing.
+constexpr char kWantedIndexSql[] = R"(wanted AS (
+  SELECT relkind = 'p' AS has_parts, quote_ident(name) AS index_name, {table}::text AS target,
+         relnamespace::regnamespace || '.' || quote_ident(name) AS path, {definition}::text AS definition
+  FROM pg_catalog.pg_class, coalesce({free_name}) name
+  WHERE oid = {table}::regclass AND NOT EXISTS ({present})))";
+
+constexpr std::string_view kIndexSteps[] = {
+    // A build that is under way has this lock, and its index must not pass for a failed one.
+    R"(
+SELECT format('DO %L', format('BEGIN LOCK %s IN SHARE UPDATE EXCLUSIVE MODE; END', target))
+FROM wanted)",
+    // Only partitions can be indexed concurrently. An empty index on the parent shows how the
+    // server
+    // spells the definition, and the real one then adopts the partitions' indexes as they are.
+    R"(
+SELECT format('DROP INDEX %s IF EXISTS %s', CASE WHEN NOT has_parts THEN how END, path),
+       format('CREATE INDEX %s %s ON %s %s %s', CASE WHEN NOT has_parts THEN how END, index_name,
+              CASE WHEN has_parts THEN 'ONLY' END, target, definition)
+FROM wanted, build)",
+    R"(,
+spelled AS (
+  SELECT i.*, substring(pg_get_indexdef(indexrelid) FROM ' USING btree .*') AS spelling
+  FROM pg_catalog.pg_index i WHERE NOT indisunique
+    AND indrelid IN (SELECT relid FROM wanted, pg_partition_tree(target::regclass))),
+equal AS (
+  SELECT s.* FROM spelled s JOIN spelled parent USING (spelling)
+  WHERE parent.indexrelid = (SELECT to_regclass(path) FROM wanted)
+    AND s.indexrelid NOT IN (SELECT inhrelid FROM pg_catalog.pg_inherits))
+SELECT (SELECT format('DROP INDEX %s %s', how, indexrelid::regclass) FROM equal
+        WHERE indrelid = relid LIMIT 1),
+       format('CREATE INDEX %s ON %s %s', how, relid, definition)
+FROM wanted, build, pg_partition_tree(target::regclass) JOIN pg_catalog.pg_class ON oid = relid
+WHERE has_parts AND relkind = 'r'
+  AND NOT EXISTS (SELECT FROM equal WHERE indrelid = relid AND indisvalid))",
+    R"(
+SELECT format('DROP INDEX %s; CREATE INDEX %s ON %s %s', path, index_name, target, definition)
+FROM wanted WHERE has_parts)"};
+
+std::string index_step_sql(const std::string& step, std::string_view how) {
+  return fmt::format("WITH build(how) AS (SELECT {}::text),\n{}", how, step);
+}
 
 std::string regclass_of(const QualifiedName& table) {
   return fmt::format("pg_catalog.to_regclass({})", quote_literal(quote_table_name(table)));
@@ -118,12 +160,21 @@ InitStatement index_of_existing_table(const QualifiedName& table, const DerivedN
   InitStatement statement = index_statement(table, name, if_empty, present);
   statement.alone = true;
   statement.installed = named_index_sql(table, name.known_names);
-  statement.script = kConcurrentIndexSql;
-  statement.variables = {{"index_table", target},
-                         {"index_definition", definition},
-                         {"index_free_name", free_index_name(table, name, "NOT indisvalid")},
-                         {"index_present", present}};
+  const std::string wanted =
+      fmt::format(kWantedIndexSql, fmt::arg("table", quote_literal(target)),
+                  fmt::arg("definition", quote_literal(definition)),
+                  fmt::arg("free_name", free_index_name(table, name, "NOT indisvalid")),
+                  fmt::arg("present", present));
+  for (const std::string_view step : kIndexSteps)
+    statement.index_steps.push_back(wanted + std::string(step));
   return statement;
+}
+
+std::string index_psql_text(const InitStatement& statement) {
+  // Within a transaction, as under psql -1, only a build that blocks inserts is possible.
+  constexpr char kHow[] = "CASE now() WHEN statement_timestamp() THEN 'CONCURRENTLY' ELSE '' END";
+  return join(statement.index_steps, "",
+              [&](const std::string& step) { return index_step_sql(step, kHow) + " \\gexec\n"; });
 }
 
 Result<> build_index(SqlSession& session, const InitStatement& statement) {
@@ -137,9 +188,15 @@ Result<> build_index(SqlSession& session, const InitStatement& statement) {
     OUTRIDER_TRY(session.change_schema(work));
     return rows;
   };
-  PsqlVariables variables = statement.variables;
-  variables["index_how"] = "CONCURRENTLY";
-  return run_psql_script(statement.script, variables, run);
+  for (const std::string& step : statement.index_steps) {
+    OUTRIDER_TRY(const QueryResult commands, run(index_step_sql(step, "'CONCURRENTLY'")));
+    for (const auto& row : commands.rows) {
+      for (const auto& command : row) {
+        if (command) OUTRIDER_TRY(run(*command));
+      }
+    }
+  }
+  return {};
 }
 
 }  // namespace outrider

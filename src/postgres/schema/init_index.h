@@ -22,12 +22,15 @@ InitStatement index_of_new_table(const QualifiedName& table, const DerivedName& 
                                  const std::string& definition);
 
 /// Here `definition` is that part itself. `present` is a query with a row if some index serves.
-/// The statement's `script` builds concurrently, and its `sql` is for a migration: that indexes
+/// The statement's `index_steps` build concurrently, and its `sql` is for a migration: that indexes
 /// only an empty table.
 InitStatement index_of_existing_table(const QualifiedName& table, const DerivedName& name,
                                       const std::string& definition, const std::string& present);
 
-/// Runs the script of index_of_existing_table(), outside any transaction.
+/// Returns the steps of index_of_existing_table() as lines for psql.
+std::string index_psql_text(const InitStatement& statement);
+
+/// Runs those steps, outside any transaction.
 Result<> build_index(SqlSession& session, const InitStatement& statement);
 
 }  // namespace outrider

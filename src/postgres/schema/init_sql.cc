@@ -21,10 +21,11 @@
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_grants.h"
 #include "postgres/schema/init_helpers.h"
+#include "postgres/schema/init_index.h"
 #include "postgres/schema/init_matches.h"
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
-#include "postgres/schema/plpgsql_writer.h"
+#include "postgres/schema/script_block.h"
 #include "postgres/table/long_names.h"
 #include "postgres/table/usable_index.h"
 
@@ -557,9 +558,7 @@ std::string as_comment_text(std::string_view text) {
 
 std::string psql_text(const InitStatement& statement) {
   return "\n-- " + as_comment_text(statement.purpose) + "\n" +
-         (statement.script.empty()
-              ? statement.sql + ";\n"
-              : psql_set_lines(statement.variables) + std::string(statement.script));
+         (statement.index_steps.empty() ? statement.sql + ";\n" : index_psql_text(statement));
 }
 
 Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options,

@@ -20,7 +20,8 @@
 #include "postgres/polling/polled_table.h"
 #include "postgres/preflight/preflight.h"
 #include "postgres/schema/new_tables.h"
-#include "postgres/schema/psql_script.h"
+#include "postgres/schema/run_statement.h"
+#include "postgres/schema/script_block.h"
 
 namespace outrider {
 
@@ -100,8 +101,10 @@ struct InitStatement {
   /// A query with a row where all of it is there and nothing need be done. Empty: it always runs.
   std::string present;
   bool alone = false;            ///< Not inside a transaction with others.
-  std::string_view script = {};  ///< A file of sql/ in place of `sql`.
-  PsqlVariables variables = {};  ///< For `script`.
+  /// If set, `sql` is only for a migration, and these build an index concurrently (init_index.h).
+  std::vector<std::string> index_steps = {};
+  /// As `sql` without its grants to the application, whose role a migration may not find.
+  std::string ungranted_sql = {};
   std::vector<NewTable> tables = {};  ///< What it creates, if that is missing.
   std::string installed = {};         ///< As `present`, for a helper that is always replaced.
   std::string additions = {};         ///< As `installed`, for what a later release has added.

@@ -6,7 +6,7 @@
 
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/plpgsql_writer.h"
+#include "postgres/schema/script_block.h"
 #include "postgres/schema/sealed_text.h"
 
 namespace outrider {
@@ -104,20 +104,13 @@ std::string role_exists_sql(const std::string& role) {
   return fmt::format("EXISTS (SELECT FROM pg_roles WHERE rolname = {})", quote_literal(role));
 }
 
-Result<std::string> statement_as_plpgsql(const InitStatement& statement) {
-  if (!statement.sql.empty()) return statement.sql + ";\n";
-  OUTRIDER_TRY(const std::string block, psql_as_plpgsql(statement.script, statement.variables));
-  // A script that grants to the application must also install its objects before that role exists.
-  PsqlVariables variables = statement.variables;
-  const auto app = variables.extract("app");
-  if (app.empty()) return block + ";\n";
-  OUTRIDER_TRY(const std::string ungranted, psql_as_plpgsql(statement.script, variables));
-  return only_if(role_exists_sql(app.mapped()), fmt::format("{};\nELSE\n{};\n", block, ungranted));
-}
-
-Result<std::string> migration_step(const InitStatement& statement, const InitOptions& options) {
+std::string migration_step(const InitStatement& statement, const InitOptions& options) {
   const InitPart part = statement.part;
-  OUTRIDER_TRY(std::string body, statement_as_plpgsql(statement));
+  std::string body = statement.sql + ";\n";
+  if (!statement.ungranted_sql.empty()) {
+    body = only_if(role_exists_sql(options.app_role),
+                   body + "ELSE\n" + statement.ungranted_sql + ";\n");
+  }
   if (!statement.present.empty()) body = only_if("NOT EXISTS (" + statement.present + ")", body);
   if (part == InitPart::grant) body = only_if(role_exists_sql(options.role), body);
   if (part == InitPart::app_grant) body = only_if(role_exists_sql(options.app_role), body);
@@ -144,7 +137,7 @@ Result<std::string> migration_sql(const std::vector<InitStatement>& statements,
   std::set<std::string> seen;  // Pipelines share most objects.
   for (const InitStatement& statement : statements) {
     if (!belongs_in_migration(statement.part)) continue;
-    OUTRIDER_TRY(const std::string step, migration_step(statement, options));
+    const std::string step = migration_step(statement, options);
     if (seen.insert(step).second) steps += step;
   }
   if (steps.empty()) {

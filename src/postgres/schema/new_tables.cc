@@ -22,7 +22,7 @@ std::string_view logged_table_in(std::string_view line, std::string_view sql) {
 }
 
 void add_definition_line(std::string_view line, NewTable& table) {
-  const std::string text = replace_all(line.substr(0, line.find("--")), " DEFAULT :new_id", "");
+  const std::string text = replace_all(line.substr(0, line.find("--")), " DEFAULT %s", "");
   std::vector<std::string_view> words = split_at(text, ' ');
   std::erase(words, std::string_view());
   if (words.empty()) return;
@@ -46,7 +46,7 @@ std::vector<NewTable> tables_created_by(std::string_view sql, const QualifiedNam
     const std::size_t dot = text.find('.');
     if (dot == text.npos) continue;
     QualifiedName name{std::string(text.substr(0, dot)), std::string(text.substr(dot + 1))};
-    if (text.starts_with(':')) name = outbox;
+    if (text.starts_with('%')) name = outbox;
     inside = !name.table.empty();
     if (inside) tables.push_back({std::move(name), {}});
   }

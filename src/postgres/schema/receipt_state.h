@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "postgres/receipts/receipt_registry.h"
-#include "postgres/schema/psql_script.h"
+#include "postgres/schema/run_statement.h"
 
 namespace outrider {
 

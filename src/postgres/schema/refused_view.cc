@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "core/route/outbox_layout.h"
-#include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/table/long_names.h"
 
@@ -36,13 +35,11 @@ InitStatement refused_view_statement(const QualifiedName& table, const std::stri
   const std::string present = refused_view_present_sql(table);
   return {.part = InitPart::table,
           .purpose = "view of the rows that were refused for good",
-          .sql = {},
-          .present = present,
-          .script = sql_file_objects("outbox_table"),
-          .variables = {{"view_table", quote_table_name(table)},
-                        {"view_name", name},
-                        {"view_waits", waits},
-                        {"view_present", present}}};
+          .sql = script_block_sql("outbox_table", {{"view_table", quote_table_name(table)},
+                                                   {"view_name", name},
+                                                   {"view_waits", waits},
+                                                   {"view_present", present}}),
+          .present = present};
 }
 
 std::string drop_refused_view_sql(const QualifiedName& table) {

@@ -5,7 +5,7 @@
 #include <cstddef>
 
 #include "base/text.h"
-#include "postgres/schema/plpgsql_writer.h"
+#include "postgres/schema/script_block.h"
 
 namespace outrider {
 namespace {

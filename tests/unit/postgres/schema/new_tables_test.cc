@@ -21,14 +21,14 @@ TEST(NewTables, AreThoseThatEndUpLogged) {
   EXPECT_EQ(tables[1].identity_column, "n");
 }
 
-TEST(NewTables, OfAShippedFileHoldNoPsqlVariable) {
+TEST(NewTables, OfAShippedFileHoldNoPlaceholder) {
   const QualifiedName outbox{"shop", "events"};
   for (const char* file : {"outbox_table_simple", "outbox_table_debezium"}) {
     EXPECT_TRUE(tables_created_by(sql_file_text(file)).empty());
     const auto tables = tables_created_by(sql_file_text(file), outbox);
     ASSERT_EQ(tables.size(), 1U);
     EXPECT_EQ(tables[0].name, outbox);
-    EXPECT_EQ(tables[0].columns.find(':'), std::string::npos);
+    EXPECT_EQ(tables[0].columns.find('%'), std::string::npos);
   }
 }
 
