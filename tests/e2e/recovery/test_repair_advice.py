@@ -173,6 +173,8 @@ def test_the_advice_repeats_no_secret(sending):
     secret = ("--set", f"{dsn} password=hunter2", "--set", "kafka.properties.sasl.password=hunter2")
     told = repair(r, *secret, code=NEEDS_APPLY).stdout
     assert "hunter2" not in told and "in place of ***" in advised(told, "--apply")
+    overridden = ("--set", f"{dsn} pasword=hunter2", "--set", dsn)
+    assert "hunter2" not in repair(r, *overridden, code=NEEDS_APPLY).stdout
     as_printed(repair(r, *harmless, code=NEEDS_APPLY).stdout, "client.id=night shift")
     assert r.read() == ["before", "missed"]
 
