@@ -55,7 +55,7 @@ def test_messages_are_utf8_in_any_database_or_become_dead_letters(rig, encoding,
         "SELECT message, position(convert_to(%s, %s) IN raw_row) > 0 FROM outrider.dead_letters",
         (text, encoding),
     )
-    assert "is not UTF-8" in message and holds_bytes
+    assert b"is not UTF-8" in bytes(message) and holds_bytes
 
 
 def with_two_phase_slot(rig, plugin):
