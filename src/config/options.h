@@ -67,7 +67,7 @@ struct OptionRule {
   /// The option is outside the sinks' sections, but only sinks with this capability read it.
   bool SinkCapabilities::*needs = nullptr;
   bool checkpoint_table = false;  ///< Read only by sinks that use the checkpoint table.
-  bool reloads = false;        ///< A reload applies it without stopping anything.
+  bool reloads = false;           ///< A reload applies it without stopping anything.
   bool automatic = false;      ///< An integer that may be "auto", which is kAutomatic.
   bool conninfo = false;       ///< Holds a libpq conninfo, whose passwords are masked in print.
   bool hidden = false;         ///< A secret as a whole: unless it is references, print masks it.

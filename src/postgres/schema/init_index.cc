@@ -16,7 +16,8 @@ namespace {
 // `wanted`, which has a row while the index is missing.
 constexpr char kWantedIndexSql[] = R"(wanted AS (
   SELECT relkind = 'p' AS has_parts, quote_ident(name) AS index_name, {table}::text AS target,
-         relnamespace::regnamespace || '.' || quote_ident(name) AS path, {definition}::text AS definition
+         relnamespace::regnamespace || '.' || quote_ident(name) AS path,
+         {definition}::text AS definition
   FROM pg_catalog.pg_class, coalesce({free_name}) name
   WHERE oid = {table}::regclass AND NOT EXISTS ({present})))";
 

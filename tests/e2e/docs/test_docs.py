@@ -139,7 +139,8 @@ def test_each_decision_says_what_it_costs_and_what_would_change_it():
 
 @pytest.mark.parametrize("page", PAGES)
 def test_commands_and_flags_exist(page):
-    known = set(re.findall(r"^  (\w[\w-]*) ", outrider_help(), flags=re.M)) | {"config-docs"}
+    known = set(re.findall(r"^  (\w[\w-]*) ", outrider_help(), flags=re.M))
+    known |= {"config-docs", "metrics-docs", "debezium-docs"}  # The help leaves these out.
     dev = read("dev")
     for words in commands(read(page)):
         if words[0] == "./dev":

@@ -12,7 +12,8 @@ from support.rigs.relay import binary, environment
 
 OWN_TABLE = """CREATE TABLE outbox (
   id bigserial, aggregate_id text, event_type text, payload jsonb, processed_at timestamptz,
-  attempts integer NOT NULL DEFAULT 0, retry_after timestamptz, last_error text, PRIMARY KEY (id))"""
+  attempts integer NOT NULL DEFAULT 0, retry_after timestamptz, last_error text,
+  PRIMARY KEY (id))"""
 PARTS = """ PARTITION BY HASH (id);
 CREATE TABLE even PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 CREATE TABLE odd PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 1)"""

@@ -171,10 +171,13 @@ const JsonNode* JsonNode::find(std::string_view name) const {
 
 Result<JsonNode> read_json_document(std::string_view text) {
   JsonTreeBuilder builder;
-  if (const auto error = read_json_prefix(with_lone_surrogates_unescaped(text), static_cast<int>(kJsonNestingMax), builder)) {
+  if (const auto error = read_json_prefix(with_lone_surrogates_unescaped(text),
+                                          static_cast<int>(kJsonNestingMax), builder)) {
     return fail(ErrorKind::poison,
-                "the text is no JSON that can be read: " + error->why + " at byte " + std::to_string(error->at),
-                "set table.expand.json.payload to false", builder.has_too_many_values() ? kJsonTooLarge : "");
+                "the text is no JSON that can be read: " + error->why + " at byte " +
+                    std::to_string(error->at),
+                "set table.expand.json.payload to false",
+                builder.has_too_many_values() ? kJsonTooLarge : "");
   }
   return builder.take();
 }

@@ -1,4 +1,5 @@
-// Double.toString and Float.toString: the shortest digits that identify a number, in Java's notation.
+// Double.toString and Float.toString: the shortest digits that identify a number, in Java's
+// notation.
 #include <array>
 #include <charconv>
 #include <cmath>
@@ -12,7 +13,8 @@ namespace {
 template <typename Real, typename... Precision>
 std::string real_chars(Real value, std::chars_format format, Precision... precision) {
   std::array<char, 32> text{};
-  char* const end = std::to_chars(text.data(), text.data() + text.size(), value, format, precision...).ptr;
+  char* const end =
+      std::to_chars(text.data(), text.data() + text.size(), value, format, precision...).ptr;
   return {text.data(), end};
 }
 
@@ -27,7 +29,8 @@ std::string java_real_text(Real value) {
   }
   std::string text = real_chars(value, std::chars_format::scientific);
   // Java prints at least two digits, and chooses the nearest such pair: 4.9E-324 for 5e-324.
-  if (text.find('.') == std::string::npos) text = real_chars(value, std::chars_format::scientific, 1);
+  if (text.find('.') == std::string::npos)
+    text = real_chars(value, std::chars_format::scientific, 1);
   const std::size_t mark = text.find('e');
   return text.substr(0, mark) + "E" + std::to_string(std::stoi(text.substr(mark + 1)));
 }
