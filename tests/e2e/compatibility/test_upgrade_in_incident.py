@@ -21,6 +21,8 @@ from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.rigs.rig import first_appearances, merged
 from support.stored.incidents import LARGE, RECOVERING, ROWS, SNAPSHOTTING, KafkaSite, WebhookSite
 
+#: Exactly once has always stored the exact position.
+WITH_MARGIN = pytest.mark.parametrize("site", ["kafka", "checkpoint_table"], indirect=True)
 NOT_HELD = [number for number in range(1, ROWS + 1) if number != ROWS // 2]
 
 
@@ -160,6 +162,7 @@ def killed_with_margin(site, release):
     return r
 
 
+@WITH_MARGIN
 def test_a_checkpoint_with_its_margin_raises_no_gap(site, release):
     r = killed_with_margin(site, release)
     for last in (20, 30):  # The second start reads what the first has converted.
@@ -170,6 +173,7 @@ def test_a_checkpoint_with_its_margin_raises_no_gap(site, release):
         r.singles(10, start=last + 1)
 
 
+@WITH_MARGIN
 def test_the_margin_ends_with_the_first_start(site, release):
     r = killed_with_margin(site, release).start()
     assert_reads(r, range(1, 21), after_crash=True)
@@ -208,7 +212,8 @@ def test_a_pair_is_upgraded_by_the_steps_of_the_guide(site, release, receipts):
 
     def relay_more(active):
         r.relay, goal = active, len(written) + 30
-        wait_until(lambda: goal in r.read(), PATIENCE_S, "more events", 0.2)
+        wait_until(lambda: len(written) >= goal, PATIENCE_S, "more rows")
+        r.wait_confirmed(PATIENCE_S)
         assert active.role() == "active"
 
     with first, second:
