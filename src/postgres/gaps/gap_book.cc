@@ -114,7 +114,7 @@ void GapBook::adopt(std::string_view text) {
   // A reconnect may bring the checkpoint that was loaded before, although we have written since.
   if (std::exchange(adopted_text_, text) == text || text == stored_text_) return;
   const StoredGaps theirs = StoredGaps::decode(text);
-  // Their text is older than ours after a failover, and empty after a release that keeps no gaps.
+  // Their text is older than ours after a failover.
   const std::int64_t known =
       std::min(theirs.last_number, StoredGaps::decode(stored_text_).last_number);
   std::vector<Gap> ours = std::exchange(gaps_, theirs.gaps);

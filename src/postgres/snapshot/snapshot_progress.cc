@@ -129,7 +129,6 @@ std::string encode_snapshot(const SnapshotProgress& progress) {
     write_values(json, {table.mark.newest, table.mark.files, table.mark.key});
     json.close_array();
   }
-  // Without a match the text is one that the earlier releases read.
   if (const LaterMatches& later = progress.later; later.until != 0) {
     json.close_array().name("matches").open_array();
     json.number(later.after).number(later.until).number(later.count);

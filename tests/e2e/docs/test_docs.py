@@ -195,7 +195,9 @@ def options():
     return found
 
 
-@pytest.mark.parametrize("page", sorted(set(PAGES) - {"docs/reference/configuration.md"}))
+# The members of stored records look like options.
+@pytest.mark.parametrize("page", sorted(
+    set(PAGES) - {"docs/reference/configuration.md", "docs/internals/stored-formats.md"}))
 def test_options_that_are_named_exist(page):
     known = options()
     last_words = {option.rpartition(".")[2] for option in known}

@@ -216,17 +216,6 @@ def test_more_newer_rows_than_memory_holds(installed):
     assert_older_then_newer(killed_and_finished(r, gates), OLDER + 200_000)
 
 
-def test_the_progress_of_a_release_is_finished_in_order(rig, release):
-    r = rig(over=merged(SNAPSHOT, EXACTLY_ONCE))
-    gates = Gates(r)
-    r.numbers(OLDER)
-    gates.put(uuid_at(1 / 4))
-    r.start(program=release, wait_ready=False)
-    gates.reached()
-    r.singles(50, start=OLDER + 1)
-    assert_older_then_newer(killed_and_finished(r, gates), OLDER + 50)
-
-
 def test_a_tenant_that_may_have_gone_before_the_first_progress_is_reported(installed):
     tenant = "CREATE SCHEMA t_{0}; CREATE TABLE t_{0}.outbox (id int PRIMARY KEY, " + COLUMNS + ");"
     r = installed(tenant.format("a") + tenant.format("b"), EXACTLY_ONCE, tables=["t_*.outbox"])

@@ -86,7 +86,7 @@ def _strategy(name):
     return {"value.converter.value.subject.name.strategy": _STRATEGY + name}
 
 
-#: Release 0.4.0 registered other schemas for these.
+#: Debezium 3.8.0 has changed the schemas of these.
 EVOLVED = [
     _envelope("enum_array", ("a mood[]",), "'{sad,NULL}'"),
     _envelope(
@@ -288,7 +288,7 @@ def _imported(file, bootstrap_servers):
     return pipeline
 
 
-def run_relay(cluster, kafka, url, cases, program=None):
+def run_relay(cluster, kafka, url, cases):
     """Relays the cases' slots; returns {name: its new records}. Expected faults must happen."""
     begin = {(case.topic, 0): kafka.count(case.topic) for case in cases}
     pipelines = [
@@ -297,7 +297,7 @@ def run_relay(cluster, kafka, url, cases, program=None):
     ]
     config = {"on_pipeline_failure": "isolate"}
     with Relay(*pipelines, config=config, env={"DATABASE_PASSWORD": cluster.password}) as relay:
-        relay.start(wait_ready=False, program=program)
+        relay.start(wait_ready=False)
         left = list(cases)
 
         def ended(case):

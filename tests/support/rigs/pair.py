@@ -37,14 +37,14 @@ class PairedRelay(Relay):
     def reconnect(self):
         self.proxy.script = None
 
-    def supervise(self, program=None):
+    def supervise(self):
         """Under exactly once a relay that returns may be fenced, and has to be started again."""
         if self.exit_code() == EXIT_FENCED:
-            self.start(wait_ready=False, program=program)
+            self.start(wait_ready=False)
 
-    def wait_role(self, role, program=None):
+    def wait_role(self, role):
         def has_it():
-            self.supervise(program)
+            self.supervise()
             assert self.exit_code() in (None, EXIT_FENCED), self.log_text()[-3000:]
             with contextlib.suppress(RuntimeError):  # It does not listen yet.
                 return self.role() == role
