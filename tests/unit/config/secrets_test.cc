@@ -67,7 +67,7 @@ TEST_F(Secrets, ErrorsNameTheVariableOrThePathAndNeverTheContent) {
             "error: cannot read the secret file \"" + path_ + "\": No such file or directory");
   EXPECT_THAT(resolved("${file:/}"), HasSubstr("not a regular file"));
   std::ofstream(path_) << std::string("top-secret\0x", 12);
-  EXPECT_THAT(resolved("${file:" + path_ + "}"), HasSubstr("holds a zero byte"));
+  EXPECT_THAT(resolved("${file:" + path_ + "}"), HasSubstr("it has zero bytes"));
   EXPECT_THAT(resolved("${file:" + path_ + "}"), Not(HasSubstr("top-secret")));
   std::ofstream(path_) << std::string(kSecretBytesMax + 1, 'x');
   EXPECT_THAT(resolved("${file:" + path_ + "}"), HasSubstr("larger than"));
