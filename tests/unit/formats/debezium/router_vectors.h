@@ -17,15 +17,25 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "formats/debezium/connect/json_document.h"
 #include "formats/debezium/connect_data.h"
 #include "formats/debezium/java/java_values.h"
 
 namespace outrider::vectors {
 
+/// The numbers for which Java 17 printed other digits than Java 19 and we do.
+inline constexpr std::pair<std::string_view, std::string_view> kShorterDigits[] = {
+    {"1.9999999999999998E23", "2.0E23"},
+    {"9.999999999999999E22", "1.0E23"},
+    {"8.409999999999999E21", "8.41E21"},
+    {"5.6843418860808015E-14", "5.684341886080802E-14"},
+    {"1.17549435E-38", "1.1754944E-38"}};
+
 inline JsonNode read_file(const char* path) {
   std::ifstream file(path);
-  const std::string text{std::istreambuf_iterator<char>(file), {}};
+  std::string text{std::istreambuf_iterator<char>(file), {}};
+  for (const auto& [recorded, ours] : kShorterDigits) text = replace_all(text, recorded, ours);
   return read_json_document(text).value_or(JsonNode{});
 }
 
