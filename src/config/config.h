@@ -246,9 +246,10 @@ struct DeadLetterConfig {
 
 enum class Delivery : std::uint8_t { at_least_once, exactly_once };
 enum class OnLargeTransaction : std::uint8_t { split, stop };
-/// automatic stops too, but may first make a new slot, and allows on_missed_rows: send.
+/// automatic stops too, but may first make a new slot, and allows a recovery.
 enum class OnSlotLost : std::uint8_t { automatic, stop, recreate };
-enum class OnMissedRows : std::uint8_t { report, send };
+/// automatic sends where receipts are in use and rows do not leave at once, and else reports.
+enum class OnMissedRows : std::uint8_t { automatic, report, send };
 /// automatic: where `init` has prepared them.
 enum class Receipts : std::uint8_t { automatic, on, off };
 
@@ -259,7 +260,7 @@ struct DeliveryConfig {
   std::string position_topic = "outrider.positions";
   SecretText checkpoint_dsn;  ///< Where the checkpoint table is; empty: source.dsn.
   OnSlotLost on_slot_lost = OnSlotLost::automatic;
-  OnMissedRows on_missed_rows = OnMissedRows::report;
+  OnMissedRows on_missed_rows = OnMissedRows::automatic;
   std::string order_by;  ///< Sorts the rows that are sent from a table; empty: it is recognised.
   OnExpired on_expired = OnExpired::warn;  ///< An event older than its topic's retention.
   OnLargeTransaction on_large_transaction = OnLargeTransaction::split;

@@ -428,10 +428,12 @@ const std::vector<Option> kOptions = {
      "cleaned up. auto: where `outrider init` has prepared it. on: refuse to start without.",
      {.words = {"auto", "on", "off"}}},
     {PIPELINE_OPTION(delivery.on_missed_rows),
-     "Rows have no receipt, because the slot was lost or has passed them. report: stop or warn. "
-     "send: send them from the table, with a new slot if needed. Choose send only if rows stay in "
-     "the table until they are sent, and their primary key and time are never updated.",
-     {.words = {"report", "send"}}},
+     "Rows have no receipt, because the slot was lost or has passed them. auto: send them from the "
+     "table, with a new slot if needed, where the pipeline has receipts and its rows are not "
+     "deleted at once; otherwise report. report: stop or warn. send: like auto, but also where "
+     "rows were deleted at once or a gap was opened under report, and complain of whatever rules "
+     "out a repair.",
+     {.words = {"auto", "report", "send"}}},
     {PIPELINE_OPTION(delivery.order_by),
      "Column that sorts the rows which a recovery or `republish` sends from the table. Empty: an "
      "identity or serial column with CACHE 1, or else the time.",
@@ -440,7 +442,7 @@ const std::vector<Option> kOptions = {
      "What to do if the slot is missing or does not fit its checkpoint, and its rows are not sent "
      "from the table. auto: exit, but after a promotion or under a WAL limit first make a new "
      "slot, which keeps later events. stop: exit, and never make a slot; this rules out "
-     "on_missed_rows: send. recreate: log the gap and go on, with a new slot if it is missing or "
+     "an automatic repair. recreate: log the gap and go on, with a new slot if it is missing or "
      "invalidated.",
      {.words = {"auto", "stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),

@@ -13,6 +13,7 @@ from support.clients.open_transactions import abort_open_transactions
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.rabbitmq import RabbitNode
 from support.rigs.published import InitRig
+from support.rigs.relay import Relay
 from support.rigs.rig import Rig, merged
 from support.rigs.sink_rig import SinkRig
 from support.rigs.timers import FIXTURE_TIMERS
@@ -68,6 +69,12 @@ def victim_kafka(request):
     with contextlib.suppress(KafkaError):
         if len(broker.topics()) > 20:
             broker.delete_all_topics(keep=["outrider.positions"])
+
+
+@pytest.fixture
+def reporting(monkeypatch):
+    """For tests of what a missed row shows: a file without on_missed_rows gets `report`."""
+    monkeypatch.setattr(Relay, "only_reports", True)
 
 
 @pytest.fixture

@@ -173,7 +173,11 @@ class Adoption {
   bool knows_unsent_rows() const {
     return receipts_.defect.empty() || (since_ && receipts_.is_installed);
   }
-  bool sends() const { return slot_policy(pipeline_).recovers; }
+  bool sends() const {
+    return sends_missed_rows(pipeline_) &&
+           (insists_on_recovery(pipeline_) ||
+            (knows_unsent_rows() && receipts_.purged_table.empty()));
+  }
   std::string safe_time() const { return checkpoint_ ? safe_since(contents_.delivered_until) : ""; }
 
   void show() const {
@@ -301,7 +305,7 @@ class Adoption {
     // The checkpoint is forgotten, and so only this message knows the time.
     const bool has_time = !safe_time().empty();
     return fmt::format(
-        "With delivery.on_missed_rows: report, the relay sends no older row by itself.\n{}Start "
+        "Without receipts, the relay sends no older row by itself.\n{}Start "
         "the relay and, unless the former slot was drained, send the rows{}: {}",
         server_.slot ? "" : "Make the slot: " + advice_.on_pipeline({"init", "--apply"}) + "\n",
         has_time ? kLocalTimeAdvice : "",

@@ -48,7 +48,7 @@ std::string relay_configuration(const RelaySettings& settings) {
       << "      replacement: " << yaml_text(settings.topic_prefix + "${routedByValue}") << "\n"
       << "    delivery:\n"
       << "      position_topic: " << kPositionTopic << "\n"
-      << (settings.has_receipts ? "      receipts: on\n      on_missed_rows: send\n" : "")
+      << (settings.has_receipts ? "      receipts: on\n" : "")
       << "    dead_letters:\n"
       << "      on_poison: stop\n"  // No table of ours in somebody's database.
       << "    kafka:\n"

@@ -63,7 +63,7 @@ struct DoctorReceipts {
 struct DoctorRecovery {
   std::vector<PagedTable> tables;
   std::int64_t stranded_letters = 0;
-  /// Under on_missed_rows: send, unless a relay reads the slot and keeps its receipts.
+  /// If missed rows are sent, unless a relay reads the slot and keeps its receipts.
   std::optional<RecoveryForecast> forecast;
   /// Whether the newest sent rows are gone, for each table whose receipts can tell.
   std::map<std::string, bool> deletes_sent_rows;

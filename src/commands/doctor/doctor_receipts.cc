@@ -92,14 +92,10 @@ Outcome pipeline_has_receipts(const DoctorInput& in) {
                          "--dsn, and restart the relay; or set delivery.receipts: off"});
 }
 
-bool sends_missed_rows(const DoctorInput& in) {
-  return in.pipeline.delivery.on_missed_rows == OnMissedRows::send;
-}
-
 Outcome tables_suit_recovery(const DoctorInput& in) {
   std::vector<Error> faults;
   for (const CandidateTable& table : in.receipts.tables) {
-    if (table.is_sortable || !sends_missed_rows(in)) continue;
+    if (table.is_sortable || !insists_on_recovery(in.pipeline)) continue;
     if (const Trouble obstacle = recovery_obstacle(table)) faults.push_back(*obstacle);
   }
   if (faults.empty()) return passed("each outbox table has a primary key and a time");
@@ -128,7 +124,7 @@ Outcome tables_suit_receipts(const DoctorInput& in) {
   if (faults.empty()) return tables_suit_recovery(in);
   Outcome outcome = as_warning(failed(faults, "the next run names the other tables"));
   outcome.found += ". Events are sent, but a missed row is not found there";
-  if (sends_missed_rows(in)) outcome.found += fmt::format(", and {}", kNoRecovery);
+  if (insists_on_recovery(in.pipeline)) outcome.found += fmt::format(", and {}", kNoRecovery);
   return outcome;
 }
 

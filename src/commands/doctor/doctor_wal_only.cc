@@ -75,10 +75,10 @@ Outcome check_wal_only(const DoctorInput& in) {
       .has_standby = in.more.physical_slots > 0 || !in.standbys.empty(),
       .keep_mb = server.max_slot_wal_keep_mb};
   if (!risk.applies()) return passed("nothing shows that rows are deleted at once");
-  if (!risk.deleting_table.empty() && in.pipeline.delivery.on_missed_rows == OnMissedRows::send) {
+  if (!risk.deleting_table.empty() && insists_on_recovery(in.pipeline)) {
     return failed("delivery.on_missed_rows is send, but " + risk.words(),
-                  "remove the application's DELETE and set cleanup.retention_ms, or set "
-                  "on_missed_rows: report; a recovery can overlook rows that were deleted");
+                  "remove the application's DELETE and set cleanup.retention_ms, or remove "
+                  "on_missed_rows; no recovery can send rows that were deleted");
   }
   if (risk.is_failover_slot && risk.has_standby &&
       check_failover_slot(in).verdict != Verdict::pass) {
@@ -86,7 +86,7 @@ Outcome check_wal_only(const DoctorInput& in) {
   }
   if (!risk.is_unprotected()) return passed(risk.words());
   return warned(risk.words(),
-                fmt::format("keep the events as rows, with delivery.on_missed_rows: send; or {}",
+                fmt::format("keep the events as rows, which are sent after a lost slot; or {}",
                             server.version_num >= kHasFailoverSlots
                                 ? "use a failover slot (check 34)"
                                 : "have Patroni copy the slot, or upgrade to PostgreSQL 17"));

@@ -73,22 +73,16 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool forc
 
 /// Null if source.dsn does not answer, or leads to another database.
 std::unique_ptr<SqlSession> open_source(const PipelineConfig& pipeline,
-                                        const std::string& database) {
+                                        const std::string& database, bool& is_standby) {
   const auto open = [&]() -> Result<std::unique_ptr<SqlSession>> {
     OUTRIDER_TRY(auto session, open_dsn(pipeline.source.dsn, {.application_name = kName}));
     OUTRIDER_TRY(const ServerFacts facts, read_server(*session, kName));
-    if (facts.in_recovery || facts.database != database) session.reset();
+    if (facts.database != database) session.reset();
+    is_standby = facts.in_recovery;
     return session;
   };
   Result<std::unique_ptr<SqlSession>> opened = open();
-  if (opened) return std::move(*opened);
-  if (wants_receipts(pipeline)) {
-    std::fprintf(stderr,
-                 "outrider: warning: if the pipeline has receipts, run the command again when "
-                 "source.dsn answers, since they hold a position too: %s\n",
-                 opened.error().message.c_str());
-  }
-  return nullptr;
+  return opened ? std::move(*opened) : nullptr;
 }
 
 /// This command is also the way out of a checkpoint that cannot be read.
@@ -125,14 +119,25 @@ class Forgetting {
   Result<> look() {
     OUTRIDER_TRY(const auto checkpoint, read_if_readable(place_, identity_, flags_.accept_loss));
     gaps_ = CheckpointContents::of(checkpoint).gaps;
-    session_ = open_source(pipeline_, identity_.database);
+    bool is_standby = false;
+    session_ = open_source(pipeline_, identity_.database, is_standby);
+    // No gap could stand for these.
+    Losses unkept;
     if (session_) {
       OUTRIDER_TRY(damage_, examine_damage(*session_, pipeline_, checkpoint));
-      OUTRIDER_TRY(look_at_letters());
+      OUTRIDER_TRY(add_stranded_letters(unkept));
+      add_unfinished_snapshot(unkept, damage_);
       gaps_ = damage_.contents.gaps;
+    } else if (checkpoint && !is_torn_down(checkpoint)) {
+      unkept.push_back(transient(
+          "source.dsn does not lead to the database, so nothing shows that its slot is intact",
+          "run the command again when the database answers"));
     }
+    OUTRIDER_TRY(refuse_losses(unkept, flags_.accept_loss));
     add_open_gaps(losses_, gaps_);
-    return session_ ? look_at_slot() : Result<>();
+    if (session_) OUTRIDER_TRY(look_at_slot());
+    if (is_standby) session_.reset();  // It takes no writes.
+    return {};
   }
 
   Result<> look_at_slot() {
@@ -141,27 +146,24 @@ class Forgetting {
     const bool may_be_gone = !found.empty() || !damage_.uncounted.empty() ||
                              !pipeline_.outbox.messages.prefixes.empty();
     OUTRIDER_TRY(add_skipped_rows(found, *session_, damage_));
+    if (found.empty()) add_untold_events(found, damage_, pipeline_);
     if (found.empty()) return {};
     OUTRIDER_TRY(gaps_.emplace_back(), gap_of_lost_slot(*session_, damage_, may_be_gone));
     losses_.insert(losses_.begin(), found.begin(), found.end());
     return {};
   }
 
-  /// `adopt` still finds the letters in the source database. In another database, which several
-  /// servers may share, only the checkpoint tells which are this pipeline's.
-  Result<> look_at_letters() {
+  /// The relay would neither list nor retry them, and their rows may be gone.
+  Result<> add_stranded_letters(Losses& losses) {
     if (!damage_.is_other_server) return {};
     const std::string former = damage_.checkpoint ? damage_.checkpoint->identity.system_id : "";
     OUTRIDER_TRY(const StrandedLetters found,
                  StrandedLetters::find(*session_, pipeline_, identity_, former));
     if (found.letters() == 0) return {};
-    const Losses letters = {
-        transient(std::to_string(found.letters()) +
-                      " dead letter(s) of the former server cannot be listed or retried",
-                  kAdoptAdvice)};
-    if (!pipeline_.dead_letters.dsn.empty()) return refuse_losses(letters, flags_.accept_loss);
-    warn_of_losses(letters, "they stay in their table; once the relay runs, \"outrider adopt "
-                            "--apply\" moves them to this server");
+    losses.push_back(transient(std::to_string(found.letters()) +
+                                   " dead letter(s) of the former server could not be listed or "
+                                   "retried any more",
+                               kAdoptAdvice));
     return {};
   }
 
@@ -181,7 +183,7 @@ class Forgetting {
       OUTRIDER_TRY(restart_receipts(*session_, identity_.slot));
       OUTRIDER_TRY(keep_gaps_with_receipts(*session_, identity_.slot, {}));
     }
-    if (!damage_.slot_loss.empty() && losses_.empty()) {
+    if (damage_.is_other_server && !damage_.slot_loss.empty() && losses_.empty()) {
       std::fprintf(stderr,
                    "outrider: warning: %s: any event that was written while no slot saw it is now "
                    "neither sent nor reported\n",

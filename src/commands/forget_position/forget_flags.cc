@@ -15,13 +15,12 @@ void add_forget(CLI::App& app, CommandLine& line) {
   forget->add_flag("--force", flags.force,
                    "delete it even if a relay of another server may still use it");
   forget->add_flag("--accept-loss", flags.accept_loss,
-                   "give up open gaps, and the unsent rows that the slot has skipped");
+                   "give up open gaps, and any other events that may be unsent");
   line.add_example(*forget, "Delete the checkpoint of a stopped relay.",
                    "forget-position -c outrider.yaml");
   forget->footer(
-      "Stop the relay first. Its next start accepts the slot's position unchecked, and cannot\n"
-      "detect missed events without receipts, so do this only if you know why slot and\n"
-      "checkpoint differ. Open gaps stay open.\n");
+      "Stop the relay first. Its next start accepts the slot's position unchecked. Events that\n"
+      "may be unsent stay in an open gap; where no gap can keep them, the command refuses.\n");
   forget->callback(
       [&line, &flags] { line.code = reported(forget_command(request_of(line.flags), flags)); });
 }

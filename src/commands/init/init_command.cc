@@ -695,13 +695,8 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
   const AdminLogin admin{target.conninfo, who.text(0, "name"), who.text(0, "who")};
   OUTRIDER_TRY(std::string text, starter_config_text(loaded, flags, admin));
   PipelineConfig& pipeline = target.pipeline;
-  const std::string comment = missed_rows_comment(loaded, pipeline);
-  // A file without the comment or the mapping below counts as written too.
-  const auto is_written = [&] {
-    return file_has_text(flags.write_config, text) ||
-           file_has_text(flags.write_config, text + comment);
-  };
-  if (is_written()) return false;
+  // The file may be from a run before there was a table, and so without the mapping below.
+  if (file_has_text(flags.write_config, text)) return false;
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
   if (can_map_headers(pipeline, facts, options.helpers) &&
@@ -711,18 +706,7 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
     pipeline.outbox.columns.headers = kHeadersColumn;
     OUTRIDER_TRY(text, starter_config_text(loaded, flags, admin));
   }
-  if (is_written()) return false;
-  text += comment;
-  if (plan_receipts(pipeline, options).registers && suits_recovery(loaded, pipeline) &&
-      !flags.delete_at_once) {
-    loaded.origins.try_emplace("pipelines[0].delivery.on_missed_rows");
-    loaded.config.pipelines.resize(1);
-    loaded.config.pipelines.front().delivery.on_missed_rows = OnMissedRows::send;
-    OUTRIDER_TRY(const std::string sending, starter_config_text(loaded, flags, admin));
-    // Nothing is known of how an application treats a table that it already has.
-    const bool makes_tables = facts.tables.empty() && !facts.rule.has_patterns();
-    if (makes_tables || file_has_text(flags.write_config, sending)) text = sending;
-  }
+  if (file_has_text(flags.write_config, text)) return false;
   if (session->pooled() && pipeline.source.mode == SourceMode::wal && pipeline.source.dsn.empty()) {
     warn_from_init("--dsn seems to lead to a connection pooler, and most cannot carry the WAL",
                    "in the new file, give source.dsn the host and port of PostgreSQL itself");

@@ -37,8 +37,6 @@ std::string_view starter_comment(std::string_view path) {
   if (path == "control.socket") return "For outrider status, dead-letters, pause and resume.";
   if (path == "pipelines[].outbox.columns.headers") return "Each JSON member becomes a header.";
   if (path == "pipelines[].kafka.topics.create") return "Create the topics that are missing.";
-  if (path == "pipelines[].delivery.on_missed_rows")
-    return "Recover a lost slot. Remove it if you delete rows, or update id or created_at.";
   if (path == "pipelines[].dead_letters.on_poison")
     return "What becomes of an event that keeps failing.";
   if (path == "pipelines[].dead_letters.max_attempts")
@@ -166,20 +164,6 @@ Result<std::string> given_options_yaml(LoadedConfig& loaded, PipelineConfig* pip
 }
 
 }  // namespace
-
-bool suits_recovery(const LoadedConfig& loaded, const PipelineConfig& pipeline) {
-  return pipeline.source.snapshot != SnapshotMode::only &&
-         pipeline.delivery.on_slot_lost == OnSlotLost::automatic &&
-         !was_given(loaded, "pipelines[0].delivery.on_missed_rows");
-}
-
-std::string missed_rows_comment(const LoadedConfig& loaded, const PipelineConfig& pipeline) {
-  if (pipeline.source.mode != SourceMode::wal || !suits_recovery(loaded, pipeline)) return {};
-  return "    # Missed rows, as after a lost slot, wait until you run outrider repair. To have\n"
-         "    # them sent automatically, set delivery.on_missed_rows: send. Do that only if the\n"
-         "    # pipeline has receipts, nothing but its clean-up deletes rows, and nothing updates\n"
-         "    # a row's id or time.\n";
-}
 
 bool file_has_text(const std::string& path, const std::string& text) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));

@@ -34,11 +34,4 @@ bool file_has_text(const std::string& path, const std::string& text);
 /// and fails otherwise.
 Result<bool> create_config_file(const std::string& path, const std::string& text);
 
-/// Whether no given option stands against delivery.on_missed_rows: send.
-bool suits_recovery(const LoadedConfig& loaded, const PipelineConfig& pipeline);
-
-/// The last lines of a file that leaves that option out, which say when to add it. Empty if the
-/// option is given, or would have no effect.
-std::string missed_rows_comment(const LoadedConfig& loaded, const PipelineConfig& pipeline);
-
 }  // namespace outrider

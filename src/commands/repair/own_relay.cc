@@ -14,9 +14,9 @@ constexpr int kOwnStartsMax = 3;
 
 }  // namespace
 
-// A recovery leaves no gap, because `send` declares that rows stay until they are sent. Without
-// that declaration the reconciliation has to judge the gap. And a relay without a checkpoint that
-// cannot recover may take the new slot for its first.
+// A recovery opens a gap itself unless it can prove that none is left. Under `report` the
+// reconciliation has to judge the gap too. And a relay without a checkpoint that cannot recover may
+// take the new slot for its first.
 bool relay_answers_for_gap(const PipelineConfig& config, const Damage& damage, bool recovers) {
   return recovers ? slot_policy(config).recovers : damage.checkpoint.has_value();
 }

@@ -87,8 +87,7 @@ Result<SlotHolder::State> RunningRelay::await_stream() {
         ErrorKind::fatal, "the relay has stopped during the repair",
         "run the command again; to see why it stopped, run: " + advice_.to_relay({"status"}));
   }
-  State state{
-      status_["receipts"].is_true(), pipeline_.delivery.on_missed_rows == OnMissedRows::send, {}};
+  State state{status_["receipts"].is_true(), sends_missed_rows(pipeline_), {}};
   for (const JsonDom& gap : status_["gaps"].elements()) {
     state.gaps.push_back(gap_from_status(gap, activity_.now().wall));
   }

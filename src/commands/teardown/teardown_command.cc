@@ -17,6 +17,7 @@
 #include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/loss_check.h"
 #include "commands/teardown/other_users.h"
+#include "commands/teardown/waiting_events.h"
 #include "config/secrets.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/catalog/event_trigger.h"
@@ -28,6 +29,7 @@
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/receipt_state.h"
 #include "postgres/schema/refused_view.h"
+#include "service/pipeline/pipeline.h"
 
 namespace outrider {
 namespace {
@@ -266,7 +268,7 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
     steps.push_back({"slot \"" + slot + "\", which keeps " +
                          bytes_words(found.more.retained_bytes) + " of WAL; " +
                          bytes_words(found.more.unconfirmed_bytes) +
-                         " of it was never confirmed, and events in there are never relayed",
+                         " of it was never confirmed",
                      "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
   }
   if (found.receipts.is_registered && found.receipts.is_writable) {
@@ -376,31 +378,59 @@ Result<> run(SqlSession& session, const std::vector<Step>& steps) {
   return {};
 }
 
-/// Only the receipts know these rows and gaps. Other open gaps stay in the checkpoint.
-Result<> check_skipped_rows(SqlSession& session, const PipelineConfig& pipeline, const Found& found,
-                            bool accepts_loss) {
-  if (!found.receipts.is_registered || !found.receipts.is_writable) return {};
-  OUTRIDER_TRY(const Damage damage, examine_damage(session, pipeline, std::nullopt));
+bool keeps_checkpoint(const PipelineConfig& pipeline) {
+  return !pipeline.source.dsn.empty() && !polls(pipeline) && pipeline.delivery.witness;
+}
+
+/// A broker that is gone must not keep a slot alive. Its checkpoint then stays as it is.
+std::optional<StoredPosition> checkpoint_if_readable(const PipelineConfig& pipeline,
+                                                     const SlotIdentity& slot) {
+  if (!keeps_checkpoint(pipeline)) return std::nullopt;
+  const auto place = checkpoint_place_of(pipeline);
+  const auto stored = place ? (*place)->read(slot).value_or(std::nullopt) : std::nullopt;
+  const bool is_foreign =
+      stored && !slot.system_id.empty() && stored->identity.system_id != slot.system_id;
+  return is_foreign ? std::nullopt : stored;
+}
+
+Result<> check_unsent_events(SqlSession& session, const PipelineConfig& pipeline,
+                             const Found& found, bool accepts_loss) {
   Losses losses;
+  if (polls(pipeline)) {
+    OUTRIDER_TRY(add_unmarked_rows(losses, session, pipeline, found.tables));
+    return refuse_losses(losses, accepts_loss);
+  }
+  const SlotIdentity identity{system_identifier_of(session), found.server.database,
+                              pipeline.source.slot};
+  // Whoever accepts the loss need not wait for a broker that may be gone.
+  const std::optional<StoredPosition> checkpoint =
+      accepts_loss ? std::nullopt : checkpoint_if_readable(pipeline, identity);
+  OUTRIDER_TRY(const Damage damage, examine_damage(session, pipeline, checkpoint));
   OUTRIDER_TRY(add_skipped_rows(losses, session, damage));
   add_open_gaps(losses, damage.contents.gaps);
+  if (losses.empty()) OUTRIDER_TRY(add_departed_rows(losses, session, damage));
+  if (losses.empty()) add_untold_events(losses, damage, pipeline);
+  add_unfinished_snapshot(losses, damage);
+  const std::optional<SlotFacts>& slot = found.server.slot;
+  // A pipeline that only takes a snapshot owes nothing that its slot has.
+  if (slot && !slot->is_invalidated() && !slot->synced && pipeline.source.snapshot != SnapshotMode::only) {
+    const Lsn delivered = damage.receipts_fit_slot ? damage.receipts_position : Lsn();
+    OUTRIDER_TRY(add_waiting_events(losses, session, pipeline, *slot, delivered));
+  }
   return refuse_losses(losses, accepts_loss);
 }
 
-/// A relay learns of the teardown from the end of its receipts, or else from its checkpoint.
+/// The note in the checkpoint tells relays and `forget-position` that the slot is gone on purpose.
 Result<> run_and_note(SqlSession& session, const std::vector<Step>& steps, const Found& found,
                       const PipelineConfig& pipeline) {
   OUTRIDER_TRY(run(session, steps));
-  if ((found.receipts.is_registered && found.receipts.is_writable) || pipeline.source.dsn.empty() ||
-      pipeline.source.mode != SourceMode::wal || !pipeline.delivery.witness) {
-    return {};
-  }
+  if (!keeps_checkpoint(pipeline)) return {};
   const SlotIdentity slot{system_identifier_of(session), found.server.database,
                           pipeline.source.slot};
   if (const Result<> noted = forbid_slot_replacement(pipeline, slot); !noted) {
     std::printf(
         "The checkpoint could not be told of the teardown, so a relay that is started again may "
-        "make a new slot; outrider forget-position prevents that. The cause: %s\n",
+        "make a new slot; outrider forget-position --accept-loss prevents that. The cause: %s\n",
         noted.error().message.c_str());
   }
   return {};
@@ -436,7 +466,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
                 pipeline.source.publication.c_str());
     return {};
   }
-  OUTRIDER_TRY(check_skipped_rows(*session, pipeline, found, flags.accept_loss));
+  OUTRIDER_TRY(check_unsent_events(*session, pipeline, found, flags.accept_loss));
   tell(found, steps, pipeline.sink(), flags.tables);
   if (flags.yes) return run_and_note(*session, steps, found, pipeline);
   OUTRIDER_TRY(confirm(pipeline));
@@ -446,6 +476,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
     return left_behind(pipeline, "nothing was dropped: the database has changed meanwhile",
                        "run the command again");
   }
+  if (!flags.accept_loss) OUTRIDER_TRY(check_unsent_events(*session, pipeline, now, false));
   return run_and_note(*session, steps, found, pipeline);
 }
 

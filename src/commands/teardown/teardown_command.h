@@ -1,7 +1,7 @@
 // `outrider teardown`: drop the slot and the publication of a pipeline, after asking.
 //
-// Refuses while somebody reads the slot. Says what goes with it (events not relayed are never
-// relayed afterwards) and what stays: a slot that is left behind keeps WAL until the disk is full.
+// Refuses while somebody reads the slot, and while events are unsent unless their loss is accepted.
+// Says what goes and what stays: a slot that is left behind keeps WAL until the disk is full.
 // Tables stay unless they are asked for; a dead-letter table that holds letters stays in any case.
 // So does whatever another reader of the database may use (sharing/other_users.h).
 // Blocks; a command of its own. Errors: configuration, with what to do first.

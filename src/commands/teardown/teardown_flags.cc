@@ -21,12 +21,13 @@ void add_teardown(CLI::App& app, CommandLine& line) {
                      "also drop the outbox tables, and the dead-letter table if it is empty");
   teardown->add_flag("--yes", flags.yes, "do not ask for confirmation");
   teardown->add_flag("--accept-loss", flags.accept_loss,
-                     "give up the unsent rows that a lost slot has skipped");
+                     "give up the events that wait in the slot, or that it has skipped");
   line.add_example(*teardown, "Drop the slot and the publication, but keep the tables.",
                    "teardown -c outrider.yaml --dsn 'host=db.internal dbname=shop user=postgres'");
   teardown->footer(
       "Run this when you stop using Outrider: an unused slot retains WAL until the disk is full.\n"
-      "Events that have not been published when the slot is dropped will not be published.\n");
+      "It refuses while events are unsent, so drain the pipeline first: outrider run "
+      "--until-idle.\n");
   teardown->callback([&line, &flags] {
     line.flags.connector.needs_kafka = false;
     line.code = reported(teardown_command(request_of(line.flags), flags));

@@ -38,7 +38,8 @@ class TableRecovery {
     Lsn receipts_position;
   };
   /// Asks the server, and returns nothing until it has answered. Valid in state `asking`.
-  virtual Result<std::optional<Forecast>> forecast(Now now) = 0;
+  /// `gap_from` is the epoch if it is not known.
+  virtual Result<std::optional<Forecast>> forecast(WallTime gap_from, Now now) = 0;
 
   /// Creates the missing slot like the lost one, and without a snapshot. Valid in state `asking`.
   virtual void replace_slot() = 0;

@@ -25,8 +25,9 @@ class RecoveryRule {
   RecoveryRule(const SlotPolicy& policy, bool exactly_once)
       : policy_(policy), exactly_once_(exactly_once) {}
 
-  /// Fails with what the creation of the missing slot waits for. A slot that nobody reads would
-  /// only fill the disk. `defers`: another relay may have held the lost slot.
+  /// Fails with what the creation of the missing slot waits for. A slot that nobody reads could
+  /// fill the disk, so meanwhile only a replacement, with its limits, makes one. `defers`: another
+  /// relay may have held the lost slot.
   Result<> may_replace_slot(const Trouble& sink, bool has_in_flight, bool defers, MonoTime now);
 
   /// What is known at the first stream of the tenure, or of that before there is a new slot.

@@ -789,7 +789,11 @@ void Relay::wind_up(Now now) {
   counters_.acknowledged += *settled;
   settle(now);
   tenure_->handshake.save_receipts(SaveMode::exact);
-  if (!tenure_->ends_at) tenure_->ends_at = now.mono + kWindUpPatience;
+  // The records in flight may be the only copy of deleted rows, so they outlast an outage.
+  const Trouble trouble = sink_.trouble();
+  if (!tenure_->ends_at || (trouble && is_outage(*trouble))) {
+    tenure_->ends_at = now.mono + kWindUpPatience;
+  }
   const bool awaits_sink =
       tenure_->tracker.in_flight(AckTracker::Place::sink) > 0 && now.mono < *tenure_->ends_at;
   if (!awaits_sink && !receipts().has_unwritten()) end_tenure(TenureEnd::recovery, now);
@@ -874,7 +878,7 @@ void Relay::lose_source(Error error, Now now) {
   if (error.kind == ErrorKind::configuration) {
     source_relapses_.add(now.mono);
     delay = std::max(delay, source_relapses_.next_delay());
-  } else if (ports_.replacement != nullptr && ports_.table_recovery == nullptr &&
+  } else if (ports_.replacement != nullptr && !tenure_->handshake.delays_new_slot() &&
              tenure_->handshake.ever_streamed() &&
              (error.cause == ErrorCause::unreachable || error.code.empty())) {
     delay = std::min(delay, std::max(kPromotionPollInterval, options_.reconnect_first));

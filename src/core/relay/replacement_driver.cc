@@ -43,7 +43,7 @@ bool ReplacementDriver::has_waited(MonoTime now) {
 bool ReplacementDriver::drive_start(const StreamHandshake& handshake, Now now) {
   SlotReplacement* const replacement = ports_.replacement;
   if (replacement == nullptr) return false;
-  if (!handshake.awaits_checkpoint_of_missing_slot()) {
+  if (!handshake.delays_new_slot()) {
     begins_at_.reset();
     has_begun_at_start_ = false;
   } else if (!has_begun_at_start_ && has_waited(now.mono)) {

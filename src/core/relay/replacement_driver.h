@@ -20,7 +20,9 @@ class ReplacementDriver {
 
   explicit ReplacementDriver(const RelayPorts& ports) : ports_(ports) {}
 
-  /// For a relay that is not stopping. Returns true if its source must look for the slot again.
+  /// For a relay that is not stopping. Even one that will send the missed rows must not wait for
+  /// its sink, since an application may delete them at once. Returns true if the source must look
+  /// for the slot again.
   bool drive_start(const StreamHandshake& handshake, Now now);
   /// For a relay that stops with `error`, to which the new slot is added. `may_reload` is false
   /// while loading the checkpoint would abort records that can still be committed.

@@ -24,7 +24,7 @@ struct SlotPolicy {
   SinkKind sink = kDefaultSink;  ///< Only for the words of a message.
   /// The checkpoints are in the source's own cluster, so a failover may lose the newest ones.
   bool checkpoints_fail_over = false;
-  bool recovers = false;  ///< delivery.on_missed_rows is `send`.
+  bool recovers = false;  ///< The settings let the relay send missed rows by itself.
   /// The relay that last held the slot has reconnected within this time, if it still runs.
   std::chrono::milliseconds reconnect_time{4'000};
   bool takes_snapshot = false;  ///< A slot that the relay makes gets one (source.snapshot).

@@ -114,10 +114,9 @@ Result<SlotVerdict> StreamHandshake::judge_creation(
   return SlotVerdict{false, {std::move(warning)}};
 }
 
-bool StreamHandshake::awaits_checkpoint_of_missing_slot() const {
-  return state_ == State::slot_missing && !ports_.checkpoints.is_open() &&
-         ports_.source.state() == SourceState::asking &&
-         (tables_ == nullptr || !tables_->obstacle().empty());
+bool StreamHandshake::delays_new_slot() const {
+  return new_slot_awaits_sink_ || (state_ == State::slot_missing && !ports_.checkpoints.is_open() &&
+                                   ports_.source.state() == SourceState::asking);
 }
 
 /// The gap is judged when the new slot streams, by whichever relay holds it then.
@@ -127,8 +126,11 @@ Result<> StreamHandshake::replace_slot(Now now) {
     // Without loading the checkpoint, a new process needs that time to notice an outage of Kafka.
     const bool defers = !ever_streamed_ && (has_stood_by_ || exactly_once);
     if (defers) ports_.sink.probe();
-    OUTRIDER_TRY(rule_.may_replace_slot(
-        ports_.sink.trouble(), tracker_.in_flight(AckTracker::Place::sink) > 0, defers, now.mono));
+    const Trouble trouble = ports_.sink.trouble();
+    const Result<> allowed = rule_.may_replace_slot(
+        trouble, tracker_.in_flight(AckTracker::Place::sink) > 0, defers, now.mono);
+    new_slot_awaits_sink_ = !allowed && trouble;
+    OUTRIDER_TRY(allowed);
   }
   // An exactly-once checkpoint has no margin to close, and loading it aborts the records in flight.
   // It is needed only by a new tenure, to tell whether the relay will stop.
@@ -146,7 +148,9 @@ Result<> StreamHandshake::replace_slot(Now now) {
     if (!exactly_once && !record_missing_slot(now)) return {};
   }
   if (may_stop) {
-    OUTRIDER_TRY(const auto forecast, tables_->forecast(now));
+    const std::optional<StoredPosition> known = stored ? stored : known_position();
+    OUTRIDER_TRY(const auto forecast,
+                 tables_->forecast(known ? slot_->delivered_until(*known) : WallTime(), now));
     if (!forecast) return {};
     StreamStart start;
     start.server_wal_end = slot_->wal_end();
@@ -241,7 +245,7 @@ bool StreamHandshake::is_superseded() const {
 void StreamHandshake::stream_started(const StreamStart& start, Now now) {
   OUTRIDER_CHECK(!link_up(), "a stream starts once");
   const SlotIdentity& identity = ports_.source.identity();
-  slot_missed_before_ = false;
+  slot_missed_before_ = new_slot_awaits_sink_ = false;
   start_ = start;
   slot_at_start_ = start.slot_confirmed_lsn;
   joined_ = false;

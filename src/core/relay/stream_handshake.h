@@ -62,8 +62,8 @@ class StreamHandshake {
   void record_gap(Now now);
   /// This relay's own position, or else the checkpoint if it is loaded.
   std::optional<StoredPosition> known_position() const;
-  /// True while nothing can be done about a missing slot whose rows no recovery would send.
-  bool awaits_checkpoint_of_missing_slot() const;
+  /// True while the slot is missing, and the handshake waits for the checkpoint or for the sink.
+  bool delays_new_slot() const;
   /// Adds to the error of a lost slot since when rows may be missing, if that is known by now.
   void add_gap_time(Error& error) const;
 
@@ -165,6 +165,7 @@ class StreamHandshake {
   bool is_preloaded_ = false;
   bool has_asked_for_hold_ = false;
   bool has_stood_by_ = false;
+  bool new_slot_awaits_sink_ = false;
   bool has_new_slot_ = false;  ///< This tenure has made a slot that replaces none by a recovery.
   std::uint64_t tenure_ = 0;   ///< The store's number at the first stream.
   /// True if the checkpoint has been loaded but not applied yet.

@@ -28,7 +28,8 @@ Gap merged_gap(const Gap& earlier, const Gap& later) {
           .until = std::max(earlier.until, later.until),
           .found_at = std::min(earlier.found_at, later.found_at),
           .cause = keeps_cause ? earlier.cause : std::string(kSeveral) + earlier.cause,
-          .rows_may_be_gone = earlier.rows_may_be_gone || later.rows_may_be_gone};
+          .rows_may_be_gone = earlier.rows_may_be_gone || later.rows_may_be_gone,
+          .is_only_reported = earlier.is_only_reported || later.is_only_reported};
 }
 
 const Gap* GapBook::find(std::int64_t number) const {
@@ -36,7 +37,19 @@ const Gap* GapBook::find(std::int64_t number) const {
   return found == gaps_.end() ? nullptr : &*found;
 }
 
+std::optional<WallTime> GapBook::held_until(const std::string& table) const {
+  std::optional<WallTime> until;
+  for (const Gap& gap : gaps_) {
+    const bool is_held = gap.is_only_reported && policy_ == OnMissedRows::automatic;
+    if (is_held && (gap.table.empty() || gap.table == table)) {
+      until = std::max(until.value_or(gap.until), gap.until);
+    }
+  }
+  return until;
+}
+
 void GapBook::open(Gap gap) {
+  gap.is_only_reported |= policy_ == OnMissedRows::report;
   const auto overlaps = [&gap](const Gap& other) {
     return is_possible_gap(gap) && is_possible_gap(other) && other.table == gap.table &&
            other.from < gap.until && gap.from < other.until;

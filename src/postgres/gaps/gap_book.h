@@ -6,11 +6,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/clock.h"
+#include "config/config.h"
 
 namespace outrider {
 
@@ -35,6 +37,9 @@ struct Gap {
   bool rows_may_be_gone = false;
   /// An operator has accepted these missing rows. The gap ends once the receipts record that.
   bool is_accepted = false;
+  /// It was opened under `report`, or by a release whose default that was. Its rows may be unsent
+  /// on purpose, so the default leaves them to a person.
+  bool is_only_reported = false;
 
   bool operator==(const Gap&) const = default;
 };
@@ -67,6 +72,10 @@ class GapBook {
   /// Closes the gap for an operator, or leaves that to the reconciliation if rows are missing.
   void accept(std::int64_t number);
 
+  void set_policy(OnMissedRows policy) { policy_ = policy; }
+  /// Up to when the table's missed rows wait for a person, although the relay sends later ones.
+  std::optional<WallTime> held_until(const std::string& table) const;
+
   /// True while a reconciliation runs, which records and closes the accepted gaps of missing rows.
   void set_reconciled(bool on) { is_reconciled_ = on; }
   bool is_reconciled() const { return is_reconciled_; }
@@ -91,6 +100,7 @@ class GapBook {
 
   std::vector<Gap> gaps_;
   std::int64_t last_number_ = 0;
+  OnMissedRows policy_ = OnMissedRows::automatic;
   bool is_reconciled_ = false;
   std::uint64_t revision_ = 0;
   std::uint64_t stored_revision_ = 0;

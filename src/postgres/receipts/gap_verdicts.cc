@@ -17,15 +17,9 @@ namespace {
 constexpr Second kLastShownSecond = 253'402'300'799;
 /// So many receipts on each side of a gap's beginning are searched for deleted rows.
 constexpr int kEvidenceReceipts = 100;
-/// A time without a zone, or that of a long transaction, lies at most so far from the clock.
-constexpr Second kDay = 86'400;
 
 WallTime shown_time(Second second) {
   return WallTime(std::chrono::seconds(std::clamp<Second>(second, 0, kLastShownSecond)));
-}
-
-Second second_of(WallTime time) {
-  return std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
 }
 
 bool is_provable(const Gap& gap) {
@@ -67,12 +61,12 @@ std::string deleted_rows_sql(const TableReceipts& table, const Gap& gap) {
         fmt::arg("comparison", comparison), fmt::arg("from", from),
         fmt::arg("direction", direction), fmt::arg("limit", kEvidenceReceipts));
   };
-  const std::string late =
-      fmt::format("r.second >= {} AND r.written_at >= {}", from - kDay, instant_sql(gap.from));
+  // A time without a zone, or that of a long transaction, lies at most a day from the clock.
+  const std::string late = fmt::format("r.second >= {} AND r.written_at >= {}",
+                                       from - kDayInSeconds, instant_sql(gap.from));
   return fmt::format(
       R"(WITH near AS MATERIALIZED ({before} UNION ALL {after})
-SELECT EXISTS (SELECT FROM near) AS has_receipts,
-  EXISTS (
+SELECT EXISTS (
     SELECT pg_catalog.unnest(hashes)
     FROM near
     WHERE second > coalesce(
@@ -141,9 +135,12 @@ void GapVerdicts::begin_round(std::int64_t oldest_xid, std::int64_t next_xid) {
   }
 }
 
-bool GapVerdicts::awaits_census(const std::string& table) const {
-  return std::ranges::any_of(proofs_,
-                             [&table](const auto& each) { return each.second.counts(table); });
+std::optional<WallTime> GapVerdicts::census_since(const std::string& table) const {
+  std::optional<WallTime> since;
+  for (const auto& [number, proof] : proofs_) {
+    if (proof.counts(table)) since = std::min(since.value_or(proof.gap.from), proof.gap.from);
+  }
+  return since;
 }
 
 // The book is asked, because a gap has no proof until the next round begins.
@@ -162,6 +159,19 @@ void GapVerdicts::take_census(const std::string& table, const TableCensus& censu
     (proof.writers_ended ? proof.counted : proof.counted_early).insert(table);
     if (!doubt.empty()) keep_open(number, doubt);
   }
+  if (std::optional<Gap> gap = census.belated_gap()) reopen(std::move(*gap));
+}
+
+// Each census finds the gap again until the next point is stored.
+void GapVerdicts::reopen(Gap gap) {
+  const auto covers = [&gap](const Gap& known) {
+    return known.kind == Gap::Kind::possible && known.rows_may_be_gone &&
+           (known.table.empty() || known.table == gap.table) && known.from <= gap.until &&
+           known.until >= gap.from;
+  };
+  if (std::ranges::any_of(book_.gaps(), covers)) return;
+  note_(gap_alarm(gap, "events may be missing: " + gap.cause, "see \"outrider gaps list\""));
+  book_.open(std::move(gap));
 }
 
 void GapVerdicts::keep_open(std::int64_t number, const std::string& doubt) {
@@ -184,6 +194,7 @@ void GapVerdicts::prepare(TableSweep::Order& order) const {
       order.reported = reported_.at(gap->number);
     }
   }
+  order.holds_missing = book_.held_until(table).has_value();
   for (const auto& [number, proof] : proofs_) {
     if (!proof.needs(table)) continue;
     order.keeps_receipts = true;
@@ -257,7 +268,7 @@ void GapVerdicts::take_evidence(const std::string& table, std::int64_t number,
   if (std::optional<Gap> gap = find(number); gap && is("has_deleted")) {
     gap->rows_may_be_gone = true;
     book_.update(*gap);
-  } else if (is("has_receipts") && !is("has_earlier")) {
+  } else if (!is("has_earlier")) {
     proof->second.complete.insert(table);
   }
 }

@@ -35,8 +35,9 @@ class GapVerdicts {
   void forget() { proofs_.clear(); }
 
   std::optional<Gap> missing_in(const std::string& table) const;
-  /// Whether a gap is due to be judged by what has changed in this table since its verified point.
-  bool awaits_census(const std::string& table) const;
+  /// The beginning of the gaps that are due to be judged by what has changed in this table since
+  /// its verified point; nothing if there is none.
+  std::optional<WallTime> census_since(const std::string& table) const;
   /// Whether that point must stay, because a gap's last census is still to come.
   bool needs_point(const std::string& table) const;
   void take_census(const std::string& table, const TableCensus& census);
@@ -74,6 +75,7 @@ class GapVerdicts {
   std::optional<Gap> find(std::int64_t number) const;
   /// Notes why rows of this gap may be gone, so that only an operator can close it.
   void keep_open(std::int64_t number, const std::string& doubt);
+  void reopen(Gap gap);
   void take_repair(Gap gap, std::int64_t repaired);
 
   GapBook& book_;

@@ -5,12 +5,14 @@
 // which give a key the same text as in the stream. Pure. Rules: docs/internals/design/receipts.md.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/clock.h"
 #include "config/config.h"
 #include "core/route/event_filter.h"
 
@@ -21,6 +23,12 @@ using Second = std::int64_t;
 /// The second of a row whose time is NULL or infinite. It is below every real one.
 inline constexpr Second kUndated = -1'000'000'000'000;
 inline constexpr Second kEndOfTime = 10'000'000'000'000;
+
+inline constexpr Second kDayInSeconds = 86'400;
+
+inline Second second_of(WallTime time) {
+  return std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
+}
 
 /// So far the floor trails the newest receipts, and by such steps it follows them.
 inline constexpr Second kFloorTrail = 600;

@@ -8,8 +8,7 @@
 namespace outrider {
 namespace {
 
-constexpr Second kExpiryDay = 86'400;
-constexpr Second kExpiryAge = 7 * kExpiryDay;
+constexpr Second kExpiryAge = 7 * kDayInSeconds;
 /// A sweep leaves the floor less than a day behind all but the last few receipts.
 constexpr int kUnsweptReceiptsMin = 10;
 /// New receipts wait for these statements, so the tables share this number of deleted rows.
@@ -42,7 +41,7 @@ WHERE {registered} AND e.second IS NOT NULL;
                                    kSentKinds, table.floor_second)),
       fmt::arg("registered", receipts.own_sql("t")), fmt::arg("age", kExpiryAge),
       fmt::arg("now", receipt_second_sql("pg_catalog.now()")), fmt::arg("rows", rows),
-      fmt::arg("oid", table.oid), fmt::arg("unswept", table.floor_second + kExpiryDay),
+      fmt::arg("oid", table.oid), fmt::arg("unswept", table.floor_second + kDayInSeconds),
       fmt::arg("few", kUnsweptReceiptsMin));
 }
 

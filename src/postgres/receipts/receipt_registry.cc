@@ -240,6 +240,14 @@ bool wants_receipts(const PipelineConfig& config) {
   return config.delivery.receipts != Receipts::off && !receipts_obstacle(config);
 }
 
+bool sends_missed_rows(const PipelineConfig& config) {
+  const DeliveryConfig& delivery = config.delivery;
+  if (!wants_receipts(config) || delivery.on_missed_rows == OnMissedRows::report) return false;
+  return insists_on_recovery(config) ||
+         (delivery.on_slot_lost != OnSlotLost::stop && config.outbox.messages.prefixes.empty() &&
+          config.source.snapshot != SnapshotMode::only);
+}
+
 std::string receipts_installed_sql(bool readable) {
   return fmt::format(
       "(SELECT pg_catalog.count(*) = 3 "

@@ -27,6 +27,12 @@ Result<> check_receipts_option(const PipelineConfig& config);
 Error receipts_unavailable(bool on_standby);
 /// Whether the pipeline uses receipts where the database has them.
 bool wants_receipts(const PipelineConfig& config);
+/// Whether the settings let the relay send the rows that lack a receipt by itself.
+bool sends_missed_rows(const PipelineConfig& config);
+/// Whether the user has asked for that. Only then is it a fault that no recovery is possible.
+inline bool insists_on_recovery(const PipelineConfig& config) {
+  return config.delivery.on_missed_rows == OnMissedRows::send;
+}
 
 /// A boolean expression: the three tables of sql/receipts.sql exist, and with `readable` the
 /// session's role may read them. It needs no right.

@@ -189,8 +189,7 @@ Result<> ReceiptTable::on_loaded(const QueryResult& rows) {
     if (!rows.value(0, "system_id") && position > slot_->server_wal_end) position = Lsn();
   }
   // Rows whose receipts were lost may be reported, but must not be sent again.
-  use_.anew =
-      config_.delivery.on_missed_rows == OnMissedRows::send && !rows.is_true(0, "has_marker");
+  use_.anew = sends_missed_rows(config_) && !rows.is_true(0, "has_marker");
   use_.step = slot_ != nullptr ? Step::loaded : Step::list;
   if (slot_ == nullptr) directory_.begin_refresh(TableDirectory::Refresh::read_only);
   return {};

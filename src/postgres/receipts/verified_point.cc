@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/parse_number.h"
+#include "postgres/client/sql_text.h"
 
 namespace outrider {
 namespace {
@@ -29,7 +30,15 @@ std::string VerifiedPoint::encode() const {
   for (const auto& [second, rows] : gone) {
     json.open_array().number(second).number(rows.count).boolean(rows.left_at_once).close_array();
   }
-  return json.close_array().close_object().json();
+  json.close_array().name("key_files").open_array();
+  for (const std::int64_t file : key_files) json.number(file);
+  json.close_array().name("gone_were_old").boolean(gone_were_old);
+  json.name("rows_have_stayed").boolean(rows_have_stayed).name("left_at_once").number(left_at_once);
+  json.name("reset_us").number(deletes.reset_us).name("deleted").number(deletes.deleted);
+  json.name("explained").number(deletes.explained).name("front").number(deletes.front);
+  json.name("front_moved_at").number(deletes.front_moved_at);
+  json.name("recheck_from").number(recheck.from).name("recheck_until").number(recheck.until);
+  return json.close_object().json();
 }
 
 std::optional<VerifiedPoint> VerifiedPoint::decode(std::string_view text) {
@@ -53,6 +62,16 @@ std::optional<VerifiedPoint> VerifiedPoint::decode(std::string_view text) {
     if (facts.size() != 3) return std::nullopt;
     point.gone[point_number(facts[0])] = {point_number(facts[1]), facts[2].is_true()};
   }
+  for (const JsonDom& each : json["key_files"].elements()) {
+    point.key_files.push_back(point_number(each));
+  }
+  point.gone_were_old = json["gone_were_old"].is_true();
+  point.rows_have_stayed = json["rows_have_stayed"].is_true();
+  point.left_at_once = point_number(json["left_at_once"]);
+  point.deletes = {point_number(json["reset_us"]), point_number(json["deleted"]),
+                   point_number(json["explained"]), point_number(json["front"]),
+                   point_number(json["front_moved_at"])};
+  point.recheck = {point_number(json["recheck_from"]), point_number(json["recheck_until"])};
   return point;
 }
 
@@ -62,6 +81,9 @@ std::string present_point_sql(std::string_view oid, std::string_view time) {
       R"(pg_catalog.jsonb_build_object('format', {format},
   'catalog', 'outrider.receipt_tables'::pg_catalog.regclass::pg_catalog.oid::bigint,
   'xid', pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot()),
+  'reset_us', {reset}, 'deleted', {deleted},
+  'key_files', ARRAY(SELECT relfilenode::bigint FROM pg_catalog.pg_class
+    WHERE oid = ANY ({keys}) AND relfilenode <> oid ORDER BY 1),
   'storage', (WITH RECURSIVE tree(relid) AS (
       SELECT {oid}::pg_catalog.oid
       UNION SELECT pg_catalog.unnest(ARRAY(
@@ -79,8 +101,38 @@ std::string present_point_sql(std::string_view oid, std::string_view time) {
       oid::pg_catalog.regclass::text) ORDER BY oid)
     FROM pg_catalog.pg_class WHERE relkind = 'r' AND oid = ANY (ARRAY(SELECT relid FROM tree)))))",
       fmt::arg("format", kPointFormat), fmt::arg("oid", oid), fmt::arg("time", time),
-      fmt::arg("trail", kFloorTrail), fmt::arg("zone", kZoneBehindMax),
-      fmt::arg("zoneless", static_cast<unsigned>(kTimestampOid)));
+      fmt::arg("reset", kCountResetSql), fmt::arg("deleted", deleted_count_sql(oid)),
+      fmt::arg("keys", key_indexes_sql(oid)), fmt::arg("trail", kFloorTrail),
+      fmt::arg("zone", kZoneBehindMax), fmt::arg("zoneless", static_cast<unsigned>(kTimestampOid)));
+}
+
+std::string key_indexes_sql(std::string_view oid) {
+  return fmt::format(
+      "ARRAY(SELECT indexrelid FROM pg_catalog.pg_index WHERE indisprimary AND indrelid = ANY "
+      "({}))",
+      table_tree_sql(oid));
+}
+
+std::string deleted_count_sql(std::string_view oid) {
+  return fmt::format(
+      "(SELECT pg_catalog.sum(pg_catalog.pg_stat_get_tuples_deleted(member))::bigint "
+      "FROM pg_catalog.unnest({}) member)",
+      table_tree_sql(oid));
+}
+
+// A recheck that is still pending keeps its beginning.
+std::string order_recheck_sql(const std::string& slot, const std::vector<std::string>& tables,
+                              WallTime gap_from) {
+  return fmt::format(
+      R"(UPDATE outrider.receipt_tables
+SET definition = definition::jsonb || pg_catalog.jsonb_build_object(
+  'recheck_from', coalesce(nullif((definition::jsonb ->> 'recheck_from')::bigint, 0), {from}),
+  'recheck_until', {now})
+WHERE slot = {slot} AND outbox = ANY ({tables}::text[]))",
+      fmt::arg("from", second_of(gap_from)),
+      fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
+      fmt::arg("slot", quote_literal(slot + kPointSuffix)),
+      fmt::arg("tables", array_literal(tables)));
 }
 
 }  // namespace outrider

@@ -141,7 +141,8 @@ bool Reconciler::has_news(MonoTime now) const {
     return state.audited_activity.value_or(activity) != activity && now >= state.audit_at;
   };
   const auto may_end = [](const Gap& gap) { return gap.is_accepted || !gap.rows_may_be_gone; };
-  return seen_activity_ != activity || std::ranges::any_of(source_.gaps().gaps(), may_end) ||
+  return seen_activity_ != activity || owes_recheck_ ||
+         std::ranges::any_of(source_.gaps().gaps(), may_end) ||
          std::ranges::any_of(tables_, owes_audit);
 }
 
@@ -178,6 +179,7 @@ void Reconciler::begin_round() {
   round_->number = ++rounds_begun_;
   round_->audits = requested_audit_ > rounds_ended_;
   seen_activity_ = store_.server_activity();
+  owes_recheck_ = false;
   store_.refresh();
 }
 
@@ -281,8 +283,8 @@ TableSweep::Order Reconciler::order_for(const Table& table, MonoTime now) {
   if (!table.is_audit_due && now >= state.audit_at) state.audit_at = now + kStoredAuditRestMin;
   order.is_audit = round_->audits || now >= state.audit_at;
   verdicts_.prepare(order);
-  order.awaits_recovery =
-      late_rows_ != nullptr && table.is_sortable && late_rows_->takes(table.outbox, now);
+  order.awaits_recovery = late_rows_ != nullptr && table.is_sortable && !order.holds_missing &&
+                          late_rows_->takes(table.outbox, now);
   return order;
 }
 
@@ -294,21 +296,28 @@ Result<> Reconciler::begin_table(const Table& table, Now now) {
   round_->evidence_for = 0;
   round_->busy = {};
   round_->census.reset();
-  const bool after_gap = verdicts_.awaits_census(table.outbox);
-  if (!after_gap && !order.is_audit && state.counted_activity == table.activity) {
+  const std::optional<WallTime> gap_from = verdicts_.census_since(table.outbox);
+  const Recheck recheck = VerifiedPoint::decode(table.point).value_or(VerifiedPoint()).recheck;
+  if (recheck.is_pending()) {
+    // The counters move without a transaction, and the receipts of purged rows explain them.
+    owes_recheck_ = order.keeps_receipts = true;
+  }
+  const bool is_due = recheck.is_due(second_of(now.wall + source_.clock_ahead()));
+  if (!gap_from && !is_due && !order.is_audit && state.counted_activity == table.activity) {
     order.is_small = state.is_small;
     round_->sweep.emplace(std::move(order));
     return {};
   }
   round_->point = table.point;
   round_->activity = table.activity;
-  TableCensus& census = round_->census.emplace(order.table, table.point, after_gap);
+  TableCensus& census = round_->census.emplace(order.table, table.point, gap_from.has_value(),
+                                               gap_from.value_or(WallTime()));
   return send(census.statement(), now,
               [this, &census, order](const QueryResult& rows, Now) mutable {
                 census.take(rows);
                 verdicts_.take_census(round_->table, census);
                 order.gone_from = census.newly_gone_from().value_or(kEndOfTime);
-                order.holds_missing = census.is_new_table();
+                order.holds_missing |= census.is_new_table();
                 order.awaits_recovery &= !order.holds_missing;
                 round_->sweep.emplace(std::move(order));
               });

@@ -129,6 +129,7 @@ class Reconciler {
   MonoTime next_round_{};
   std::optional<std::uint64_t> seen_activity_;  ///< Nothing if the last round left work undone.
   std::uint64_t seen_gaps_ = 0;                 ///< The revision of the gaps after the last round.
+  bool owes_recheck_ = false;  ///< The last round has met a table whose counters are still awaited.
   std::uint64_t rounds_begun_ = 0;
   std::uint64_t rounds_ended_ = 0;
   std::uint64_t requested_round_ = 0;

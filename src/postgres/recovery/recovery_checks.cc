@@ -35,21 +35,24 @@ RETURNING outbox, floor_second)",
 
 }  // namespace
 
-RecoveryChecks::RecoveryChecks(EventLoop& loop, const SourceConfig& source, const DsnProvider& dsn,
-                               NoteSink note, const TableDirectory& directory,
-                               LateRows::Tables late, const RecoveryProgress& progress,
-                               const Connector& connector)
-    : runner_(loop, SideConnection::Purpose::recovery, source, dsn, connector),
+RecoveryChecks::RecoveryChecks(EventLoop& loop, const PipelineConfig& config,
+                               const DsnProvider& dsn, NoteSink note,
+                               const TableDirectory& directory, LateRows::Tables late,
+                               const RecoveryProgress& progress, const Connector& connector)
+    : runner_(loop, SideConnection::Purpose::recovery, config.source, dsn, connector),
       note_(std::move(note)),
       late_(std::move(late)),
-      floors_sql_(fix_floors_sql(source.slot, progress)) {
+      floors_sql_(fix_floors_sql(config.source.slot, progress)),
+      progress_(progress),
+      insists_(insists_on_recovery(config)) {
   if (progress.gap_from.is_valid()) doubts_ = directory.dropped_since(progress.delivered_until);
   for (const auto& [name, table] : directory.tables()) {
     const std::optional<TableReceipts> receipts = table.receipts();
     if (!receipts || table.is_absent || !table.renamed_from.empty() || !table.is_sortable) continue;
     if (is_for_late_rows() && !late_.contains(name)) continue;
     tables_.push_back(*receipts);
-    censuses_.emplace_back(*receipts, table.point, progress.gap_from.is_valid());
+    censuses_.emplace_back(*receipts, table.point, progress.gap_from.is_valid(),
+                           progress.delivered_until);
   }
 }
 
@@ -66,6 +69,15 @@ void RecoveryChecks::vouch_for(const std::map<std::string, std::string>& doubts)
   }
 }
 
+void RecoveryChecks::hold_back(const GapBook& book) {
+  for (const TableReceipts& table : tables_) {
+    if (const std::optional<WallTime> until = book.held_until(table.outbox)) {
+      held_floors_[table.outbox] =
+          second_of(*until) + 1 + (table.definition.lacks_zone() ? kZoneAheadMax : 0);
+    }
+  }
+}
+
 Result<> RecoveryChecks::drive(Now now) {
   if (!is_done()) OUTRIDER_TRY(runner_.drive(now));
   if (is_done()) runner_.close();
@@ -73,6 +85,10 @@ Result<> RecoveryChecks::drive(Now now) {
   if (step_ == Step::floors) return send(floors_sql_, now, &RecoveryChecks::take_floors);
   if (step_ == Step::writers) {
     return send(open_writers_sql(tables_), now, &RecoveryChecks::take_writers);
+  }
+  if (step_ == Step::recheck) {
+    return send(order_recheck_sql(tables_.front().slot, undoubted_, progress_.delivered_until), now,
+                &RecoveryChecks::take_recheck);
   }
   return send(censuses_[checked_].statement(), now, &RecoveryChecks::take_census);
 }
@@ -88,7 +104,8 @@ void RecoveryChecks::snapshot_is_taken() {
 
 Second RecoveryChecks::floor_of(const std::string& table) const {
   const auto found = floors_.find(table);
-  return found != floors_.end() ? found->second : kEndOfTime;
+  if (found == floors_.end()) return kEndOfTime;
+  return std::max(found->second, held_floors_.contains(table) ? held_floors_.at(table) : kUndated);
 }
 
 Result<> RecoveryChecks::send(const std::string& sql, Now now,
@@ -144,13 +161,19 @@ void RecoveryChecks::take_writers(const QueryResult& rows, Now now) {
 void RecoveryChecks::take_census(const QueryResult& rows, Now /*now*/) {
   TableCensus& census = censuses_[checked_];
   census.take(rows);
-  if (!vouched_.contains(tables_[checked_].outbox) || !census.has_marker()) {
-    objection_ = census.objection();
-  }
+  const std::string& table = tables_[checked_].outbox;
+  if (!vouched_.contains(table) || !census.has_marker()) objection_ = census.obstacle(insists_);
   if (const std::string doubt = census.doubt(); !doubt.empty()) {
-    doubts_[tables_[checked_].outbox] = "the slot was lost or moved, and " + doubt;
+    doubts_[table] = "the slot was lost or moved, and " + doubt;
   }
-  if (++checked_ == tables_.size() || !objection_.empty()) step_ = Step::done;
+  if (progress_.gap_from.is_valid() && !doubts_.contains(table)) undoubted_.push_back(table);
+  if (!objection_.empty()) {
+    step_ = Step::done;
+  } else if (++checked_ == tables_.size()) {
+    step_ = undoubted_.empty() ? Step::done : Step::recheck;
+  }
 }
+
+void RecoveryChecks::take_recheck(const QueryResult& /*rows*/, Now /*now*/) { step_ = Step::done; }
 
 }  // namespace outrider

@@ -56,7 +56,7 @@ void RecoveryForecast::take(const QueryResult& rows) {
   } else {
     TableCensus& census = censuses_[counted_++];
     census.take(rows);
-    obstacle_ = census.objection();
+    obstacle_ = census.obstacle(insists_on_recovery(config_));
   }
   const bool has_counted_all = step_ == Step::census && counted_ == censuses_.size();
   if (!obstacle_.empty() || has_counted_all) step_ = Step::done;
@@ -82,7 +82,7 @@ std::string RecoveryForecast::take_registry(const std::vector<RegisteredTable>& 
     // Without its transaction, the point spares the search for backdated rows, which stop nothing.
     VerifiedPoint point = VerifiedPoint::decode(entry.point).value_or(VerifiedPoint());
     point.xid = 0;
-    censuses_.emplace_back(*receipts, point.encode(), true);
+    censuses_.emplace_back(*receipts, point.encode(), true, gap_from_);
   }
   return {};
 }

@@ -20,7 +20,8 @@ namespace outrider {
 class RecoveryForecast {
  public:
   /// `config` has passed with_native_columns().
-  explicit RecoveryForecast(PipelineConfig config) : config_(std::move(config)) {}
+  RecoveryForecast(PipelineConfig config, WallTime gap_from)
+      : config_(std::move(config)), gap_from_(gap_from) {}
 
   bool is_done() const { return step_ == Step::done; }
   std::string statement() const;
@@ -40,6 +41,7 @@ class RecoveryForecast {
   std::string take_registry(const std::vector<RegisteredTable>& registered);
 
   PipelineConfig config_;
+  WallTime gap_from_;
   Step step_ = Step::position;
   LostSlot stored_;
   bool begins_anew_ = false;

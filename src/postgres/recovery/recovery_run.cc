@@ -23,7 +23,7 @@ constexpr char kSearchSettings[] =
 RecoveryRun::RecoveryRun(const Parts& parts, RecoveryProgress progress, LateRows::Tables late)
     : parts_(parts),
       progress_(std::move(progress)),
-      checks_(parts.loop, parts.config.source, parts.dsn, parts.note, parts.receipts.directory(),
+      checks_(parts.loop, parts.config, parts.dsn, parts.note, parts.receipts.directory(),
               std::move(late), progress_),
       rows_(make_reader(), parts.note, parts.config.sink()) {}
 

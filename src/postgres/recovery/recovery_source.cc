@@ -21,8 +21,9 @@ constexpr std::chrono::seconds kRecoveryNoteInterval{5};
 }  // namespace
 
 struct RecoverySource::Inquiry {
-  Inquiry(EventLoop& loop, const PipelineConfig& config, const DsnProvider& dsn)
-      : runner(loop, SideConnection::Purpose::recovery, config.source, dsn), forecast(config) {}
+  Inquiry(EventLoop& loop, const PipelineConfig& config, const DsnProvider& dsn, WallTime gap_from)
+      : runner(loop, SideConnection::Purpose::recovery, config.source, dsn),
+        forecast(config, gap_from) {}
 
   SideConnection runner;
   RecoveryForecast forecast;
@@ -59,8 +60,9 @@ std::string RecoverySource::obstacle() const {
   return {};
 }
 
-Result<std::optional<TableRecovery::Forecast>> RecoverySource::forecast(Now now) {
-  if (!inquiry_) inquiry_ = std::make_unique<Inquiry>(loop_, config_, dsn_);
+Result<std::optional<TableRecovery::Forecast>> RecoverySource::forecast(WallTime gap_from,
+                                                                        Now now) {
+  if (!inquiry_) inquiry_ = std::make_unique<Inquiry>(loop_, config_, dsn_, gap_from);
   auto& [runner, asked] = *inquiry_;
   if (!asked.is_done()) OUTRIDER_TRY(runner.drive(now));
   if (asked.is_done()) {
@@ -105,6 +107,7 @@ Result<> RecoverySource::join(std::optional<StoredPosition>& stored, StreamStart
                               Lsn flushed) {
   OUTRIDER_TRY(inner_.join(stored, start, flushed));
   if (!run_) return {};
+  run_->checks().hold_back(wal_.gaps());
   run_->join(stored, start);
   joint_ = run_->until();
   return {};

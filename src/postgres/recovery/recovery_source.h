@@ -98,7 +98,7 @@ class RecoverySource final : public ChangeSource, public SlotHandshake, public T
   void allow_creation() override { slot_.allow_creation(); }
 
   std::string obstacle() const override;
-  Result<std::optional<Forecast>> forecast(Now now) override;
+  Result<std::optional<Forecast>> forecast(WallTime gap_from, Now now) override;
   void replace_slot() override;
   bool asks_for_tenure() const override { return !run_ && late_rows_.asks(); }
   bool has_late_rows() const override { return !late_rows_.due().empty(); }

@@ -190,7 +190,8 @@ Error unfinished_snapshot() {
        "a snapshot of the outbox tables is not finished, and source.snapshot is never: older rows "
        "that it has not reached would not be published",
        "run an interrupted \"outrider change-over --to wal\" again; or set source.snapshot: "
-       "initial, which goes on with it; or give those rows up with \"outrider forget-position\"",
+       "initial, which goes on with it; or give those rows up with \"outrider forget-position "
+       "--accept-loss\"",
        "SNAPSHOT_UNFINISHED"});
 }
 

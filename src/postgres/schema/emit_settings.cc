@@ -219,8 +219,8 @@ Result<> check_rows_may_go(const PipelineConfig& pipeline) {
   if (pipeline.delivery.on_missed_rows == OnMissedRows::send) {
     return fail(ErrorKind::configuration,
                 "delivery.on_missed_rows: send cannot recover a row that outrider.emit() deletes "
-                "at once, so a lost slot could lose events unnoticed",
-                keep + "delivery.on_missed_rows: report");
+                "at once",
+                keep + "delivery.on_missed_rows: auto");
   }
   return {};
 }

@@ -110,7 +110,7 @@ SlotPolicy slot_policy(const PipelineConfig& config) {
           makes_slot(config.source),
           config.sink(),
           has_checkpoints_in_source(config),
-          config.delivery.on_missed_rows == OnMissedRows::send && wants_receipts(config),
+          sends_missed_rows(config),
           milliseconds(config.source.reconnect_max_ms) + std::chrono::seconds(1),
           config.source.snapshot != SnapshotMode::never};
 }
@@ -214,6 +214,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
 /// Returns the source that the core reads.
 Result<ChangeSource*> Pipeline::add_receipts(ChangeSource& source) {
   OUTRIDER_TRY(check_receipts_option(config_));
+  if (source_) source_->gaps().set_policy(config_.delivery.on_missed_rows);
   if (!wants_receipts(config_)) return &source;
   const NoteSink note = observer_->source_notes();
   receipts_ = std::make_shared<ReceiptTable>(loop_, with_native_columns(config_), source_dsn(),

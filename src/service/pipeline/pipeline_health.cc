@@ -385,11 +385,12 @@ std::vector<Error> Pipeline::table_problems() const {
     std::ranges::copy(reconciler_->problems(), std::back_inserter(problems));
   }
   const std::string unsendable = "delivery.on_missed_rows: send cannot recover a lost slot: ";
-  if (writes_receipts() && recovery_) {
+  const bool insists = recovery_ && insists_on_recovery(config_);
+  if (writes_receipts() && insists) {
     for (const Error& obstacle : receipts_->directory().recovery_obstacles()) {
       problems.push_back(prefixed(unsendable, obstacle));
     }
-  } else if (recovery_ && receipts_->state() == ReceiptStore::State::unused) {
+  } else if (insists && receipts_->state() == ReceiptStore::State::unused) {
     problems.push_back({ErrorKind::configuration, unsendable + "the pipeline has no receipts",
                         "events flow; run \"outrider init --apply\" as an administrator, after "
                         "setting cleanup.time_column if the table's time has another name",

@@ -13,6 +13,8 @@ bounds).
 import re
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.rigs.log_messages import PIPELINE_STOPS
@@ -20,6 +22,8 @@ from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_majors import MajorCluster, Standby
 from support.proofs import say, stop_cleanly
 from support.rigs.relay import EXIT_FATAL, Relay, pipeline
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 _MAJOR = 17
 _PHYSICAL = "standby"

@@ -14,6 +14,8 @@ import itertools
 import os
 import random
 
+import pytest
+
 from support.proofs import say
 from support.rigs.failovers import PATIENCE_S, failover_rig, refused_start, reported_gaps
 from support.rigs.matrix_site import KafkaDestination
@@ -21,6 +23,8 @@ from support.rigs.pair import EXIT_FENCED
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.servers.kafka_broker import KafkaBroker, shared_broker
 from support.servers.rabbitmq import RabbitNode
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 Case = collections.namedtuple("Case", "seed sink slot standby relay")
 _SINKS = ("at_least_once", "exactly_once", "rabbitmq")

@@ -10,6 +10,8 @@ from support.rigs.control import forget_position
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK, binary, environment
 from support.servers.elasticmq import CREDENTIALS, SqsDestination
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 TIMEOUT_S = 90
 MUCH_WAL = (
     "SELECT pg_logical_emit_message(true, 'noise', repeat('x', 1048576))"

@@ -21,6 +21,8 @@ from support.servers.postgres_cluster import PostgresCluster
 from support.rigs.relay import EXIT_FATAL, EXIT_OK, ROOT
 from support.rigs.rig import first_appearances
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 PAGE = os.path.join(ROOT, "docs/internals/failure-modes.md")
 LSN = r"[0-9A-F]+/[0-9A-F]+"
 

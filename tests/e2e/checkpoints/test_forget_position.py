@@ -1,9 +1,13 @@
 """outrider forget-position: after a planned move the slot is adopted; never beside a relay."""
 
+import pytest
+
 from support.rigs.control import forget_position
 from support.rigs.field_faults import GUARANTEES, arrive, relayed
 from support.rigs.positions import wait_slot_free
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 
 @GUARANTEES
@@ -32,11 +36,13 @@ def test_nothing_is_forgotten_while_a_relay_reads_the_slot(rig):
     assert r.relay.stop() == EXIT_OK
 
 
-def test_a_database_that_is_away_is_said_and_stops_nothing(rig):
+def test_a_database_that_is_away_may_hide_a_lost_slot(rig):
     r = rig()
     relayed(r)
     r.cluster.stop()
-    done = forget_position(r.relay)
+    refused = forget_position(r.relay)
+    assert refused.returncode == 78 and "--accept-loss" in refused.stderr
+    done = forget_position(r.relay, "--accept-loss")
     assert done.returncode == EXIT_OK and "could not check whether" in done.stderr, done.stderr
     r.cluster.start()
     r.reconnect()

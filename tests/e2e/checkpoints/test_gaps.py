@@ -26,6 +26,8 @@ from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.servers.elasticmq import SqsDestination
 from support.servers.postgres_majors import INSTALLED
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 #: The relay takes a turn of its loop that is 5 s late for a freeze.
 LONG_FREEZE_S = 8
 

@@ -8,6 +8,8 @@ from support.rigs.positions import store_position, stored_position, tenure_of
 from support.rigs.relay import EXIT_FATAL
 from support.rigs.rig import first_appearances
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 
 @pytest.mark.parametrize("newest", ["in_order", "late_write", "same_second"])
 def test_a_turn_that_a_restart_of_the_server_has_hidden_is_no_gap(rig, newest):

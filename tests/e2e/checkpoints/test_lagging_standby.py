@@ -13,6 +13,8 @@ from support.rigs.control import command
 from support.rigs.failovers import PATIENCE_S, failover_rig, reported_gaps
 from support.servers.elasticmq import CREDENTIALS, SqsDestination
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 
 @pytest.fixture
 def pair(elasticmq, monkeypatch):

@@ -18,6 +18,8 @@ from support.rigs.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON
 from support.rigs.rig import merged
 from support.servers.postgres_cluster import PostgresCluster
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 NEW = range(1001, 1011)
 
 

@@ -16,6 +16,8 @@ from support.rigs.recovering import PATIENCE_S, EveryRequest
 from support.rigs.wal_only import EXACTLY_ONCE, NO_RECEIPTS, WalOnly
 from support.servers.webhook_receiver import WebhookReceiver
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 RECREATING = {**ACCEPTING, "source": {"create_slot": True, "plugin": "wal2json"}}
 
 
@@ -78,7 +80,8 @@ def test_in_the_checkpoint_table(victim_postgres):
         lock = "LOCK outrider.checkpoints"
         pool = stack.enter_context(ThreadPoolExecutor())
         with site.open_transaction(lock) as first:
-            teardown = pool.submit(site.run, "teardown", "--yes", "--dsn", site.dsn())
+            flags = ("--yes", "--accept-loss", "--dsn", site.dsn())
+            teardown = pool.submit(site.run, "teardown", *flags)
             wait_queued(1)
             write = pool.submit(victim_postgres.query, f"{lock}; {store}", (relays,), site.name)
             wait_queued(2)

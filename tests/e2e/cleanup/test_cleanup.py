@@ -157,6 +157,7 @@ def test_rows_from_before_the_clean_up_stay_and_are_named(cleaned, setup):
 
 
 @BOTH_WAYS
+@pytest.mark.usefixtures("reporting")
 def test_rows_that_a_lost_slot_took_with_it_stay(cleaned, setup):
     r = cleaned(setup=setup, over={"delivery": {"on_slot_lost": "recreate"}})
     begin(r)

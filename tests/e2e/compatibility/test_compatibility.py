@@ -65,7 +65,7 @@ def test_routes(rig):
 REGISTERED_ONLY = {"outbox_slot_invalidated"}
 #: Served for the other sinks in place of Kafka's.
 SINK_METRICS = "outbox_sink_"
-#: Served under delivery.on_missed_rows: send.
+#: Served by a pipeline that sends missed rows.
 RECOVERY_METRICS = "outbox_recover"
 #: Served with an exporter of spans, whose own tests read them.
 SPAN_METRICS = "outbox_spans_"

@@ -174,6 +174,7 @@ def relay_on_standby(rig, primary, standby):
     return r
 
 
+@pytest.mark.usefixtures("reporting")
 def test_slot_on_a_standby_that_conflicts_with_recovery_is_a_loud_stop(rig, pair):
     """The primary has vacuumed catalogue rows away that the slot still needed."""
     primary, standby = pair
@@ -241,6 +242,7 @@ def test_a_relay_that_saw_its_standby_promoted_can_be_restarted(rig):
 # 18 ---------------------------------------------------------------------------------------------
 
 
+@pytest.mark.usefixtures("reporting")
 def test_18_a_slot_invalidated_for_idling_is_a_loud_stop(rig):
     with MajorCluster(18, settings={"idle_replication_slot_timeout": "1s"}) as cluster:
         r = rig(cluster=cluster).start()

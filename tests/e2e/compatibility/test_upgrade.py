@@ -159,6 +159,7 @@ def test_a_half_finished_snapshot(rig, release, delivery):
     assert len(committed(r)) < 3_010 + 1_000, "the snapshot began anew"
 
 
+@pytest.mark.usefixtures("reporting")
 def test_a_checkpoint_in_the_table(sink_rig, elasticmq, release):
     """The slot that is moved at the end shows that the row is read."""
     r = sink_rig(SqsDestination(elasticmq))

@@ -125,6 +125,7 @@ def test_a_decoderbufs_slot_with_long_transactions_and_a_kill_at_each_wait(forei
     assert "reads slot" in TakeOver(r.relay, "--apply").ends()
 
 
+@pytest.mark.usefixtures("reporting")
 def test_a_quick_return_after_a_take_over_raises_no_doubt(foreign):
     r, reader = foreign()
     prepared(r, reader)
@@ -203,6 +204,7 @@ def test_a_running_relay_hands_its_wal2json_slot_to_pgoutput(rig):
 @pytest.mark.parametrize(
     "left", ["both", "remade", "spare", pytest.param("copied back", marks=pytest.mark.full)]
 )
+@pytest.mark.usefixtures("reporting")
 def test_a_replacement_that_was_cut_short_stops_the_relay_and_is_finished(foreign, left):
     r, reader = foreign()
     prepared(r, reader)

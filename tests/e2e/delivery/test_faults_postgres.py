@@ -215,6 +215,7 @@ def test_database_down_at_start_and_for_a_while_in_mid_run(rig, victim_postgres)
     assert time.monotonic() - begin < 3 * cleanup.TIME_SCALE
 
 
+@pytest.mark.usefixtures("reporting")
 def test_quick_restart_waits_for_the_slot_of_a_frozen_relay(rig):
     """The second waits with a clear line and takes over when the first is gone; the slot and
     the other backend are left alone."""
@@ -237,6 +238,7 @@ def test_quick_restart_waits_for_the_slot_of_a_frozen_relay(rig):
         assert standby.stop() == 0
 
 
+@pytest.mark.usefixtures("reporting")
 def test_standby_evicts_a_frozen_relay_when_told_to(rig):
     """Long before the server itself gives the silent one up; a healthy one is left alone."""
     over = {"source": {"status_interval_ms": 200, "evict_holder_after_ms": 2_000}}
@@ -267,6 +269,7 @@ def test_standby_evicts_a_frozen_relay_when_told_to(rig):
 
 
 @pytest.mark.parametrize("create", [True, False])
+@pytest.mark.usefixtures("reporting")
 def test_slot_dropped_while_streaming_is_not_a_passing_fault(rig, create):
     """The verdict is permanent, and no new slot hides the gap."""
     # The relay must not be back before the slot is dropped: the server takes up to 100 ms to say
@@ -295,6 +298,7 @@ def test_slot_dropped_while_streaming_is_not_a_passing_fault(rig, create):
     assert r.slot_state() is None
 
 
+@pytest.mark.usefixtures("reporting")
 def test_slot_recreated_ahead_of_the_relay_is_a_gap_not_progress(rig):
     """Somebody advanced or re-made the slot while the process lived."""
     r = rig(over={"source": {"reconnect_first_ms": 1000, "reconnect_max_ms": 1000}}).start()

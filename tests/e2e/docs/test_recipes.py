@@ -81,6 +81,7 @@ def commands_of(block, replacements):
     ],
     ids=["init", "wal2json", "no trigger"],
 )
+@pytest.mark.usefixtures("reporting")
 def test_partitioning_under_load_loses_and_repeats_nothing(counting, options):
     r = counting(**options)
     with r.writing():
@@ -101,6 +102,7 @@ def test_partitioning_under_load_loses_and_repeats_nothing(counting, options):
     r.expect(r.written())
 
 
+@pytest.mark.usefixtures("reporting")
 def test_rows_of_a_slot_that_is_lost_during_the_partitioning_are_recovered(counting):
     r = counting()
     r.add(10)
@@ -136,6 +138,7 @@ def test_a_new_destination_gets_the_history_in_order_and_then_the_stream(countin
 
 
 @pytest.mark.parametrize("receipts_stay_on", [False, pytest.param(True, marks=pytest.mark.full)])
+@pytest.mark.usefixtures("reporting")
 def test_the_clean_up_goes_on_after_a_replay_from_a_copied_slot(counting, receipts_stay_on):
     r = counting({"delivery": {"receipts": "on"}, "cleanup": {"retention_ms": 1_000}})
     r.sql("SELECT pg_copy_logical_replication_slot(%s, 'outrider_again')", (r.slot,))
@@ -146,10 +149,10 @@ def test_the_clean_up_goes_on_after_a_replay_from_a_copied_slot(counting, receip
     flags = replay[1 : replay.index("--until-lsn")]
     outrider(*([word.replace("=off", "=on") for word in replay] if receipts_stay_on else replay))
     wait_until(lambda: not r.cluster.slot("outrider_again")["active"], 30, "a free slot")
-    r.sql("SELECT pg_drop_replication_slot('outrider_again')")
     outrider("forget-position", *flags)
+    r.sql("SELECT pg_drop_replication_slot('outrider_again')")
     if receipts_stay_on:
-        outrider("teardown", "--yes", *flags, "--dsn", r.cluster.dsn(r.dbname))
+        outrider("teardown", "--yes", "--accept-loss", *flags, "--dsn", r.cluster.dsn(r.dbname))
     r.wait_confirmed()
     r.add(1)
     r.wait_empty()

@@ -11,6 +11,8 @@ from support.rigs.published import CLEANING, plain
 from support.rigs.relay import EXIT_OK
 from support.rigs.shared_outbox import SharedOutbox
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 BILLS = {"filter": {"include": ["Bill*"]}}
 
 

@@ -111,6 +111,7 @@ def test_a_first_snapshot_is_warned_of_and_kept_for_its_deleted_rows(waiting, is
     wait_until(lambda: not warnings(), 30, "the warning to end", 0.3)
 
 
+@pytest.mark.usefixtures("reporting")
 def test_a_first_snapshot_that_loses_its_deleted_rows_opens_a_gap(waiting):
     relays = waiting("snapshot").hold("paused")
     relays.sql(f"DELETE FROM outbox WHERE number = {BACKLOG - 1}")

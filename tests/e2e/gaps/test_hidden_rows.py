@@ -12,6 +12,8 @@ from support.rigs.open_gaps import CLEANING, WatchedOutbox, open_gaps, wait_gaps
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, EXIT_OK
 from support.servers.postgres_majors import ALL, INSTALLED, MajorCluster, each
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 HIDDEN = "INSERT INTO outbox (payload) VALUES ('hidden')"
 TRIGGER = pytest.mark.parametrize("trigger", [False, True], ids=["bare", "trigger"])
 

@@ -15,6 +15,8 @@ from support.rigs.relay import EXIT_FATAL, EXIT_OK
 from support.rigs.status_page import click, enter
 from support.servers.elasticmq import SqsDestination
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 GAPS_CHECK = 110
 
 

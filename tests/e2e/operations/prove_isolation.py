@@ -13,6 +13,8 @@ import time
 
 import psycopg2
 
+import pytest
+
 from support.cleanup import wait_until
 from support.clients.consumer import Tail
 from support.proofs import say
@@ -23,6 +25,8 @@ from support.rigs.relay import Relay, pipeline
 from support.rigs.rig import OUTBOX, merged
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 TOPIC = "isolation"
 BROKEN = "p0"

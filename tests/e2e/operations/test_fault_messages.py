@@ -16,6 +16,8 @@ from support.rigs.published import InitRig, plain
 from support.rigs.relay import EXIT_FATAL, EXIT_OK, EXIT_POISON, binary, environment
 from support.servers.guarded_kafka import GuardedKafka
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 PATIENCE_S = 120
 EVENT = "7b0e4c1a-52d3-4f6e-9a88-0c1d2e3f4a5b"
 SAFE = "Waiting events are safe in PostgreSQL"

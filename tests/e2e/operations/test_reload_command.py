@@ -92,6 +92,7 @@ def test_a_dead_letters_cause_is_mended_without_a_restart_of_the_process(rig):
     assert r.relay.log_text().count("outrider starts") == 1
 
 
+@pytest.mark.usefixtures("reporting")
 def test_all_that_reports_follows_the_pipelines(rig, relay_of, tmp_path):
     kept, gone, new = (rig(over={"name": name}) for name in ("kept", "gone", "new"))
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:

@@ -11,6 +11,8 @@ from support.rigs.incident import ADMIN, READER, REFUSED, Shop, webhook_shop
 from support.rigs.matrix_site import PATIENCE_S, KafkaDestination
 from support.rigs.status_page import assert_fits, choose, click, enter
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 FOUND, LIST = '[data-field="trace"]', '[data-field="list"]'
 PAUSE = '[data-field="pause"] button'
 

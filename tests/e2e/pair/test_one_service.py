@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from support.cleanup import wait_until
 from support.proxies.outages import wait_status
 from support.rigs.control import command, obeyed
@@ -67,6 +69,7 @@ def test_a_pause_without_a_place_is_refused_with_the_remedy(pair):
     wait_paused(r.first)
 
 
+@pytest.mark.usefixtures("reporting")
 def test_a_standby_shows_dead_letters_and_gaps_and_names_the_active_relay(pair):
     r = pair().start()
     r.make_letters(*range(1, 8))

@@ -156,6 +156,7 @@ def test_polling_goes_on_if_a_relay_could_not_start_on_the_log(r, obstacle):
     r.expect(["polled"])
 
 
+@pytest.mark.usefixtures("reporting")
 def test_rows_that_a_lost_slot_has_missed_are_not_marked_unasked(r):
     r.pipeline["source"]["mode"] = "wal"
     r.pipeline.setdefault("delivery", {})["on_slot_lost"] = "recreate"

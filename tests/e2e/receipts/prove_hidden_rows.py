@@ -23,6 +23,8 @@ from support.rigs.relay import ROOT
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 _SHORT = ("upsert over a delivered id", "recycled a microsecond later")
 
 

@@ -11,6 +11,8 @@ import itertools
 import os
 import random
 
+import pytest
+
 from e2e.tenants.prove_migration_churn import _churn
 from support.cleanup import wait_until
 from support.proofs import PLUGINS, say
@@ -19,6 +21,8 @@ from support.rigs.footprint import counting_cluster
 from support.rigs.migrating_tenants import HARMLESS, MigratingTenants
 from support.rigs.receipts import active_of, missing_rows, status_of
 from support.servers.kafka_broker import shared_broker
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 _KEY = "; ALTER TABLE {table} ALTER part SET DEFAULT 0, ADD PRIMARY KEY (id, part)"
 

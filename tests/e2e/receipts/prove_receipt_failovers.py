@@ -6,10 +6,14 @@ none was accepted, and the clean-up empties the table.
 
 import contextlib
 
+import pytest
+
 from e2e.checkpoints import prove_failovers
 from support.cleanup import wait_until
 from support.rigs.control import obeyed, socket_in
 from support.rigs.receipts import active_of, status_of
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 
 def prove(short):

@@ -11,6 +11,8 @@ from support.rigs.receipts import PLAIN, payloads, rows_sql, status_of
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, check_config
 from support.rigs.rig import merged
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 GONE_AT_ONCE = f"{rows_sql(1)}; DELETE FROM outbox"
 
 

@@ -8,6 +8,8 @@ from support.cleanup import wait_until
 from support.rigs.neighbours import outrider
 from support.rigs.receipts import PLAIN, rows_sql
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 # Beyond the newest 100,000 rows, the receipts know earlier rows only by their time.
 LARGE = f"{PLAIN}; " + rows_sql(101_000, "earlier", "now() - n * interval '1 second'")
 BACKDATED = rows_sql(20, created_at="now() - interval '3 days'")

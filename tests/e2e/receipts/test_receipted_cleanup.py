@@ -17,6 +17,8 @@ from support.rigs.recovering import SENDING, drop_sql
 from support.rigs.relay import Relay
 from support.rigs.rig import merged
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 KEEPING = {"cleanup": {"retention_ms": 3_600_000}}
 
 

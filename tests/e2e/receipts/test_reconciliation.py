@@ -18,6 +18,8 @@ from support.rigs.receipts import (
 from support.rigs.relay import EXIT_OK
 from support.rigs.snapshot_gates import SNAPSHOT, Gates, uuid_at
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 full = pytest.mark.full
 EXACTLY_ONCE = {"delivery": {"guarantee": "exactly_once"}}
 ROUND_SQL = "pg_snapshot_xmin(s) AS oldest"

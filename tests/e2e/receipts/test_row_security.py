@@ -1,8 +1,12 @@
 """The receipts of a table that the relay may not read expire, and no event is sent again for it."""
 
+import pytest
+
 from support.cleanup import wait_until
 from support.rigs.receipts import PLAIN, payloads, rows_sql
 from support.rigs.recovering import SENDING
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 SECURED = "ALTER TABLE outbox ENABLE ROW LEVEL SECURITY"
 LONG_AGO = "now() - interval '20 days' + n * interval '1 hour'"

@@ -58,6 +58,7 @@ def identities(records):
 
 
 @pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
+@pytest.mark.usefixtures("reporting")
 def test_headers_tell_equal_ids_apart_on_every_path(rig, plugin):
     r = tenants(rig, merged(HEADERS, {"source": {"snapshot": "initial"}}), plugin=plugin)
     socket_in(r.relay)

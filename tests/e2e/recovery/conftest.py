@@ -3,7 +3,7 @@ import contextlib
 import pytest
 
 from support.rigs.matrix_site import KafkaDestination
-from support.rigs.recovering import EveryRequest
+from support.rigs.recovering import PATIENCE_S, EveryRequest
 from support.rigs.sending import SendingRig
 from support.servers.webhook_receiver import WebhookReceiver
 
@@ -25,5 +25,18 @@ def sending(victim_postgres, victim_kafka):
         def make(*overs, **options):
             rig = SendingRig(victim_postgres, victim_kafka, *overs, **options)
             return stack.enter_context(contextlib.closing(rig)).begin()
+
+        yield make
+
+
+@pytest.fixture
+def bare(victim_postgres, victim_kafka):
+    """The same for running relays whose file sets no option for safety. No event was written."""
+    with contextlib.ExitStack() as stack:
+
+        def make(*overs, program=None, **options):
+            rig = SendingRig(victim_postgres, victim_kafka, *overs, base={}, **options)
+            stack.enter_context(contextlib.closing(rig)).init()
+            return rig.start(timeout_s=PATIENCE_S, program=program)
 
         yield make

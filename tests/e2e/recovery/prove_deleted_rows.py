@@ -23,6 +23,8 @@ from support.rigs.wal_only import MESSAGES, RETAINS_WAL, WalOnly
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_majors import MajorCluster, Standby
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 RATE = 250
 EVENTS = {"deleted rows": {}, "logical messages": MESSAGES}
 

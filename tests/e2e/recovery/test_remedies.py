@@ -14,6 +14,8 @@ from support.rigs.receipts import rows_sql, status_of
 from support.rigs.recovering import PATIENCE_S
 from support.rigs.sending import COMPLETE, REPORTING
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 REPAIR = '"outrider repair --apply"'
 MESSAGES = {"outbox": {"messages": {"prefixes": ["outrider"]}}}
 

@@ -19,6 +19,8 @@ from support.rigs.recovering import PATIENCE_S, drop_sql
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL, binary, environment
 from support.rigs.sending import REPORTING, receipts_held, webhook_bank
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 NEEDS_APPLY, DECISION = 2, 3
 ERASE = "DELETE FROM outbox WHERE payload = 'erased'"
 CITEXT = "CREATE EXTENSION citext; " + PLAIN.replace("id uuid", "id citext")

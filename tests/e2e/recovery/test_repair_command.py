@@ -15,6 +15,8 @@ from support.rigs.relay import EXIT_FATAL, binary, environment
 from support.rigs.sending import REPORTING, receipts_held, webhook_bank
 from support.servers import successors
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 NEEDS_APPLY, DECISION = 2, 3
 OLD = "now() - interval '1 day'"
 full = pytest.mark.full

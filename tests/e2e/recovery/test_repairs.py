@@ -16,6 +16,8 @@ from support.rigs.sending import REPORTING
 from support.servers import successors
 from support.servers.webhook_receiver import WebhookReceiver
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 BACKWARDS = "now() - n * interval '1 ms'"
 WITHOUT_NUMBER = f"{PLAIN}; ALTER TABLE outbox DROP number"
 
@@ -112,8 +114,9 @@ def moved_by_hand(r, has_letters=False):
     with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
         r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
         file = ["-c", r.relay.config_path]
-        warning = outrider("forget-position", *file).stderr
-        assert ("1 dead letter(s)" in warning and "outrider adopt" in warning) == has_letters
+        flags = ["--accept-loss"] if has_letters else []
+        warning = outrider("forget-position", *file, *flags).stderr
+        assert ("1 dead letter(s)" in warning) == has_letters
         done = outrider("init", *file, "--apply", "--role", r.slot, "--dsn", new.dsn(r.dbname))
         yield new, done.stderr
 

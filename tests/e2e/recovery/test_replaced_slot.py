@@ -27,6 +27,8 @@ from support.rigs.wal_only import (
 from support.servers.postgres_majors import INSTALLED, MajorCluster, Standby
 from support.servers.webhook_receiver import WebhookReceiver
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 BOUNDED = {"max_slot_wal_keep_size": "1GB"}
 SETUPS = {
     "receipts": [PGOUTPUT],

@@ -18,6 +18,8 @@ from support.servers import postgres_majors
 from support.servers.postgres_majors import INSTALLED
 from support.servers.webhook_receiver import WebhookReceiver
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 REPORTING = {"delivery": {"on_missed_rows": "report"}}
 
 

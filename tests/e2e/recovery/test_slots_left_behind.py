@@ -14,6 +14,8 @@ from support.servers import postgres_majors
 from support.servers.postgres_majors import INSTALLED
 from support.servers.webhook_receiver import WebhookReceiver
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 QUICK = {"source": {"watch_interval_ms": 100}}
 
 

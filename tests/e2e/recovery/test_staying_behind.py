@@ -12,6 +12,8 @@ from support.rigs.recovering import PATIENCE_S
 from support.rigs.rig import first_appearances
 from support.rigs.sending import COMPLETE, REPORTING
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 CENSUS_SQL = "AS has_survivors"
 DEFAULT_WATCH_MS = 1_000
 #: Well below the minute for which sweeps wait with the default timers.

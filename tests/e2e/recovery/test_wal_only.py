@@ -15,6 +15,8 @@ from support.rigs.wal_only import INSERT, MESSAGES, NO_RECEIPTS, RECREATE, WalOn
 from support.servers.postgres_majors import MajorCluster, Standby
 from support.servers.webhook_receiver import WebhookReceiver
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 WATCHFUL = {"source": {"watch_interval_ms": 100}}
 ONLY_IN_WAL = "events exist only in the WAL"
 

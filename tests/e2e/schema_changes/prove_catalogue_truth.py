@@ -23,6 +23,8 @@ from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import say, stop_cleanly, wait_caught_up
 from support.rigs.relay import EXIT_FATAL, Relay, pipeline
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 _TABLE = """CREATE TABLE outbox (
   id uuid PRIMARY KEY DEFAULT gen_random_uuid(), aggregate_type text NOT NULL DEFAULT 'order',
   aggregate_id text NOT NULL, event_type text NOT NULL DEFAULT 'made', payload text)"""

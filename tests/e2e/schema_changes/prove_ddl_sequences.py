@@ -19,6 +19,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
 
+import pytest
+
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.proofs import PLUGINS, say
@@ -35,6 +37,8 @@ from support.rigs.installation import NO_RECEIPTS
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 _SIDE_BY_SIDE = 6
 _LAYOUTS = {"plain": PLAIN, "partitioned": PARTITIONED, "inherited": INHERITED}

@@ -12,6 +12,8 @@ from support.rigs.installation import NO_RECEIPTS
 from support.rigs.log_messages import CATALOGUE_CHANGED, GAP_POSSIBLE
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 #: Looks at the catalogue every 150 ms.
 FAST = {"source": {"watch_interval_ms": 50}}

@@ -12,6 +12,8 @@ from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.rigs.shipped_sql import run_file
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 TRIGGER = pytest.mark.parametrize("trigger", [False, True], ids=["bare", "trigger"])
 SWAP = f"ALTER TABLE outbox RENAME TO old; {PLAIN}"

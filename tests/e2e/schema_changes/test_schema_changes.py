@@ -20,6 +20,8 @@ from support.rigs.positions import store_position, stored_position
 from support.rigs.relay import EXIT_FATAL, binary, environment
 from support.rigs.shipped_sql import run_file
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 PLUGINS = pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 NO_CLEANUP = {"cleanup": {"retention_ms": 0}}
 #: No periodic look comes to the rescue.

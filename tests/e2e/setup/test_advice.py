@@ -83,7 +83,8 @@ def test_a_misspelt_slot_leads_to_the_existing_one_and_its_backlog(shop):
 
 
 def only_report(shop):
-    shop.file.write_text(shop.file.read_text().replace("missed_rows: send", "missed_rows: report"))
+    report = "    delivery: {on_missed_rows: report}\n    source:\n"
+    shop.file.write_text(shop.file.read_text().replace("    source:\n", report))
 
 
 def test_the_flag_in_the_hint_of_a_lost_slot_is_accepted(shop):

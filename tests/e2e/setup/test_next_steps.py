@@ -45,13 +45,9 @@ def test_a_step_is_listed_once_and_advice_ends_when_it_is_followed(starter):
     assert advice() == []
 
 
-def test_a_file_without_automatic_repair_says_when_to_add_it(starter):
+def test_a_new_file_needs_no_option_for_automatic_repair(starter):
     starter.sql(TABLE)
     starter.init()
-    text = starter.file.read_text()
-    assert re.search(r"^ *#.* set delivery.on_missed_rows: send", text, flags=re.M)
-    assert "on_missed_rows: report" in starter.command("check-config", "--print").stdout
-    assert "outrider.yaml ... already there" in starter.init().stdout
-    # Earlier releases wrote the same file without the comment.
-    starter.file.write_text(text.partition("    # Missed rows")[0])
+    assert "on_missed_rows" not in starter.file.read_text()
+    assert "on_missed_rows: auto" in starter.command("check-config", "--print").stdout
     assert "outrider.yaml ... already there" in starter.init().stdout

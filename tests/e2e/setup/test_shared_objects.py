@@ -153,7 +153,7 @@ def test_a_pipeline_that_has_yet_to_make_its_slot_keeps_its_rows(site):
     late = site.pipeline("late", {"source": {"snapshot": "initial"}}, table="orders")
     neighbour = site.prepared(late)
     site.write("late", "orders")
-    site.teardown(leaving, "--tables")
+    site.teardown(leaving, "--tables", "--accept-loss")
     assert {"orders", "outrider"} <= site.objects()
     neighbour.start()
     site.expect_arrival("late")

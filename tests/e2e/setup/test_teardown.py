@@ -55,7 +55,7 @@ def test_nothing_goes_without_an_agreement(postgres, database, made):
         assert asked.returncode == 78, answer
         assert "nothing was dropped" in asked.stderr and "keeps WAL" in asked.stderr
         assert ("--yes" in asked.stderr) == (answer is None)
-        assert name in asked.stdout and "never relayed" in asked.stdout
+        assert name in asked.stdout and "never confirmed" in asked.stdout
         assert there(postgres, database, name) == (True, True, True)
     assert run_teardown(dsn, name, answer="yes").returncode == 0
     assert there(postgres, database, name) == (False, False, True)

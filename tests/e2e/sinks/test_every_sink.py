@@ -409,6 +409,7 @@ def test_a_standby_takes_over(broker):
 
 
 @full
+@pytest.mark.usefixtures("reporting")
 def test_an_advanced_slot_stops_the_relay_until_the_position_is_forgotten(broker):
     r = start(broker.rig())
     r.insert("1")

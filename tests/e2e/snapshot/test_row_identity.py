@@ -89,6 +89,7 @@ def test_twins_that_have_moved_are_not_skipped(installed):
     assert r.consumer.read(gate)
 
 
+@pytest.mark.usefixtures("reporting")
 def test_verify_repairs_the_missing_row_and_no_other_of_its_key(installed):
     r = installed(CHILDREN)
     rows = fill(r, ["outbox", "bare"], keys=3)

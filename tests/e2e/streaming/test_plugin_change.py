@@ -112,6 +112,7 @@ def steady_writes(rig):
     ("old", "new"),
     [("wal2json", "pgoutput"), pytest.param("pgoutput", "wal2json", marks=pytest.mark.full)],
 )
+@pytest.mark.usefixtures("reporting")
 def test_the_documented_steps_lose_and_repeat_nothing_under_load(init_rig, old, new):
     rig = init_rig(TABLES, plugin=old).init().start()
     prepare, apply = documented_commands(rig, new)

@@ -9,6 +9,8 @@ from support.rigs.migrating_tenants import HARMFUL, MigratingTenants
 from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_FATAL
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 AWAY = {"away": ["ALTER TABLE {table} RENAME TO away", "INSERT INTO {schema}.away {row}"]}
 BACK = "ALTER TABLE tenant_a.away RENAME TO outbox"
 SKIPPED = "looks like the outbox"

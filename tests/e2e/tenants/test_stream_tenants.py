@@ -13,6 +13,8 @@ from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_FATAL
 from support.rigs.tenants import Tenants
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 FAST = {"source": {"watch_interval_ms": 100}}
 PLUGIN = pytest.mark.parametrize("plugin", PLUGINS)
 TRIGGER = pytest.mark.parametrize("trigger", [True, False], ids=["trigger", "bare"])

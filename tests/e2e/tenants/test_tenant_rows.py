@@ -15,6 +15,8 @@ from support.rigs.rig import merged
 from support.rigs.tenants import Tenants
 from support.rigs.verify import EXIT_FAILED, EXIT_INCOMPLETE, Verification
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 FAST = {"source": {"watch_interval_ms": 100}}
 CLEANUP = {"cleanup": {"retention_ms": 1_000}}
 SNAPSHOT = {"source": {"snapshot": "initial"}}

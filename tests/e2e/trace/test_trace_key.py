@@ -131,6 +131,7 @@ def test_deleted_rows_that_are_parked_filtered_or_too_many(traced):
     expect(s, f"{PRIVATE}-kept", [(kept, "filtered")])
 
 
+@pytest.mark.usefixtures("reporting")
 def test_a_search_that_is_slow_or_denied_says_so_and_delays_nothing(traced):
     s = traced()
     s.run("log-level", "debug")

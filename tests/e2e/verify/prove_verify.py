@@ -8,12 +8,16 @@ import os
 import random
 import time
 
+import pytest
+
 from support.proofs import megabytes, say, wait_caught_up
 from support.rigs.relay import EXIT_OK
 from support.rigs.rig import Rig
 from support.rigs.verify import EXIT_FAILED, Verification, run, withhold
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
+
+pytestmark = pytest.mark.usefixtures("reporting")
 
 WITHHELD = 5
 PEAK_KB_MAX = 128_000_000 // 1024

@@ -13,6 +13,8 @@ from support.rigs.relay import EXIT_CONFIGURATION
 from support.rigs.verify import EXIT_INCOMPLETE
 from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 
 @pytest.fixture
 def hooked(postgres):

@@ -25,6 +25,8 @@ from support.rigs.verify import (
 )
 from support.servers.guarded_kafka import GuardedKafka
 
+pytestmark = pytest.mark.usefixtures("reporting")
+
 COLUMNS = """(
   number serial, id text, aggregate_type text DEFAULT 'order', aggregate_id text DEFAULT 'k',
   event_type text DEFAULT 'made', payload text DEFAULT 'secret',

@@ -29,8 +29,9 @@ inline Answer fake_registry() {
 inline Answer fake_census(const std::string& present, bool has_survivors,
                           const std::string& lost_storage = {}) {
   return rows_answer(
-      {"present", "fence", "has_marker", "has_survivors", "lost_storage", "has_backdated"},
-      {{present, "0/10", "t", has_survivors ? "t" : "f", lost_storage, "f"}});
+      {"present", "fence", "has_marker", "has_survivors", "lost_storage", "has_backdated",
+       "counted_from", "stayed_until", "is_unused", "now"},
+      {{present, "0/10", "t", has_survivors ? "t" : "f", lost_storage, "f", "0", "0", "f", "210"}});
 }
 
 }  // namespace outrider

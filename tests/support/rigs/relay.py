@@ -4,6 +4,7 @@ The binary is build/release/src/app/outrider or what OUTRIDER_BIN names. The con
 written as JSON, which is YAML too. Standard error goes to a file that the tests may search.
 """
 
+import copy
 import json
 import os
 import re
@@ -77,6 +78,8 @@ def environment():
 class Relay(OwnedProcess):
     """Owns the process and its files. start() may be called again after any end."""
 
+    only_reports = False  # See the fixture `reporting`.
+
     def __init__(self, *pipelines, log_level="info", log_format="text", config=None, env=None,
                  arguments=(), connector=None):
         """connector: a Debezium connector's settings, in place of pipelines and config."""
@@ -113,8 +116,11 @@ class Relay(OwnedProcess):
         for plugin in newest_postgres.LACKING:
             if f'"plugin": "{plugin}"' in json.dumps(self.config):
                 newest_postgres.skip_without(plugin)
+        config = copy.deepcopy(self.config)
+        for each in config.get("pipelines", []) if self.only_reports else []:
+            each.setdefault("delivery", {}).setdefault("on_missed_rows", "report")
         with open(self.config_path, "w", encoding="utf-8") as out:
-            json.dump(self.config, out, indent=2)
+            json.dump(config, out, indent=2)
 
     # Life of the process ----------------------------------------------------------------------
 

@@ -34,8 +34,8 @@ def webhook_bank(server, *overs):
 
 
 class SendingRig(ReceiptRig):
-    def __init__(self, cluster, kafka, *overs, sql=PLAIN, **options):
-        over = SENDING
+    def __init__(self, cluster, kafka, *overs, sql=PLAIN, base=SENDING, **options):
+        over = base
         for more in overs:
             over = merged(over, more)
         super().__init__(cluster, kafka, sql, over=over, **options)

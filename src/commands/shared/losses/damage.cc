@@ -216,7 +216,7 @@ Result<Departures> find_departures(SqlSession& session, const Damage& damage) {
   Departures found;
   for (const auto& [table, point] : damage.tables) {
     if (!point) continue;
-    TableCensus census(table, *point, !damage.slot_loss.empty());
+    TableCensus census(table, *point, !damage.slot_loss.empty(), damage.contents.delivered_until);
     OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, census.statement()));
     census.take(rows);
     if (!census.objection().empty()) found.changed[table.outbox] = census.objection();

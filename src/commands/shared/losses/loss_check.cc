@@ -7,9 +7,15 @@
 #include "base/text.h"
 #include "commands/shared/terminal/shown_text.h"
 #include "core/model/remedy.h"
+#include "postgres/receipts/lost_slot.h"
+#include "postgres/recovery/recovery_sql.h"
 #include "service/admin/gap_words.h"
 
 namespace outrider {
+
+bool is_torn_down(const std::optional<StoredPosition>& checkpoint) {
+  return checkpoint && LostSlot::of(*checkpoint).kind.empty();
+}
 
 void add_open_gaps(Losses& losses, const std::vector<Gap>& gaps) {
   for (const Gap& gap : gaps) {
@@ -41,6 +47,27 @@ Result<> add_departed_rows(Losses& losses, SqlSession& session, const Damage& da
   if (found.clause().empty()) return {};
   losses.push_back(transient(damage.slot_loss + ", and " + found.clause(), kRepairAdvice));
   return {};
+}
+
+// Nothing on this server can tell whether a former one was drained.
+void add_untold_events(Losses& losses, const Damage& damage, const PipelineConfig& pipeline) {
+  if (damage.slot_loss.empty() || damage.receipts_fit_slot || damage.is_other_server ||
+      damage.contents.owes_snapshot() || is_torn_down(damage.checkpoint)) {
+    return;
+  }
+  const std::string why =
+      pipeline.outbox.messages.prefixes.empty() ? damage.receipts_defect : kMessagesLeaveNoRows;
+  if (why.empty()) return;
+  losses.push_back(transient(
+      fmt::format("{}, and nothing shows that it has missed no event: {}", damage.slot_loss, why),
+      kRepairAdvice));
+}
+
+// Without a slot, the next start takes a new snapshot.
+void add_unfinished_snapshot(Losses& losses, const Damage& damage) {
+  if (damage.contents.stage != CheckpointContents::Stage::snapshot || !damage.has_slot) return;
+  losses.push_back(
+      transient("the snapshot is not finished", "finish it with \"outrider run --until-idle\""));
 }
 
 Result<> refuse_losses(const Losses& losses, bool are_accepted) {

@@ -13,6 +13,7 @@ namespace {
 
 std::string point_with_gone(GoneRows rows) {
   VerifiedPoint point;
+  point.rows_have_stayed = true;
   point.gone[100] = rows;
   return point.encode();
 }
@@ -38,15 +39,58 @@ TEST(TableCensus, DoubtsAGapUnlessTheDeletesWereAnException) {
 }
 
 TEST(TableCensus, ForgetsARowThatWasOnlyAwaitingASynchronousStandby) {
-  const Answer none_gone = fake_census(VerifiedPoint().encode(), true);
+  VerifiedPoint present;
+  present.rows_have_stayed = true;
+  const Answer none_gone = fake_census(present.encode(), true);
   EXPECT_EQ(census_after_gap(point_with_gone({1, true}), none_gone).doubt(), "");
 }
 
 TEST(TableCensus, TakesGoneRowsIntoThePointOnlyAfterACleanSweep) {
   const std::string present = point_with_gone({1});
-  const TableCensus census = census_after_gap(VerifiedPoint().encode(), fake_census(present, true));
+  VerifiedPoint stored;
+  stored.rows_have_stayed = true;
+  const TableCensus census = census_after_gap(stored.encode(), fake_census(present, true));
   EXPECT_EQ(census.next_point("", false), std::nullopt);
   EXPECT_EQ(census.next_point("", true), VerifiedPoint::decode(present));
+}
+
+/// A table that keeps its rows, and whose point has seen receipts up to microsecond 50.
+std::string point_with_deletes(DeleteCount deletes, Recheck recheck = {}) {
+  VerifiedPoint point;
+  point.rows_have_stayed = true;
+  point.receipts_until_us = 50;
+  point.deletes = deletes;
+  point.recheck = recheck;
+  return point.encode();
+}
+
+bool doubts(DeleteCount before, DeleteCount now) {
+  const Answer answer = fake_census(point_with_deletes(now), true);
+  return !census_after_gap(point_with_deletes(before), answer).doubt().empty();
+}
+
+TEST(TableCensus, DoubtsDeletesThatNoPurgeExplains) {
+  const DeleteCount before{.reset_us = 1, .deleted = 10, .explained = 4, .front = 7};
+  EXPECT_FALSE(doubts(before, {.reset_us = 1, .deleted = 13, .explained = 7, .front = 7}));
+  EXPECT_TRUE(doubts(before, {.reset_us = 1, .deleted = 14, .explained = 7, .front = 7}));
+  // The receipts of purged rows were pruned.
+  EXPECT_FALSE(doubts(before, {.reset_us = 1, .deleted = 14, .explained = 0, .front = 8}));
+}
+
+TEST(TableCensus, UsesOtherStatisticsOnlyIfTheyBeganAfterThePoint) {
+  const DeleteCount before{.reset_us = 1, .deleted = 10};
+  EXPECT_TRUE(doubts(before, {.reset_us = 60, .deleted = 2}));
+  EXPECT_FALSE(doubts(before, {.reset_us = 40, .deleted = 20}));
+}
+
+TEST(TableCensus, FindsDeletesThatAreCountedAfterTheRecovery) {
+  TableCensus census({"outrider", "public.outbox", fake_definition()},
+                     point_with_deletes({}, {.from = 100, .until = 200}), false);
+  census.take(fake_census(point_with_deletes({}), true).rows);
+  EXPECT_EQ(census.belated_gap(), std::nullopt);
+  census.take(fake_census(point_with_deletes({.deleted = 1}), true).rows);
+  EXPECT_TRUE(census.belated_gap().value_or(Gap()).rows_may_be_gone);
+  EXPECT_FALSE(census.next_point("", true).value().recheck.is_pending());
 }
 
 TEST(PendingPoints, AreStoredOnlyBehindTheStream) {

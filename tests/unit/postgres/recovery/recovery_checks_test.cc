@@ -26,7 +26,7 @@ TEST(RecoveryChecks, NeverEndWithoutTheirVerdictWhenTheConnectionIsCut) {
   progress.gap_from = Lsn::from_wire(1);
   for_each_cut([&](FakePostgres& server) {
     server.handler = answer_after_truncate;
-    RecoveryChecks checks(DeadlineLoop::events(), config.source, {}, {}, directory, {}, progress,
+    RecoveryChecks checks(DeadlineLoop::events(), config, {}, {}, directory, {}, progress,
                           server.connector());
     Result<> driven;
     DeadlineLoop loop;
