@@ -4,8 +4,7 @@
 --        only for a table without "attempts" or "retry_after"; outrider init then runs it.
 -- How:   psql -d app -f sql/polling_refusals.sql [-v role=outrider_relay] [-v polled={public.outbox}]
 -- Again: does nothing, except that a role that exists by then gets its rights.
--- Cost:  one look-up a row that is taken. An entry whose row was removed by hand stays. Delete it:
---        clean-up (cleanup.retention_ms) would keep the row that gets its place.
+-- Cost:  one look-up a row that is taken. An entry whose row was removed by hand stays. Delete it.
 \set ON_ERROR_STOP on
 \if :{?role} \else \set role outrider_relay \endif
 \if :{?polled} \else \set polled '{}' \endif

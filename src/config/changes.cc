@@ -39,26 +39,6 @@ std::vector<const Option*> differing_options(Scope before, Scope after) {
   return found;
 }
 
-/// Whether the pipelines behind cleanup.other_slots select other events than before.
-bool other_slots_differ(Config& before, Config& after, const CleanupConfig& cleanup) {
-  const auto decides_events = [](const Option* option) {
-    const std::string_view path = option->path.substr(option->path.find('.') + 1);
-    return path.starts_with("filter.") || path.starts_with("outbox.") ||
-           path.starts_with("debezium.") || path == "source.allow_row_filter";
-  };
-  return std::ranges::any_of(cleanup.other_slots, [&](const std::string& slot) {
-    const auto has_slot = [&slot](const PipelineConfig& each) { return each.source.slot == slot; };
-    const auto old = std::ranges::find_if(before.pipelines, has_slot);
-    const auto fresh = std::ranges::find_if(after.pipelines, has_slot);
-    const bool was_there = old != before.pipelines.end();
-    if (!was_there || fresh == after.pipelines.end()) {
-      return was_there || fresh != after.pipelines.end();
-    }
-    return std::ranges::any_of(differing_options({&before, &*old}, {&after, &*fresh}),
-                               decides_events);
-  });
-}
-
 }  // namespace
 
 std::vector<std::string> paths_of(const std::vector<SettingChange>& changes, bool reloads) {
@@ -93,10 +73,6 @@ ConfigChanges compare_configs(Config before, Config after) {
     for (const Option* option : differing_options({&before, old}, {&after, &fresh})) {
       change.settings.emplace_back(option->path.substr(option->path.find('.') + 1));
       change.kind = std::max(change.kind, option->rule.reloads ? Kind::adjusted : Kind::restarted);
-    }
-    if (change.kind != Kind::restarted && other_slots_differ(before, after, fresh.cleanup)) {
-      change.settings.emplace_back("a pipeline of cleanup.other_slots");
-      change.kind = Kind::restarted;
     }
   }
   for (const PipelineConfig& old : before.pipelines) {

@@ -300,7 +300,7 @@ struct CleanupConfig {
   std::int64_t retention_ms = 0;  ///< 0: nothing is removed.
   CleanupMethod method = CleanupMethod::rows;
   std::string time_column = "created_at";
-  std::int64_t rows_per_second = 10'000;
+  std::int64_t rows_per_second = 50'000;
   std::int64_t days_ahead = 7;  ///< Partitions made before their day comes.
   std::vector<std::string> other_slots;  ///< Must have passed a row, too.
   std::vector<std::string> other_types;  ///< May go although no known filter selects them.

@@ -9,8 +9,7 @@
 #include "base/check.h"
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_state.h"
-#include "postgres/catalog/noted_time.h"
-#include "postgres/cleanup/other_slots.h"
+#include "postgres/catalog/slot_notice.h"
 #include "postgres/gaps/stored_gaps.h"
 #include "postgres/receipts/receipt_definition.h"
 #include "postgres/receipts/verified_point.h"
@@ -42,15 +41,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto snapshot = outrider::XidSnapshot::parse(text)) {
     OUTRIDER_CHECK(!snapshot->sees(snapshot->xmax), "a snapshot does not see its xmax");
   }
-  const outrider::NotedTime noted = outrider::take_noted_time(std::string(text), text);
-  OUTRIDER_CHECK(outrider::take_noted_time(noted.encode(), noted.encode_stamps()) == noted,
-                 "a cut-off survives a round trip");
-  (void)noted.times_for("7");
   (void)outrider::take_notice(text);
-  outrider::PipelineConfig config;
-  config.cleanup.other_slots = {"a", "b"};
-  std::string slots(text);
-  (void)outrider::OtherSlots(config).follow(slots, {});
   if (auto progress = outrider::decode_snapshot(text)) {
     std::vector<outrider::TableMatch> found = {{{"a", "outbox"}, 1}, {{"b", "outbox"}, 2}};
     (void)outrider::plan_matches(*progress, found, true);

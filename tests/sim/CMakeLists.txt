@@ -209,7 +209,7 @@ outrider_mutant(history_that_skips_by_an_idle_position src/core/relay/wal_histor
   "point.lsn = std::min(point.lsn, end_of(mark));" "")
 
 outrider_mutant(receipts_that_the_clean_up_ignores src/postgres/cleanup/removal_rule.cc
-  "return sql_and(none_owes, " "return sql_and(\"true\", ")
+  "sql_or(each.is_sent, " "sql_or(\"true\", ")
 outrider_mutant(receipts_for_an_unverified_replay src/core/relay/receipt_ledger.cc
   "history_.has_verified(entry.commit_lsn)" "true")
 outrider_mutant(receipts_that_the_slot_overtakes src/core/relay/stream_handshake.cc

@@ -23,16 +23,14 @@ void ReceiptTables::skip_to(Lsn slot) {
   }
 }
 
-// The inference is blind: it takes every row that the slot has passed for sent. Only of the earlier
-// rows, whose released rules are not simulated, does it know the truth.
-void ReceiptTables::clean_up(Lsn confirmed, Invariants& invariants) {
+// The clean-up keeps the earlier rows. A person who has checked them removes those that arrived.
+void ReceiptTables::clean_up(Invariants& invariants) {
   const auto sql = [](bool fact) { return fact ? "true" : "false"; };
   std::erase_if(outbox, [&](const auto& row) {
     const std::string& id = row.first;
-    const bool is_earlier = earlier.contains(id);
-    const bool inferred = is_earlier ? invariants.is_durable(id) : row.second < confirmed;
-    const std::array evidence = {RowEvidence{"true", sql(sent.contains(id)), sql(is_earlier)}};
-    const bool goes = removal_condition(evidence, false, sql(inferred)) == "true";
+    if (earlier.contains(id) && invariants.is_durable(id)) return true;
+    const std::array evidence = {RowEvidence{"true", sql(sent.contains(id))}};
+    const bool goes = removal_condition(evidence) == "true";
     if (goes && !invariants.is_durable(id)) {
       invariants.breach("the clean-up deletes row " + id + ", which was never sent");
     }
@@ -128,7 +126,7 @@ void SimWorld::receipt_faults() {
   if (chance(odds_.place_outage)) {
     db_.receipts.down_until = now_.mono + std::chrono::milliseconds(pick(0, 500));
   }
-  if (chance(0.05)) db_.receipts.clean_up(db_.confirmed, invariants_);
+  if (chance(0.05)) db_.receipts.clean_up(invariants_);
 }
 
 }  // namespace outrider::sim

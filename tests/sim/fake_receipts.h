@@ -44,7 +44,7 @@ struct ReceiptTables {
   void lose_from(Lsn fork);
   /// No relay will send the rows before `slot` again, or knows whether they were sent.
   void skip_to(Lsn slot);
-  void clean_up(Lsn confirmed, Invariants& invariants);
+  void clean_up(Invariants& invariants);
   void expect_no_delivered_row(Invariants& invariants) const;
 };
 

@@ -502,7 +502,7 @@ std::string SimWorld::run() {
     }
   }
   invariants_.at_end();
-  db_.receipts.clean_up(db_.confirmed, invariants_);
+  db_.receipts.clean_up(invariants_);
   db_.receipts.expect_no_delivered_row(invariants_);
   return invariants_.first_breach();
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -26,6 +27,7 @@
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/preflight/preflight.h"
+#include "postgres/schema/receipt_state.h"
 #include "service/admin/gap_words.h"
 #include "service/daemon/daemon.h"
 #include "service/pipeline/pipeline.h"
@@ -203,7 +205,7 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
     RowsToMark rows(config_.pipelines.front(), *session_, tables_);
     OUTRIDER_TRY(rows.remember(""));
     OUTRIDER_TRY(rows.leave_dead_letters());
-    rows.leave_all_but_sent(receipts);
+    OUTRIDER_TRY(rows.leave_unknown(receipts, kSentKinds));
     OUTRIDER_TRY(const std::int64_t marked, rows.mark());
     if (marked == 0) return {};
     tell(fmt::format("warning: the slot was lost. {} rows with a receipt are marked as processed, "
@@ -334,29 +336,34 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
     return *point;
   }
 
+  Result<std::vector<TableReceipts>> read_receipts() {
+    const auto query = std::bind_front(&SqlSession::query, session_.get());
+    OUTRIDER_TRY(const ReceiptState state, read_receipt_state(query, source().slot));
+    std::vector<TableReceipts> receipts;
+    for (const Table& table : tables_) {
+      if (auto own = state.receipts_of(table.name)) receipts.push_back(std::move(*own));
+    }
+    return receipts;
+  }
+
   Result<> mark_rows(RowsToMark& rows, const ChangeOverFlags& flags) {
     OUTRIDER_TRY(const RowsToMark::Letters letters, rows.leave_dead_letters());
     RowsToMark::Unknown unknown;
     if (!flags.gap_is_filled) {
-      OUTRIDER_TRY(unknown, rows.leave_unknown(coverage_));
+      OUTRIDER_TRY(const std::vector<TableReceipts> receipts, read_receipts());
+      OUTRIDER_TRY(unknown, rows.leave_unknown(receipts, kSettledKinds));
     }
-    if ((unknown.need_a_decision || (unknown.rows > 0 && !keeps_checkpoints())) &&
-        !flags.poll_unknown) {
+    if (unknown.need_a_decision && !flags.poll_unknown) {
       return fail(
           ErrorKind::configuration,
           fmt::format(
-              "{} rows are not known to be published: slot \"{}\" may have missed them, or "
-              "nothing tells them from rows that are older than the slot; no row is marked, "
-              "and the slot is kept",
+              "{} rows are not known to be published: slot \"{}\" keeps no receipts for them, or "
+              "they are older than its receipts; no row is marked, and the slot is kept",
               unknown.rows, source().slot),
           "run the command again with --poll-unknown, and the relays that poll send them all, also "
           "those that have arrived before; or send those that are missing (outrider verify "
           "--republish-missing, or outrider republish), and run it again with --gap-is-filled, "
           "which marks them all");
-    }
-    if (!flags.gap_is_filled) {
-      OUTRIDER_TRY(const std::int64_t missed, rows.leave_missed());
-      unknown.rows += missed;
     }
     OUTRIDER_TRY(const std::int64_t marked, rows.mark());
     tell(fmt::format("{} rows that came from the log are marked as processed", marked));
@@ -384,7 +391,6 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
     return {};
   }
 
-  /// Without them the coverage begins anew at each start.
   bool keeps_checkpoints() const {
     const DeliveryConfig& delivery = config_.pipelines.front().delivery;
     return delivery.witness || delivery.guarantee == Delivery::exactly_once;
@@ -398,9 +404,6 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
     OUTRIDER_TRY(auto created, Daemon::create(config_, request, *log_, clock_));
     Daemon* app = created.release();
     const int code = app->run();
-    // Its look at the catalog has judged what was changed while no relay ran.
-    const WalSource* wal = app->pipelines().members().front().pipeline.current().wal();
-    if (wal->catalog_watch().facts()) coverage_ = wal->catalog_watch().state().coverage;
     if (app->interrupted()) {
       tell("interrupted: run the command again");
       return kExitUnconfirmed;
@@ -416,7 +419,6 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
   std::vector<Table> tables_;
   std::vector<PolledTable> scheduled_;  ///< Those of them that have due times.
   std::vector<std::string> order_warnings_;
-  Coverage coverage_;  ///< As the last run() left it.
 };
 
 /// Reading another pipeline's slot for this one's tables would skip its events.

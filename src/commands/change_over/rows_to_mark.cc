@@ -3,14 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <functional>
 #include <utility>
 
 #include "commands/shared/database/admin_session.h"
 #include "core/route/outbox_layout.h"
-#include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/schema/receipt_state.h"
+#include "postgres/receipts/receipt_definition.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider {
@@ -38,10 +36,7 @@ constexpr char kIsRememberedRow[] = "o.xmin = p.outrider_xid";
 }  // namespace
 
 RowsToMark::RowsToMark(const PipelineConfig& config, SqlSession& session, std::vector<Table> tables)
-    : config_(config),
-      session_(session),
-      tables_(std::move(tables)),
-      conditions_(tables_.size(), "true") {}
+    : config_(config), session_(session), tables_(std::move(tables)) {}
 
 Result<std::int64_t> RowsToMark::count(const std::string& sql) {
   OUTRIDER_TRY(const QueryResult rows, session_.query(sql));
@@ -128,96 +123,39 @@ FROM gone)",
   return letters;
 }
 
-Result<std::string> RowsToMark::row_filter(const QualifiedName& table) {
-  OUTRIDER_TRY(const QueryResult rows,
-               session_.query(fmt::format(
-                   R"(SELECT coalesce(rowfilter, 'true') AS filter
-FROM pg_catalog.pg_publication_tables
-WHERE pubname = {publication} AND schemaname = {schema} AND tablename = {table})",
-                   fmt::arg("publication", quote_literal(config_.source.publication)),
-                   fmt::arg("schema", quote_literal(table.schema)),
-                   fmt::arg("table", quote_literal(table.table)))));
-  return rows.rows.empty() ? "false" : rows.text(0, "filter");
-}
-
-Result<RowsToMark::Unknown> RowsToMark::leave_unknown(const Coverage& coverage) {
-  OUTRIDER_TRY(const CleanupSql sql, CleanupSql::create(config_));
-  OUTRIDER_TRY(const QueryResult rows, session_.query(sql.facts()));
-  const CleanupFacts facts = sql.take_facts_to_read(rows);
-  const CoveredRows covered = covered_rows(coverage, facts, config_.cleanup.time_column);
+Result<RowsToMark::Unknown> RowsToMark::leave_unknown(const std::vector<TableReceipts>& receipts,
+                                                      const char* kinds) {
   Unknown unknown;
   for (std::size_t i = 0; i < tables_.size(); ++i) {
-    const auto table = std::ranges::find(facts.tables, tables_[i].name, &CleanupTable::name);
-    const bool told_apart = table != facts.tables.end() && covers_some(covered, *table);
-    conditions_[i] =
-        told_apart
-            ? published_sql(facts, static_cast<std::size_t>(table - facts.tables.begin()), covered)
-            : "false";
-    if (coverage.row_filters != 0) {
-      OUTRIDER_TRY(const std::string filter, row_filter(tables_[i].name));
-      conditions_[i] += fmt::format(" AND ({})", filter);
-    }
-    OUTRIDER_TRY(const std::int64_t left, count(fmt::format(
-                                              R"(SELECT pg_catalog.count(*)
-FROM {table} o
-JOIN {remembered} p ON {same_id}
-WHERE ({same_row} AND {condition}) IS NOT TRUE)",
-                                              fmt::arg("table", quote_table_name(tables_[i].name)),
-                                              fmt::arg("remembered", remembered(i)),
-                                              fmt::arg("same_id", has_remembered_id(tables_[i])),
-                                              fmt::arg("same_row", kIsRememberedRow),
-                                              fmt::arg("condition", conditions_[i]))));
-    unknown.rows += left;
-    unknown.need_a_decision |=
-        left > 0 && (!told_apart || (coverage.gap && !covered.is_surveyed()));
-  }
-  return unknown;
-}
-
-Result<std::int64_t> RowsToMark::leave_missed() {
-  OUTRIDER_TRY(
-      const ReceiptState state,
-      read_receipt_state(std::bind_front(&SqlSession::query, &session_), config_.source.slot));
-  std::int64_t missed = 0;
-  for (std::size_t i = 0; i < tables_.size(); ++i) {
-    const Table& table = tables_[i];
-    const std::optional<TableReceipts> receipts = state.receipts_of(table.name);
-    if (!receipts || !state.begun(table.name)->is_current) continue;
+    const std::string name = quote_table_name(tables_[i].name);
+    const auto own = std::ranges::find(receipts, name, &TableReceipts::outbox);
+    const bool has_receipts = own != receipts.end();
+    const auto hashes = [&](const char* of_kinds) {
+      return has_receipts ? own->hashes_sql(of_kinds, "true") : "SELECT 0 AS hash WHERE false";
+    };
     OUTRIDER_TRY(
-        const std::int64_t rows,
-        count(fmt::format(
-            R"(SET LOCAL enable_nestloop = off;
+        const QueryResult rows,
+        session_.query(fmt::format(
+            R"({settings}
 WITH gone AS (
   DELETE FROM {remembered} p
   USING {table} o
   WHERE {same_id}
-    AND {same_row}
-    AND ({condition})
-    AND ({predates}) IS NOT TRUE
-    AND NOT EXISTS (
-      SELECT FROM (SELECT pg_catalog.unnest(r.hashes) FROM outrider.receipts r WHERE {own})
-        sent (hash)
-      WHERE sent.hash = {hash})
-  RETURNING 1)
-SELECT pg_catalog.count(*)
+    AND NOT EXISTS (SELECT FROM ({sent}) s WHERE s.hash = {hash})
+  RETURNING {hash} AS hash, {predates} AS predates)
+SELECT pg_catalog.count(*),
+  pg_catalog.bool_or(predates OR hash IN ({earlier})) AS has_earlier
 FROM gone)",
-            fmt::arg("remembered", remembered(i)), fmt::arg("table", quote_table_name(table.name)),
-            fmt::arg("same_id", has_remembered_id(table)), fmt::arg("same_row", kIsRememberedRow),
-            fmt::arg("condition", conditions_[i]), fmt::arg("predates", receipts->predates_sql()),
-            fmt::arg("own", receipts->own_sql("r")),
-            fmt::arg("hash", receipts->definition.hash_sql()))));
-    missed += rows;
+            fmt::arg("settings", kJoinSettings), fmt::arg("remembered", remembered(i)),
+            fmt::arg("table", name),
+            fmt::arg("same_id", has_remembered_id(tables_[i]) + " AND " + kIsRememberedRow),
+            fmt::arg("sent", hashes(kinds)), fmt::arg("earlier", hashes(kEarlierKinds)),
+            fmt::arg("hash", has_receipts ? own->definition.hash_sql() : "0"),
+            fmt::arg("predates", has_receipts ? own->predates_sql() : "true"))));
+    unknown.rows += rows.number(0, "count").value_or(0);
+    unknown.need_a_decision |= rows.is_true(0, "has_earlier");
   }
-  return missed;
-}
-
-void RowsToMark::leave_all_but_sent(const std::vector<TableReceipts>& receipts) {
-  for (std::size_t i = 0; i < tables_.size(); ++i) {
-    const auto own =
-        std::ranges::find(receipts, quote_table_name(tables_[i].name), &TableReceipts::outbox);
-    conditions_[i] =
-        own != receipts.end() ? own->written_at_sql(kSentKinds) + " IS NOT NULL" : "false";
-  }
+  return unknown;
 }
 
 Result<std::int64_t> RowsToMark::mark() {
@@ -232,14 +170,14 @@ done AS (
   UPDATE {table} o
   SET {mark}
   FROM p
-  WHERE {same_id} AND {same_row} AND ({condition}) IS TRUE
+  WHERE {same_id} AND {same_row}
   RETURNING 1)
 SELECT pg_catalog.count(*) AS taken, (SELECT pg_catalog.count(*) FROM done) AS marked
 FROM p)",
         fmt::arg("remembered", remembered(i)), fmt::arg("limit", kMarkedAtOnce),
         fmt::arg("table", quote_table_name(tables_[i].name)),
         fmt::arg("same_id", has_remembered_id(tables_[i])), fmt::arg("same_row", kIsRememberedRow),
-        fmt::arg("condition", conditions_[i]), fmt::arg("mark", tables_[i].book.mark()));
+        fmt::arg("mark", tables_[i].book.mark()));
     for (bool more = true; more;) {
       OUTRIDER_TRY(const QueryResult rows, session_.query(sql));
       marked += rows.number(0, "marked").value_or(0);

@@ -1,7 +1,7 @@
 // RowsToMark: the rows that `outrider change-over --to polling` may mark as processed.
 //
-// A row qualifies if it existed at the change-over, is known to be published (published_rows.h),
-// and is not a dead letter. The polling relays handle all other rows. Candidates are stored in
+// A row qualifies if it existed at the change-over, has a receipt, and is not a dead letter.
+// The polling relays handle all other rows. Candidates are stored in
 // temporary tables of the SQL session, which must outlive this object. Calls block, and pass on
 // PostgreSQL's errors.
 #pragma once
@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "config/config.h"
-#include "postgres/cleanup/published_rows.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/polling/bookkeeping.h"
 
@@ -34,8 +33,8 @@ class RowsToMark {
 
   struct Unknown {
     std::int64_t rows = 0;
-    /// True if the change-over must stop until the user chooses whether to poll the rows not known
-    /// to be published. They may then be most of a table, not just rows older than the first relay.
+    /// True if some of them were never owed a receipt. They may be most of a table, and may have
+    /// been sent long ago, so the user must choose whether to poll them.
     bool need_a_decision = false;
   };
 
@@ -44,27 +43,20 @@ class RowsToMark {
   /// Records the rows that are unprocessed in this exported snapshot as candidates for being marked
   /// as processed. Without a snapshot, it takes the present rows.
   Result<> remember(const std::string& snapshot);
-  /// The next two functions exclude dead letters, and rows not known to be published, from being
+  /// The next two functions exclude dead letters, and rows without a receipt, from being
   /// marked as processed. Call them once the WAL is published up to the snapshot.
   Result<Letters> leave_dead_letters();
-  Result<Unknown> leave_unknown(const Coverage& coverage);
-  /// Then also leaves the rows that should have a receipt and have none, and counts them.
-  Result<std::int64_t> leave_missed();
-  /// In place of those two, after a lost slot: leaves every row without a receipt for being sent.
-  void leave_all_but_sent(const std::vector<TableReceipts>& receipts);
+  Result<Unknown> leave_unknown(const std::vector<TableReceipts>& receipts, const char* kinds);
   /// Marks the recorded rows that were not excluded as processed, and returns their number.
   Result<std::int64_t> mark();
 
  private:
   Result<std::int64_t> copy_letters();
-  Result<std::string> row_filter(const QualifiedName& table);
   Result<std::int64_t> count(const std::string& sql);
 
   const PipelineConfig& config_;
   SqlSession& session_;
   const std::vector<Table> tables_;
-  /// For each table, the SQL condition for marking a row as processed.
-  std::vector<std::string> conditions_;
 };
 
 }  // namespace outrider

@@ -6,23 +6,20 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
-#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
 
 #include "commands/shared/database/admin_session.h"
-#include "commands/shared/database/checkpoint_place.h"
 #include "commands/shared/flags/pipeline_choice.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"
-#include "postgres/catalog/catalog_watch.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/cleanup/other_slots.h"
-#include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/snapshot/table_parts.h"
+#include "service/pipeline/file_neighbours.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider {
@@ -46,15 +43,6 @@ std::string duration_text(std::int64_t ms) {
   return std::to_string(ms) + " ms";
 }
 
-/// CatalogWatch::seen(), as the relay last stored it.
-Result<std::string> stored_catalog(const PipelineConfig& config, SqlSession& session) {
-  OUTRIDER_TRY(const auto place, checkpoint_place_of(config));
-  OUTRIDER_TRY(const ServerFacts facts, read_server(session, kName));
-  const SlotIdentity identity{system_identifier_of(session), facts.database, config.source.slot, 0};
-  OUTRIDER_TRY(const auto found, place->read(identity));
-  return found ? found->catalog : std::string();
-}
-
 class DryRun {
  public:
   DryRun(const PipelineConfig& config, CleanupSql sql) : config_(config), sql_(std::move(sql)) {}
@@ -66,10 +54,8 @@ class DryRun {
     if (facts_.missing) {
       return fail(*facts_.missing);
     }
-    if (!polls(config_)) {
-      OUTRIDER_TRY(read_receipts());
-      OUTRIDER_TRY(take_mark());
-    }
+    if (!polls(config_)) OUTRIDER_TRY(take_mark());
+    OUTRIDER_TRY(find_readers());
     std::printf("Published rows older than %s, in pipeline \"%s\":\n",
                 duration_text(config_.cleanup.retention_ms).c_str(), config_.name.c_str());
     for (std::size_t table = 0; table < facts_.tables.size(); ++table) {
@@ -83,98 +69,40 @@ class DryRun {
   }
 
  private:
-  Result<> read_receipts() {
-    OUTRIDER_TRY(QueryResult rows, session_->query("SELECT WHERE " + receipts_usable_sql()));
-    if (rows.rows.empty()) return {};
-    OUTRIDER_TRY(rows, session_->query(other_patterns_sql(config_.source.slot)));
-    const std::vector<SelectedTables> others = take_other_patterns(rows, config_.cleanup);
-    OUTRIDER_TRY(rows, session_->query(registered_tables_sql({})));
-    add_receipt_readers(facts_, take_registered_tables(rows), others, config_.source.slot,
-                        config_.cleanup, wants_receipts(config_));
-    return {};
-  }
-
-  void tell_kept(const std::string& why) const {
-    const bool all = std::ranges::all_of(facts_.tables, &CleanupTable::needs_inference);
-    std::printf("The rows that are there now are kept%s: %s.\n",
-                all ? "" : " unless they have receipts", why.c_str());
-  }
-
   Result<> take_mark() {
-    OUTRIDER_TRY(const std::string stored, stored_catalog(config_, *session_));
-    OUTRIDER_TRY(const std::string doubt, doubt_since(stored));
-    catalog_ = CatalogState::decode(stored);
-    trust_examined_memberships(facts_, catalog_.examined_since());
-    mark_.covered = removable_rows(catalog_.coverage, facts_, config_.cleanup.time_column);
-    if (!doubt.empty()) {
-      tell_kept(doubt);
-      mark_.covered = {};
-    } else if (!mark_.covered.is_surveyed() && !catalog_.coverage.rows_after.empty()) {
-      tell_kept("their time column has changed");
-    } else if (!mark_.covered.is_surveyed() &&
-               std::ranges::any_of(facts_.tables, &CleanupTable::needs_inference)) {
-      std::printf(
-          "No relay has cleaned up yet. Rows that are there when the first one begins are kept: "
-          "nobody knows whether they were published.\n");
-    }
     OUTRIDER_TRY(QueryResult rows, session_->query(CleanupSql::horizon()));
     mark_.xid = rows.text(0, "xid");
     OUTRIDER_TRY(rows, session_->query(CleanupSql::wal_end()));
-    if (!doubt.empty()) return {};
-    OUTRIDER_TRY(wait_for(rows.text(0, "lsn")));
-    return heed_other_slots(Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max()));
+    mark_lsn_ = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
+    return wait_for(rows.text(0, "lsn"));
   }
 
-  Result<> heed_other_slots(Lsn mark) {
+  Result<> find_readers() {
     OtherSlots others(config_);
-    bool anew = false;
     // An idle pipeline with receipts takes up to ten seconds more.
-    const auto has_readers = [](const CleanupTable& table) { return !table.readers.empty(); };
-    const int patience = (std::ranges::any_of(facts_.tables, has_readers) ? 3 : 1) * kOthersTenths;
-    for (int tenths = 0; tenths == 0 || (tenths < patience && others.behind(mark)); ++tenths) {
+    const int patience = (facts_.has_receipts ? 3 : 1) * kOthersTenths;
+    for (int tenths = 0; tenths == 0 || (tenths < patience && others.behind(mark_lsn_)); ++tenths) {
       OUTRIDER_TRY(session_->pause(std::chrono::milliseconds(tenths == 0 ? 0 : 100)));
       OUTRIDER_TRY(const QueryResult rows, session_->query(others.statement()));
       others.take(rows);
-      anew |= others.follow(catalog_.coverage.other_slots, Lsn());
     }
-    if (const std::optional<Error> warning = others.unheeded()) {
+    ReceiptRegistry registry;
+    if (facts_.has_receipts) {
+      OUTRIDER_TRY(QueryResult rows, session_->query(other_patterns_sql(config_.source.slot)));
+      registry.other_patterns = take_other_patterns(rows, config_.cleanup);
+      OUTRIDER_TRY(rows, session_->query(registered_tables_sql({})));
+      registry.tables = take_registered_tables(rows);
+    }
+    add_database_readers(facts_, registry, others, false);
+    if (const std::optional<Error> warning = others.unheeded(); warning && !polls(config_)) {
       std::printf("Warning: %s.\n", describe(*warning).c_str());
     }
-    const std::optional<CleanupObstacle> held = others.behind(mark);
-    if (held || anew) {
-      tell_kept(held ? held->message : "a slot of cleanup.other_slots may lack them");
-      mark_.covered = {};
+    if (const std::optional<CleanupObstacle> held = others.behind(mark_lsn_)) {
+      std::printf("The rows that are there now are kept: %s.\n", held->message.c_str());
+      mark_ = {};
+      for (CleanupTable& table : facts_.tables) table.needs_mark = true;
     }
     return {};
-  }
-
-  /// Why a relay that started now would hold the clean-up back; empty if it would not.
-  Result<std::string> doubt_since(const std::string& stored) {
-    OUTRIDER_TRY(const ServerFacts server, read_server(*session_, kName, config_.source.slot));
-    if (!server.slot || stored.empty()) {
-      return std::string();
-    }
-    CatalogWatch watch(config_.source, config_.outbox);
-    watch.begin({server.slot->plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput,
-                 server.version_num, server.slot->confirmed_flush_lsn});
-    watch.clean_up_by(config_.cleanup.time_column);
-    watch.remember(stored, false, {});
-    CatalogReport report;
-    do {
-      OUTRIDER_TRY(const QueryResult rows, session_->query(watch.statement()));
-      report = watch.take(rows);
-    } while (report.kind == CatalogReport::Kind::repeat);
-    if (report.kind == CatalogReport::Kind::drift) {
-      return report.what;
-    }
-    for (const TableDoubt& doubt : watch.take_doubts()) {
-      if (doubt.is_listed) {
-        return doubt.finding.what;
-      }
-      doubts_[doubt.oid] = doubt.finding.what;
-    }
-    const bool same = watch.state().coverage.since == CatalogState::decode(stored).coverage.since;
-    return std::string(same ? "" : "the outbox tables have changed");
   }
 
   Result<> wait_for(const std::string& lsn) {
@@ -206,10 +134,6 @@ class DryRun {
     std::string why;
     if (table.skipped) {
       why = table.fault ? describe(*table.fault) : "it is locked at the moment";
-    } else if (!polls(config_) && !catalog_.relays(table.oid)) {
-      why = "they are not relayed, or no relay has seen the table yet";
-    } else if (const auto doubt = doubts_.find(table.oid); doubt != doubts_.end()) {
-      why = "it may have a gap: " + doubt->second;
     } else if (const Result<> told = tell(index); !told) {
       if (told.error().code.empty()) return told;  // Only the server's refusals have a code.
       why = told.error().message;
@@ -272,7 +196,7 @@ class DryRun {
       const CleanupObstacle kept = unselected_obstacle(facts_.tables[table], unselected);
       std::printf("    Also, %s: %s.\n", kept.message.c_str(), kept.hint.c_str());
     }
-    if (some_stay && !polls(config_)) {
+    if (some_stay && (!polls(config_) || facts_.tables[table].readers.size() > 1)) {
       const bool verifiable = capabilities_of(config_.sink()).verifiable;
       std::printf("    For those that stay, %s.\n",
                   kept_rows_remedy(facts_.tables[table], verifiable).c_str());
@@ -298,8 +222,7 @@ class DryRun {
   std::unique_ptr<SqlSession> session_;
   CleanupFacts facts_;
   CleanupMark mark_;
-  CatalogState catalog_;
-  std::map<std::string, std::string> doubts_;  ///< About the matches of patterns, by OID.
+  Lsn mark_lsn_;
 };
 
 }  // namespace
@@ -313,7 +236,7 @@ Result<> cleanup_command(const LoadRequest& request, const std::string& name) {
                 "a week");
   }
   const PipelineConfig known = with_native_columns(*pipeline);
-  OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(known));
+  OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(known, pipelines_elsewhere(known)));
   return DryRun(known, std::move(sql)).run();
 }
 

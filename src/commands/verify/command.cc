@@ -9,6 +9,7 @@
 #include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/terminal/report_error.h"
 #include "commands/verify/receipt_check.h"
+#include "commands/verify/receipt_lookup.h"
 #include "commands/verify/report.h"
 #include "commands/verify/resender.h"
 #include "commands/verify/topic_check.h"
@@ -70,15 +71,17 @@ Result<ExitCode> verify_pipeline(const PipelineConfig& config, const Options& op
   activity.clear_progress();
   for (const auto& [table, why] : scanned.unchecked) report.add_unchecked(table, why);
   Resender resender(config, options, activity, log);
-  const auto take = [&](const Row& row, Verdict verdict, const Mismatch& mismatch) -> Result<> {
+  const auto take = [&](const Row& row, Verdict verdict, const Mismatch& mismatch,
+                        bool is_published) -> Result<> {
     const TopicState* topic = check.topic_of(row);
     activity.clear_progress();
     report.add({verdict, row.event_id, quote_table_name(scanned.tables[row.facts.table].name),
-                topic != nullptr ? topic->name : std::string_view(), mismatch,
-                is_known_published(row.facts, check.progress())});
+                topic != nullptr ? topic->name : std::string_view(), mismatch, is_published});
     return topic != nullptr ? resender.consider(row, verdict, topic->may_compact()) : Result<>();
   };
-  OUTRIDER_TRY(check.finish(take));
+  ReceiptLookup lookup(config, check, activity, take);
+  OUTRIDER_TRY(check.finish(std::bind_front(&ReceiptLookup::add, &lookup)));
+  OUTRIDER_TRY(lookup.flush());
   return resend_and_sum_up(scanned, check.totals(), resender, activity, report);
 }
 

@@ -35,9 +35,9 @@ struct RowFacts {
   std::uint32_t write_order = 0;
   /// A number that, modulo the partition count, gives the row's Kafka partition; -1 if unknown.
   std::int32_t partition_hash = -1;
-  /// True if the relay's checkpoint shows that the row cannot have been skipped, so that its event
-  /// has been published once the replication slot has advanced past its commit.
-  bool covered = false;
+  /// What identifies the row's receipt (receipt_definition.h), if its table has receipts.
+  std::int64_t receipt_second = 0;
+  std::int64_t receipt_hash = 0;
 };
 
 struct Row {

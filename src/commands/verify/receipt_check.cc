@@ -50,11 +50,6 @@ Error no_receipts_error(const PipelineConfig& config, const ReceiptState& state)
           {}};
 }
 
-std::string second_and_hash_sql(const TableReceipts& table) {
-  return fmt::format("pg_catalog.concat({}, ' ', {})", table.definition.second_sql(),
-                     table.definition.hash_sql());
-}
-
 std::string receipt_page_sql(const TableReceipts& receipts, const std::string& after, Second last) {
   return fmt::format(
       R"(SELECT second, written_at, kind,
@@ -97,6 +92,11 @@ Result<ReceiptState> read_usable_receipts(const PipelineConfig& config, Database
            receipts->definition.encode() != definitions[table.outbox];
   });
   return state;
+}
+
+std::string second_and_hash_sql(const TableReceipts& table) {
+  return fmt::format("pg_catalog.concat({}, ' ', {})", table.definition.second_sql(),
+                     table.definition.hash_sql());
 }
 
 KnownRows about_receipts(const ReceiptState& state,

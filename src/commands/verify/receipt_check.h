@@ -22,6 +22,8 @@ Result<ReceiptState> read_usable_receipts(const PipelineConfig& config, Database
 /// Gives each table with receipts an expression about its row `o`, for scan_tables().
 KnownRows about_receipts(const ReceiptState& state,
                          const std::function<std::string(const TableReceipts&)>& expression);
+/// The expression for the second and the hash of the row's receipt, with a blank between them.
+std::string second_and_hash_sql(const TableReceipts& table);
 
 class ReceiptCheck {
  public:

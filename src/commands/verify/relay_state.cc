@@ -80,12 +80,6 @@ WHERE database = current_database()
   }
 }
 
-Result<Coverage> RelayState::coverage() {
-  if (polls(config_)) return Coverage();
-  OUTRIDER_TRY(const std::optional<StoredPosition> stored, stored_position());
-  return CheckpointContents::of(stored).catalog.coverage;
-}
-
 Result<std::optional<StoredPosition>> RelayState::stored_position() {
   std::optional<StoredPosition> stored;
   if (config_.delivery.witness || config_.delivery.guarantee == Delivery::exactly_once) {

@@ -38,9 +38,6 @@ class RelayState {
         kafka_(kafka),
         activity_(activity) {}
 
-  /// Reads from the relay's checkpoint which rows are known to have been published. This may be
-  /// called before the tables are scanned.
-  Result<Coverage> coverage();
   /// Waits up to Options::wait_seconds for a running relay to advance the slot past all scanned
   /// rows, and returns the relay's progress.
   Result<RelayProgress> await_progress();

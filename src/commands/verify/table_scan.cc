@@ -81,7 +81,7 @@ class TableScan {
   struct Plan {
     std::uint32_t table = 0;
     Relation relation;
-    /// The columns to select: those of the table, a flag that the row is known to be published, and
+    /// The columns to select: those of the table, its expression in KnownRows, and
     /// xmin (or, in polling mode, the column that marks a row as processed).
     PagedTable selected;
     Bookkeeping book;  ///< The columns that track a row's processing; set only for a polled table.
@@ -269,7 +269,6 @@ WHERE s.plugin = 'pgoutput'
     row_.identity = join(identity_of(plan.selected, page, index), ",", quote_literal);
     row_.facts = {.table = plan.table, .write_order = write_order(plan, values_.back())};
     row_.known = values_[plan.relation.columns.size()].text;
-    row_.facts.covered = row_.known == "t";
     if (const std::optional<std::size_t> at = plan.order_column) {
       row_.facts.rank = rank_of(plan.relation.columns[*at], values_[*at].text);
     }

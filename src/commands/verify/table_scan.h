@@ -9,16 +9,19 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "commands/verify/comparison.h"
 #include "commands/verify/database.h"
-#include "commands/verify/known_rows.h"
 #include "commands/verify/options.h"
 #include "postgres/snapshot/table_pages.h"
 
 namespace outrider::verify {
+
+/// Maps a table to an SQL expression about its row, whose value becomes Row::known.
+using KnownRows = std::map<QualifiedName, std::string>;
 
 struct UncheckedTable {
   std::string name;

@@ -5,6 +5,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/parse_number.h"
+#include "base/text.h"
+#include "commands/verify/receipt_check.h"
 #include "core/route/outbox_layout.h"
 #include "sinks/kafka/pipeline_settings.h"
 
@@ -29,10 +32,8 @@ Result<> TopicCheck::gather() {
   OUTRIDER_TRY(auto kafka, KafkaReader::connect(settings, options_, activity_));
   std::optional<Database> database(std::in_place, activity_, config_.source, config_.source.dsn,
                                    "source.dsn");
-  OUTRIDER_TRY(
-      const Coverage coverage,
-      RelayState(config_, options_, scanned_, *database, kafka.get(), activity_).coverage());
-  OUTRIDER_TRY(const KnownRows known, find_known_rows(config_, coverage, *database));
+  OUTRIDER_TRY(receipts_, read_usable_receipts(config_, *database));
+  const KnownRows known = about_receipts(receipts_, second_and_hash_sql);
   kafka.reset();  // Disconnect from Kafka for the table scan, during which the login could expire.
   // Ignore schema ids if schema_registry.version is "latest", since the version in use when a row
   // was sent is unknown.
@@ -40,7 +41,15 @@ Result<> TopicCheck::gather() {
   if (schemas.framing != Framing::none && schemas.version == "latest") {
     comparison_.ignore_schema_ids();
   }
-  const RowVisitor add_row = std::bind_front(&Comparison::add_row, &comparison_);
+  Row added;
+  const RowVisitor add_row = [&](const Row& row, const KafkaRecord* record) {
+    added = row;
+    if (const std::vector<std::string_view> words = split_at(row.known, ' '); words.size() == 2) {
+      added.facts.receipt_second = parse_number(words[0]).value_or(kUndated);
+      added.facts.receipt_hash = parse_number(words[1]).value_or(0);
+    }
+    return comparison_.add_row(added, record);
+  };
   OUTRIDER_TRY(scanned_, scan_tables(config_, options_, known, *database, activity_, add_row));
   OUTRIDER_TRY(kafka, KafkaReader::connect(settings, options_, activity_));
   RelayState relay(config_, options_, scanned_, *database, kafka.get(), activity_);

@@ -10,6 +10,7 @@
 
 #include "commands/verify/relay_state.h"
 #include "commands/verify/report.h"
+#include "postgres/schema/receipt_state.h"
 
 namespace outrider::verify {
 
@@ -27,6 +28,7 @@ class TopicCheck {
 
   const ScannedTables& scanned() const { return scanned_; }
   const RelayProgress& progress() const { return progress_; }
+  const ReceiptState& receipts() const { return receipts_; }
   /// Null if the row cannot be mapped to a record.
   const TopicState* topic_of(const Row& row) const;
   /// Whether the row was written before all rows that Kafka has. Valid in finish()'s `visit`.
@@ -41,6 +43,7 @@ class TopicCheck {
   const Options& options_;
   Activity& activity_;
   Comparison comparison_;
+  ReceiptState receipts_;
   ScannedTables scanned_;
   RelayProgress progress_;
   std::vector<TopicState> topics_;

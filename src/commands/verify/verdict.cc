@@ -68,12 +68,6 @@ Reason why_undecidable(RowFacts row, const TopicState& topic, std::int64_t now_m
 
 }  // namespace
 
-bool is_known_published(const RowFacts& row, const RelayProgress& progress) {
-  using State = RelayProgress::State;
-  if (progress.state == State::polling) return row.write_order != kUnprocessed;
-  return row.covered && progress.state != State::no_slot;
-}
-
 Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known) {
   using Kind = Mismatch::Kind;
   using State = RelayProgress::State;

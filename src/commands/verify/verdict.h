@@ -62,10 +62,6 @@ struct Circumstances {
   std::int64_t now_ms = std::numeric_limits<std::int64_t>::max() - kClockSkewMs;
 };
 
-/// Returns true if the relay is known to have published the row. The result is meaningless for a
-/// row that is still in the relay's backlog.
-bool is_known_published(const RowFacts& row, const RelayProgress& progress);
-
 Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known);
 
 }  // namespace outrider::verify

@@ -70,7 +70,7 @@ void adjust_names(const KeyValues& properties, std::vector<RouterColumn>& column
 }  // namespace
 
 PipelineConfig with_native_columns(PipelineConfig pipeline) {
-  if (auto& all = pipeline.cleanup.file_pipelines; all && !pipeline.cleanup.other_slots.empty()) {
+  if (auto& all = pipeline.cleanup.file_pipelines; all && pipeline.cleanup.retention_ms > 0) {
     auto native = std::make_shared<std::vector<PipelineConfig>>();
     std::ranges::transform(*all, std::back_inserter(*native), with_native_columns);
     all = std::move(native);

@@ -51,7 +51,6 @@ struct CatalogRules {
   Plugin plugin = Plugin::pgoutput;
   std::string publication;
   bool allow_row_filter = false;
-  std::uint32_t filter_digest = 0;
 };
 
 /// A change that may have hidden rows of one table, and is over.

@@ -114,9 +114,6 @@ LATERAL (SELECT t.schema_name, t.table_name, t.listed, c.oid, c.relkind, c.relpe
    AND attrelid = c.oid AND attnum = ANY ({list}::int2[])) AS column_list,
   (SELECT json_agg(json_build_array(attname, atttypid) ORDER BY attnum) FROM pg_attribute
    WHERE NOT t.listed AND attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
-  CASE WHEN {asks_for_rows} THEN EXISTS (SELECT FROM unnest({tree}) x WHERE CASE
-    WHEN x IN (SELECT relation FROM pg_locks WHERE mode = 'AccessExclusiveLock') THEN true
-    ELSE pg_relation_size(x) + pg_stat_get_tuples_inserted(x) > 0 END) END AS has_rows,
   concat_ws(',', l.traces, 't' || c.oid, (SELECT 'g' || e.xmin {trigger}), CASE WHEN c.relkind = 'r'
     AND c.relhassubclass THEN CASE WHEN leaves IS NULL THEN 'e' ELSE 'i' END || c.oid END) traces,
   concat_ws(',', c.xmax, ty.xmax, n.xmax, p.xmax, pr.xmax, pn.xmax, l.xmaxes) AS xmaxes,
@@ -243,7 +240,6 @@ CatalogTable take_table(const QueryResult& rows, std::size_t row) {
       .bad_leaf = rows.text(row, "bad_leaf"),
       .moved_to = {rows.text(row, "moved_schema"), rows.text(row, "moved_table")},
       .bad_child = rows.text(row, "bad_child"),
-      .may_have_rows = rows.text(row, "has_rows") != "f",
       .schema_is_newer = flag("schema_is_newer"),
       .columns = rows.text(row, "columns"),
       .traces = std::move(traces),
@@ -306,7 +302,7 @@ std::string catalog_statement(const CatalogQuestion& question) {
       arg("asks_for_server_run", question.asks_for_server_run),
       arg("trigger", kEventTriggerRow), arg("is_converted", kEventTriggerIsConverted),
       arg("filter", since_15 ? "pr.prqual" : "NULL"), arg("list", since_15 ? "pr.prattrs" : "NULL"),
-      arg("asks_for_rows", question.asks_for_rows), arg("tree", tree),
+      arg("tree", tree),
       arg("tables", tables_sql(question)), arg("publication", publication), arg("schemas", schemas),
       arg("known_oids", array_literal(question.known_oids)), arg("history", history),
       arg("created_by", tied_by("pg_type", "c.reltype")), arg("members", members),
@@ -331,7 +327,7 @@ CatalogFacts take_catalog(const QueryResult& rows) {
   const auto flag = [&](std::string_view name) { return rows.text(0, name) == "t"; };
   facts.log = static_cast<TriggerLog>(rows.number(0, "log").value_or(0));
   facts.next_xid = xid_of(rows.text(0, "next_xid"));
-  facts.moment = {rows.number(0, "next_xid").value_or(0), rows.number(0, "now_ms").value_or(0)};
+  facts.now_ms = rows.number(0, "now_ms").value_or(0);
   facts.slot_catalog_xmin = parse_number<std::uint32_t>(rows.text(0, "catalog_xmin"));
   facts.slot_restart_lsn = lsn_of(rows.text(0, "restart_lsn"));
   facts.server_run = rows.text(0, "server_run");

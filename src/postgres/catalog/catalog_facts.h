@@ -74,7 +74,6 @@ struct CatalogTable {
   /// The present name of the table that had this name at the last look; empty: it is gone.
   QualifiedName moved_to;
   std::string bad_child;         ///< An inheritance child that the publication lacks or filters.
-  bool may_have_rows = true;     ///< Only asked at the first look of a pipeline.
   bool schema_is_newer = false;  ///< The schema was altered after the table was created.
   std::string columns;           ///< Of a pattern's match, as JSON: [[name, type], …].
   Traces traces;
@@ -101,7 +100,7 @@ struct CatalogFacts {
   std::int64_t time_ms = 0;      ///< The server's clock, not after `lsn`.
   std::uint32_t oldest_xid = 0;  ///< All transactions before it had ended.
   std::uint32_t next_xid = 0;    ///< None from it on had begun.
-  ServerMoment moment;
+  std::int64_t now_ms = 0;       ///< The server's clock when it answered.
   std::string server_run;  ///< See TraceKind::server_run. Empty if not asked, and on a standby.
   /// Nobody was changing any of these rows: a change not seen here was committed after `lsn`.
   bool settled = true;
@@ -126,7 +125,6 @@ struct CatalogQuestion {
   bool resume_log = false;  ///< Start the log again if it is out of date.
   bool asks_for_slot = false;
   bool asks_for_server_run = false;
-  bool asks_for_rows = false;                ///< CatalogTable::may_have_rows.
   std::vector<std::string> known_oids = {};  ///< As many as the rule lists tables, or none.
   std::vector<std::string> suspects = {};    ///< The OIDs of the tables in doubt.
 

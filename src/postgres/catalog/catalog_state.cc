@@ -68,8 +68,6 @@ std::string CatalogState::encode() const {
     for (const std::string& trace : at.traces) json.text(trace);
     json.close_array().close_object();
   }
-  if (!identity.empty()) json.name("coverage").text(coverage.encode());
-  if (!identity.empty()) json.name("premises").text(coverage.encode_premises());
   write_nested(json, "gaps", gaps);
   if (!slot_kind.empty()) json.name("slot_kind").text(slot_kind);
   if (!slot_note.empty()) json.name("slot_note").text(slot_note);
@@ -81,7 +79,6 @@ CatalogState CatalogState::decode(std::string_view text) {
   CatalogState state;
   state.identity = json["identity"].text();
   state.checkpoint = take_stored_check(json["check"]);
-  state.coverage = Coverage::decode(json["coverage"].text(), json["premises"].text());
   state.gaps = read_nested(text, "gaps");
   state.slot_kind = json["slot_kind"].text();
   state.slot_note = json["slot_note"].text();
@@ -101,14 +98,6 @@ bool CatalogState::renews(CatalogState before) const {
 bool CatalogState::relays(const std::string& oid) const {
   return checkpoint && checkpoint->traces.contains(trace_of(TraceKind::table, oid)) &&
          !checkpoint->traces.contains(trace_of(TraceKind::unrelayed, oid));
-}
-
-std::int64_t CatalogState::examined_since() const {
-  if (!checkpoint) return 0;
-  const std::string kind = trace_of(TraceKind::examined, "");
-  const auto trace = checkpoint->traces.lower_bound(kind);
-  if (trace == checkpoint->traces.end() || !trace->starts_with(kind)) return 0;
-  return parse_number(trace->substr(1)).value_or(0);
 }
 
 }  // namespace outrider

@@ -13,7 +13,6 @@
 #include <string_view>
 
 #include "base/lsn.h"
-#include "postgres/catalog/coverage.h"
 
 namespace outrider {
 
@@ -51,8 +50,6 @@ enum class TraceKind : char {
   /// A data file that is not its table's first, as after a TRUNCATE or any rewrite.
   later_file = 'v',
   membership = 'b',  ///< The OID of the publication's entry for a pattern's match, or its schema.
-  /// The xid, with its epoch, since which every table that joined was judged for earlier rows.
-  examined = 'x',
 };
 
 using Traces = std::set<std::string>;
@@ -88,7 +85,6 @@ struct CatalogState {
   /// check; empty if there was none.
   std::string identity;
   std::optional<CatalogCheckpoint> checkpoint;
-  Coverage coverage;
   std::string gaps = {};       ///< GapBook::encode().
   std::string slot_kind = {};  ///< See LostSlot, as for the note.
   std::string slot_note = {};
@@ -101,8 +97,6 @@ struct CatalogState {
   bool renews(CatalogState before) const;
   /// Whether the rows of the table with this OID reached the stream at the last check.
   bool relays(const std::string& oid) const;
-  /// Returns the number of the trace of kind `examined`, or zero.
-  std::int64_t examined_since() const;
 
   bool operator==(const CatalogState&) const = default;
 };

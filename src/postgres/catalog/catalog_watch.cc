@@ -7,10 +7,8 @@
 
 #include "base/murmur2.h"
 #include "base/text.h"
-#include "core/route/event_filter.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/catalog/catalog_matches.h"
-#include "postgres/catalog/coverage_update.h"
 
 namespace outrider {
 namespace {
@@ -73,13 +71,11 @@ Findings find_repairs(const Traces& old, const CatalogFacts& seen, const Finding
 
 CatalogWatch::CatalogWatch(const SourceConfig& source, const OutboxConfig& outbox)
     : slot_(source.slot),
-      snapshots_(source.snapshot != SnapshotMode::never),
       rule_(TableRule::create(outbox).value_or(TableRule())),
       rule_trace_(trace_of(
           TraceKind::rule,
           std::to_string(murmur2(join(rule_.names(), ",", quote_table_name) + rule_.regex())))),
-      rules_{Plugin::pgoutput, source.publication, source.allow_row_filter, filter_digest(outbox)} {
-}
+      rules_{Plugin::pgoutput, source.publication, source.allow_row_filter} {}
 
 void CatalogWatch::begin(const Stream& stream) {
   stream_ = stream;
@@ -90,19 +86,7 @@ void CatalogWatch::begin(const Stream& stream) {
 void CatalogWatch::remember(std::string_view seen, bool unused, const Known& known) {
   CatalogState stored = CatalogState::decode(seen);
   gaps_.adopt(stored.gaps);
-  Coverage& coverage = state_.coverage;
-  // A reconnect brings the same checkpoint again. It must not replace a coverage that began since,
-  // which after a failover can be at a lower LSN.
-  if (std::exchange(remembered_, seen) != seen) coverage.adopt(stored.coverage);
-  if (stream_.new_slot || stream_.confirmed > known.confirmed || stream_.restart > known.flushed ||
-      !coverage.since.is_valid()) {
-    coverage.restart(stream_.confirmed, known.confirmed.is_valid() && coverage.since.is_valid());
-  } else if (!stored.identity.empty() && !rules_.allow_row_filter &&
-             coverage.row_filters != rules_.filter_digest) {
-    // The first look would notice the other filter too, but a checkpoint may be written before it.
-    coverage.restart(std::max({coverage.since, stream_.confirmed, known.flushed}), true);
-  }
-  if (!good_) state_ = {stored.identity, stored.checkpoint, coverage};
+  if (!good_) state_ = {stored.identity, stored.checkpoint};
   is_stored_ = known.is_stored;
   // Before the first look this repeats what an earlier process has noted, so that a crash keeps it.
   encode();
@@ -112,16 +96,9 @@ void CatalogWatch::remember(std::string_view seen, bool unused, const Known& kno
 
 void CatalogWatch::end_tenure() {
   state_ = {};
-  remembered_.clear();
   good_.reset();
   doubts_.clear();
   suspects_.clear();
-}
-
-void CatalogWatch::note_rows_after(std::string times, std::string columns) {
-  state_.coverage.rows_after = std::move(times);
-  state_.coverage.time_columns = std::move(columns);
-  encode();
 }
 
 CatalogQuestion CatalogWatch::question() const {
@@ -131,7 +108,6 @@ CatalogQuestion CatalogWatch::question() const {
   question.resume_log = !good_ || log_may_be_stale_;
   question.asks_for_slot = !good_ && !stream_.new_slot;
   question.asks_for_server_run = !stream_has_looked_;
-  question.asks_for_rows = !rule_.has_patterns() && state_.identity.empty();
   question.suspects = suspects_;
   for (std::size_t i = 0; good_ && i < good_->tables.size(); ++i) {
     question.known_oids.push_back(good_->tables[i].oid.empty() ? "0" : good_->tables[i].oid);
@@ -157,12 +133,6 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
   seen.checkpoint.traces.insert(rule_trace_);
   trace_members(seen);
   unrelayed_ = mark_unrelayed(seen, rules_);
-  const bool fresh = !good_ && (stream_.new_slot || unused_);
-  if (!good_ || (stream_.new_slot && !stream_has_looked_)) {
-    const bool is_empty = fresh && !rule_.has_patterns() &&
-                          std::ranges::none_of(seen.tables, &CatalogTable::may_have_rows);
-    empty_at_ = is_empty ? seen.lsn : Lsn();
-  }
   Floor floor;
   Findings found = look(seen, floor);
   std::vector<TableDoubt> doubts = doubts_of(found, seen, floor);
@@ -180,17 +150,7 @@ CatalogReport CatalogWatch::take(const QueryResult& rows) {
     encode();
     return report_on(CatalogReport::Kind::drift, doubts);
   }
-  const bool continues = !state_.identity.empty() && !fresh;
-  const std::vector<std::string> left_out = tables_to_leave_out(state_, seen);
-  state_.coverage = coverage_after_look(state_, seen, rules_,
-                                        {.followed = good_ || is_recorded(seen),
-                                         .fresh = fresh,
-                                         .snapshot = snapshots_ && stream_.new_slot});
   settle(std::move(seen));
-  for (const std::string& oid : left_out) {
-    if (continues) keep_rows(oid);
-  }
-  for (const TableDoubt& doubt : doubts) keep_rows(doubt.oid);
   doubts_.insert(doubts_.end(), doubts.begin(), doubts.end());
   std::erase_if(found, [&doubts](const CatalogFinding& each) {
     return each.weight != Weight::harmless && (!doubts.empty() || each.evidence == Evidence::faint);
@@ -241,18 +201,13 @@ bool CatalogWatch::failed() {
 }
 
 bool CatalogWatch::probe_suffices() const {
-  if (!good_ || !good_->settled || checked_until_ < check_wanted_) return false;
+  if (!good_ || !good_->settled) return false;
   int tables = 0;
   for (const auto* outboxes : {&good_->tables, &good_->matches}) {
     for (const CatalogTable& table : *outboxes) tables += static_cast<int>(table.members.size());
   }
   const int probes = std::clamp(kProbesPerTable * tables, kProbesPerLookMin, kProbesPerLookMax);
   return probes_since_look_ < probes && question().trusts_log();
-}
-
-Lsn CatalogWatch::checked_until(Lsn wanted) {
-  check_wanted_ = wanted;
-  return good_ ? checked_until_ : Lsn();
 }
 
 void CatalogWatch::passed(Lsn lsn) {
@@ -379,18 +334,12 @@ Findings CatalogWatch::look(const CatalogFacts& seen, Floor& floor) const {
 
 void CatalogWatch::settle(CatalogFacts seen) {
   floor_ = seen.settled ? Floor{seen.lsn, seen.oldest_xid, seen.time_ms} : floor_of(seen);
-  checked_until_ = seen.settled || !good_ ? floor_.lsn : std::min(checked_until_, floor_.lsn);
   if (std::exchange(stream_has_looked_, true) && good_) seen.server_run = good_->server_run;
   if (!seen.server_run.empty()) {
     seen.checkpoint.traces.insert(trace_of(TraceKind::server_run, seen.server_run));
   }
   if (state_.checkpoint && seen.checkpoint.bookmark.empty()) {
     seen.checkpoint.bookmark = state_.checkpoint->bookmark;
-  }
-  if (rule_.has_patterns()) {
-    const std::int64_t since = state_.examined_since();
-    seen.checkpoint.traces.insert(
-        trace_of(TraceKind::examined, std::to_string(since != 0 ? since : seen.moment.next_xid)));
   }
   // REASSIGN OWNED changes the identity and fires no event trigger.
   const std::string before = std::exchange(state_.identity, identity_of(seen));
@@ -412,7 +361,7 @@ void CatalogWatch::store(CatalogCheckpoint checkpoint) {
   // Without a stored time, the gap of a lost slot would have no beginning.
   const bool has_first_time =
       checkpoint.confirmed_ms != 0 && state_.checkpoint && state_.checkpoint->confirmed_ms == 0;
-  CatalogState next{state_.identity, std::move(checkpoint), state_.coverage};
+  CatalogState next{state_.identity, std::move(checkpoint)};
   if (!good_ || has_first_time || !next.renews(state_) ||
       ++checks_since_checkpoint_ >= kChecksPerCheckpoint) {
     state_ = std::move(next);
@@ -433,33 +382,6 @@ void CatalogWatch::encode() const {
   if (!stored.identity.empty() || rule_.empty()) stored.slot_kind = stream_.slot_kind;
   seen_ = stored.encode();
   encoded_revision_ = gaps_.revision();
-}
-
-// With one table, the whole coverage begins anew: it then tells later rows from the start.
-void CatalogWatch::keep_rows(const std::string& oid) {
-  if (oid.empty() || !good_) return;
-  ++tables_left_out_;
-  left_out_at_ = good_->lsn;
-  const bool alone = !rule_.has_patterns() && rule_.names().size() == 1;
-  if (alone || time_column_.empty() || !state_.coverage.leave_out(oid, time_column_)) {
-    restart_coverage(good_->lsn);
-  }
-  encode();
-}
-
-// `since` stays, or two clean-ups that name each other's slots would restart each other for ever.
-void CatalogWatch::note_other_slots(std::string noted, bool anew) {
-  if (anew) restart_coverage(state_.coverage.since);
-  state_.coverage.other_slots = std::move(noted);
-  encode();
-}
-
-void CatalogWatch::restart_coverage(Lsn since) {
-  Coverage& coverage = state_.coverage;
-  const std::uint32_t row_filters = coverage.row_filters;
-  coverage.restart(since, true);
-  if (good_) coverage.origin = good_->moment;
-  coverage.row_filters = row_filters;
 }
 
 /// Whether a table that held rows of this outbox may have left it: a predecessor of the same name,
@@ -512,7 +434,7 @@ TableDoubt CatalogWatch::doubt_of(const CatalogFinding& finding, const CatalogTa
   if (!finding.older_rows && floor.lsn >= last_good.lsn) {
     doubt.span.from_time = WallTime(std::chrono::milliseconds(last_good.time_ms));
   }
-  doubt.span.until_time = WallTime(std::chrono::milliseconds(seen.moment.time_ms));
+  doubt.span.until_time = WallTime(std::chrono::milliseconds(seen.now_ms));
   doubt.is_listed = std::ranges::count(rule_.names(), table.name) > 0;
   doubt.is_rewritten = has_trace(table.traces, TraceKind::rewrite, old);
   // A row that was sent without one of its columns has a receipt all the same.

@@ -9,7 +9,6 @@
 // the rows. Thread: loop. Limits: docs/internals/design/catalog.md.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -32,18 +31,15 @@ class CatalogWatch {
     int version_num = 0;
     Lsn from;
     bool new_slot = false;  ///< Nothing before it is owed.
-    Lsn confirmed = {};     ///< By the slot, when the stream began.
-    Lsn restart = {};       ///< The slot's restart_lsn then, if nobody has read from it yet.
     std::set<std::string> used_columns = {};  ///< Empty: not known, so any column may matter.
     std::string slot_kind = {};
   };
   void begin(const Stream& stream);
 
   /// From an earlier process: what seen() was, or nothing. `unused`: no relay has read the slot
-  /// yet. A slot beyond what is `known` is another one. Before the first look of each stream: what
-  /// another relay has seen meanwhile replaces what this one saw.
+  /// yet. Before the first look of each stream: what another relay has seen meanwhile replaces what
+  /// this one saw.
   struct Known {
-    Lsn confirmed = {};  ///< Up to where we or that process may have confirmed.
     Lsn flushed = {};    ///< What is known to be published: an old slot began to read before it.
     bool is_stored = true;  ///< False if there is no checkpoint at all.
   };
@@ -57,27 +53,14 @@ class CatalogWatch {
   const GapBook& gaps() const { return gaps_; }
   /// state() and gaps() in one text, so that a change is never stored without its gap.
   std::string_view seen() const;
-  void note_rows_after(std::string times, std::string columns = {});
-  /// `anew`: another slot may have missed the present rows, so they leave the coverage.
-  void note_other_slots(std::string noted, bool anew);
-  /// Since when no row of any table was missed, as far as this process knows.
-  Lsn whole_since() const { return std::max(state_.coverage.since, left_out_at_); }
-  /// Where this process saw the tables empty at the slot's first look; else invalid.
-  Lsn empty_at() const { return empty_at_; }
 
   /// False: events come as messages only, which no change of the catalogue can hide.
   bool has_tables() const { return !rule_.empty(); }
 
   std::string statement() const { return catalog_statement(question()); }
   CatalogReport take(const QueryResult& rows);
-  /// For the log. Their gaps are open already, and their tables' rows are kept.
+  /// For the log. Their gaps are open already.
   std::vector<TableDoubt> take_doubts() { return std::exchange(doubts_, {}); }
-  /// The clean-up runs, and tells rows by this column.
-  void clean_up_by(std::string time_column) { time_column_ = std::move(time_column); }
-  /// The present rows of this table are not known to be published.
-  void keep_rows(const std::string& oid);
-  /// Grows whenever the present rows of a table are taken out of the coverage.
-  std::uint64_t tables_left_out() const { return tables_left_out_; }
   /// The slot is confirmed up to `lsn`.
   void passed(Lsn lsn);
   /// The statement failed. True: repeat it now, without the event trigger's log.
@@ -93,9 +76,6 @@ class CatalogWatch {
   const Findings& unrelayed() const { return unrelayed_; }
   /// Where the catalogue was last seen good.
   std::optional<Lsn> last_good() const { return good_ ? std::optional(floor_.lsn) : std::nullopt; }
-  /// Likewise, but not by a probe, which misses DDL that skips the event trigger. While the result
-  /// is before `wanted`, every periodic check reads the catalog.
-  Lsn checked_until(Lsn wanted);
 
  private:
   struct Floor {
@@ -120,13 +100,11 @@ class CatalogWatch {
                                     const Floor& floor) const;
   bool needs_more_facts(const std::vector<TableDoubt>& doubts);
   void trace_members(CatalogFacts& seen);
-  void restart_coverage(Lsn since);
   void encode() const;
   void settle(CatalogFacts seen);
   void store(CatalogCheckpoint checkpoint);
 
   std::string slot_;
-  bool snapshots_;   ///< A slot that the relay makes comes with a snapshot.
   TableRule rule_;
   std::string rule_trace_;
   CatalogRules rules_;
@@ -137,7 +115,6 @@ class CatalogWatch {
   GapBook gaps_;
   mutable std::string seen_;
   mutable std::uint64_t encoded_revision_ = 0;  ///< Of the gaps in seen_.
-  std::string remembered_;  ///< The stored state that remember() was last given.
   bool unused_ = false;  ///< As told to remember().
   Lsn flushed_;          ///< Likewise.
   bool keeps_checkpoints_ = true;
@@ -147,18 +124,12 @@ class CatalogWatch {
   int checks_since_checkpoint_ = 0;
   int probes_since_look_ = 0;
   std::string probe_;
-  std::string time_column_;
-  std::uint64_t tables_left_out_ = 0;
-  Lsn left_out_at_;
-  Lsn empty_at_;
   std::vector<TableDoubt> doubts_;
   Lsn members_unseen_until_;  ///< While valid, the state has a trace of kind `members_unseen`.
   std::vector<std::string> suspects_;  ///< The next look asks for more facts of these tables.
   int repeats_for_suspects_ = 0;
   bool is_stored_ = true;          ///< As told to remember().
   bool stream_has_looked_ = false;  ///< So the server has not crashed since the last good look.
-  Lsn checked_until_;
-  Lsn check_wanted_;
   Floor unconfirmed_;  ///< An earlier floor_, which the slot has yet to pass.
   std::int64_t confirmed_ms_ = 0;
   Floor floor_;  ///< Where the catalogue was last seen good and nobody was changing it.

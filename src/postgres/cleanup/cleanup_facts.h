@@ -1,9 +1,10 @@
 // CleanupFacts holds catalog metadata about the outbox tables, their partitions and child tables.
 //
 // CleanupSql queries this metadata. The clean-up uses it to plan its table scans, and
-// published_rows.h uses it to decide which rows are known to be published.
+// receipted_rows.h uses it to decide which rows may be deleted.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -14,22 +15,10 @@
 #include "core/model/change.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/cleanup/polled_marks.h"
-#include "postgres/cleanup/removal_rule.h"
 #include "postgres/receipts/receipt_definition.h"
 #include "postgres/table/column_traits.h"
 
 namespace outrider {
-
-/// One physical table with outbox rows: the outbox table itself, a partition or a child.
-struct CleanupMember {
-  std::string oid;
-  /// The xids of the transactions that attached this partition or child to its parent, and each
-  /// ancestor to its own parent, separated by commas. Empty for the outbox table itself.
-  std::string attached_by;
-  /// The latest xid that attached this table, or an ancestor, to its parent. Rows written before it
-  /// may be unpublished. Empty if the xid is too old to compare with a row's xmin.
-  std::string since_xid = {};
-};
 
 /// The unit that the clean-up scans: a table, a partition, or a group of children or hash
 /// partitions that cannot be read separately (table_parts.h).
@@ -37,7 +26,7 @@ struct CleanupLeaf {
   std::size_t table = 0;  ///< An index into CleanupFacts::tables.
   std::string name;       ///< The schema-qualified SQL name of the first table in `members`.
   std::string oid;
-  std::vector<CleanupMember> members;
+  std::vector<std::string> members;  ///< The OIDs of its physical tables.
   /// A fingerprint that changes when rows may have moved to other pages, or more rows may have
   /// become removable. The clean-up then discards its earlier scan results.
   std::string version;
@@ -61,41 +50,27 @@ struct CleanupLeaf {
   bool lacks_bounds() const { return through_root && bounds.empty(); }
 };
 
-/// Records when a table that matches an outbox.tables pattern was added to the publication. Rows
-/// written earlier in the same transaction are not relayed.
-struct CleanupMembership {
-  /// The xid that added the table to the publication; empty if it is not listed there individually.
-  std::string xid;
-  /// The range of command ids (cmin) between creating the table and adding it to the publication,
-  /// if one transaction did both. Rows written by these commands were not relayed.
-  std::int64_t first_command = 0;
-  std::int64_t end_command = 0;
-};
-
 /// The current catalog metadata of the column that the cleanup.time_column setting names.
 struct TimeColumn {
   std::string name;
   std::int64_t type = 0;  ///< The column's type OID, or zero if the table has no such column.
   std::int64_t number = 0;
-  std::uint32_t altered_by = 0;  ///< The last transaction that wrote the column's pg_attribute row.
-  /// True if the column was altered and the table rewritten, so that ALTER TYPE may have changed
-  /// the column's values.
-  bool may_be_converted = false;
 
   bool is_time() const { return is_timestamp_type(type); }
   /// Returns whether the type is timestamp without time zone, which is read as UTC.
   bool lacks_zone() const { return type == kTimestampOid; }
-  /// Returns a version string, "attnum.atttypid.xmin", which changes when the column is replaced or
-  /// altered.
-  std::string stamp() const {
-    return std::to_string(number) + '.' + std::to_string(type) + '.' + std::to_string(altered_by);
-  }
 };
 
-/// A pipeline that keeps receipts for a table.
-struct ReceiptReader {
-  TableReceipts receipts;
-  Unreceipted unreceipted = Unreceipted::earlier_inferred;
+/// A pipeline that reads a table, and the evidence by which it shows that it has sent a row.
+struct TableReader {
+  std::string name;               ///< For messages.
+  std::string slot;               ///< Empty if the pipeline polls.
+  std::string selected = "true";  ///< The SQL condition that its filter selects the row `o`.
+  /// For a pipeline with a slot, the marks from the time when it polled.
+  std::optional<PolledMarks> marks = {};
+  std::optional<TableReceipts> receipts = {};
+  /// True if the pipeline's DSN has another address. It then counts only if its slot is here.
+  bool may_be_elsewhere = false;
 };
 
 struct CleanupTable {
@@ -106,9 +81,6 @@ struct CleanupTable {
   bool by_time = false;  ///< True if the table is range-partitioned by the time column.
   std::optional<PolledMarks> marks;
   bool is_partitioned = false;
-  /// True if outrider.polling_refusals, which tracks the rows that polling failed to send, may list
-  /// rows of this table.
-  bool has_refusals = false;
   /// True if a pattern in outbox.tables selected the table. An error on such a table does not stop
   /// the clean-up of the others.
   bool is_match = false;
@@ -116,17 +88,21 @@ struct CleanupTable {
   /// tables selected by a pattern are skipped.
   bool skipped = false;
   std::optional<Error> fault;
-  CleanupMembership membership;
   /// The SQL condition that some pipeline's filter, or cleanup.other_types, selects the row `o`.
   std::string selected = "true";
-  /// True if other slots need the rows too, about which a mark by polling says nothing.
-  bool is_shared = false;
-  std::vector<ReceiptReader> readers;
-  /// True if this pipeline, or one in cleanup.other_slots, is not among the `readers`, or if the
-  /// table has inheritance children, whose rows its primary key does not tell apart.
-  bool needs_inference = true;
+  /// The pipeline that cleans up comes first.
+  std::vector<TableReader> readers;
+  /// True if a row must also be behind the mark: a slot in cleanup.other_slots has no receipts, or
+  /// the table has inheritance children, whose rows its primary key does not tell apart.
+  bool needs_mark = false;
   /// True if this pipeline keeps receipts, but has not registered the table yet.
   bool awaits_receipts = false;
+  /// The statement with which a person removes the rows that are older than the retention now.
+  std::string removal_by_hand;
+
+  bool has_receipts() const {
+    return std::ranges::any_of(readers, [](const auto& each) { return each.receipts.has_value(); });
+  }
 };
 
 /// The bounds of a partition in UTC, each like "2026-01-31 00:00:00".
@@ -143,7 +119,7 @@ struct CleanupFacts {
   /// The error to report if a table named in outbox.tables does not exist.
   std::optional<Error> missing;
   std::int64_t now_ms = 0;
-  std::int64_t next_xid = 0;  ///< The server's next transaction id, including the epoch.
+  bool has_receipts = false;  ///< True if the database has receipts that our role may read.
 };
 
 }  // namespace outrider

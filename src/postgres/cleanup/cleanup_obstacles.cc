@@ -3,34 +3,26 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "postgres/client/sql_text.h"
 
 namespace outrider {
 
 std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
-  if (!table.needs_inference) {
-    return fmt::format(
-        "do not delete them; they go once each pipeline that selects them has sent them (slots: "
-        "{}): see that each runs, and run \"outrider repair --apply\" for each, or \"outrider "
-        "republish --where\" for rows from before its receipts or its filter "
-        "(docs/reference/receipts.md)",
-        join(table.readers, ", ", [](const ReceiptReader& each) { return each.receipts.slot; }));
+  std::string remedy;
+  for (const TableReader& reader : table.readers) {
+    if (reader.receipts || reader.slot.empty()) continue;
+    remedy += fmt::format(
+        "{} keeps no receipts for this table, so run \"outrider init --apply\" for it; ",
+        reader.name);
   }
-  const std::string send =
-      verifiable ? "run \"outrider verify --republish-missing\", which sends those that Kafka lacks"
-                 : fmt::format(
-                       "if the consumers lack them, send them with \"outrider republish --table {} "
-                       "--where true\"",
-                       shell_word(quote_table_name(table.name)));
-  const bool is_shared = table.is_shared || !table.readers.empty();
-  return (is_shared ? "for every pipeline that reads the table, not only this one: " : "") + send +
-         "; then delete them yourself (docs/reference/receipts.md)";
-}
-
-std::string kept_times_text(const KeptTimes& times) {
-  std::string past = fmt::format("up to {}", times.until);
-  if (times.ahead_from.empty()) return past;
-  const std::string future = fmt::format("from {} to {}", times.ahead_from, times.ahead_to);
-  return times.until == "-infinity" ? future : fmt::format("{} and {}", past, future);
+  return fmt::format(
+      "{}a row goes once each reader that selects it has sent it ({}): see that each runs, and "
+      "send missed rows with \"outrider repair --apply\". Rows from before a reader's receipts "
+      "stay "
+      "(docs/reference/receipts.md). Only when you have checked that every reader has sent them{}, "
+      "remove them with: {}",
+      remedy, join(table.readers, ", ", [](const TableReader& each) { return each.name; }),
+      verifiable ? ", as with \"outrider verify\"" : "", table.removal_by_hand);
 }
 
 CleanupObstacle open_transaction_obstacle(const std::string& consequence) {
@@ -57,7 +49,7 @@ CleanupObstacle unselected_obstacle(const CleanupTable& table, std::int64_t rows
 }
 
 std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const TableLeftovers& left,
-                                             const CoveredRows& covered, bool verifiable) {
+                                             bool verifiable) {
   using Reason = CleanupObstacle::Reason;
   const std::string name = quote_table_name(table.name);
   const std::string column = quote_identifier(table.time.name);
@@ -76,7 +68,8 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
     found.push_back(open_transaction_obstacle(
         fmt::format("the rows of {} that were written since it began stay", name)));
   }
-  if (left.is_polled && !left.partition.empty()) {
+  const bool is_only_polled = table.readers.size() == 1 && table.readers.front().slot.empty();
+  if (is_only_polled && !left.partition.empty()) {
     found.push_back({Reason::not_known_published,
                      fmt::format("partition {} of {} stays, because some of its rows are not "
                                  "published yet",
@@ -84,21 +77,14 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
                      "do not delete them; if \"outrider dead-letters list\" shows them, retry or "
                      "discard them"});
   } else if (left.unknown > 0 || !left.partition.empty()) {
-    const char* why = !table.needs_inference ? "have no receipt"
-                      : left.of_snapshot ? "were there when the clean-up began, after a snapshot"
-                                         : "are not known to be published";
+    const char* why = "have no receipt or polling's mark";
     std::string message =
         left.partition.empty()
             ? fmt::format("at least {} rows of {} stay, because they {}", left.unknown, name, why)
             : fmt::format("partition {} of {} stays, because some of its rows {}", left.partition,
                           name, why);
-    const KeptTimes kept = covered.noted.times_for(table.oid);
-    if (table.needs_inference && !covered.all &&
-        (kept.until != "-infinity" || !kept.ahead_from.empty())) {
-      message += fmt::format(" (all with {} {})", column, kept_times_text(kept));
-    }
-    found.push_back({left.of_snapshot ? Reason::snapshot : Reason::not_known_published,
-                     std::move(message), kept_rows_remedy(table, verifiable), left.unknown});
+    found.push_back({Reason::not_known_published, std::move(message),
+                     kept_rows_remedy(table, verifiable), left.unknown});
   }
   if (left.unselected > 0) found.push_back(unselected_obstacle(table, left.unselected));
   if (left.undated > 0) {
@@ -106,10 +92,9 @@ std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const Ta
         {Reason::no_time,
          fmt::format("{} rows of {} stay, because their time is NULL or infinity", left.undated,
                      name),
-         fmt::format("give new rows a time in {}; for these, {}", column,
-                     table.needs_inference ? kept_rows_remedy(table, verifiable)
-                                           : "run \"outrider repair --apply\" for each pipeline, "
-                                             "then delete them yourself"),
+         fmt::format("give new rows a time in {}; for these, run \"outrider repair --apply\" for "
+                     "each pipeline, then delete them yourself",
+                     column),
          left.undated});
   }
   if (left.ahead) {

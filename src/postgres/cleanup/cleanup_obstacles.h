@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/lsn.h"
-#include "postgres/cleanup/published_rows.h"
+#include "postgres/cleanup/cleanup_facts.h"
 
 namespace outrider {
 
@@ -22,7 +22,6 @@ struct CleanupObstacle {
     lock,
     trigger,
     not_known_published,
-    snapshot,
     no_time,
     future_time,
     other_slot,
@@ -36,10 +35,9 @@ struct CleanupObstacle {
 };
 
 /// The names of the reasons, in the order of CleanupObstacle::Reason.
-inline constexpr std::array kCleanupReasons = {"error",      "relay_behind", "open_transaction",
-                                               "lock",       "trigger",      "not_known_published",
-                                               "snapshot",   "no_time",      "future_time",
-                                               "other_slot", "unselected"};
+inline constexpr std::array kCleanupReasons = {
+    "error",   "relay_behind", "open_transaction", "lock",      "trigger", "not_known_published",
+    "no_time", "future_time",  "other_slot",       "unselected"};
 
 inline const char* to_string(CleanupObstacle::Reason reason) {
   return kCleanupReasons.at(static_cast<std::size_t>(reason));
@@ -53,10 +51,6 @@ struct TableLeftovers {
   bool locked = false;
   bool swallowed = false;  ///< True if a DELETE succeeded but left its rows in the table.
   bool behind_mark = false;
-  bool is_polled = false;
-  /// True if the slot was created with an initial snapshot. Rows that predate the clean-up are
-  /// still kept, but are reported with the reason `snapshot` instead of `not_known_published`.
-  bool of_snapshot = false;
   /// The name of an expired partition that cannot be dropped, because one of its rows must be kept.
   std::string partition = {};
   std::int64_t unselected = 0;
@@ -65,13 +59,9 @@ struct TableLeftovers {
 /// Returns the reasons why old rows remain in `table`. `verifiable` means that `outrider verify`
 /// can read the sink.
 std::vector<CleanupObstacle> table_obstacles(const CleanupTable& table, const TableLeftovers& left,
-                                             const CoveredRows& covered, bool verifiable);
-/// Returns a hint on how to resend the rows that are not known to be published, and what to do
-/// next.
+                                             bool verifiable);
+/// Returns a hint on how to send the rows that are not known to be published, or to remove them.
 std::string kept_rows_remedy(const CleanupTable& table, bool verifiable);
-/// Formats the time range of the rows that must not be deleted as "up to TIME", followed by the
-/// range of any future-dated rows.
-std::string kept_times_text(const KeptTimes& times);
 
 CleanupObstacle open_transaction_obstacle(const std::string& consequence);
 CleanupObstacle unselected_obstacle(const CleanupTable& table, std::int64_t rows);

@@ -7,12 +7,10 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/parse_number.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/catalog/catalog_facts.h"
-#include "postgres/cleanup/other_slots.h"
 #include "postgres/cleanup/receipted_rows.h"
-#include "postgres/client/filter_sql.h"
+#include "postgres/cleanup/removal_rule.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
@@ -25,9 +23,6 @@ namespace {
 
 /// What a change of a table waits for others: while it waits, writers wait behind it.
 constexpr char kShortLock[] = "SET LOCAL lock_timeout = '100ms'; ";
-constexpr const char* kColumnListSql =
-    "(SELECT pg_catalog.string_agg(atttypid || ' ' || attname, E'\\n' ORDER BY attnum) FROM "
-    "pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped)";
 
 /// Fails as a lock timeout would if one transaction keeps a lock on any of these tables for 200 ms,
 /// as pg_dump does. Unlike a wait for the lock, it makes no writer queue.
@@ -69,32 +64,41 @@ std::string bound(const char* which) {
 
 /// What follows FROM, up to and including the first conditions.
 std::string rows_of(const CleanupTable& table, const CleanupLeaf& leaf) {
-  std::vector<std::string> oids;
-  for (const CleanupMember& member : leaf.members) oids.push_back(member.oid);
   return fmt::format("{} o WHERE o.tableoid IN ({}) AND ({})",
                      leaf.through_root ? quote_table_name(table.name) : "ONLY " + leaf.name,
-                     join(oids, ", "), leaf.bounds.empty() ? "true" : leaf.bounds);
+                     join(leaf.members, ", "), leaf.bounds.empty() ? "true" : leaf.bounds);
 }
 
-std::string published_behind(const CleanupTable& table, const CleanupLeaf& leaf,
-                             const CleanupMark& mark) {
-  std::string inferred = published_sql(table, leaf.members, mark.covered, mark.xid);
-  if (!mark.server.empty()) {
-    // After a failover this statement can reach the new primary before the stream has noticed that
-    // the old one is gone. The mark says nothing about that server's rows.
-    inferred = fmt::format("({} AND pg_catalog.pg_postmaster_start_time() = {}::timestamptz)",
-                           inferred, quote_literal(mark.server));
-  }
-  return fmt::format("({} AND {})", receipted_sql(table, inferred), table.selected);
+std::string row_time_sql(const CleanupTable& table) {
+  const std::string column = "o." + quote_always(table.time.name);
+  return table.time.lacks_zone() ? fmt::format("({} AT TIME ZONE 'UTC')", column) : column;
+}
+
+/// An xmin that seems to be in the future belongs to a frozen row, which kept it across wraparound.
+std::string behind_mark_sql(const CleanupMark& mark) {
+  if (mark.xid.empty()) return "false";
+  std::string sql = fmt::format(
+      R"((pg_catalog.age(o.xmin) > pg_catalog.age({xid}::pg_catalog.xid)
+ OR pg_catalog.age(o.xmin) <= (
+   SELECT pg_catalog.age(
+     pg_catalog.xid(pg_catalog.pg_snapshot_xmax(pg_catalog.pg_current_snapshot()))))))",
+      fmt::arg("xid", quote_literal(mark.xid)));
+  if (mark.server.empty()) return sql;
+  // After a failover this statement can reach the new primary before the stream has noticed that
+  // the old one is gone. The mark says nothing about that server's rows.
+  return fmt::format("({} AND pg_catalog.pg_postmaster_start_time() = {}::timestamptz)", sql,
+                     quote_literal(mark.server));
+}
+
+std::string removable_sql(const CleanupTable& table, const CleanupLeaf& leaf,
+                          const CleanupMark& mark) {
+  return fmt::format("({} AND {} AND {})", sent_by_all_sql(table, leaf),
+                     table.needs_mark ? behind_mark_sql(mark) : "true", table.selected);
 }
 
 std::string join_settings_for(const CleanupTable& table, bool in_backfill = false) {
   if (in_backfill) return std::string(kJoinSettings) + "SET LOCAL work_mem = '32MB'; ";
-  return table.readers.empty() ? "" : kJoinSettings;
-}
-
-std::uint32_t xid_in(const QueryResult& rows, std::size_t row, std::string_view name) {
-  return static_cast<std::uint32_t>(rows.number(row, name).value_or(0));
+  return table.has_receipts() ? kJoinSettings : "";
 }
 
 std::string epoch_ms_sql(const std::string& time) {
@@ -103,50 +107,16 @@ std::string epoch_ms_sql(const std::string& time) {
 
 }  // namespace
 
-CleanupSql::CleanupSql(const PipelineConfig& config)
+CleanupSql::CleanupSql(const PipelineConfig& config, const OtherAddresses& elsewhere)
     : cleanup_(config.cleanup),
       marks_(config.source.polling),
-      publication_(config.source.publication),
-      polls_(config.source.mode == SourceMode::polling) {}
+      polls_(config.source.mode == SourceMode::polling),
+ readers_(config, elsewhere) {}
 
-Result<CleanupSql> CleanupSql::create(const PipelineConfig& config) {
-  CleanupSql sql(config);
+Result<CleanupSql> CleanupSql::create(const PipelineConfig& config, const OtherAddresses& elsewhere) {
+  CleanupSql sql(config, elsewhere);
   OUTRIDER_TRY(sql.rule_, TableRule::create(config.outbox));
-  if (config.outbox.filter.empty()) return sql;
-  sql.readers_.push_back({sql.rule_, config.outbox});
-  if (!config.cleanup.other_types.empty()) {
-    sql.readers_.push_back({sql.rule_, config.outbox});
-    sql.readers_.back().outbox.filter = {config.cleanup.other_types, {}};
-  }
-  for (const std::string& slot : config.cleanup.other_slots) {
-    const PipelineConfig* other = pipeline_of_slot(config.cleanup, slot);
-    if (other == nullptr || other->source.allow_row_filter || other->outbox.skip_replicated) {
-      continue;
-    }
-    sql.readers_.push_back({TableRule::create(other->outbox).value_or(TableRule()), other->outbox});
-  }
   return sql;
-}
-
-/// `column_list` has a line for each column, with its type and name.
-std::string CleanupSql::selected(const QualifiedName& table, const std::string& column_list) const {
-  std::vector<Column> columns;
-  for (const std::string_view line : split_at(column_list, '\n')) {
-    const std::size_t blank = line.find(' ');
-    Column& column = columns.emplace_back();
-    column.name = line.substr(blank + 1);
-    column.type_oid = parse_number<std::uint32_t>(line.substr(0, blank)).value_or(0);
-  }
-  std::string sql = "false";
-  for (const Reader& reader : readers_) {
-    if (!reader.tables.matches(table)) continue;
-    const FilterConfig& filter = reader.outbox.filter;
-    if (filter.exclude.empty() && selects(filter, "")) return "true";
-    if (const std::optional<TypePlace> place = find_type_place(columns, reader.outbox)) {
-      sql += " OR " + filter_sql(filter, *place, "o.");
-    }
-  }
-  return "(" + sql + ")";
 }
 
 /// One row for each outbox table that exists. A table's size and bounds wait for its lock, so they
@@ -158,32 +128,21 @@ std::string CleanupSql::table_facts() const {
       "relation FROM pg_catalog.pg_locks WHERE mode = 'AccessExclusiveLock' AND database = (SELECT "
       "oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()))) IS TRUE) "
       "AS locked, pg_catalog.has_schema_privilege(c.relnamespace, 'USAGE') AS may_use, "
-      "current_user AS role, p.*, pg_catalog.has_table_privilege(c.oid, 'SELECT') AND "
+      "current_user AS role, pg_catalog.has_table_privilege(c.oid, 'SELECT') AND "
       "pg_catalog.has_table_privilege(c.oid, 'DELETE') AS may_delete, "
       "pg_catalog.pg_has_role(c.relowner, 'USAGE') AS may_own, "
       "pg_catalog.pg_get_userbyid(c.relowner) AS owner, "
       "CASE WHEN c.relkind = 'p' THEN {by_time} END AS by_time, "
-      "tc.atttypid::bigint AS time_type, tc.attnum AS time_number, tc.xmin AS time_xid, NOT "
-      "tc.xmin = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum = -1) "
-      "AS time_altered, {marks}, {columns} AS column_list FROM ({tables}) t, "
+      "tc.atttypid::bigint AS time_type, tc.attnum AS time_number, {readers} FROM ({tables}) t, "
       "LATERAL (SELECT * FROM pg_catalog.pg_class WHERE relname = "
       "t.table_name AND relkind IN ('r', 'p') AND relnamespace = (SELECT oid FROM "
       "pg_catalog.pg_namespace WHERE nspname = t.schema_name) OFFSET 0) c LEFT JOIN LATERAL "
-      "(SELECT xmin, attnum, atttypid FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND "
-      "attname = {time} OFFSET 0) tc ON true LEFT JOIN LATERAL "
-      "(SELECT r.xmin AS published_xid, r.cmin AS published_command, (SELECT d.cmin FROM "
-      "pg_catalog.pg_depend d WHERE d.classid = 'pg_catalog.pg_type'::pg_catalog.regclass AND "
-      "d.objid = c.reltype AND d.xmin = r.xmin LIMIT 1) AS created_command FROM "
-      "pg_catalog.pg_publication_rel r WHERE NOT t.listed AND r.prrelid = c.oid AND r.prpubid = "
-      "(SELECT oid FROM pg_catalog.pg_publication WHERE pubname = {publication}) OFFSET 0) p ON "
-      "true",
+      "(SELECT attnum, atttypid FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND "
+      "attname = {time} OFFSET 0) tc ON true",
       fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("time", quote_literal(cleanup_.time_column)),
       fmt::arg("by_time", ranged_by_time_sql(cleanup_.time_column)),
-      fmt::arg("columns", readers_.empty() ? "NULL" : kColumnListSql),
-      fmt::arg("marks", polled_marks_sql(marks_, polls_)),
-      fmt::arg("tables", outbox_tables_sql(rule_)),
-      fmt::arg("publication", quote_literal(publication_)));
+      fmt::arg("readers", readers_.columns_sql()), fmt::arg("tables", outbox_tables_sql(rule_)));
 }
 
 // Left to itself, the planner reads all of pg_inherits for each partition. OFFSET makes it work out
@@ -194,12 +153,8 @@ std::string CleanupSql::facts() const {
   return fmt::format(
       "SET LOCAL enable_seqscan = off; "
       "SELECT c.*, c.oid::text AS table_oid, {now} AS now_ms, pg_catalog.pg_is_in_recovery() AS "
-      "recovery, EXISTS (SELECT FROM pg_catalog.pg_class r JOIN pg_catalog.pg_namespace s "
-      "ON s.oid = r.relnamespace WHERE s.nspname = 'outrider' AND r.relname = "
-      "'polling_refusals') AS has_refusals, l.oid::text AS leaf_oid, {attached_by} AS "
-      "attached_by, (SELECT relfrozenxid FROM pg_catalog.pg_class WHERE oid = "
-      "'pg_catalog.pg_inherits'::pg_catalog.regclass) AS frozen_before, (SELECT "
-      "pg_catalog.pg_snapshot_xmax(pg_catalog.pg_current_snapshot())) AS next_xid, "
+      "recovery, {receipts} AS has_receipts, l.oid::text AS leaf_oid, "
+      "pg_catalog.date_trunc('second', {cutoff})::text AS cutoff, "
       "l.relhastriggers, pg_catalog.pg_stat_get_tuples_deleted(l.oid) AS deletes, NOT "
       "(pg_catalog.has_schema_privilege(l.relnamespace, 'USAGE') AND "
       "pg_catalog.has_table_privilege(l.oid, 'SELECT') AND "
@@ -221,7 +176,7 @@ std::string CleanupSql::facts() const {
       "LATERAL (SELECT CASE WHEN {by_time} THEN {from} END AS begins_at, CASE WHEN {by_time} THEN "
       "{to} END AS ends_at OFFSET 0) b ORDER BY c.number, c.oid, b.ends_at, l.relname",
       fmt::arg("now", epoch_ms_sql("pg_catalog.now()")),
-      fmt::arg("attached_by", attached_by_sql("l.oid")), fmt::arg("part", part_oid_sql()),
+      fmt::arg("receipts", receipts_usable_sql()), fmt::arg("part", part_oid_sql()),
       fmt::arg("pages", page_count_sql("l.oid")), fmt::arg("cutoff", cutoff()),
       fmt::arg("tables", table_facts()), fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("by_time", by_time), fmt::arg("from", bound("FROM")), fmt::arg("to", bound("TO")));
@@ -234,21 +189,16 @@ CleanupTable CleanupSql::take_table(const QueryResult& rows, std::size_t row) co
   table.oid = rows.text(row, "table_oid");
   table.owner = rows.text(row, "owner");
   table.time = {cleanup_.time_column, rows.number(row, "time_type").value_or(0),
-                rows.number(row, "time_number").value_or(0), xid_in(rows, row, "time_xid")};
-  table.has_refusals = rows.text(row, "has_refusals") == "t";
-  table.marks = take_polled_marks(marks_, rows, row);
+                rows.number(row, "time_number").value_or(0)};
   table.is_partitioned = rows.value(row, "by_time").has_value();
   table.by_time = rows.text(row, "by_time") == "t";
-  if (!table.is_match) {
-    table.name = rule_.names()[number];
-    return table;
-  }
-  table.name = {rows.text(row, "schema_name"), rows.text(row, "table_name")};
-  table.membership.xid = rows.text(row, "published_xid");
-  if (const std::optional<std::int64_t> created = rows.number(row, "created_command")) {
-    table.membership.first_command = *created + 1;
-    table.membership.end_command = rows.number(row, "published_command").value_or(0);
-  }
+  table.name = table.is_match
+                   ? QualifiedName{rows.text(row, "schema_name"), rows.text(row, "table_name")}
+                   : rule_.names()[number];
+  readers_.add_to(table, rows, row);
+  table.removal_by_hand = fmt::format(
+      "DELETE FROM {} o WHERE {}", quote_table_name(table.name),
+      sql_and(aged_by(table) + " < " + quote_literal(rows.text(row, "cutoff")), table.selected));
   return table;
 }
 
@@ -300,8 +250,7 @@ void CleanupSql::take_leaf(const QueryResult& rows, std::size_t row, CleanupFact
     leaf.table = facts.tables.size() - 1;
     leaf.name = rows.text(row, "leaf");
     leaf.oid = oid;
-    leaf.version = fmt::format("{} {} {} {}", table.marks.has_value(), table.membership.xid,
-                               table.time.number, table.time.type);
+    leaf.version = fmt::format("{} {}", table.time.number, table.time.type);
     leaf.through_root = through_root;
     if (oid == rows.text(row, "leaf_oid")) {
       leaf.ends_at = rows.text(row, "ends_at");
@@ -312,15 +261,10 @@ void CleanupSql::take_leaf(const QueryResult& rows, std::size_t row, CleanupFact
     }
   }
   CleanupLeaf& leaf = facts.leaves[index];
-  const std::string attached_by = rows.text(row, "attached_by");
-  leaf.members.push_back({rows.text(row, "leaf_oid"), attached_by,
-                          last_attachment(attached_by, xid_in(rows, row, "frozen_before"),
-                                          xid_in(rows, row, "next_xid"))});
-  leaf.version += fmt::format(" {}/{}", rows.text(row, "file"), attached_by);
+  leaf.members.push_back(rows.text(row, "leaf_oid"));
+  leaf.version += " " + rows.text(row, "file");
   leaf.has_triggers |= rows.text(row, "relhastriggers") == "t";
   leaf.deletes += rows.number(row, "deletes").value_or(0);
-  table.time.may_be_converted |=
-      rows.text(row, "time_altered") == "t" && rows.text(row, "file") != rows.text(row, "leaf_oid");
   leaf.pages = std::max(leaf.pages, rows.number(row, "pages").value_or(0));
   leaf.writes += rows.number(row, "writes").value_or(0);
 }
@@ -330,23 +274,13 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows) const {
     return fail(ErrorKind::configuration, "the server is a standby, where nothing can be removed",
                 "point source.dsn at the primary, or set cleanup.retention_ms: 0");
   }
-  return take_facts(rows, true);
-}
-
-CleanupFacts CleanupSql::take_facts_to_read(const QueryResult& rows) const {
-  return *take_facts(rows, false);
-}
-
-Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows, bool removes) const {
   CleanupFacts facts;
   std::vector<bool> exists(rule_.names().size());
   std::map<std::string, std::size_t> shared;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     if (facts.tables.empty() || facts.tables.back().oid != rows.text(row, "table_oid")) {
       CleanupTable& table = facts.tables.emplace_back(take_table(rows, row));
-      if (!readers_.empty()) table.selected = selected(table.name, rows.text(row, "column_list"));
-      table.is_shared = removes && !cleanup_.other_slots.empty();
-      if (Result<> usable = removes ? check_table(table, rows, row) : Result<>(); !usable) {
+      if (Result<> usable = check_table(table, rows, row); !usable) {
         if (!table.is_match) return fail(std::move(usable).error());
         table.skipped = true;
         table.fault = std::move(usable).error();
@@ -355,7 +289,7 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows, bool remove
         exists[static_cast<std::size_t>(rows.number(row, "number").value_or(0))] = true;
       }
       facts.now_ms = rows.number(row, "now_ms").value_or(0);
-      facts.next_xid = rows.number(row, "next_xid").value_or(0);
+      facts.has_receipts = rows.is_true(row, "has_receipts");
       shared.clear();
     }
     take_leaf(rows, row, facts, shared);
@@ -392,82 +326,36 @@ std::string CleanupSql::old_enough(const CleanupTable& table) const {
   return aged_by(table) + " < " + cutoff();
 }
 
-std::string CleanupSql::next_xid() {
-  return std::string("SELECT ") + kNextXidSql + " AS xid FROM pg_catalog.pg_current_snapshot() s";
-}
-
-std::string CleanupSql::ended_before(const std::string& xid) {
-  return "SELECT pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::text::numeric >= " +
-         xid + " AS ended";
-}
-
 // Without a range of pages this is a sequential scan. That is the only way to read a large table
 // through a small ring of buffers, and not through the cache that the application needs.
-std::string CleanupSql::by_ranges(const CleanupTable& table, const CleanupLeaf& leaf,
-                                  const DueMap::Step& step, const CleanupMark& mark,
-                                  const std::string& skip_until) const {
+std::string CleanupSql::look(const CleanupFacts& facts, const CleanupLeaf& leaf,
+                             const DueMap::Step& step, const CleanupMark& mark) const {
+  const CleanupTable& table = facts.tables[leaf.table];
   std::string from = rows_of(table, leaf);
   if (step.kind != DueMap::Step::Kind::survey) {
     from += " AND " + in_pages_sql(step.first, step.end);
   }
-  if (leaf.is_day && !polls_ && !table.marks && table.needs_inference) {
-    from += fmt::format(" AND {}::timestamptz > {}::timestamptz", quote_literal(leaf.ends_at),
-                        quote_literal(skip_until));
-  }
-  const std::string inferred = published_sql(table, leaf.members, mark.covered);
-  std::string published = table.needs_inference ? inferred : "true";
+  const std::string due = sql_and(old_enough(table), polls_ ? "true" : behind_mark_sql(mark));
   // A row is expected to have its receipts by the time it is due, until a DELETE has left it.
-  if (!table.readers.empty() && step.follows_removal) {
-    const std::string due = old_enough(table) + " AND " + behind_mark_sql(mark.xid);
-    from = with_receipts_sql(table, from, due, step.in_backfill);
-    published = fmt::format("CASE WHEN {} THEN {} ELSE {} END", due, receipted_sql(table, inferred),
-                            published);
-  }
-  // OFFSET keeps the planner from repeating the test for each aggregate. The snapshot is younger
-  // than now(), by which a row that was just written would seem to be dated in the future.
+  if (step.follows_removal) from = with_receipts_sql(table, from, due, step.in_backfill);
+  const std::string sent =
+      fmt::format("CASE WHEN {} THEN {} ELSE {} END", due,
+                  step.follows_removal ? sent_by_all_sql(table, leaf) : may_be_sent_sql(table),
+                  polls_ ? table.marks->is_sent : "true");
+  // OFFSET keeps the planner from repeating the test for each aggregate.
   return fmt::format(
-      "SELECT range, pg_catalog.count(*) FILTER (WHERE goes) AS rows, {oldest} AS oldest_ms, "
-      "pg_catalog.count(*) FILTER (WHERE undated AND selected) AS undated, pg_catalog.count(at) "
-      "FILTER (WHERE selected AND NOT goes AND NOT undated) AS unknown, pg_catalog.count(*) FILTER "
-      "(WHERE NOT selected) AS unselected, pg_catalog.max(at) FILTER (WHERE NOT "
-      "is_ahead) AS latest, pg_catalog.min(at) FILTER (WHERE {ahead}) AS ahead_from, "
-      "pg_catalog.max(at) FILTER (WHERE {ahead}) AS ahead_to FROM (SELECT {range} AS range, (NOT "
-      "{undated} AND {published} AND {selected}) IS TRUE AS goes, {undated} AS undated, {selected} "
-      "AS selected, {at} AS at, {at} > (SELECT pg_catalog.clock_timestamp()) AS is_ahead "
-      "FROM {from} OFFSET 0) r GROUP BY 1",
+      "{settings}SELECT range, pg_catalog.count(*) FILTER (WHERE goes) AS rows, {oldest} AS "
+      "oldest_ms, pg_catalog.count(*) FILTER (WHERE undated AND selected) AS undated, "
+      "pg_catalog.count(at) FILTER (WHERE selected AND NOT goes AND NOT undated) AS unknown, "
+      "pg_catalog.count(*) FILTER (WHERE NOT selected) AS unselected FROM (SELECT {range} AS "
+      "range, (NOT {undated} AND {sent} AND {selected}) IS TRUE AS goes, {undated} AS undated, "
+      "{selected} AS selected, {at} AS at FROM {from} OFFSET 0) r GROUP BY 1",
+      fmt::arg("settings", join_settings_for(table, step.in_backfill) + kSurveySettings),
       fmt::arg("selected", table.selected),
       fmt::arg("oldest", epoch_ms_sql("least(greatest(pg_catalog.min(at) FILTER (WHERE goes), "
                                       "'epoch'), '9999-01-01')")),
-      fmt::arg("ahead", "is_ahead AND NOT undated"),
       fmt::arg("range", page_range_sql(step.range_pages)), fmt::arg("undated", undated(table)),
-      fmt::arg("published", published),
-      fmt::arg("at", aged_by(table)), fmt::arg("from", from));
-}
-
-std::string CleanupSql::look(const CleanupFacts& facts, const CleanupLeaf& leaf,
-                             const DueMap::Step& step, const CleanupMark& mark) const {
-  const CleanupTable& table = facts.tables[leaf.table];
-  const std::string kept_until =
-      mark.covered.all ? "-infinity" : mark.covered.noted.times_for(table.oid).until;
-  return join_settings_for(table, step.in_backfill) + kSurveySettings +
-         by_ranges(table, leaf, step, mark, kept_until);
-}
-
-std::string CleanupSql::first_survey(const CleanupFacts& facts, const CleanupLeaf& leaf,
-                                     const DueMap::Step& step, const std::string& at_least) const {
-  const CleanupTable& table = facts.tables[leaf.table];
-  const KeptTimes kept = KeptTimes::decode(at_least);
-  return fmt::format(
-      "{}SELECT s.range, s.rows, s.oldest_ms, s.undated, s.unknown, s.unselected, CASE WHEN "
-      "{}::pg_catalog.regclass::pg_catalog.oid = {} THEN pg_catalog.concat_ws('~', "
-      "greatest(pg_catalog.max(s.latest) OVER (), {}::timestamptz), "
-      "least(pg_catalog.min(s.ahead_from) OVER (), nullif({}, '')::timestamptz), "
-      "greatest(pg_catalog.max(s.ahead_to) OVER (), nullif({}, '')::timestamptz)) END AS latest "
-      "FROM (SELECT) one LEFT JOIN ({}) s ON true",
-      kSurveySettings, quote_literal(leaf.through_root ? quote_table_name(table.name) : leaf.name),
-      leaf.through_root ? table.oid : leaf.oid, quote_literal(kept.until),
-      quote_literal(kept.ahead_from), quote_literal(kept.ahead_to),
-      by_ranges(table, leaf, step, {}, kept.until));
+      fmt::arg("sent", sent), fmt::arg("at", aged_by(table)), fmt::arg("from", from));
 }
 
 std::vector<DueMap::Found> CleanupSql::take_found(const QueryResult& rows) {
@@ -499,13 +387,13 @@ std::string CleanupSql::remove(const CleanupFacts& facts, const CleanupLeaf& lea
   const std::string rows = rows_of(table, leaf) + " AND " + in_pages_sql(step.first, step.end);
   std::string due = fmt::format("{} AND ({} AND {}) IS TRUE",
                                 with_receipts_sql(table, rows, old_enough(table), step.in_backfill),
-                                old_enough(table), published_behind(table, leaf, mark));
+                                old_enough(table), removable_sql(table, leaf, mark));
   std::string returning = "1)";
-  if (!table.readers.empty()) {
+  if (table.has_receipts()) {
     // IS TRUE makes a subplan of the join. A large one might be scanned anew for each row.
     due = fmt::format("{} AND ((o.tableoid, o.ctid) IN (SELECT o.tableoid, o.ctid FROM {})){}",
                       rows, due, step.in_backfill ? "" : " IS TRUE");
-    returning = fmt::format("o.{}), noted AS ({})", quote_always(table.time.name),
+    returning = fmt::format("{}), noted AS ({})", receipts_time_sql(table),
                             note_cleaned_sql(table, "gone o"));
   }
   return fmt::format(
@@ -523,7 +411,7 @@ std::string CleanupSql::count(const CleanupFacts& facts, const CleanupLeaf& leaf
       "SELECT pg_catalog.count(*) FILTER (WHERE {0}) AS old, pg_catalog.count(*) FILTER (WHERE {0} "
       "AND {1}) AS removable, pg_catalog.count(*) FILTER (WHERE {2}) AS undated, "
       "pg_catalog.count(*) FILTER (WHERE {0} AND NOT {4}) AS unselected FROM {3}",
-      old_enough(table), published_behind(table, leaf, mark), undated(table),
+      old_enough(table), removable_sql(table, leaf, mark), undated(table),
       with_receipts_sql(table, rows_of(table, leaf), old_enough(table)), table.selected,
       join_settings_for(table));
 }
@@ -543,13 +431,13 @@ std::string CleanupSql::end_partition(const CleanupFacts& facts, const CleanupLe
       "NOT TRUE) THEN RAISE EXCEPTION USING ERRCODE = '{}', MESSAGE = 'not published', DETAIL = "
       "(SELECT pg_catalog.count(*) FROM {} WHERE NOT {}); END IF; END",
       quote_literal(leaf.name), leaf.oid, with_receipts_sql(table, rows + " WHERE true", "true"),
-      published_behind(table, leaf, mark), kNotPublished, rows, table.selected);
+      removable_sql(table, leaf, mark), kNotPublished, rows, table.selected);
   const std::string locked =
       "LOCK TABLE ONLY " + leaf.name + " IN SHARE MODE; DO " + quote_literal(check) + "; ";
   // The table's owner may not read the receipts.
   return unless_held_sql(
              fmt::format("{}, {}, {}", table.oid, leaf.oid, default_partition_sql(table))) +
-         (table.readers.empty() ? as_owner(table) + locked
+         (!table.has_receipts() ? as_owner(table) + locked
                                 : kShortLock + join_settings_for(table) + locked +
                                       note_cleaned_sql(table, rows) + "; " + as_owner(table)) +
          (cleanup_.method == CleanupMethod::drop_partitions

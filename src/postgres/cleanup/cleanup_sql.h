@@ -1,6 +1,6 @@
 // CleanupSql: the statements that remove published rows from the outbox tables.
 //
-// Pure. Which rows are known to be published is defined in receipted_rows.h and published_rows.h.
+// Pure. Which rows may be removed is defined in receipted_rows.h.
 // Rows are found by ranges of a table's pages, so that no index is needed.
 #pragma once
 
@@ -16,15 +16,14 @@
 #include "core/model/change.h"
 #include "core/route/table_rule.h"
 #include "postgres/cleanup/due_map.h"
-#include "postgres/cleanup/published_rows.h"
+#include "postgres/cleanup/table_readers.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
 
-/// Which rows a mark vouches for; unused in polling mode.
+/// The transactions that the slots have passed; unused in polling mode.
 struct CleanupMark {
-  std::string xid;  ///< Transactions before it had ended; empty: any may.
-  CoveredRows covered;
+  std::string xid;  ///< Transactions before it had ended; empty: there is no mark.
   /// The start time of the server that the slot is read from; empty: any server.
   std::string server = {};
 };
@@ -32,22 +31,12 @@ struct CleanupMark {
 class CleanupSql {
  public:
   /// Errors: an entry of outbox.tables that is no name or pattern.
-  static Result<CleanupSql> create(const PipelineConfig& config);
+  static Result<CleanupSql> create(const PipelineConfig& config, const OtherAddresses& elsewhere = {});
 
   std::string facts() const;
   /// Errors: `configuration`, with what repairs it. Those of a match are its `fault`.
   Result<CleanupFacts> take_facts(const QueryResult& rows) const;
-  /// The same for a command that removes nothing, and so needs no right to.
-  CleanupFacts take_facts_to_read(const QueryResult& rows) const;
 
-  /// `xid`: of the next transaction.
-  static std::string next_xid();
-  /// `ended`: no transaction before that number is open, whose rows nobody would see yet.
-  static std::string ended_before(const std::string& xid);
-  /// A survey while no row is covered yet, which also gives `latest`: the KeptTimes of `at_least`,
-  /// widened by the time of each row. It is NULL if the leaf's name has passed to another table.
-  std::string first_survey(const CleanupFacts& facts, const CleanupLeaf& leaf,
-                           const DueMap::Step& step, const std::string& at_least) const;
   /// `xid`; and after it, in a statement of its own, `lsn`.
   static std::string horizon();
   static std::string wal_end();
@@ -78,25 +67,14 @@ class CleanupSql {
   static constexpr char kNotPublished[] = "ZO001";
 
  private:
-  explicit CleanupSql(const PipelineConfig& config);
-
-  /// A pipeline whose filter makes rows of its tables removable.
-  struct Reader {
-    TableRule tables;
-    OutboxConfig outbox;
-  };
+  CleanupSql(const PipelineConfig& config, const OtherAddresses& elsewhere);
 
   std::string table_facts() const;
-  std::string selected(const QualifiedName& table, const std::string& column_list) const;
   std::string cutoff() const;
-  Result<CleanupFacts> take_facts(const QueryResult& rows, bool removes) const;
   CleanupTable take_table(const QueryResult& rows, std::size_t row) const;
   Result<> check_table(const CleanupTable& table, const QueryResult& rows, std::size_t row) const;
   void take_leaf(const QueryResult& rows, std::size_t row, CleanupFacts& facts,
                  std::map<std::string, std::size_t>& shared) const;
-  std::string by_ranges(const CleanupTable& table, const CleanupLeaf& leaf,
-                        const DueMap::Step& step, const CleanupMark& mark,
-                        const std::string& skip_until) const;
   std::string aged_by(const CleanupTable& table) const;
   std::string undated(const CleanupTable& table) const;
   std::string old_enough(const CleanupTable& table) const;
@@ -104,10 +82,9 @@ class CleanupSql {
 
   CleanupConfig cleanup_;
   MarkConfig marks_;
-  std::string publication_;
   TableRule rule_;
   bool polls_ = false;
-  std::vector<Reader> readers_;  ///< Empty if this pipeline selects every row.
+  FileReaders readers_;
 };
 
 }  // namespace outrider

@@ -1,59 +1,56 @@
-// OtherSlots decides whether the slots in cleanup.other_slots let the clean-up remove a row.
+// OtherSlots knows the database's other logical slots, and whether those in cleanup.other_slots
+// have passed the clean-up's mark.
 //
-// Each must have passed the row, and must have existed without a gap since before the row was
-// written. A slot that an Outrider reads counts only beside that relay's notice (slot_notice.h); of
-// any other slot only the position is known. What has to survive a restart is kept in
-// Coverage::other_slots. Pure: the caller runs statement() and passes its rows to take().
+// Of another program's slot only the position is known. An Outrider shows itself by its notice
+// (slot_notice.h), and must then have receipts (table_readers.h). Pure: the caller runs statement()
+// and passes its rows to take().
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "config/config.h"
-#include "postgres/catalog/slot_notice.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/client/query_result.h"
 
 namespace outrider {
 
-/// The pipeline of the same file that reads this slot, or null.
-const PipelineConfig* pipeline_of_slot(const CleanupConfig& cleanup, const std::string& slot);
-
 class OtherSlots {
  public:
+  struct Slot {
+    std::string name;
+    bool is_in_file = false;
+    bool has_relay = false;  ///< This process has seen an Outrider read it.
+    const char* fault = nullptr;
+    Lsn confirmed = {};
+  };
+
   explicit OtherSlots(PipelineConfig config);
 
-  bool empty() const { return slots_.empty(); }
   std::string statement() const;
   void take(const QueryResult& rows);
 
-  /// Updates `noted`. Returns true if a slot may have missed the rows that are there now, so that
-  /// the coverage has to begin anew. `empty_at`: the tables were empty there; invalid if unknown.
-  bool follow(std::string& noted, Lsn empty_at);
-
-  /// Names a slot that cannot deliver any row.
+  /// Whether our own pipeline has this slot name, and polls.
+  bool is_polled_as(const std::string& slot) const {
+    return config_.source.mode == SourceMode::polling && slot == config_.source.slot;
+  }
+  const std::vector<Slot>& listed() const { return slots_; }
+  /// Whether the database has this slot, which is not listed.
+  bool is_in_database(const std::string& slot) const;
+  /// Names a listed slot that cannot deliver any row.
   std::optional<CleanupObstacle> missing() const;
-  /// Names a slot that is not known to have delivered everything before `mark`.
+  /// Names a listed slot that is not known to have delivered everything before `mark`.
   std::optional<CleanupObstacle> behind(Lsn mark) const;
-  /// A warning about readers of the outbox that the clean-up does not wait for.
+  /// A warning about slots that may read the outbox, and that neither the file nor the list has.
   std::optional<Error> unheeded() const;
 
  private:
-  struct Slot {
-    std::string name;
-    std::optional<std::uint32_t> selection = {};  ///< By the file, if its pipeline is there.
-    bool has_relay = false;                       ///< An Outrider is known to read it.
-    const char* fault = nullptr;
-    Lsn confirmed = {};
-    std::optional<SlotNotice> notice = {};
-  };
+  bool is_in_file(const std::string& slot) const;
 
   PipelineConfig config_;
   std::vector<Slot> slots_;
   std::vector<std::string> unnamed_;  ///< The other logical slots of this database.
-  Lsn wal_end_;
 };
 
 }  // namespace outrider

@@ -3,15 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <numeric>
-#include <set>
 #include <utility>
 
 #include "base/parse_number.h"
 #include "base/text.h"
-#include "base/timestamp_text.h"
 #include "core/route/outbox_layout.h"
-#include "postgres/cleanup/receipted_rows.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/receipt_table.h"
 #include "postgres/snapshot/table_parts.h"
@@ -66,27 +62,14 @@ tl::unexpected<Error> cleanup_refused(const ServerError& error) {
 }  // namespace
 
 Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
-                                                             const PipelineConfig& config,
+                                                             const PipelineConfig& config, const OtherAddresses& elsewhere,
                                                              const DsnProvider& dsn, NoteSink note,
                                                              WalSource* source,
                                                              ReceiptTable* receipts) {
-  OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(config));
-  std::optional<SlotCoverage> slot;
-  if (source != nullptr) {
-    CatalogWatch* const catalog = &source->catalog_watch();
-    slot = SlotCoverage{[catalog]() -> const Coverage& { return catalog->state().coverage; },
-                        std::bind_front(&CatalogWatch::checked_until, catalog),
-                        std::bind_front(&CatalogWatch::note_rows_after, catalog),
-                        [catalog](const std::string& oid) { return catalog->state().relays(oid); },
-                        [source] { return source->server_run(); },
-                        std::bind_front(&CatalogWatch::tables_left_out, catalog),
-                        [catalog] { return catalog->state().examined_since(); },
-                        std::bind_front(&CatalogWatch::note_other_slots, catalog),
-                        std::bind_front(&CatalogWatch::empty_at, catalog)};
-    catalog->clean_up_by(config.cleanup.time_column);
-    slot->has_receipts = [source] { return source->slot().has_receipts; };
-  }
-  if (receipts != nullptr) {
+  OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(config, elsewhere));
+  std::optional<CleanedSlot> slot;
+  if (source != nullptr) slot = CleanedSlot{[source] { return source->server_run(); }};
+  if (slot && receipts != nullptr) {
     slot->writes_receipts = [receipts] { return receipts->state() != ReceiptStore::State::unused; };
     slot->await_position = std::bind_front(&ReceiptTable::await, receipts);
   }
@@ -96,7 +79,7 @@ Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
 
 OutboxCleaner::OutboxCleaner(EventLoop& loop, const PipelineConfig& config, CleanupSql sql,
                              const DsnProvider& dsn, NoteSink note,
-                             std::optional<SlotCoverage> slot, const Connector& connector)
+                             std::optional<CleanedSlot> slot, const Connector& connector)
     : config_(config.cleanup),
       slot_name_(config.source.slot),
       verifiable_(capabilities_of(config.sink()).verifiable),
@@ -110,11 +93,17 @@ void OutboxCleaner::tell(LogLevel level, std::string message, std::string hint) 
   note_(SourceNote{level, std::move(message), {{"hint", std::move(hint)}}});
 }
 
+void OutboxCleaner::follow_file(const PipelineConfig& config, const OtherAddresses& elsewhere) {
+  if (Result<CleanupSql> sql = CleanupSql::create(config, elsewhere)) sql_ = std::move(*sql);
+  config_ = config.cleanup;
+  others_ = OtherSlots(config);
+  runner_.close();
+  resume_ = nullptr;
+}
+
 void OutboxCleaner::drive(Now now, std::optional<Lsn> confirmed) {
-  // Rows of a slot that began anew, or had a gap, are looked at from the beginning.
-  const bool another = slot_ && resume_ != nullptr && coverage_changed();
   confirmed_ = confirmed;
-  if (!confirmed || another) {
+  if (!confirmed) {
     if (resume_ != nullptr || !(runner_.closed() || runner_.idle())) {
       rest(now);
     }
@@ -160,10 +149,6 @@ Result<> OutboxCleaner::query(const std::string& sql, OnRows on_rows, Now now) {
 /// to a later round: a lock, or an unpublished row.
 Result<> OutboxCleaner::change(std::size_t table, const std::string& sql, Now now,
                                SqlRunner::OnAnswer then) {
-  if (!may_change(table)) {
-    facts_.tables[table].skipped = true;
-    return pause(now, kBreath, &OutboxCleaner::next_leaf);
-  }
   auto checked = [this, table, then = std::move(then)](Answer answer, Now at) -> Result<> {
     const std::optional<ServerError>& error = answer.error;
     if (error && !is_locked(*error) && error->sqlstate != CleanupSql::kNotPublished) {
@@ -196,14 +181,9 @@ Result<> OutboxCleaner::refused(std::size_t table, const ServerError& error, Now
   return pause(now, kBreath, go_on);
 }
 
-bool OutboxCleaner::coverage_changed() const {
-  return slot_->coverage().since != covered_since_ || slot_->tables_left_out() != left_out_;
-}
-
 bool OutboxCleaner::may_change(std::size_t table) const {
   const CleanupTable& wanted = facts_.tables[table];
-  if (wanted.skipped || wanted.awaits_receipts) return false;
-  return !slot_ || (!coverage_changed() && (!wanted.is_match || slot_->relays(wanted.oid)));
+  return !wanted.skipped && !wanted.awaits_receipts;
 }
 
 /// A statement also fails when its table has just been dropped. Unless the fault is `certain`, it
@@ -271,13 +251,10 @@ void OutboxCleaner::note_leftovers() {
     table.behind_mark |= left.overdue && mark_stands_still_ && !state.locked && !state.swallowed;
   }
   leftovers_.clear();
-  const bool snapshot = slot_ && slot_->coverage().older == OlderRows::snapshot;
   for (std::size_t i = 0; i < tables.size(); ++i) {
     const CleanupTable& table = facts_.tables[i];
     if (table.skipped && !problems_.contains(table.oid)) tables[i] = {.locked = true};
-    tables[i].of_snapshot = snapshot && table.needs_inference;
-    tables[i].is_polled = !slot_;
-    std::ranges::move(table_obstacles(table, tables[i], mark_.covered, verifiable_),
+    std::ranges::move(table_obstacles(table, tables[i], verifiable_),
                       std::back_inserter(leftovers_));
   }
 }
@@ -290,24 +267,25 @@ Result<> OutboxCleaner::pause(Now now, milliseconds delay, Resume then) {
 
 Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(facts_, sql_.take_facts(rows));
-  if (slot_) trust_examined_memberships(facts_, slot_->examined_since());
-  return slot_ && slot_->has_receipts()
+  registry_ = {};
+  return facts_.has_receipts
              ? query(other_patterns_sql(slot_name_), &OutboxCleaner::on_patterns, now)
-             : begin_round(now);
+             : query(others_.statement(), &OutboxCleaner::begin_round, now);
 }
 
 Result<> OutboxCleaner::on_patterns(const QueryResult& rows, Now now) {
-  other_patterns_ = take_other_patterns(rows, config_);
+  registry_.other_patterns = take_other_patterns(rows, config_);
   return query(registered_tables_sql({}), &OutboxCleaner::on_readers, now);
 }
 
 Result<> OutboxCleaner::on_readers(const QueryResult& rows, Now now) {
-  add_receipt_readers(facts_, take_registered_tables(rows), other_patterns_, slot_name_, config_,
-                      slot_->writes_receipts());
-  return begin_round(now);
+  registry_.tables = take_registered_tables(rows);
+  return query(others_.statement(), &OutboxCleaner::begin_round, now);
 }
 
-Result<> OutboxCleaner::begin_round(Now now) {
+Result<> OutboxCleaner::begin_round(const QueryResult& slots, Now now) {
+  others_.take(slots);
+  add_database_readers(facts_, registry_, others_, slot_ && slot_->writes_receipts());
   leaf_ = 0;
   leaf_begun_ = false;
   table_ = 0;
@@ -319,54 +297,44 @@ Result<> OutboxCleaner::begin_round(Now now) {
     if (table.fault) note_problem(table, *table.fault, true);
   }
   if (!slot_) return next_leaf(now);
-  if (coverage_changed()) {
-    covered_since_ = slot_->coverage().since;
-    left_out_ = slot_->tables_left_out();
-    first_xid_.clear();
-    earlier_ended_ = false;
+  if (const std::optional<Error> warning = others_.unheeded();
+      warning && std::exchange(unheeded_, warning->message) != warning->message) {
+    tell(LogLevel::warn, warning->message, warning->hint);
   }
-  mark_reached_ = false;
-  marked_at_ = now.mono;
-  return slot_->note_other_slots ? ask_others(now) : take_mark(now);
+  if (held_ && mark_.server == slot_->server_run() && mark_lsn_.is_valid()) {
+    mark_stands_still_ = false;
+    return await_mark(now);
+  }
+  mark_lsn_ = {};
+  return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
 }
 
 Result<> OutboxCleaner::ask_others(Now now) {
   return query(others_.statement(), &OutboxCleaner::on_others, now);
 }
 
-/// The other slots must exist before the mark is taken, and must have passed it afterwards.
 Result<> OutboxCleaner::on_others(const QueryResult& rows, Now now) {
   others_.take(rows);
-  if (const std::optional<Error> warning = others_.unheeded();
-      warning && std::exchange(unheeded_, warning->message) != warning->message) {
-    tell(LogLevel::warn, warning->message, warning->hint);
-  }
-  const Coverage& coverage = slot_->coverage();
-  std::string noted = coverage.other_slots;
-  const bool anew =
-      others_.follow(noted, coverage.older == OlderRows::none ? slot_->empty_at() : Lsn());
-  if (anew || noted != coverage.other_slots) slot_->note_other_slots(std::move(noted), anew);
-  if (anew) {
-    first_xid_.clear();
-    earlier_ended_ = false;
-    held_.reset();
-    return query(sql_.facts(), &OutboxCleaner::on_facts, now);
-  }
-  auto obstacle = mark_reached_ ? others_.behind(mark_lsn_) : others_.missing();
+  const std::optional<CleanupObstacle> obstacle = others_.behind(mark_lsn_);
   if (!obstacle) {
-    if (!mark_reached_) return take_mark(now);
     held_.reset();
     return next_leaf(now);
   }
+  if (others_.missing()) {
+    if (!held_) tell(LogLevel::warn, obstacle->message, obstacle->hint);
+    return hold(*obstacle, {}, &OutboxCleaner::ask_others, now);
+  }
   // An idle pipeline with receipts takes its time to pass WAL without events.
   const milliseconds idle = WritePace::kIntervalMax * WritePace::kIdleIntervalsMax;
-  const bool may_idle = slot_->has_receipts() && mark_reached_ && !others_.behind(Lsn());
-  if (!held_ && now.mono - marked_at_ < (may_idle ? kMarkPatience + idle : kMarkPatience)) {
-    return pause(now, kMarkLook, &OutboxCleaner::ask_others);
-  }
-  if (!std::exchange(held_, obstacle) && others_.missing()) {
-    tell(LogLevel::warn, obstacle->message, obstacle->hint);
-  }
+  return hold(*obstacle, facts_.has_receipts ? kMarkPatience + idle : kMarkPatience,
+              &OutboxCleaner::ask_others, now);
+}
+
+/// A slot has not passed the mark. After so long, the round ends without removing anything.
+Result<> OutboxCleaner::hold(const CleanupObstacle& obstacle, milliseconds patience, Resume again,
+                             Now now) {
+  if (now.mono - marked_at_ < patience) return pause(now, kMarkLook, again);
+  held_ = obstacle;
   // The application needs the partitions of the coming days, however long a slot stands still.
   leaf_ = facts_.leaves.size();
   return next_leaf(now);
@@ -398,6 +366,7 @@ OutboxCleaner::LeafState& OutboxCleaner::state_of(const CleanupLeaf& leaf) {
 
 DueMap::Round OutboxCleaner::round_of(std::size_t leaf) const {
   const std::size_t leaves = facts_.leaves.size();
+  const CleanupTable& table = facts_.tables[facts_.leaves[leaf].table];
   const std::int64_t share = kRangesInAll / static_cast<std::int64_t>(leaves);
   return {.now_ms = facts_.now_ms,
           .retention_ms = config_.retention_ms,
@@ -407,191 +376,8 @@ DueMap::Round OutboxCleaner::round_of(std::size_t leaf) const {
           .spot_check = (leaf + round_ * kSpotChecks) % leaves < kSpotChecks,
           .horizon = mark_.xid,
           .deletes = facts_.leaves[leaf].deletes,
-          .has_receipts = !facts_.tables[facts_.leaves[leaf].table].readers.empty(),
+          .has_receipts = table.has_receipts() || table.readers.size() > 1,
           .rows_per_second = config_.rows_per_second};
-}
-
-Result<> OutboxCleaner::take_mark(Now now) {
-  if (coverage_changed()) return query(sql_.facts(), &OutboxCleaner::on_facts, now);
-  mark_.covered = removable_rows(slot_->coverage(), facts_, config_.time_column);
-  const bool is_surveyed = mark_.covered.is_surveyed() && (has_surveyed_ || !keeps_the_present());
-  if (is_surveyed) {
-    forget_own_times();
-    store_noted_time();
-    // A transaction that is still open may have written hidden rows, which a survey cannot see.
-    const auto is_unread = [](const auto& own) { return own.second.empty(); };
-    if (earlier_ended_ || std::ranges::none_of(mark_.covered.noted.own_times, is_unread)) {
-      return survey_left_out(now);
-    }
-  } else if (facts_.missing) {
-    return fail(*facts_.missing);  // It may come back, with rows that the first survey has to see.
-  }
-  if (first_xid_.empty()) {
-    return query(CleanupSql::next_xid(), &OutboxCleaner::on_xid, now);
-  }
-  if (!earlier_ended_) {
-    return query(CleanupSql::ended_before(first_xid_), &OutboxCleaner::on_ended, now);
-  }
-  latest_ = "-infinity";
-  late_table_.reset();
-  unsurveyed_.resize(facts_.leaves.size());
-  std::iota(unsurveyed_.begin(), unsurveyed_.end(), 0);
-  return survey_for_latest(now);
-}
-
-/// Rows that were dated far apart in the future keep all rows between them, and for earlier
-/// releases one such row kept all before it. Somebody may have removed these rows since, so each
-/// start of the relay looks again while that concerns new rows.
-bool OutboxCleaner::keeps_the_present() const {
-  const KeptTimes kept = KeptTimes::decode(mark_.covered.noted.time);
-  const WallTime now{milliseconds(facts_.now_ms)};
-  const auto is_far_ahead = [now](const std::string& time) {
-    return parse_timestamptz(time).value_or(now) > now + std::chrono::days(1);
-  };
-  return is_far_ahead(kept.until) ||
-         (parse_timestamptz(kept.ahead_from).value_or(now) < now && is_far_ahead(kept.ahead_to));
-}
-
-/// Of tables that are no outboxes any more. If one becomes an outbox again, it is in doubt.
-void OutboxCleaner::forget_own_times() {
-  if (mark_.covered.noted.own_times.empty()) return;
-  std::set<std::string> present;
-  for (const CleanupTable& table : facts_.tables) present.insert(table.oid);
-  std::erase_if(mark_.covered.noted.own_times, [&](const auto& own) {
-    return !present.contains(own.first) && !slot_->relays(own.first);
-  });
-}
-
-void OutboxCleaner::store_noted_time() {
-  const NotedTime& noted = mark_.covered.noted;
-  if (!noted.time.empty()) slot_->note_rows_after(noted.encode(), noted.encode_stamps());
-}
-
-/// The next table that the first survey left out and that can be read now; after them, the mark.
-Result<> OutboxCleaner::survey_left_out(Now now) {
-  const std::map<std::string, std::string>& own = mark_.covered.noted.own_times;
-  const auto table = std::ranges::find_if(facts_.tables, [&own](const CleanupTable& each) {
-    const auto noted = own.find(each.oid);
-    return !each.skipped && noted != own.end() && noted->second.empty();
-  });
-  if (table == facts_.tables.end()) {
-    leaf_ = 0;
-    if (held_ && !mark_.xid.empty() && mark_.server == slot_->server_run()) {
-      mark_stands_still_ = false;
-      return pause(now, kBreath, &OutboxCleaner::await_mark);
-    }
-    return query(CleanupSql::horizon(), &OutboxCleaner::on_horizon, now);
-  }
-  latest_ = "-infinity";
-  late_table_ = static_cast<std::size_t>(table - facts_.tables.begin());
-  unsurveyed_.clear();
-  for (std::size_t leaf = 0; leaf < facts_.leaves.size(); ++leaf) {
-    if (facts_.leaves[leaf].table == *late_table_) unsurveyed_.push_back(leaf);
-  }
-  return survey_for_latest(now);
-}
-
-Result<> OutboxCleaner::on_xid(const QueryResult& rows, Now now) {
-  first_xid_ = rows.text(0, "xid");
-  return query(CleanupSql::ended_before(first_xid_), &OutboxCleaner::on_ended, now);
-}
-
-// The facts are read again, because those transactions may have added partitions.
-Result<> OutboxCleaner::on_ended(const QueryResult& rows, Now now) {
-  earlier_ended_ = rows.text(0, "ended") == "t";
-  if (!earlier_ended_) {
-    standstill_ = open_transaction_obstacle("the clean-up cannot begin");
-    rest(now);
-    return {};
-  }
-  return query(sql_.facts(), &OutboxCleaner::on_facts, now);
-}
-
-/// From the last leaf to the first, so that the newest partition spares reading the older ones.
-Result<> OutboxCleaner::survey_for_latest(Now now) {
-  while (!unsurveyed_.empty() && facts_.tables[facts_.leaves[unsurveyed_.back()].table].skipped) {
-    unsurveyed_.pop_back();
-  }
-  if (unsurveyed_.empty()) {
-    return note_latest(now);
-  }
-  leaf_ = unsurveyed_.back();
-  const CleanupLeaf& leaf = facts_.leaves[leaf_];
-  if (leaf.lacks_bounds()) {
-    return ask_bounds(now, &OutboxCleaner::survey_for_latest, &OutboxCleaner::survey_for_latest);
-  }
-  const DueMap::Round round = round_of(leaf_);
-  DueMap& map = state_of(leaf).map = DueMap();
-  map.begin_round(round);
-  // Also a table without pages is read: it may have been rewritten or filled since the facts.
-  step_ = {DueMap::Step::Kind::survey, 0, 0, range_pages_for(round.pages, round.ranges_max)};
-  return read(leaf.table, sql_.first_survey(facts_, leaf, step_, latest_),
-              &OutboxCleaner::on_latest, now, &OutboxCleaner::survey_for_latest);
-}
-
-Result<> OutboxCleaner::on_latest(const QueryResult& rows, Now now) {
-  const CleanupLeaf& leaf = facts_.leaves[leaf_];
-  unsurveyed_.pop_back();
-  if (const std::optional<std::string>& latest = rows.value(0, "latest")) {
-    latest_ = *latest;
-    state_of(leaf).map.found(step_, CleanupSql::take_found(rows));
-  } else if (facts_.tables[leaf.table].is_match) {
-    facts_.tables[leaf.table].skipped = true;
-  } else {
-    rest(now);
-    return {};
-  }
-  return unsurveyed_.empty() && !late_table_
-             ? note_latest(now)
-             : pause(now, kBreath, &OutboxCleaner::survey_for_latest);
-}
-
-Result<> OutboxCleaner::note_latest(Now now) {
-  if (coverage_changed()) {
-    rest(now);
-    return {};
-  }
-  std::string whose;
-  NotedTime& noted = mark_.covered.noted;
-  if (!late_table_) {
-    noted = {config_.time_column, latest_};
-    noted.stamps.emplace();
-    has_surveyed_ = true;
-    for (const CleanupTable& table : facts_.tables) {
-      if (table.skipped) noted.own_times.try_emplace(table.oid);
-    }
-  } else if (const CleanupTable& table = facts_.tables[*late_table_]; table.skipped) {
-    return survey_left_out(now);
-  } else {
-    noted.own_times[table.oid] = latest_;
-    whose = "of " + quote_table_name(table.name) + " ";
-  }
-  // A table without pages has no unpublished row that a change of its column could bring to light.
-  for (const CleanupLeaf& leaf : facts_.leaves) {
-    const CleanupTable& table = facts_.tables[leaf.table];
-    if (leaf.pages > 0 && !table.skipped && late_table_.value_or(leaf.table) == leaf.table) {
-      (*noted.stamps)[table.oid] = table.time.stamp();
-    }
-  }
-  store_noted_time();
-  const bool keeps_rows =
-      late_table_ ? facts_.tables[*late_table_].needs_inference
-                  : std::ranges::any_of(facts_.tables, &CleanupTable::needs_inference);
-  if (keeps_rows && latest_ != "-infinity") {
-    const char* when = slot_->coverage().gap
-                           ? "when the slot or the tables changed"
-                           : "before it could follow the slot, or when their time column changed";
-    tell(LogLevel::info,
-         fmt::format("clean-up keeps rows {}{}: they were there {}, so nobody knows whether "
-                     "they were published",
-                     whose, kept_times_text(KeptTimes::decode(latest_)),
-                     late_table_ ? "when it was in doubt or could not be read" : when),
-         std::string(verifiable_ ? "once \"outrider verify\" finds none missing"
-                                 : "once the consumers have them all") +
-             (others_.empty() ? "" : ", for every pipeline that reads the table") +
-             ", delete them yourself (docs/reference/receipts.md)");
-  }
-  return survey_left_out(now);
 }
 
 Result<> OutboxCleaner::on_horizon(const QueryResult& rows, Now now) {
@@ -608,16 +394,14 @@ Result<> OutboxCleaner::on_wal_end(const QueryResult& rows, Now now) {
   return pause(now, kMarkLook, &OutboxCleaner::await_mark);
 }
 
+// Receipts need no mark, but without one a row that is merely in the backlog would be reported.
 Result<> OutboxCleaner::await_mark(Now now) {
-  const bool reached = std::min(*confirmed_, slot_->covered_until(mark_lsn_)) >= mark_lsn_;
-  if (!reached && now.mono - marked_at_ >= kMarkPatience) {
-    standstill_ = relay_behind_obstacle(mark_lsn_);
-  } else if (reached && standstill_ && trouble_.empty()) {
-    standstill_.reset();
+  if (confirmed_ < mark_lsn_) {
+    return hold(relay_behind_obstacle(mark_lsn_), kMarkPatience, &OutboxCleaner::await_mark, now);
   }
-  if (!reached) return pause(now, kMarkLook, &OutboxCleaner::await_mark);
-  mark_reached_ = true;
-  return others_.empty() ? next_leaf(now) : ask_others(now);
+  if (!others_.listed().empty()) return ask_others(now);
+  held_.reset();
+  return next_leaf(now);
 }
 
 /// The next pages, the next table or partition, and then the days ahead.
@@ -726,10 +510,7 @@ Result<> OutboxCleaner::next_table(Now now) {
   if (facts_.tables.empty() && facts_.missing) {
     return fail(*facts_.missing);
   }
-  const auto is_awaited = [this](const CleanupTable& table) {
-    return !table.is_match && slot_ && coverage_changed();
-  };
-  if (!held_ && std::ranges::none_of(facts_.tables, is_awaited)) counts_.round_ended = now.mono;
+  if (!held_) counts_.round_ended = now.mono;
   trouble_.clear();
   standstill_.reset();
   forget_problems(true);

@@ -21,13 +21,11 @@
 #include "base/clock.h"
 #include "base/loop/event_loop.h"
 #include "config/config.h"
-#include "postgres/catalog/catalog_watch.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
 #include "postgres/cleanup/cleanup_sql.h"
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/side_connection.h"
-#include "postgres/receipts/table_patterns.h"
 #include "postgres/replication/wal_source.h"
 
 namespace outrider {
@@ -41,20 +39,9 @@ struct CleanupCounts {
   MonoTime round_ended{};  ///< The last one that went through all tables.
 };
 
-/// What the cleaner needs of WalSource and its CatalogWatch.
-struct SlotCoverage {
-  std::function<const Coverage&()> coverage;
-  std::function<Lsn(Lsn wanted)> covered_until;
-  std::function<void(std::string times, std::string columns)> note_rows_after;
-  /// CatalogState::relays(), which is asked of a pattern's matches.
-  std::function<bool(const std::string& oid)> relays = {};
+/// What the cleaner needs of a pipeline with a slot.
+struct CleanedSlot {
   std::function<std::string_view()> server_run = [] { return std::string_view(); };
-  std::function<std::uint64_t()> tables_left_out = [] { return std::uint64_t{0}; };
-  std::function<std::int64_t()> examined_since = [] { return std::int64_t{0}; };
-  std::function<void(std::string noted, bool anew)> note_other_slots = {};
-  std::function<Lsn()> empty_at = [] { return Lsn(); };
-  /// Whether the database has receipts, and whether this pipeline writes them.
-  std::function<bool()> has_receipts = [] { return false; };
   std::function<bool()> writes_receipts = [] { return false; };
   /// Has a position confirmed soon, which an idle pipeline with receipts would put off.
   std::function<void(Lsn)> await_position = [](Lsn) {};
@@ -64,17 +51,20 @@ class OutboxCleaner {
  public:
   /// `source`: null with source.mode polling. Errors: those of CleanupSql::create().
   static Result<std::unique_ptr<OutboxCleaner>> create(EventLoop& loop,
-                                                       const PipelineConfig& config,
+                                                       const PipelineConfig& config, const OtherAddresses& elsewhere,
                                                        const DsnProvider& dsn, NoteSink note,
                                                        WalSource* source, ReceiptTable* receipts);
   OutboxCleaner(EventLoop& loop, const PipelineConfig& config, CleanupSql sql,
-                const DsnProvider& dsn, NoteSink note, std::optional<SlotCoverage> slot,
+                const DsnProvider& dsn, NoteSink note, std::optional<CleanedSlot> slot,
                 const Connector& connector = libpq_connector);
 
   /// `confirmed`: what the slot was told; nothing: this relay publishes no rows now, and cleans
   /// none.
   void drive(Now now, std::optional<Lsn> confirmed);
   std::optional<MonoTime> deadline() const;
+
+  /// After a reload of the file, whose other pipelines may now read our tables.
+  void follow_file(const PipelineConfig& config, const OtherAddresses& elsewhere);
 
   const CleanupCounts& counts() const { return counts_; }
   /// Why matches of a pattern are not cleaned up, with the remedies.
@@ -109,16 +99,11 @@ class OutboxCleaner {
   Result<> on_facts(const QueryResult& rows, Now now);
   Result<> on_patterns(const QueryResult& rows, Now now);
   Result<> on_readers(const QueryResult& rows, Now now);
-  Result<> begin_round(Now now);
+  Result<> begin_round(const QueryResult& slots, Now now);
   Result<> ask_others(Now now);
   Result<> on_others(const QueryResult& rows, Now now);
-  Result<> take_mark(Now now);
-  Result<> on_xid(const QueryResult& rows, Now now);
-  Result<> on_ended(const QueryResult& rows, Now now);
-  Result<> survey_left_out(Now now);
-  Result<> survey_for_latest(Now now);
-  Result<> on_latest(const QueryResult& rows, Now now);
-  Result<> note_latest(Now now);
+  Result<> hold(const CleanupObstacle& obstacle, std::chrono::milliseconds patience, Resume again,
+                Now now);
   Result<> on_horizon(const QueryResult& rows, Now now);
   Result<> on_wal_end(const QueryResult& rows, Now now);
   Result<> await_mark(Now now);
@@ -136,14 +121,10 @@ class OutboxCleaner {
   Result<> read(std::size_t table, const std::string& sql, OnRows on_rows, Now now,
                 Resume otherwise);
   Result<> refused(std::size_t table, const ServerError& error, Now now, Resume go_on);
-  bool coverage_changed() const;
   bool may_change(std::size_t table) const;
   void note_problem(const CleanupTable& table, const Error& error, bool certain);
   void forget_problems(bool round_ended);
   Result<> pause(Now now, std::chrono::milliseconds delay, Resume then);
-  void forget_own_times();
-  void store_noted_time();
-  bool keeps_the_present() const;
   void note_leftovers();
   void remember_leaves();
   LeafState& state_of(const CleanupLeaf& leaf);
@@ -153,12 +134,12 @@ class OutboxCleaner {
   void give_up(const Error& error, Now now);
   void tell(LogLevel level, std::string message, std::string hint) const;
 
-  const CleanupConfig config_;
+  CleanupConfig config_;
   const std::string slot_name_;
   const bool verifiable_;  ///< `outrider verify` can read the sink.
-  const CleanupSql sql_;
+  CleanupSql sql_;
   const NoteSink note_;
-  const std::optional<SlotCoverage> slot_;
+  const std::optional<CleanedSlot> slot_;
   OtherSlots others_;
   SideConnection runner_;
 
@@ -168,24 +149,15 @@ class OutboxCleaner {
   Resume resume_ = nullptr;
   MonoTime next_{};  ///< Of the next statement, or round.
   CleanupFacts facts_;
-  std::vector<SelectedTables> other_patterns_;
+  ReceiptRegistry registry_;
   CleanupMark mark_;
   Lsn mark_lsn_;
   MonoTime marked_at_{};
-  bool mark_reached_ = false;  ///< By this relay, in this round.
-  /// Why other slots hold the clean-up back. The mark then stays for the next round, or a slot that
+  /// Which slot holds the clean-up back. The mark then stays for the next round, or a slot that
   /// always lags would never reach one.
   std::optional<CleanupObstacle> held_;
   std::string unheeded_;            ///< The last warning about other readers, told once.
   bool mark_stands_still_ = false;  ///< The round before had the same oldest transaction.
-  bool has_surveyed_ = false;       ///< This process has noted the times of the rows to keep.
-  Lsn covered_since_;               ///< When the mark was taken.
-  std::uint64_t left_out_ = 0;      ///< Likewise.
-  std::string first_xid_;  ///< Of transactions that began after that; empty: not asked for yet.
-  bool earlier_ended_ = false;             ///< All transactions before that one have ended.
-  std::string latest_;                     ///< The KeptTimes of the rows surveyed so far.
-  std::vector<std::size_t> unsurveyed_;    ///< The leaves that are still to be read for it.
-  std::optional<std::size_t> late_table_;  ///< The survey is of this table alone.
   std::uint64_t round_ = 0;
   std::map<std::string, TableProblem> problems_;  ///< By OID.
   std::map<std::string, LeafState> states_;       ///< By the OIDs of table and leaf.

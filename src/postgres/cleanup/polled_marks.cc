@@ -42,35 +42,35 @@ std::string has_column_sql(const std::string& name, const std::string& condition
 
 }  // namespace
 
-std::string polled_marks_sql(const MarkConfig& marks, bool polls) {
+std::string polled_marks_sql(const MarkConfig& marks, bool polls, std::size_t number) {
   const std::string column = mark_column(marks);
   const std::string is_sound = has_column_sql(column, starts_unsent_sql(marks));
   const std::string is_time = fmt::format("{} = 'D'", kTypeCategorySql);
   const std::string counts = has_column_sql(
       "attempts", fmt::format("atttypid IN ({}, {}, {})", kInt2Oid, kInt4Oid, kInt8Oid));
   if (marks.is_named()) {
-    return fmt::format("{} AS has_processed, {} AS has_sent_time, {} AS has_attempts", is_sound,
-                       has_column_sql(marks.sent_column, is_time), counts);
+    return fmt::format("{0} AS has_processed{2}, {1} AS has_sent_time{2}", is_sound,
+                       has_column_sql(marks.sent_column, is_time), number);
   }
   // It has to be a time: polling also takes a flag, whose false is not NULL.
   if (polls) {
-    return fmt::format("{} AND {} AS has_processed", is_sound, has_column_sql(column, is_time));
+    return fmt::format("{} AND {} AS has_processed{}", is_sound, has_column_sql(column, is_time),
+                       number);
   }
   // An application may have a processed_at of its own; beside the other two it is polling's.
   return fmt::format(
-      "{} AND {} AND {} AND {} AS has_processed", is_sound,
+      "{} AND {} AND {} AND {} AS has_processed{}", is_sound,
       has_column_sql(column, fmt::format("atttypid IN ({}, {})", kTimestampOid, kTimestamptzOid)),
-      has_column_sql("retry_after", "true"), counts);
+      has_column_sql("retry_after", "true"), counts, number);
 }
 
 std::optional<PolledMarks> take_polled_marks(const MarkConfig& marks, const QueryResult& rows,
-                                             std::size_t row) {
-  if (!rows.is_true(row, "has_processed")) return std::nullopt;
+                                             std::size_t row, std::size_t number) {
+  if (!rows.is_true(row, fmt::format("has_processed{}", number))) return std::nullopt;
   const std::string value = "o." + quote_identifier(mark_column(marks));
   PolledMarks found{mark_column(marks), is_real_time_sql(value), starts_unsent_sql(marks), value};
   if (!marks.is_named()) return found;
-  const bool has_time = rows.is_true(row, "has_sent_time");
-  found.counts_attempts = rows.is_true(row, "has_attempts");
+  const bool has_time = rows.is_true(row, fmt::format("has_sent_time{}", number));
   found.sent_at = has_time ? "o." + quote_identifier(marks.sent_column) : "";
   if (!marks.status_column.empty()) {
     found.is_sent = fmt::format("({}::text = {}) IS TRUE", value, quote_literal(marks.sent_value));

@@ -20,14 +20,14 @@ struct PolledMarks {
   /// A condition on the column's row `a` of pg_attribute: a new row does not look sent.
   std::string starts_unsent;
   std::string sent_at;  ///< When `o` was sent; empty if no column has that.
-  bool counts_attempts = true;
 };
 
-/// The columns of a query over `c` that take_polled_marks() reads.
-std::string polled_marks_sql(const MarkConfig& marks, bool polls);
+/// The columns of a query over `c` that take_polled_marks() reads. `polls`: a pipeline is known to
+/// poll the table. Their names end in `number`, so that one query can ask for several pipelines.
+std::string polled_marks_sql(const MarkConfig& marks, bool polls, std::size_t number);
 /// Nothing if the table has no marks that can be trusted.
 std::optional<PolledMarks> take_polled_marks(const MarkConfig& marks, const QueryResult& rows,
-                                             std::size_t row);
+                                             std::size_t row, std::size_t number);
 Error untrusted_marks_error(const MarkConfig& marks, const std::string& table);
 
 }  // namespace outrider

@@ -2,96 +2,41 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <map>
+#include <vector>
 
-#include "postgres/cleanup/other_slots.h"
+#include "base/text.h"
+#include "postgres/cleanup/removal_rule.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/verified_point.h"
 
 namespace outrider {
 namespace {
 
-/// `is_heeded`: the inferred rule waits for this pipeline.
-ReceiptReader reader_of(const RegisteredTable& table, bool is_heeded, bool is_own) {
-  ReceiptReader reader{
-      {table.slot, table.outbox, *table.definition, table.first_second.value_or(kUndated)}};
-  if (is_heeded && !is_own && !table.is_current) {
-    reader.unreceipted = Unreceipted::all_inferred;
-  } else {
-    reader.unreceipted = is_heeded ? Unreceipted::earlier_inferred : Unreceipted::earlier_go;
-  }
-  return reader;
-}
-
-/// Whether the pipeline has decided if this table gets receipts.
-bool has_registered(const std::string& slot, const std::vector<const RegisteredTable*>& entries) {
-  return std::ranges::any_of(entries, [&slot](const RegisteredTable* each) {
-    return each->slot == slot && (each->definition || (!each->oid.empty() && !each->is_absent));
-  });
-}
-
-/// A pipeline that has yet to register the table owes all its rows, and has no receipt for any.
-ReceiptReader future_reader(const std::string& slot, const CleanupTable& table) {
-  ReceiptDefinition all_rows;
-  all_rows.time = table.time.name;
-  return {{slot, quote_table_name(table.name), all_rows}};
+/// The statement also verifies that new rows still lack the mark, because a default that was added
+/// since we read the catalog would make unsent rows look sent.
+std::string marked_by_polling(const PolledMarks& marks, const CleanupTable& table,
+                              const CleanupLeaf& leaf) {
+  return fmt::format(
+      R"((({is_sent} AND (
+  SELECT pg_catalog.bool_and({starts_unsent})
+  FROM pg_catalog.pg_attribute a
+  WHERE attrelid IN ({table}, {members}) AND attname = {column})) IS TRUE))",
+      fmt::arg("is_sent", marks.is_sent), fmt::arg("starts_unsent", marks.starts_unsent),
+      fmt::arg("table", table.oid), fmt::arg("members", join(leaf.members, ", ")),
+      fmt::arg("column", quote_literal(marks.column)));
 }
 
 }  // namespace
 
-void add_receipt_readers(CleanupFacts& facts, const std::vector<RegisteredTable>& registered,
-                         const std::vector<SelectedTables>& others, const std::string& slot,
-                         const CleanupConfig& cleanup, bool has_own) {
-  std::map<std::string, std::vector<const RegisteredTable*>> by_name;
-  for (const RegisteredTable& each : registered) by_name[each.outbox].push_back(&each);
-  std::map<std::string, std::optional<TableRule>> heeded = {{slot, std::nullopt}};
-  for (const std::string& other : cleanup.other_slots) {
-    std::optional<TableRule>& rule = heeded[other];
-    if (const PipelineConfig* pipeline = pipeline_of_slot(cleanup, other)) {
-      if (Result<TableRule> made = TableRule::create(pipeline->outbox)) rule = std::move(*made);
-    }
-  }
-  for (CleanupTable& table : facts.tables) {
-    table.awaits_receipts = has_own;
-    const std::vector<const RegisteredTable*>& entries = by_name[quote_table_name(table.name)];
-    for (const RegisteredTable* each : entries) {
-      const bool is_own = each->slot == slot;
-      if (is_own && !each->oid.empty()) table.awaits_receipts = false;
-      if (!each->definition || (is_own && !has_own)) continue;
-      table.readers.push_back(reader_of(*each, heeded.contains(each->slot), is_own));
-    }
-    for (const auto& [other, rule] : others) {
-      // The inferred rule protects a listed slot, whose relay need not write receipts.
-      if (!heeded.contains(other) && !has_registered(other, entries) && rule.matches(table.name)) {
-        table.readers.push_back(future_reader(other, table));
-      }
-    }
-    table.needs_inference = std::ranges::any_of(heeded, [&table](const auto& each) {
-      const auto is_it = [&](const ReceiptReader& one) { return one.receipts.slot == each.first; };
-      return (!each.second || each.second->matches(table.name)) &&
-             std::ranges::none_of(table.readers, is_it);
-    });
-  }
-  for (const CleanupLeaf& leaf : facts.leaves) {
-    CleanupTable& table = facts.tables[leaf.table];
-    const auto is_child = [&table](const CleanupMember& each) { return each.oid != table.oid; };
-    table.needs_inference |= !table.is_partitioned && std::ranges::any_of(leaf.members, is_child);
-  }
-  for (CleanupLeaf& leaf : facts.leaves) {
-    const CleanupTable& table = facts.tables[leaf.table];
-    if (table.readers.empty()) continue;
-    leaf.version += fmt::format(" {} {}", table.readers.size(), table.needs_inference);
-  }
-}
-
 // `is_settled` is NULL for a row without any receipt, and false for an earlier row.
 std::string with_receipts_sql(const CleanupTable& table, const std::string& rows,
                               const std::string& judged, bool in_backfill) {
-  if (table.readers.empty()) return rows;
-  std::string sql = fmt::format("(SELECT o.*, o.tableoid, o.ctid, o.xmin, o.cmin FROM {}) o", rows);
+  if (!table.has_receipts()) return rows;
+  std::string sql = fmt::format("(SELECT o.*, o.tableoid, o.ctid, o.xmin FROM {}) o", rows);
   for (std::size_t i = 0; i < table.readers.size(); ++i) {
-    const TableReceipts& receipts = table.readers[i].receipts;
+    const std::optional<TableReceipts>& kept = table.readers[i].receipts;
+    if (!kept) continue;
+    const TableReceipts& receipts = *kept;
     // The planner takes any array for short. So it hashes these rows, and streams the receipts.
     const std::string wanted = in_backfill ? fmt::format(
                                                  R"((hash IN (
@@ -119,16 +64,44 @@ std::string with_receipts_sql(const CleanupTable& table, const std::string& rows
   return sql + " WHERE true";
 }
 
-std::string receipted_sql(const CleanupTable& table, const std::string& inferred) {
+std::string sent_by_all_sql(const CleanupTable& table, const CleanupLeaf& leaf) {
   std::vector<RowEvidence> evidence;
-  for (const ReceiptReader& reader : table.readers) {
-    const std::string is_settled = fmt::format("receipt{}.is_settled", evidence.size());
-    evidence.push_back(
-        {reader.receipts.definition.selected_sql(), fmt::format("({} IS TRUE)", is_settled),
-         fmt::format("({} IS FALSE OR {})", is_settled, reader.receipts.predates_sql()),
-         reader.unreceipted});
+  for (const TableReader& reader : table.readers) {
+    std::string is_sent = reader.marks ? marked_by_polling(*reader.marks, table, leaf) : "false";
+    if (reader.receipts) {
+      // A mark on a row that is owed a receipt is the work of some other program.
+      const std::string is_settled = fmt::format("receipt{}.is_settled", evidence.size());
+      const std::string is_earlier =
+          fmt::format("({} IS FALSE OR {})", is_settled, reader.receipts->predates_sql());
+      is_sent = sql_or(fmt::format("({} IS TRUE)", is_settled), sql_and(is_sent, is_earlier));
+    }
+    evidence.push_back({reader.selected, std::move(is_sent)});
   }
-  return removal_condition(evidence, table.needs_inference, inferred);
+  return removal_condition(evidence);
+}
+
+// Rows that predate the receipts can be most of a table, and have receipts only after a republish.
+std::string may_be_sent_sql(const CleanupTable& table) {
+  std::vector<RowEvidence> evidence;
+  for (const TableReader& reader : table.readers) {
+    std::string is_sent =
+        reader.marks ? fmt::format("(({}) IS TRUE)", reader.marks->is_sent) : "false";
+    if (const std::optional<TableReceipts>& receipts = reader.receipts) {
+      const std::string earlier = fmt::format("r.second < {}", receipts->first_second);
+      is_sent = sql_or(is_sent, fmt::format("(NOT {} OR EXISTS ({}))", receipts->predates_sql(),
+                                            receipts->hashes_sql(kSettledKinds, earlier)));
+    }
+    evidence.push_back({reader.selected, std::move(is_sent)});
+  }
+  return removal_condition(evidence);
+}
+
+// A polled table need not have cleanup.time_column.
+std::string receipts_time_sql(const CleanupTable& table) {
+  for (const TableReader& reader : table.readers) {
+    if (reader.receipts) return reader.receipts->definition.time_sql();
+  }
+  return {};
 }
 
 std::string note_cleaned_sql(const CleanupTable& table, const std::string& rows) {
@@ -139,8 +112,8 @@ FROM (SELECT pg_catalog.max({second}) AS second FROM {rows}) c
 WHERE t.outbox = {outbox}
   AND c.second > coalesce(t.cleaned_second, {undated})
   AND t.slot NOT LIKE '%{point_suffix}')",
-      fmt::arg("second", receipt_second_sql("o." + quote_always(table.time.name))),
-      fmt::arg("rows", rows), fmt::arg("outbox", quote_literal(quote_table_name(table.name))),
+      fmt::arg("second", receipt_second_sql(receipts_time_sql(table))), fmt::arg("rows", rows),
+      fmt::arg("outbox", quote_literal(quote_table_name(table.name))),
       fmt::arg("undated", kUndated), fmt::arg("point_suffix", kPointSuffix));
 }
 

@@ -381,12 +381,7 @@ void Reconciler::take_sweep(MonoTime now) {
                       {std::hash<std::string>()(state.missing_sql), sweep.missing().span.first},
                       now);
   }
-  if (!verdicts_.take_sweep(sweep)) return;
-  // A clean-up that goes without the receipts, such as an older release's, must keep the rows too.
-  const auto& tables = store_.directory().tables();
-  if (const auto table = tables.find(round_->table); table != tables.end()) {
-    source_.catalog_watch().keep_rows(table->second.oid);
-  }
+  verdicts_.take_sweep(sweep);
 }
 
 Result<> Reconciler::end_sweep(Now now) {
@@ -484,12 +479,9 @@ std::map<std::string, std::string> Reconciler::missing_rows_sql() const {
 }
 
 void Reconciler::on_receipts_lost() {
-  for (const auto& [name, table] : store_.directory().tables()) {
-    if (!table.is_absent && !table.oid.empty()) source_.catalog_watch().keep_rows(table.oid);
-  }
   note_({LogLevel::warn,
          "the receipts are gone or may not be used, so the relay goes on without them; the "
-         "clean-up keeps the present rows, and a missed row is no longer found",
+         "clean-up keeps all rows, and a missed row is no longer found",
          {{"hint", "run \"outrider init --apply\" as an administrator, then restart the relay"}}});
 }
 

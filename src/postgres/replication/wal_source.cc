@@ -99,7 +99,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
   };
   watch_.notice = [this, selection = selection_digest(settings_.outbox)] {
     const bool is_sure = catalog_.facts() && !watch_.drift() && catalog_.unrelayed().empty();
-    return is_sure ? std::optional(SlotNotice{catalog_.whole_since(), selection}) : std::nullopt;
+    return is_sure ? std::optional(SlotNotice{Lsn(), selection}) : std::nullopt;
   };
 }
 
@@ -261,8 +261,7 @@ void WalSource::begin_stream(Now now) {
                    : make_pgoutput_decoder(settings_.route.router == RouterKind::debezium);
   }
   catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
-                  slot_.first_lsn(), slot_.decoded ? Lsn() : slot_.restart_lsn, plan.used_columns,
-                  slot_kind_text(to_string(plan.plugin), plan.failover)});
+                  plan.used_columns, slot_kind_text(to_string(plan.plugin), plan.failover)});
   slot_gaps_.stream_started(now.wall + plan.clock_ahead);
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
   stream_.emplace(
@@ -436,8 +435,7 @@ void WalSource::allow_creation() {
 void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
   catalog_.remember(
       stored ? stored->catalog : std::string_view(), !stored && !slot_.decoded,
-      {std::max(told_flushed_lsn_, stored ? stored->point.lsn : Lsn()),
-       std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn()), stored.has_value()});
+      {std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn()), stored.has_value()});
   slot_gaps_.stream_joined(stored);
   knows_gaps_ = true;
   peers_.joined(gaps());

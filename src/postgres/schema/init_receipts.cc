@@ -98,8 +98,9 @@ InitStatement registration_statement(const PipelineConfig& pipeline, const InitO
 }  // namespace
 
 bool gets_receipts_by_default(const PipelineConfig& pipeline) {
-  return wants_receipts(pipeline) && (pipeline.route.router == RouterKind::native ||
-                                      pipeline.delivery.receipts == Receipts::on);
+  return wants_receipts(pipeline) &&
+         (pipeline.route.router == RouterKind::native ||
+          pipeline.delivery.receipts == Receipts::on || pipeline.cleanup.retention_ms > 0);
 }
 
 ReceiptPlan plan_receipts(const PipelineConfig& pipeline, const InitOptions& options) {

@@ -4,6 +4,7 @@
 // table settings are invalid is left out, since check_pipeline() reports it.
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "config/config.h"
@@ -15,5 +16,8 @@ namespace outrider {
 std::string comparable_conninfo(const PipelineConfig& pipeline);
 
 OtherPipelines other_pipelines_of(const PipelineConfig& pipeline);
+
+/// The names of the file's pipelines whose DSN has another host, port or database.
+std::set<std::string> pipelines_elsewhere(const PipelineConfig& pipeline);
 
 }  // namespace outrider

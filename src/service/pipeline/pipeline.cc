@@ -204,7 +204,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   pipeline->relay_ = std::make_unique<Relay>(options, ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
     OUTRIDER_TRY(pipeline->cleaner_,
-                 OutboxCleaner::create(loop, with_native_columns(config), pipeline->source_dsn(),
+                 OutboxCleaner::create(loop, with_native_columns(config), pipelines_elsewhere(config), pipeline->source_dsn(),
                                        observer.source_notes(), pipeline->source_.get(),
                                        pipeline->receipts_.get()));
   }
@@ -490,6 +490,7 @@ void Pipeline::follow_file(const PipelineConfig& reloaded) {
   const OtherPipelines others = other_pipelines_of(config_);
   if (source_) source_->set_other_pipelines(others);
   if (polling_) polling_->set_other_pipelines(others);
+  if (cleaner_) cleaner_->follow_file(with_native_columns(config_), pipelines_elsewhere(config_));
 }
 
 void Pipeline::set_limits(const LimitConfig& limits) {

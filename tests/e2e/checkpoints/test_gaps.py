@@ -252,7 +252,6 @@ def test_a_gap_that_was_seen_while_the_broker_was_away_stops_the_next_start(rig,
 def test_the_clean_up_keeps_the_rows_of_an_accepted_gap(init_rig, way):
     r = init_rig(plain(), over=CLEANING, receipts=False).init()
     relay_a_row(r)
-    r.wait_cleaned()
     with unseen(r):
         skip_a_row(r, "remade")
     assert r.relay.wait(PATIENCE_S) == EXIT_FATAL
@@ -261,6 +260,5 @@ def test_the_clean_up_keeps_the_rows_of_an_accepted_gap(init_rig, way):
         assert forget_position(r.relay).returncode == EXIT_OK
     else:
         r.configure({"delivery": {"on_slot_lost": "recreate"}})
-    r.start().wait_first_round()
-    r.wait_cleaned()
-    assert r.left() == ["skipped"] and r.arrived() == ["1"]
+    r.start().wait_blocked("not_known_published")
+    assert r.left() == ["1", "skipped"] and r.arrived() == ["1"]

@@ -15,6 +15,7 @@ from support.servers.kafka_broker import BACK_SOON, KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import Progress, SteadyLoad, by_form, megabytes, say, stop_cleanly, \
     wait_caught_up, with_medium_form
+from support.rigs.installation import prepare_receipts
 from support.rigs.relay import Relay, pipeline
 from support.rigs.shipped_sql import run_file
 
@@ -41,6 +42,7 @@ def prove(short):
         kafka.create_topics(TOPIC, config={"message.timestamp.type": "LogAppendTime"})
         load = SteadyLoad(cluster, deleted=0, large=0)
         cluster.query(_NOTES)
+        prepare_receipts(cluster, "postgres", "outrider")
         one = pipeline(cluster.dsn(), kafka.bootstrap_servers, topic=TOPIC)
         one["cleanup"] = {"retention_ms": 1_000 * retention_s}
         with Relay(one) as relay:
@@ -125,6 +127,7 @@ def _check(cluster, kafka, load):
 def _partitions(cluster, kafka):
     cluster.query("CREATE DATABASE by_day")
     run_file(cluster, "by_day", "outbox_table_partitioned.sql", days_ahead=0)
+    prepare_receipts(cluster, "by_day", "by_day")
 
     def sql(text):
         return cluster.query(text, dbname="by_day")

@@ -7,7 +7,7 @@ import pytest
 
 from support.cleanup import wait_until
 from support.plugins import wal2json_in_full
-from support.rigs.installation import INIT, NO_RECEIPTS
+from support.rigs.installation import NO_RECEIPTS
 from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.polled import POLLING, PolledRig
 from support.rigs.relay import binary, environment
@@ -18,8 +18,6 @@ KEEP_1_S = {"cleanup": {"retention_ms": 1_000}, "source": {"watch_interval_ms": 
 #: Longer than a round, with the look at the catalogue that it waits for.
 SEVERAL_ROUNDS_S = 5
 DAY_MS = 86_400_000
-#: Without receipts other rules decide which rows stay.
-BOTH_WAYS = pytest.mark.parametrize("setup", [INIT, NO_RECEIPTS])
 
 
 @pytest.fixture
@@ -36,7 +34,6 @@ def left(r):
 
 
 def begin(r):
-    """What is written before the first round is kept, for it may be older than the slot."""
     r.start()
     wait_first_round(r)
 
@@ -119,7 +116,7 @@ def test_rows_written_while_no_relay_runs_are_published_first(cleaned):
     begin(r)
     insert_old(r, "before")
     r.expect(["before"])
-    wait_empty(r)  # The clean-up has run, and Kafka knows since when.
+    wait_empty(r)
     insert_old(r, "at-the-kill")
     r.wait_confirmed()
     r.relay.kill()
@@ -143,23 +140,19 @@ def test_a_row_of_a_long_transaction_is_published_first(cleaned):
     wait_empty(r)
 
 
-@BOTH_WAYS
-def test_rows_from_before_the_clean_up_stay_and_are_named(cleaned, setup):
-    r = cleaned(setup=setup)
+def test_rows_from_before_the_clean_up_stay_and_are_named(cleaned):
+    r = cleaned()
     insert_old(r, "older than the slot")
     begin(r)
     r.insert("new")
     r.expect(["new"])
     wait_until(lambda: left(r) == ["older than the slot"], 20, "the new row to be removed")
     assert "0 rows would be deleted, 1 as old stay" in cleanup_command(r).stdout
-    if setup == NO_RECEIPTS:
-        assert "clean-up keeps rows up to 20" in r.relay.log_text()
 
 
-@BOTH_WAYS
 @pytest.mark.usefixtures("reporting")
-def test_rows_that_a_lost_slot_took_with_it_stay(cleaned, setup):
-    r = cleaned(setup=setup, over={"delivery": {"on_slot_lost": "recreate"}})
+def test_rows_that_a_lost_slot_took_with_it_stay(cleaned):
+    r = cleaned(over={"delivery": {"on_slot_lost": "recreate"}})
     begin(r)
     r.insert("published")
     r.expect(["published"])
@@ -178,9 +171,8 @@ def test_rows_that_a_lost_slot_took_with_it_stay(cleaned, setup):
     assert "0 rows would be deleted, 1 as old stay" in told.stdout
 
 
-@BOTH_WAYS
-def test_rows_that_passed_the_publication_by_stay(cleaned, setup):
-    r = cleaned(setup=setup)
+def test_rows_that_passed_the_publication_by_stay(cleaned):
+    r = cleaned()
     begin(r)
     r.insert("published")
     r.expect(["published"])
@@ -196,9 +188,8 @@ def test_rows_that_passed_the_publication_by_stay(cleaned, setup):
     assert "passed-by" not in r.values() and left(r) == ["passed-by"]
 
 
-@BOTH_WAYS
-def test_rows_of_a_table_that_joins_while_they_are_written_stay(cleaned, setup):
-    r = cleaned(setup=setup)
+def test_rows_of_a_table_that_joins_while_they_are_written_stay(cleaned):
+    r = cleaned()
     r.sql("CREATE TABLE second (LIKE outbox INCLUDING ALL)")
     begin(r)
     with r.cluster.connect(r.dbname, autocommit=False) as other, other.cursor() as cursor:

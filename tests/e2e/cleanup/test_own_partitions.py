@@ -34,10 +34,11 @@ def test_new_partitions_leave_no_hole_and_have_the_key_of_the_others(init_rig):
 @pytest.mark.full
 def test_a_partition_key_may_have_a_type_that_the_role_cannot_name(init_rig):
     table = KEYLESS.replace("event_type text", "event_type types.event")
+    table = table.replace("last_error text", "last_error text, PRIMARY KEY (id, event_type)")
     ddl = f"""CREATE SCHEMA types; CREATE TYPE types.event AS ENUM ('made', 'paid');
     {table} PARTITION BY LIST (event_type);
-    CREATE TABLE made PARTITION OF outbox (PRIMARY KEY (id)) FOR VALUES IN ('made');
-    CREATE TABLE paid PARTITION OF outbox (PRIMARY KEY (id)) FOR VALUES IN ('paid')"""
+    CREATE TABLE made PARTITION OF outbox FOR VALUES IN ('made');
+    CREATE TABLE paid PARTITION OF outbox FOR VALUES IN ('paid')"""
     r = init_rig(ddl, over=CLEANING).init().start()
     r.wait_cleaned()
     r.wait_confirmed()

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from support.cleanup import wait_until
-from support.rigs.page_reads import COLUMNS, NOT_DUE, ROLE, CountedRig, counting_cluster
+from support.rigs.page_reads import BY_AGE, COLUMNS, NOT_DUE, ROLE, CountedRig, counting_cluster
 from support.rigs.verify import EXIT_INCOMPLETE, Verification
 from support.servers.postgres_majors import ALL, each
 
@@ -86,7 +86,7 @@ def counted(cluster, kafka):
 
 def test_rows_that_stay_are_read_once_and_not_through_the_cache(counted):
     r = counted()
-    r.load(ROWS, age="1 hour")  # They are older than the slot, so they are never removed.
+    r.load(ROWS, age="1 hour")  # They have no receipt, so they are never removed.
     r.sql("VACUUM outbox")
     pages, cached = r.pages(), r.cache_neighbour(NEIGHBOUR_PAGES)
     r.reset()
@@ -98,8 +98,8 @@ def test_rows_that_stay_are_read_once_and_not_through_the_cache(counted):
 
 
 def test_rows_in_reused_pages_are_found_without_reading_the_table(counted):
-    r = counted()
-    r.load(ROWS, age="1 hour")
+    r = counted(over=BY_AGE)
+    r.load(ROWS, age="1 hour", kind="kept")
     r.sql("DELETE FROM outbox WHERE ctid >= '(300,0)' AND ctid < '(400,0)'")
     r.sql("VACUUM outbox")
     pages, staying = r.pages(), r.rows()
@@ -120,7 +120,7 @@ def test_rows_in_reused_pages_are_found_without_reading_the_table(counted):
 
 def test_rows_are_removed_while_the_server_has_not_counted_them(counted):
     """The server counts the rows of a block that commits in a loop only when the block ends."""
-    r = counted()
+    r = counted(over=BY_AGE)
     r.start().wait_first_round()
     with contextlib.closing(r.cluster.connect(r.dbname)) as writer:
         batches = """DO $$ BEGIN WHILE pg_try_advisory_xact_lock_shared(17) LOOP
@@ -153,7 +153,7 @@ def test_rows_are_removed_while_the_server_has_not_counted_them(counted):
 )
 def test_the_pages_of_one_member_are_not_read_for_another(counted, layout):
     create, members = LAYOUTS[layout]
-    r = counted(create=create)
+    r = counted(create=create, over=BY_AGE)
     r.start().wait_first_round()
     rows, hours = (200_000, 1_100) if layout == "1000 partitions" else (10_000, 35)
     r.reset()
@@ -178,10 +178,9 @@ def test_the_pages_of_one_member_are_not_read_for_another(counted, layout):
         touched -= 2 * pages
     a_round = r.touched_a_round() if layout == "1000 partitions" else 0
     print(f"{pages} pages, {touched} scanned, then {a_round} and {r.touched_by_facts()} a round")
-    # The rest is the catalog: each statement checks that its members are still attached.
     assert touched <= 3 * pages + 10 * r.rows(table="pg_inherits")
     assert a_round < pages / 100
-    assert (r.rows(), r.kafka.count(r.topic)) == (0, rows)
+    assert r.rows() == 0
 
 
 @pytest.mark.full
@@ -189,11 +188,12 @@ def test_idle_tables_cost_no_statement(counted):
     tables = [f"outbox_{number}" for number in range(200)]
     r = counted(
         tables=tables,
+        over=BY_AGE,
         create="; ".join(f"CREATE TABLE {table} {COLUMNS.format(key='id')}" for table in tables),
     )
     r.write(
         "; ".join(
-            f"INSERT INTO {table} (created_at) VALUES (now() - interval '1 hour')"
+            f"INSERT INTO {table} (event_type, created_at) VALUES ('kept', now() - interval '1 h')"
             for table in tables
         )
     )
@@ -203,20 +203,6 @@ def test_idle_tables_cost_no_statement(counted):
     assert a_round <= 8
     r.load(1, age="1 minute", table=tables[77])
     wait_until(lambda: r.rows(table=tables[77]) == 1, 60, "the new row to be removed", 0.2)
-    assert r.kafka.count(r.topic) == 1
-
-
-@pytest.mark.full
-def test_rows_behind_a_long_transaction_are_not_read_in_every_round(counted):
-    r = counted()
-    r.start().wait_first_round()
-    with r.cluster.connect(r.dbname, autocommit=False) as other, other.cursor() as cursor:
-        cursor.execute("SELECT pg_current_xact_id()")
-        r.load(10_000, age="1 hour")
-        r.wait_rounds(3)
-        assert r.touched_a_round() <= 2 and r.rows() == 10_000
-    other.close()
-    wait_until(lambda: r.rows() == 0, 30, "the rows to be removed", 0.2)
 
 
 def test_polling_reads_only_the_pages_of_due_rows(counted):

@@ -16,12 +16,11 @@ pytestmark = pytest.mark.usefixtures("reporting")
 BILLS = {"filter": {"include": ["Bill*"]}}
 
 
-@pytest.fixture(params=["inferred", pytest.param("receipts", marks=pytest.mark.full)])
-def shared(request, victim_postgres, victim_kafka):
+@pytest.fixture
+def shared(victim_postgres, victim_kafka):
     with contextlib.ExitStack() as stack:
 
         def make(*arguments, **options):
-            options["receipts"] = request.param == "receipts"
             made = SharedOutbox(victim_postgres, victim_kafka, *arguments, **options)
             return stack.enter_context(contextlib.closing(made))
 
@@ -66,7 +65,7 @@ def test_rows_wait_for_each_pipeline_and_those_of_no_filter_stay(shared):
     assert r.left() == ["Typo"]
 
 
-def test_a_filter_that_changed_between_two_runs_starts_the_coverage_anew(shared):
+def test_a_filter_that_changed_between_two_runs_keeps_the_rows_that_it_left_out(shared):
     r = shared().init().start()
     r.emit("OrderPaid", "BillSent", "Noise")
     r.wait_left("BillSent", "Noise")
@@ -81,8 +80,18 @@ def test_a_filter_that_changed_between_two_runs_starts_the_coverage_anew(shared)
 @pytest.mark.parametrize("fault", ["recreated", pytest.param("advanced", marks=pytest.mark.full)])
 def test_rows_that_another_files_pipeline_has_missed_stay(shared, fault):
     r = shared(over={"filter": {"include": []}}).name_slots("bills").init()
-    make_slot(r, "bills")
-    bills = r.relay_apart(r.another("bills", BILLS)).start()
+    bills = r.relay_apart(r.another("bills", BILLS))
+    outrider(
+        "init",
+        "--apply",
+        "-c",
+        bills.config_path,
+        "--role",
+        r.slot,
+        "--dsn",
+        r.cluster.dsn(r.dbname),
+    )
+    bills.start()
     r.start().wait_cleaned()
     r.stop()
     assert bills.stop() == EXIT_OK
@@ -93,7 +102,7 @@ def test_rows_that_another_files_pipeline_has_missed_stay(shared, fault):
         r.sql("SELECT pg_drop_replication_slot(%s)", (r.slot_of("bills"),))
         make_slot(r, "bills")
     advance(r, "bills")
-    r.start().wait_held("has no relay")
+    r.start()
     assert forget_position(bills, "--accept-loss").returncode == EXIT_OK
     bills.start()
     r.wait_cleaned()
@@ -101,15 +110,15 @@ def test_rows_that_another_files_pipeline_has_missed_stay(shared, fault):
 
 
 @pytest.mark.full
-def test_a_pipeline_that_runs_with_another_filter_than_the_files_holds_it_back(shared):
+def test_rows_that_the_files_filter_selects_stay_while_the_relay_has_another(shared):
     r = shared().add("bills", BILLS).init()
     r.relay_apart(r.another("bills", {"filter": {"include": ["Other"]}})).start()
     r.start().emit("BillSent")
-    r.wait_held("another filter")
+    r.wait_blocked("not_known_published")
     assert r.left() == ["BillSent"]
 
 
-def test_a_missing_slot_holds_it_back_and_a_later_one_does_not_cover_older_rows(shared):
+def test_a_missing_slot_or_a_lagging_one_of_another_program_holds_it_back(shared):
     r = shared().name_slots("foreign").init()
     make_slot(r, "foreign", dbname="postgres")
     try:
@@ -126,12 +135,23 @@ def test_a_missing_slot_holds_it_back_and_a_later_one_does_not_cover_older_rows(
 
     wait_until(lags, 40, "the new slot to hold it back", 0.2)
     r.emit("OrderLate")
+    r.wait_held("has not reached")
+    assert "OrderLate" in r.left()
 
     def passed():
         advance(r, "foreign")
-        return r.left() == ["OrderEarly"]
+        return r.left() == []
 
-    wait_until(passed, 40, "the later row to be removed", 0.3)
+    wait_until(passed, 40, "the rows to be removed", 0.3)
+
+
+def test_a_listed_relay_of_another_file_needs_receipts(shared):
+    r = shared(over={"filter": {"include": []}}).name_slots("bills").init()
+    make_slot(r, "bills")
+    r.relay_apart(r.another("bills", BILLS)).start()
+    r.start().emit("BillSent")
+    assert "keeps no receipts" in r.wait_blocked("not_known_published")["not_known_published"]
+    assert r.left() == ["BillSent"]
 
 
 @pytest.mark.full

@@ -24,7 +24,7 @@ def cleaned_outbox(major, kafka, **options):
         MajorCluster(major, dead_letters=False) as cluster,
         contextlib.closing(WatchedOutbox(cluster, kafka, over=CLEANING, **options)) as r,
     ):
-        r.begin().wait_cleaned()
+        r.begin()
         yield r
 
 
@@ -38,7 +38,8 @@ def assert_stops_and_keeps_the_row(r, repair):
 
 
 def assert_reports_and_keeps_the_row(r):
-    r.wait_cleaned()
+    wait_gaps(r.relay)
+    r.wait_judged()
     assert "hidden" in r.left() and "hidden" not in r.values()
     assert [gap["table"] for gap in open_gaps(r.relay)] == ["public.outbox"]
 
@@ -76,7 +77,9 @@ def test_a_table_that_postgresql_19_excepts_costs_no_row(kafka, trigger, undone)
             f"DROP PUBLICATION {r.slot};"
             f" CREATE PUBLICATION {r.slot} FOR ALL TABLES WITH (publish = 'insert')"
         )
-        r.wait_cleaned()
+        r.insert("checked")
+        r.wait_confirmed(60)
+        r.wait_judged()
         if open_gaps(r.relay):
             obeyed(r.relay, "gaps", "accept", "--all")
         hide = f"{all_tables} EXCEPT (TABLE outbox); {HIDDEN}"

@@ -214,6 +214,10 @@ def clean_up(s):
     s.run("cleanup", "--dry-run")
     assert count(s, old) > POLLED_BATCH_ROWS
     reload(s)
+    if not (s.setup.polls or s.setup.has_receipts):
+        wait_until(lambda: s.relay.get("/status")[1].count("keeps no receipts"), PATIENCE_S, "why")
+        assert count(s, old) > POLLED_BATCH_ROWS
+        return
     wait_until(lambda: count(s, old) == 0, PATIENCE_S, "the old rows to go", 0.1)
     for table in s.tables if s.setup.shape == "range" else []:
         attached = s.sql(
@@ -257,8 +261,8 @@ def change_over(s):
     tables = json.dumps([str(table) for table in s.tables])
     flags = ["--set", f"pipelines.0.outbox.tables={tables}"]
     flags += ["--set", f"pipelines.0.source.dsn={s.cluster.dsn(s.dbname, s.role)}"]
-    if s.setup.listing == "pattern" and not s.setup.polls:
-        # The relay cannot vouch for a match's older rows, but the consumer has them all.
+    if not s.setup.polls and (s.setup.listing == "pattern" or not s.setup.has_receipts):
+        # No receipt vouches for these rows, but the consumer has them all.
         flags.append("--gap-is-filled")
     s.run("change-over", "--to", "wal" if s.setup.polls else "polling", *flags)
     s.doctor()

@@ -12,6 +12,7 @@ from support import audit as audits
 from support.cleanup import wait_until
 from support.servers.kafka_broker import shared_broker
 from support.servers.pgbouncer import PgBouncer
+from support.rigs.neighbours import outrider
 from support.rigs.polled import PolledRig, loaded
 from support.servers.postgres_cluster import PostgresCluster
 from support.proofs import audit_topics, say, stop_cleanly
@@ -40,6 +41,7 @@ def _prove(r, other, log, load, seconds):
     other.start()
     load.start(10_000_000, writers=4, rate=800)
     time.sleep(seconds)
+    outrider("init", "--apply", "--role", "", "-c", log.config_path)
     _change(r, "wal")
     log.start()
     time.sleep(seconds)

@@ -103,6 +103,7 @@ def test_an_exactly_once_relay_starts_after_the_way_to_the_log(r, waiting):
 
 
 def test_an_interrupted_way_back_loses_nothing(r):
+    outrider("init", "--apply", "--role", "", "-c", r.relay.config_path, "--set", "source.mode=wal")
     done(r, "wal")
     for start in range(1, ROWS, 200):
         r.numbers(200, start=start, keys=50, filler=500)

@@ -1,4 +1,4 @@
-"""`change-over --to polling` marks only rows that are known to be published."""
+"""`change-over --to polling` marks only rows that have a receipt."""
 
 import pytest
 
@@ -50,19 +50,13 @@ def test_rows_from_before_the_slot_are_left_to_the_poller(init_rig, layout, over
     r.sql(meanwhile)
     r.write("backlog")
 
-    told = change_over(r.configure({"delivery": {"guarantee": "at_least_once"}}))
+    r.configure({"delivery": {"guarantee": "at_least_once"}})
+    assert "--poll-unknown" in change_over(r, code=EXIT_CONFIGURATION)
+    told = change_over(r, "--poll-unknown")
     assert r.left(where=UNPROCESSED) == ["old-1", "old-2"]
     assert "2 rows are not known to be published" in told and "sends them first" in told
     assert "2 rows that came from the log" in told
     assert polled(r) == ["streamed", "backlog", "old-1", "old-2"]
-
-
-def test_a_table_that_began_empty_needs_no_time(init_rig):
-    r = init_rig(f"{plain()}; ALTER TABLE outbox DROP created_at").init().start()
-    r.write("streamed")
-    r.stop()
-    assert "not known" not in change_over(r)
-    assert r.left(where=UNPROCESSED) == []
 
 
 def test_rows_of_a_snapshot_are_marked(init_rig):
@@ -92,16 +86,6 @@ def test_a_new_dead_letter_stays_visible_and_can_be_retried(init_rig):
     r.expect(["fine", "mended"])
 
 
-def test_rows_that_the_row_filter_hides_are_left_to_the_poller(init_rig):
-    r = init_rig(plain(), over={"source": {"allow_row_filter": True}}).init()
-    r.sql(f"ALTER PUBLICATION {r.slot} SET TABLE outbox WHERE (aggregate_id <> 'hidden')")
-    r.start().write("hidden", aggregate_id="'hidden'")
-    r.write("shown")
-    r.stop()
-    change_over(r)
-    assert polled(r) == ["shown", "hidden"]
-
-
 @pytest.mark.parametrize(
     ("over", "while_down"),
     [
@@ -111,14 +95,9 @@ def test_rows_that_the_row_filter_hides_are_left_to_the_poller(init_rig):
             " INSERT INTO outbox (payload) VALUES ('hidden');"
             " ALTER PUBLICATION {slot} SET TABLE outbox",
         ),
-        pytest.param(
-            {},
-            "ALTER TABLE outbox ALTER created_at TYPE timestamptz USING now()",
-            marks=FULL,
-        ),
         pytest.param({}, "ALTER TABLE outbox DROP created_at", marks=FULL),
     ],
-    ids=["row_filter", "converted_time", "no_time"],
+    ids=["row_filter", "no_time"],
 )
 def test_where_rows_cannot_be_told_apart_the_user_decides(init_rig, over, while_down):
     r = init_rig(plain(), over=over)
@@ -140,7 +119,7 @@ def test_the_clean_up_after_it_removes_no_row_that_was_not_polled(init_rig):
     r.write("old", created_at="now() - interval '1 day'")
     r.init().start().wait_cleaned()
     r.stop()
-    change_over(r)
+    change_over(r, "--poll-unknown")
     r.start()
     wait_until(lambda: r.left() == [], 30, "the row to be removed")
     assert r.arrived() == ["old"]

@@ -105,8 +105,7 @@ def test_lost_receipts_let_no_unsent_row_be_deleted(receipts, damage):
     r.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s", (r.slot,))
     r.sql(f"UPDATE outbox SET event_type = 'made'; {damage}")
     r.relay.thaw()
-    r.wait_cleaned()
-    r.wait_cleaned()
+    wait_until(lambda: "not_known_published" in r.obstacles(), 60, "the row to be judged", 0.2)
     assert r.left() == ["unsent"] and r.arrived() == []
 
 

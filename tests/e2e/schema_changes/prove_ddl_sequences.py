@@ -1,8 +1,8 @@
-"""Seeded DDL sequences: every row arrives or lies in a reported gap; none is deleted unsent.
+"""Seeded DDL sequences: every row arrives or lies in a reported gap.
 
 Each seed draws a plugin, a guarantee, a table layout, a publication and several migrations, each in
 one transaction or statement by statement. Between statements rows are written and the relay is
-stopped, killed or started; some seeds have a concurrent writer. Event trigger and clean-up are on.
+stopped, killed or started; some seeds have a concurrent writer. The event trigger is on.
 A gap covers a row only if both the reported positions and the printed repair statement include it.
 A quarter of the seeds draw harmless migrations only, and must report nothing.
 There are no receipts, so the relay has only the catalog to judge by; prove_hidden_rows.py has them.
@@ -31,9 +31,11 @@ from support.rigs.changing_outbox import (
     PARTITIONED,
     PLAIN,
     ChangingOutbox,
+    lsn_number,
     write_row,
 )
 from support.rigs.installation import NO_RECEIPTS
+from support.rigs.positions import stored_position
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
@@ -229,6 +231,7 @@ class _Sequence:
         self._story = [
             f"seed {seed}: {plugin}, {guarantee}, {migrations.layout}, FOR {migrations.members}"
         ]
+        self._position_topic = f"positions.{seed}"
         self._rig = ChangingOutbox(
             cluster,
             kafka,
@@ -238,8 +241,9 @@ class _Sequence:
             members=migrations.members,
             plugin=plugin,
             over={
-                "delivery": {"guarantee": guarantee, "position_topic": f"positions.{seed}"},
+                "delivery": {"guarantee": guarantee, "position_topic": self._position_topic},
                 "source": {"slot_poll_interval_ms": 100},
+                "cleanup": {"retention_ms": 0},
                 "dead_letters": {"burst": 10_000},
             },
         )
@@ -261,7 +265,6 @@ class _Sequence:
         rig = self._rig
         rig.start(timeout_s=120)
         self._stopped_by_us = False
-        wait_until(lambda: rig.round_ended_after(0), 60, "the first round of the clean-up", 0.2)
         with ThreadPoolExecutor(1) as pool:
             writer = pool.submit(self._write_beside) if self._chance.random() < 0.3 else None
             try:
@@ -272,7 +275,21 @@ class _Sequence:
                 rig.sql("ROLLBACK")
         if writer:
             writer.result()
-        rig.wait_cleaned(self._start_if_down)
+        self._await_a_check()
+
+    def _await_a_check(self):
+        """Until a relay has stored a check of the catalog that follows the last migration."""
+        rig = self._rig
+        end = rig.write("marker").lsn
+
+        def is_checked():
+            self._start_if_down()
+            rig.write("marker")
+            check = stored_position(rig, self._position_topic).get("catalog", {}).get("check", {})
+            return lsn_number(check.get("lsn", "0/0")) > end and "marker" in rig.values()
+
+        wait_until(is_checked, 120, "a check of the catalog", 0.2)
+        rig.wait_confirmed(60)
 
     def _migrate(self):
         chance = self._chance
@@ -348,32 +365,22 @@ class _Sequence:
         rig = self._rig
         rig.relay.stop()
         arrived = set(rig.arrived())
-        tables = rig.sql(
-            "SELECT oid::regclass::text FROM pg_class"
-            " WHERE relnamespace = 'app'::regnamespace AND relkind = 'r'"
-        )
-        selects = [f"SELECT payload FROM {name}" for (name,) in [*tables, ("public.dropped",)]]
-        kept = {payload for (payload,) in rig.sql(" UNION ".join(selects))}
         gaps = rig.gaps()
         missing = [row for row in self._rows if row.payload not in arrived]
         covered = {row for row in self._rows if any(gap.covers(row) for gap in gaps)}
         silent = [row for row in missing if row not in covered]
-        deleted = [row for row in missing if row.payload not in kept]
         alarmed = any("never arrive" in line for line in rig.complaints())
         self._counts.update(
             {
                 "rows written": len(self._rows),
-                "rows cleaned up": sum(row.payload not in kept for row in self._rows),
                 "rows inside a reported gap": len(covered),
                 "rows missing": len(missing),
                 "rows missing outside every reported gap": len(silent),
-                "rows deleted unpublished": len(deleted),
                 "sequences of harmless DDL only": int(self._harmless),
                 "sequences that reported a gap": int(alarmed),
                 "sequences that reported a gap with nothing missing": int(alarmed and not missing),
             }
         )
-        assert not deleted, f"deleted unpublished: {deleted[:3]}"
         assert "marker" in rig.values(), "no row arrived after the last migration"
         assert not silent, f"missing and not reported: {silent[:3]}, {gaps}"
         assert not (self._harmless and alarmed), "harmless DDL was reported as a gap"

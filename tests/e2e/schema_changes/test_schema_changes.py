@@ -13,7 +13,6 @@ from support.rigs.changing_outbox import (
     PARTITIONED,
     PLAIN,
 )
-from support.rigs.installation import NO_RECEIPTS
 from support.rigs.log_messages import GAP_POSSIBLE
 from support.rigs.polled import PolledRig
 from support.rigs.positions import store_position, stored_position
@@ -109,7 +108,7 @@ def test_rows_arrive_although_the_schema_had_another_name(outbox, plugin, trigge
 
 
 def test_a_renamed_schema_holds_back_the_cleanup_under_wal2json(outbox):
-    r = outbox(plugin="wal2json", setup=NO_RECEIPTS)
+    r = outbox(plugin="wal2json")
     stop_after_cleaning(r)
     assert_reported_and_kept(r, write_under_another_schema_name(r))
 
@@ -303,18 +302,6 @@ def test_partitions_that_join_empty_raise_no_doubt_and_are_cleaned(outbox):
     r.start().wait_cleaned()
     assert r.left() == set() and r.arrived() == ["attached", "born"]
     assert r.gaps() == []
-
-
-def test_doubt_reaches_the_cleanup_command_and_outlives_a_crash(outbox):
-    r = outbox(plugin="wal2json", setup=NO_RECEIPTS)
-    stop_after_cleaning(r)
-    row = write_under_another_schema_name(r)
-    told = command(r, "cleanup", "--dry-run")
-    assert "may have had another name" in told and " 0 rows would be deleted" in told
-    r.start().wait_confirmed(60)
-    r.relay.wait_for_log(GAP_POSSIBLE)
-    r.relay.kill()
-    assert_reported_and_kept(r, row)
 
 
 def test_a_hidden_row_that_commits_after_the_repair_is_reported_and_kept(outbox):

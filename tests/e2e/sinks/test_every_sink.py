@@ -378,7 +378,7 @@ def test_polling_and_the_change_over_to_the_log_and_back(broker):
 
 
 @full
-def test_the_clean_up_reads_the_checkpoint_table(broker):
+def test_the_clean_up_deletes_what_the_sink_has_taken(broker):
     r = broker.rig(over={"cleanup": {"retention_ms": 1_000}})
     start(r)
     wait_until(lambda: r.relay.metric("outbox_cleanup_age_seconds"), PATIENCE_S, "the first round")
@@ -386,7 +386,7 @@ def test_the_clean_up_reads_the_checkpoint_table(broker):
     r.expect([1])
     wait_until(lambda: not r.sql("SELECT FROM outbox"), PATIENCE_S, "the row to be removed")
     told = outrider(r, "cleanup", "--dry-run")
-    assert "0 rows would be deleted" in told and "No relay has cleaned up yet" not in told
+    assert "0 rows would be deleted" in told
 
 
 # The slot

@@ -57,17 +57,15 @@ def said(r, text):
     return [line for line in r.complaints() if text in line]
 
 
-def wait_for_cutoff(r, timeout_s=60):
-    """Rows that are written from now on are newer than what the clean-up keeps."""
+def wait_first_round(r, timeout_s=60):
+    def has_ended():
+        return "\noutbox_cleanup_age_seconds" in r.relay.get("/metrics")[1]
 
-    def is_noted():
-        return "created_at=" in str(stored_position(r).get("catalog"))
-
-    wait_until(is_noted, timeout_s, "the first survey")
+    wait_until(has_ended, timeout_s, "the clean-up's first round")
 
 
 def clean_up_a_row_of(r, name):
-    """Writes rows until one of them is gone, since a new cut-off may keep the first ones."""
+    """Writes rows until one of them is gone, since the first ones may have no receipt."""
     written = set()
 
     def one_is_gone():
@@ -89,7 +87,7 @@ def let_rounds_pass(r, name):
 @TRIGGER
 def test_published_rows_of_old_and_new_tenants_are_removed(tenants, trigger):
     r = tenants(CLEANUP, table("old"), row("old", "before the slot"), trigger=trigger).start()
-    wait_for_cutoff(r)
+    wait_first_round(r)
     r.sql(row("old", 1))
     r.sql(r.creation("new"))
     r.sql(row("new", 2))
@@ -102,7 +100,7 @@ def test_published_rows_of_old_and_new_tenants_are_removed(tenants, trigger):
 
 def test_the_clean_up_begins_without_any_match(tenants):
     r = tenants(CLEANUP).start()
-    wait_for_cutoff(r)
+    wait_first_round(r)
     r.sql(f"{r.creation('a')}; {row('a', 1)}")
     r.expect([1])
     wait_until(lambda: not left(r, "a"), 30, "the clean-up")
@@ -111,13 +109,13 @@ def test_the_clean_up_begins_without_any_match(tenants):
 
 def test_rows_of_an_unpublished_tenant_stay_before_and_after_it_is_mended(tenants):
     r = tenants(CLEANUP, table("good"), trigger=False).start()
-    wait_for_cutoff(r)
+    wait_first_round(r)
     r.sql(f"{table('a')}; {grants(r, 'a')}")
     r.sql(row("a", "unpublished"))
     let_rounds_pass(r, "good")
     assert left(r, "a") == ["unpublished"]
     report = outrider("cleanup", "--dry-run", "-c", r.relay.config_path).stdout
-    assert "tenant_a.outbox: all rows stay, since they are not relayed" in report
+    assert "tenant_a.outbox: 0 rows would be deleted, 1 as old stay" in report
     r.sql(f"ALTER PUBLICATION {r.slot} ADD TABLE tenant_a.outbox")
     let_rounds_pass(r, "a")
     assert "unpublished" in left(r, "a") and "unpublished" not in r.values()
@@ -126,7 +124,7 @@ def test_rows_of_an_unpublished_tenant_stay_before_and_after_it_is_mended(tenant
 @TRIGGER
 def test_earlier_rows_of_a_table_that_is_renamed_into_the_pattern_stay(tenants, trigger):
     r = tenants(CLEANUP, table("good"), trigger=trigger).start()
-    wait_for_cutoff(r)
+    wait_first_round(r)
     r.sql(f"CREATE SCHEMA draft; CREATE TABLE draft.outbox {COLUMNS}")
     r.sql("INSERT INTO draft.outbox (payload) VALUES ('earlier')")
     mend = f"; ALTER PUBLICATION {r.slot} ADD TABLE tenant_a.outbox; {grants(r, 'a')}"
@@ -137,7 +135,7 @@ def test_earlier_rows_of_a_table_that_is_renamed_into_the_pattern_stay(tenants, 
 
 def test_rows_that_a_tenant_is_created_with_stay(tenants):
     r = tenants(CLEANUP, table("good"), f"CREATE TABLE seed {COLUMNS}").start()
-    wait_for_cutoff(r)
+    wait_first_round(r)
     r.sql("INSERT INTO seed (payload) VALUES ('copied')")
     r.sql("CREATE SCHEMA tenant_a; CREATE TABLE tenant_a.outbox AS TABLE seed")
     let_rounds_pass(r, "good")
@@ -146,7 +144,7 @@ def test_rows_that_a_tenant_is_created_with_stay(tenants):
 
 def test_rows_from_before_the_alter_publication_of_their_transaction_stay(tenants):
     r = tenants(CLEANUP, trigger=False).start()
-    wait_for_cutoff(r)
+    wait_first_round(r)
     r.sql(
         f"BEGIN; {table('a')}; {row('a', 'early')}; SAVEPOINT s; {row('a', 'nested')}; RELEASE s;"
         f" ALTER PUBLICATION {r.slot} ADD TABLE tenant_a.outbox; {grants(r, 'a')}; COMMIT"
@@ -158,7 +156,7 @@ def test_rows_from_before_the_alter_publication_of_their_transaction_stay(tenant
 def test_rows_from_before_the_slot_stay_in_a_tenant_that_is_granted_later(tenants):
     r = tenants(CLEANUP, table("good"), table("a"), row("a", "before the slot"))
     r.sql(f"REVOKE USAGE ON SCHEMA tenant_a FROM {r.role}")
-    wait_for_cutoff(r.start())
+    wait_first_round(r.start())
     let_rounds_pass(r, "good")
     (warning,) = said(r, "tenant_a.outbox is not cleaned up")
     assert f"GRANT USAGE ON SCHEMA tenant_a TO {r.role}" in warning
@@ -180,7 +178,7 @@ def test_a_tenant_that_cannot_be_cleaned_up_holds_up_no_other(tenants):
     for name in ("guarded", "locked", "good"):
         layout.append(f"CREATE INDEX ON tenant_{name}.outbox (created_at)")
     r = tenants(CLEANUP, *layout).start()
-    wait_for_cutoff(r)
+    wait_first_round(r)
     r.sql(f"{row('guarded', 1)}; {row('locked', 2)}; {row('good', 3)}")
     wait_until(lambda: said(r, "tenant_guarded.outbox is not cleaned up"), 30, "the warning")
     let_rounds_pass(r, "good")
@@ -340,7 +338,7 @@ def test_the_cost_is_linear_in_the_tenants(tenants, count):
     statements, buffers = r.relay_counts("%AS intact%")
     print(f"snapshot: {statements} checks of tables, {buffers} buffers")
     assert statements == 2 * count and buffers < 200 * count
-    wait_for_cutoff(r, 600)
+    wait_first_round(r, 600)
 
     def idle_rounds():
         """The server counts the writes late, and each table is looked at once more for them."""

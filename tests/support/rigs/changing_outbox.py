@@ -82,16 +82,13 @@ class ChangingOutbox(Rig):
     def arrived(self) -> list[str]:
         return [value for value in self.values() if value != "marker"]
 
-    def wait_cleaned(self, while_waiting=None) -> None:
+    def wait_cleaned(self) -> None:
         """Until a round of the clean-up that judged every row written so far has ended."""
         since = self.sql("SELECT clock_timestamp() - interval '1 hour'")[0][0]
         checks = [time.monotonic()]
 
         def a_marker_is_gone():
-            if while_waiting:
-                while_waiting()
-            else:
-                assert self.relay.running(), self.relay.log_text()[-3000:]
+            assert self.relay.running(), self.relay.log_text()[-3000:]
             self.write("marker")
             checks.append(time.monotonic())
             markers = "SELECT count(*) FROM outbox WHERE payload = 'marker' AND created_at > %s"

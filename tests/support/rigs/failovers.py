@@ -180,7 +180,8 @@ class FailoverRig(InitRig):
     def audit(self, gaps):
         """Waits until the clean-up has passed all rows; returns the numbers of (all, missing)."""
         self.wait_confirmed(PATIENCE_S)
-        self.wait_cleaned()
+        if self._receipts:  # Without them it deletes nothing.
+            self.wait_cleaned()
         committed = {number for (number,) in self.sql("SELECT number FROM ledger")}
         missing = committed - set(self.received())
         unreported = [n for n in sorted(missing) if not any(self._may_lie_in(n, g) for g in gaps)]

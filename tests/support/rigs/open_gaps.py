@@ -63,14 +63,8 @@ class WatchedOutbox(Installed):
     def left(self):
         return {payload for (payload,) in self.sql("SELECT payload FROM outbox")}
 
-    def wait_cleaned(self):
-        """Until the clean-up has deleted a row that is newer than all present ones."""
-        markers = []
-
-        def a_marker_is_gone():
-            assert self.relay.running(), self.relay.log_text()[-3000:]
-            markers.append(self.sql("SELECT gen_random_uuid()::text")[0][0])
-            self.insert(markers[-1])
-            return not self.left().issuperset(markers)
-
-        wait_until(a_marker_is_gone, 60, "the clean-up to delete a marker", 0.3)
+    def wait_judged(self):
+        """Until the clean-up has looked at all present rows, and has kept them."""
+        rows = self.sql("SELECT count(*) FROM outbox")[0][0]
+        kept = "outbox_cleanup_kept_rows"
+        wait_until(lambda: self.relay.metric(kept) >= rows, 60, "the clean-up's verdict", 0.3)

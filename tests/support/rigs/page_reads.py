@@ -1,7 +1,8 @@
 """Counts the pages that the clean-up and `verify` touch, and what they leave in the cache.
 
-The relay has no receipts, and its role has its rights on the outbox tables alone. All counts
-come from pg_stat_statements and pg_buffercache.
+The relay has no receipts, whose own reads would be counted too, so the rows that go are those of
+cleanup.other_types. Its role has its rights on the outbox tables alone. All counts come from
+pg_stat_statements and pg_buffercache.
 """
 
 import contextlib
@@ -16,6 +17,8 @@ ROLE = "counted_relay"
 RETENTION_MS = 10_000
 #: Rows of this age are not due under any retention.
 NOT_DUE = "-1 day"
+#: Rows of the default type then go by their age, and those of type "kept" stay.
+BY_AGE = {"filter": {"include": ["kept"]}, "cleanup": {"other_slots": [], "other_types": ["made"]}}
 COLUMNS = """(
   id uuid NOT NULL DEFAULT gen_random_uuid(), aggregate_type text DEFAULT 'order',
   aggregate_id text DEFAULT 'k', event_type text DEFAULT 'made', payload text,
@@ -86,13 +89,13 @@ class CountedRig(Rig):
         with contextlib.closing(self.cluster.connect(self.dbname)) as writer:
             writer.cursor().execute(sql, parameters)
 
-    def load(self, rows, age="0 s", spread="0 s", table="outbox"):
+    def load(self, rows, age="0 s", spread="0 s", table="outbox", kind="made"):
         """Rows of 43 to a page; the last one has that age, and the first is `spread` older."""
         self.write(
-            f"INSERT INTO {table} (payload, created_at) SELECT repeat('x', 110),"
+            f"INSERT INTO {table} (event_type, payload, created_at) SELECT %s, repeat('x', 110),"
             " now() - %s::interval - %s::interval * (1 - i::float8 / %s)"
             " FROM generate_series(1, %s) i",
-            (age, spread, rows, rows),
+            (kind, age, spread, rows, rows),
         )
         self._loaded += rows
 

@@ -19,11 +19,11 @@ def committed(rig, topic=None):
     return Consumer(rig.kafka.bootstrap_servers, read_committed=True).read(topic or rig.topic)
 
 
-def stored_position(rig):
+def stored_position(rig, topic="outrider.positions"):
     """The newest position record of the rig's slot; empty if there is none."""
     values = [
         record.value
-        for record in committed(rig, "outrider.positions")
+        for record in committed(rig, topic)
         if json.loads(record.key)["slot"] == rig.slot
     ]
     return json.loads(values[-1]) if values else {}

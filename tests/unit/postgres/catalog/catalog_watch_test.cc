@@ -376,51 +376,6 @@ TEST_F(CatalogWatchTest, DoesNotWarnOfWhatTheProcessBeforeHasSeenGood) {
   EXPECT_NE(watch_.seen(), seen);
 }
 
-TEST_F(CatalogWatchTest, CoversRowsFromWhereTheSlotBeganUntilAGap) {
-  const Lsn begin = Lsn::from_wire(0x600);
-  const CatalogWatch::Stream fresh{Plugin::pgoutput, 150020, begin, true, begin};
-  const CatalogWatch::Stream known{Plugin::pgoutput, 150020, begin, false, begin};
-  watch_.begin(fresh);
-  watch_.remember("", true, {});
-  look(healthy());
-  watch_.note_rows_after("2026-02-03 04:05:06+00");
-  EXPECT_EQ(watch_.state().coverage.since, begin);
-  const std::string seen(watch_.seen());
-
-  // The next process goes on with it, and so does the next stream of the same one.
-  for (int stream = 0; stream < 2; ++stream) {
-    watch_.begin(known);
-    watch_.remember(seen, false, {begin, begin});
-    look(healthy());
-    EXPECT_EQ(watch_.seen(), seen);
-    EXPECT_EQ(CatalogState::decode(watch_.seen()).coverage.rows_after, "2026-02-03 04:05:06+00");
-  }
-  watch_ = CatalogWatch(source_config(), outbox_config());
-  watch_.begin(known);
-  watch_.remember(seen, false, {begin, begin});
-  look(healthy());
-  EXPECT_EQ(watch_.seen(), seen);
-
-  // A slot beyond what anybody can have confirmed is another one.
-  CatalogWatch::Stream moved = known;
-  moved.confirmed = Lsn::from_wire(0x700);
-  watch_.begin(moved);
-  watch_.remember(seen, false, {begin, begin});
-  EXPECT_EQ(watch_.state().coverage.since, moved.confirmed);
-  EXPECT_EQ(watch_.state().coverage.rows_after, "");
-
-  // So is the beginning after a gap, whatever is still noted elsewhere.
-  watch_ = CatalogWatch(source_config(), outbox_config());
-  watch_.begin(known);
-  watch_.remember(seen, false, {begin, begin});
-  Row row = healthy();
-  row["member"] = "16502";
-  look(row);
-  EXPECT_EQ(watch_.state().coverage.since, Lsn::from_wire(0x1000));
-  watch_.remember(seen, false, {begin, begin});
-  EXPECT_EQ(watch_.state().coverage.since, Lsn::from_wire(0x1000));
-}
-
 TEST_F(CatalogWatchTest, TellsTheInitialSetupFromALaterChangeWhenTheSlotsXminMayBeInherited) {
   for (const bool unused : {true, false}) {
     for (const bool added_later : {false, true}) {
@@ -572,10 +527,6 @@ TEST_F(CatalogWatchTest, AProbeSufficesOnlyWithAnUnbrokenLogOfTheTrigger) {
   for (; watch_.probe_suffices(); ++probes) watch_.unchanged(probed);
   EXPECT_EQ(probes, 20);
   EXPECT_EQ(watch_.last_good(), probed.lsn);
-  EXPECT_TRUE(suffices("1", "0/300", "0"));
-  watch_.unchanged(probed);
-  EXPECT_EQ(watch_.checked_until(probed.lsn), Lsn::from_wire(0x1000));
-  EXPECT_FALSE(watch_.probe_suffices()) << "the clean-up waits for a real check";
 }
 
 // Patterns ------------------------------------------------------------------------------------
@@ -614,12 +565,10 @@ class CatalogPatternTest : public ::testing::Test {
   CatalogWatch watch_;
 };
 
-TEST_F(CatalogPatternTest, AMatchComesAndGoesWithoutAWordOrANewCoverage) {
-  watch_.note_rows_after("then");
+TEST_F(CatalogPatternTest, AMatchComesAndGoesWithoutAWord) {
   EXPECT_EQ(look({tenant()}).kind, Kind::nothing);
   EXPECT_TRUE(watch_.state().relays("16400"));
   EXPECT_EQ(look({}).kind, Kind::nothing);
-  EXPECT_EQ(watch_.state().coverage.rows_after, "then");
 }
 
 TEST_F(CatalogPatternTest, AnUnpublishedMatchStopsNothingAndIsAGapOnceItIsPublished) {
@@ -629,9 +578,7 @@ TEST_F(CatalogPatternTest, AnUnpublishedMatchStopsNothingAndIsAGapOnceItIsPublis
   ASSERT_EQ(watch_.unrelayed().size(), 1U);
   EXPECT_THAT(watch_.unrelayed()[0].repair, HasSubstr("ADD TABLE public.outbox"));
   EXPECT_FALSE(watch_.state().relays("16400"));
-  watch_.note_rows_after("then");
   EXPECT_EQ(look({tenant()}).kind, Kind::doubt);
-  EXPECT_EQ(watch_.state().coverage.rows_after, "");
 }
 
 TEST_F(CatalogPatternTest, ATableThatGotItsNameOrMembershipLaterIsInDoubt) {
@@ -721,20 +668,6 @@ TEST(CatalogReport, NamesNoTransactionsForRowsOfAnyAge) {
   const CatalogReport report = report_on(Kind::doubt, settled);
   EXPECT_THAT(report.rows, Not(HasSubstr("xmin")));
   EXPECT_THAT(report.hint, HasSubstr("outrider repair --apply"));
-}
-
-TEST_F(CatalogPatternTest, KeptRowsOfOneTableLeaveTheOthersCovered) {
-  watch_.clean_up_by("at");
-  watch_.note_rows_after("at=then", "+");
-  const Coverage before = watch_.state().coverage;
-  watch_.keep_rows("16400");
-  const Coverage after = CatalogState::decode(watch_.seen()).coverage;
-  EXPECT_EQ(after.since, before.since);
-  EXPECT_EQ(after.rows_after, "at=then|16400/");
-
-  Coverage of_a_standby = before;
-  of_a_standby.adopt(after);
-  EXPECT_EQ(of_a_standby.rows_after, after.rows_after);
 }
 
 }  // namespace

@@ -48,7 +48,6 @@ inline Row healthy_catalog_row() {
           {"log", std::nullopt},
           {"listed", "t"},
           {"columns", std::nullopt},
-          {"has_rows", std::nullopt},
           {"schema_is_newer", "f"},
           {"catalog_xmin", std::nullopt},
           {"restart_lsn", std::nullopt},

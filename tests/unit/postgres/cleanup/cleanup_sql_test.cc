@@ -27,17 +27,16 @@ Values healthy() {
   return {{"number", "0"},          {"recovery", "f"},
           {"may_delete", "t"},      {"may_own", "t"},
           {"owner", "app owner"},   {"time_type", std::to_string(kTimestamptzOid)},
-          {"has_processed", "t"},   {"by_time", "t"},
+          {"has_processed0", "t"},   {"by_time", "t"},
           {"leaf", "public.old"},   {"pages", "7"},
-          {"leaf_oid", "16400"},    {"attached_by", "700"},
+          {"leaf_oid", "16400"},    {"cutoff", "2026-01-02 00:00:00+00"},
           {"is_default", "f"},      {"table_oid", "16390"},
           {"part_oid", "16400"},    {"now_ms", "0"},
           {"file", "16400"},        {"writes", "0"},
           {"is_young", "f"},        {"ends_at", "2026-01-01 00:00:00+00"},
           {"is_over", "t"},         {"through_root", "f"},
-          {"has_refusals", "f"},    {"time_number", "6"},
-          {"time_xid", "600"},      {"time_altered", "f"},
-          {"frozen_before", "500"}, {"next_xid", "900"},
+          {"has_receipts", "f"},    {"time_number", "6"},
+          {"column_list", ""},
           {"relhastriggers", "f"},  {"deletes", "0"}};
 }
 

@@ -28,12 +28,6 @@ class CleanupRig {
     config.cleanup.retention_ms = 1'000;
     config.cleanup.method = method;
     config.source.mode = mode;
-    const SlotCoverage slot{[this]() -> const Coverage& { return coverage; },
-                            [this](Lsn) { return covered_until_; },
-                            [this](std::string times, std::string columns) {
-                              coverage.rows_after = std::move(times);
-                              coverage.time_columns = std::move(columns);
-                            }};
     const auto note = [this](const SourceNote& line) {
       warnings += line.level == LogLevel::warn ? 1 : 0;
       log += line.message;
@@ -45,7 +39,7 @@ class CleanupRig {
       return server.connection();
     };
     cleaner.emplace(DeadlineLoop::events(), config, *CleanupSql::create(config), DsnProvider(),
-                    note, polls_ ? std::nullopt : std::optional(slot), connector);
+                    note, polls_ ? std::nullopt : std::optional(CleanedSlot()), connector);
     server.handler = [this](const FakeStatement& statement) { return run(statement); };
     loop.deadline = [this] { return cleaner->deadline(); };
     loop.turn = [this] { turn(); };
@@ -58,7 +52,6 @@ class CleanupRig {
   }
 
   DeadlineLoop loop;
-  Coverage coverage{Lsn::from_wire(1), "", false};
   std::optional<OutboxCleaner> cleaner;
   std::set<int> full_ranges = {0, 64, 128};  ///< By first page; ten old rows each.
   bool dropped = false;
@@ -72,15 +65,11 @@ class CleanupRig {
   /// What one session has read, each after the one before.
   struct Guards {
     bool facts = false;
-    std::string horizon = {};
     Lsn mark = Lsn::max();
   };
 
-  // The two positions that must pass a mark take turns at being the later one.
   void turn() {
-    const bool even = marks % 2 == 0;
-    if (loop.now.mono >= marked_at_ + (even ? 300ms : 600ms)) confirmed_ = wal_end_;
-    if (loop.now.mono >= marked_at_ + (even ? 600ms : 300ms)) covered_until_ = wal_end_;
+    if (loop.now.mono >= marked_at_ + 300ms) confirmed_ = wal_end_;
     cleaner->drive(loop.now, confirmed_);
   }
 
@@ -93,12 +82,11 @@ class CleanupRig {
       return facts();
     }
     EXPECT_TRUE(guards.facts) << statement.sql;
-    if (statement.has(CleanupSql::next_xid())) return rows_answer({"xid"}, {{"500"}});
-    if (statement.has(CleanupSql::ended_before("500"))) return rows_answer({"ended"}, {{"t"}});
+    if (statement.has("pg_replication_slots")) return {};
     if (statement.has("AS oldest_ms")) return look();
     if (statement.has(CleanupSql::horizon())) {
-      guards = {true, std::to_string(++xid_)};
-      return rows_answer({"xid"}, {{guards.horizon}});
+      guards = {true};
+      return rows_answer({"xid"}, {{std::to_string(++xid_)}});
     }
     if (statement.has(CleanupSql::wal_end())) {
       ++marks;
@@ -111,25 +99,18 @@ class CleanupRig {
   }
 
   Answer look() const {
-    Answer answer = rows_answer(
-        {"range", "rows", "oldest_ms", "latest", "unknown", "undated", "unselected"}, {});
+    Answer answer =
+        rows_answer({"range", "rows", "oldest_ms", "unknown", "undated", "unselected"}, {});
     for (int page = 0; page < 130; ++page) {
       const bool full = full_ranges.contains(page / 64 * 64);
-      answer.rows.rows.push_back(
-          {std::to_string(page), full ? "1" : "0", "0", kLatestRow, "0", "0", "0"});
+      answer.rows.rows.push_back({std::to_string(page), full ? "1" : "0", "0", "0", "0", "0"});
     }
     return answer;
   }
 
   Answer remove(const FakeStatement& statement, const Guards& guards) {
     EXPECT_THAT(statement.sql, HasSubstr("o.processed_at) BETWEEN 86400"));
-    if (!polls_) {
-      const std::string quote = statement.has("DROP TABLE") ? "''" : "'";  // Within a DO block.
-      EXPECT_THAT(statement.sql, HasSubstr("NOT (pg_catalog.age(o.xmin) <= pg_catalog.age(" +
-                                           quote + guards.horizon + "'"));
-      EXPECT_THAT(statement.sql, HasSubstr(" > " + quote + kLatestRow));
-      EXPECT_TRUE(confirmed_ >= guards.mark && covered_until_ >= guards.mark);
-    }
+    EXPECT_TRUE(polls_ || confirmed_ >= guards.mark);
     if (!refusal.empty()) return error_answer(refusal);
     if (statement.has("DROP TABLE")) {
       EXPECT_FALSE(std::exchange(dropped, true));
@@ -155,12 +136,11 @@ class CleanupRig {
 
   Answer facts() const {
     return rows_answer(
-        {"number",        "recovery",      "may_delete",     "may_own",   "owner",
-         "time_type",     "has_processed", "by_time",        "leaf",      "pages",
-         "leaf_oid",      "attached_by",   "is_default",     "is_young",  "ends_at",
-         "is_over",       "through_root",  "has_refusals",   "table_oid", "now_ms",
-         "file",          "writes",        "time_number",    "time_xid",  "time_altered",
-         "frozen_before", "next_xid",      "relhastriggers", "deletes"},
+        {"number",         "recovery", "may_delete", "may_own", "owner",        "time_type",
+         "has_processed0", "by_time",  "leaf",       "pages",   "leaf_oid",     "cutoff",
+         "is_default",     "is_young", "ends_at",    "is_over", "through_root", "has_receipts",
+         "table_oid",      "now_ms",   "file",       "writes",  "time_number",  "column_list",
+         "relhastriggers", "deletes"},
         {{"0",          "f",
           "t",          "t",
           "app",        std::to_string(kTimestamptzOid),
@@ -172,10 +152,8 @@ class CleanupRig {
           "f",          "f",
           "16390",      "1000000",
           "16400",      "0",
-          "6",          "400",
-          "f",          "300",
-          "500",        "f",
-          "0"}});
+          "6",          "",
+          "f",          "0"}});
   }
 
   const bool polls_;
@@ -183,7 +161,6 @@ class CleanupRig {
   int xid_ = 1'000;
   Lsn wal_end_ = Lsn::from_wire(100);
   Lsn confirmed_ = wal_end_;
-  Lsn covered_until_ = wal_end_;
   MonoTime marked_at_{};
 };
 
@@ -197,7 +174,7 @@ TEST(OutboxCleanerCutConnection, DeletesOnlyBehindAConfirmedMarkOfTheSameSession
       EXPECT_LE(rig.cleaner->counts().removed_rows, 30U);
       EXPECT_EQ(rig.warnings, server.was_cut() ? 1 : 0);
     });
-    EXPECT_EQ(statements.size(), mode == SourceMode::wal ? 18U : 10U);
+    EXPECT_EQ(statements.size(), mode == SourceMode::wal ? 16U : 12U);
   }
 }
 
@@ -246,7 +223,7 @@ TEST(OutboxCleaner, AnUnfitTableOrServerIsNamedAndNothingIsDropped) {
                              Unfit{SourceMode::wal, "by_time", "is not partitioned by"},
                              Unfit{SourceMode::wal, "", "does not exist"},
                              Unfit{SourceMode::polling, "", "does not exist"},
-                             Unfit{SourceMode::polling, "has_processed", "has no column"}}) {
+                             Unfit{SourceMode::polling, "has_processed0", "has no column"}}) {
     FakePostgres server;
     CleanupRig rig(server, CleanupMethod::drop_partitions, unfit.mode);
     server.handler = [&unfit, usual = server.handler](const FakeStatement& statement) {
@@ -266,22 +243,16 @@ TEST(OutboxCleaner, AnUnfitTableOrServerIsNamedAndNothingIsDropped) {
   }
 }
 
-TEST(OutboxCleaner, AMarkIsDroppedWhenCoverageBeginsAnewOrTheRelayStandsBy) {
-  for (const bool stands_by : {false, true}) {
-    FakePostgres server;
-    CleanupRig rig(server, CleanupMethod::rows);
-    ASSERT_TRUE(rig.loop.run_until([&] { return rig.cleaner->counts().removed_rows == 10; }));
-    if (stands_by) {
-      rig.cleaner->drive(rig.loop.now, std::nullopt);
-      EXPECT_FALSE(rig.cleaner->deadline());
-    } else {
-      rig.coverage = {Lsn::from_wire(2), "", true};
-    }
-    rig.loop.turn();
-    ASSERT_TRUE(rig.loop.run_until([&] { return rig.marks == 2; }));
-    EXPECT_THAT(rig.full_ranges, ElementsAre(64, 128));
-    EXPECT_TRUE(rig.ends_a_round());
-  }
+TEST(OutboxCleaner, AMarkIsDroppedWhenTheRelayStandsBy) {
+  FakePostgres server;
+  CleanupRig rig(server, CleanupMethod::rows);
+  ASSERT_TRUE(rig.loop.run_until([&] { return rig.cleaner->counts().removed_rows == 10; }));
+  rig.cleaner->drive(rig.loop.now, std::nullopt);
+  EXPECT_FALSE(rig.cleaner->deadline());
+  rig.loop.turn();
+  ASSERT_TRUE(rig.loop.run_until([&] { return rig.marks == 2; }));
+  EXPECT_THAT(rig.full_ranges, ElementsAre(64, 128));
+  EXPECT_TRUE(rig.ends_a_round());
 }
 
 TEST(OutboxCleaner, ItsIdleConnectionCannotWakeTheLoop) {

@@ -7,32 +7,16 @@
 namespace outrider {
 namespace {
 
-std::string removal_of(const std::vector<RowEvidence>& pipelines, bool needs_inference = false) {
-  return removal_condition(pipelines, needs_inference, "inferred");
+std::string removal_of(const std::vector<RowEvidence>& readers) {
+  return removal_condition(readers);
 }
 
-RowEvidence evidence_of_sent() { return {"true", "true", "false"}; }
-
-TEST(RemovalRule, ARowNeedsTheReceiptOfEachPipelineThatSelectsIt) {
-  EXPECT_EQ(removal_of({evidence_of_sent(), evidence_of_sent()}), "true");
-  EXPECT_EQ(removal_of({evidence_of_sent(), {"false", "false", "false"}}), "true");
-  for (const Unreceipted rule : {Unreceipted::earlier_inferred, Unreceipted::earlier_go}) {
-    EXPECT_EQ(removal_of({evidence_of_sent(), {"true", "false", "false", rule}}), "false");
-  }
-}
-
-TEST(RemovalRule, InferenceDecidesWhatReceiptsCannot) {
-  EXPECT_EQ(removal_of({}, true), "inferred");
-  EXPECT_EQ(removal_of({evidence_of_sent()}, true), "inferred");
-  EXPECT_EQ(removal_of({{"true", "false", "true"}}), "inferred");
-  EXPECT_EQ(removal_of({{"false", "false", "false"}}), "inferred");
-  EXPECT_EQ(removal_of({evidence_of_sent(), {"true", "false", "false", Unreceipted::all_inferred}}),
-            "inferred");
-}
-
-TEST(RemovalRule, AnUnlistedPipelineThatJoinsKeepsNoEarlierRow) {
-  EXPECT_EQ(removal_of({evidence_of_sent(), {"true", "false", "true", Unreceipted::earlier_go}}),
-            "true");
+TEST(RemovalRule, ARowNeedsTheEvidenceOfEachReaderThatSelectsIt) {
+  EXPECT_EQ(removal_of({{"true", "true"}, {"true", "true"}}), "true");
+  EXPECT_EQ(removal_of({{"true", "true"}, {"false", "false"}}), "true");
+  EXPECT_EQ(removal_of({{"true", "true"}, {"true", "false"}}), "false");
+  EXPECT_EQ(removal_of({{"true", "receipt"}, {"wanted", "mark"}}),
+            "(receipt AND (mark OR (NOT wanted)))");
 }
 
 }  // namespace
