@@ -1,8 +1,6 @@
 """An outbox that `init` has prepared, whose relay has only the role and grants that `init` gave."""
 
-import os
 import re
-import subprocess
 
 from support.cleanup import wait_until
 from support.rigs.control import obeyed, socket_in
@@ -127,22 +125,3 @@ class InitRig(Rig):
             return [texts] if texts is not None and set(texts) == set(reasons) else None
 
         return wait_until(told, 40, f"the clean-up to report {reasons}", 0.2)[0]
-
-
-def pass_transactions(cluster, count):
-    """Freezes all rows and moves the counter of transactions on. No slot survives this."""
-    cluster.query("ALTER DATABASE template0 ALLOW_CONNECTIONS true")
-    for (dbname,) in cluster.query("SELECT datname FROM pg_database"):
-        cluster.query("VACUUM FREEZE", dbname=dbname)
-    epoch, xid = divmod(int(cluster.scalar("SELECT pg_current_xact_id()::text")) + count, 2**32)
-    cluster.stop()
-    # The server expects the file with the status of that transaction.
-    status = os.path.join(cluster.data_dir, "pg_xact", f"{xid // 2**20:04X}")
-    with open(status, "ab") as file:
-        file.truncate(2**18)
-    owner = os.stat(cluster.data_dir)
-    os.chown(status, owner.st_uid, owner.st_gid)
-    reset = [os.path.join(cluster.bin_dir, "pg_resetwal"), f"-e{epoch}", f"-x{xid}", f"-u{xid}"]
-    identity = {"user": owner.st_uid} if os.getuid() == 0 else {}
-    subprocess.run([*reset, cluster.data_dir], check=True, cwd=cluster.directory, **identity)
-    cluster.start()
