@@ -1,9 +1,11 @@
 """sql/emit.sql installs the same functions through any tool, and under any session settings."""
 
+import json
 import re
+import subprocess
 import textwrap
 
-
+from support.paths import CHECKOUT
 from support.rigs.shipped_sql import SQL, run_file
 from support.servers.newest_postgres import ODDEST_CONFORMING_STRINGS
 
@@ -66,3 +68,36 @@ def test_an_indented_migration_remembers_to_delete_at_once(starter):
     assert starter.sql(before + migration(starter, "--only", "emit") + settings) == [("mine", "on")]
     starter.sql("SELECT outrider.emit('e', 1, '1')")
     assert starter.sql("SELECT FROM outbox") == []
+
+
+def test_a_new_installation_keeps_every_setting_that_0_5_0_stored(starter):
+    starter.sql(
+        """CREATE TABLE outbox (id uuid PRIMARY KEY, aggregate_id text, event_type text,
+          payload text, meta jsonb, state text, due timestamptz, number bigserial,
+          created_at timestamptz DEFAULT now())"""
+    )
+    settings = r"""\set headers_column meta
+        \set base64 on
+        \set reserved_columns {state,due}
+        \set waiting_marks '{"state": ["new"]}'
+        """
+    show = ["git", "show", "e99f0e9d:sql/emit.sql"]
+    script = subprocess.check_output(show, cwd=CHECKOUT, text=True)
+    starter.cluster.psql(settings + script, starter.database)
+
+    def emitted():
+        for state in ("new", "sent"):
+            headers = json.dumps({"state": state, "due": "2999-01-01"})
+            starter.sql("SELECT outrider.emit('e', 1, '1', %s)", headers)
+        return starter.sql("DELETE FROM outbox RETURNING payload, state, due, meta")
+
+    # Without a file, the function is the only source of these settings.
+    before = emitted()
+    assert '"version": 2' not in str(starter.sql(FUNCTIONS))
+    starter.run("init", "--apply", "--dsn", starter.cluster.dsn(starter.database), "--only", "emit")
+    assert '"version": 2' in str(starter.sql(FUNCTIONS))
+    assert emitted() == before
+    assert before == [
+        ("MQ==", "new", None, {"due": "2999-01-01"}),
+        ("MQ==", None, None, {"due": "2999-01-01", "state": "sent"}),
+    ]

@@ -1,4 +1,4 @@
-"""What each release has stored opens with this build. support/stored/recorder.py has recorded it.
+"""What releases have stored opens with this build. support/stored/recorder.py has recorded it.
 
 The dump is restored unchanged on another server, so a slot's pipeline goes on by `adopt`.
 tests/unit/postgres/checkpoints/released_checkpoints_test.cc reads the other recorded checkpoints.
