@@ -413,7 +413,8 @@ Result<> check_unsent_events(SqlSession& session, const PipelineConfig& pipeline
   add_unfinished_snapshot(losses, damage);
   const std::optional<SlotFacts>& slot = found.server.slot;
   // A pipeline that only takes a snapshot owes nothing that its slot has.
-  if (slot && !slot->is_invalidated() && !slot->synced && pipeline.source.snapshot != SnapshotMode::only) {
+  if (slot && !slot->is_invalidated() && !slot->synced &&
+      pipeline.source.snapshot != SnapshotMode::only) {
     const Lsn delivered = damage.receipts_fit_slot ? damage.receipts_position : Lsn();
     OUTRIDER_TRY(add_waiting_events(losses, session, pipeline, *slot, delivered));
   }
