@@ -20,6 +20,8 @@ CREATE TABLE odd PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 1)"""
 ROWS = "; INSERT INTO outbox (aggregate_id) SELECT 'k' FROM generate_series(1, 9)"
 POLLED = {"source": {"mode": "polling"}}
 LONG = '"Shop %s"."' + "é" * 30 + '"'
+#: The tables of sql/relays.sql, which has grown and which a polled pipeline now gets too.
+CHANGED = "--exclude-table=outrider.(owners|pauses|discards|active_relays)"
 
 #: What is there before, the pipeline's settings, and the helpers.
 SETUPS = {
@@ -28,8 +30,8 @@ SETUPS = {
     "debezium": ("", {"route": {"router": "debezium"}}, "outbox_table_debezium,emit"),
     "partitioned": ("", {"outbox": {"tables": [LONG]}}, "outbox_table_partitioned,emit"),
     "polled": ("", POLLED, "emit,outbox_notify,polling_refusals"),
-    "polled-rows": (OWN_TABLE + ROWS, POLLED, "outbox_notify"),
-    "polled-partitions": (OWN_TABLE + PARTS + ROWS, POLLED, "emit"),
+    "polled-rows": (OWN_TABLE + ROWS, POLLED, "outbox_notify,polling_refusals"),
+    "polled-partitions": (OWN_TABLE + PARTS + ROWS, POLLED, "emit,polling_refusals"),
 }
 SCRIPTS = {
     "outbox_table": "polling on",
@@ -57,7 +59,7 @@ def dumps(postgres, make_database, release):
 
     def dump(install, program, database):
         install(program, make_database(database))
-        text = run(postgres._tool("pg_dump"), "--schema-only", postgres.dsn(database))
+        text = run(postgres._tool("pg_dump"), "--schema-only", CHANGED, postgres.dsn(database))
         return [line for line in text.splitlines() if "restrict " not in line]
 
     return lambda install: (
