@@ -124,7 +124,7 @@ def test_inheritance_children_are_snapshotted_relayed_and_cleaned(outbox, plugin
     r.start().wait_cleaned()
     r.insert("newer")
     assert relayed(r) == ["older", "newer"]
-    wait_until(lambda: r.left() == {"older"}, 60, "the child to be cleaned")
+    wait_until(lambda: r.left() == set(), 60, "the child to be cleaned")
 
 
 def test_a_child_that_is_listed_too_is_snapshotted_once(outbox):

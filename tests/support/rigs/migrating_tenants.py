@@ -85,9 +85,8 @@ class MigratingTenants(Tenants):
 
     def start_cleaning(self):
         self.start()
-        wait_until(
-            lambda: "created_at=" in str(stored_position(self).get("catalog")), 60, "a first survey"
-        )
+        ended = "\noutbox_cleanup_age_seconds"
+        wait_until(lambda: ended in self.relay.get("/metrics")[1], 60, "the clean-up's first round")
         return self
 
     def publishing(self, name):
