@@ -56,3 +56,8 @@ FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
 WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
               JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
               WHERE n.nspname = 'outrider' AND c.relname = 'active_relays') \gexec
+
+SELECT format('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.owners TO %I', :'role')
+WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
+              JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+              WHERE n.nspname = 'outrider' AND c.relname = 'owners') \gexec

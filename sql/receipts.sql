@@ -32,7 +32,8 @@ CREATE TABLE IF NOT EXISTS outrider.receipt_pipelines (
 
 -- One row for each outbox table of such a pipeline. A "second" is a row's time, in whole seconds
 -- since 1970. A second row, whose slot ends in "/verified", has the table's verified point as its
--- definition. One such row, without a table, has the pipeline's table patterns.
+-- definition. One such row, without a table, has the pipeline's table patterns. A row whose slot
+-- ends in "/owner" stands in for outrider.owners, where that table is missing.
 CREATE TABLE IF NOT EXISTS outrider.receipt_tables (
   slot           text NOT NULL,
   outbox         text NOT NULL,

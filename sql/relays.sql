@@ -1,12 +1,14 @@
--- What the relays of a pipeline share: a pause, the active relay's address and gaps, and which dead
--- letters were discarded. A pipeline runs without these tables, but "outrider pause --keep" is then
--- refused, and a replay of the WAL can bring back a discarded event.
+-- What the relays of a pipeline share: a pause, the active relay's address and gaps, which dead
+-- letters were discarded, and whose a slot or a polled table is. A pipeline runs without these
+-- tables, but "outrider pause --keep" is then refused, a replay of the WAL can bring back a
+-- discarded event, and a second pipeline on its slot or table may go unnoticed.
 --
 -- Who:   a superuser, or a role with CREATE on the database; once, in the source database and in the
---        one that dead_letters.dsn names. "outrider init" does it. Not needed for polling.
+--        one that dead_letters.dsn names. "outrider init" does it.
 -- How:   psql -d app -f sql/relays.sql [-v role=outrider_relay]
 -- Again: adds what is missing, keeps the rows. Run it again after the role was made.
--- Cost:  a row for each pause and each discard. No write depends on the number of events.
+-- Cost:  a row for each pause, discard, slot and polled table. No write depends on the number of
+--        events.
 \set ON_ERROR_STOP on
 \if :{?role} \else \set role outrider_relay \endif
 
@@ -44,12 +46,20 @@ CREATE UNLOGGED TABLE IF NOT EXISTS outrider.active_relays (
 );
 -- The database owner's pg_dump reads this table too.
 GRANT SELECT ON outrider.active_relays TO PUBLIC;
+
+-- The pipeline that has last read a slot, or polled a table. Any other is refused.
+CREATE TABLE IF NOT EXISTS outrider.owners (
+  kind    text NOT NULL, -- slot or table
+  name    text NOT NULL,
+  profile text,          -- JSON; set it to NULL to let the next pipeline become the owner
+  PRIMARY KEY (kind, name)
+);
 -- end of objects
 
 SELECT format(statement, :'role')
 FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
              ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.pauses, outrider.discards, '
-              'outrider.active_relays TO %I')) AS grants(statement)
+              'outrider.active_relays, outrider.owners TO %I')) AS grants(statement)
 WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
 
 COMMIT;

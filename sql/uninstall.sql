@@ -63,13 +63,16 @@ DELETE FROM outrider.checkpoints WHERE database = current_database() AND slot = 
 
 SELECT to_regclass('outrider.receipt_pipelines') IS NOT NULL AS has_receipts \gset
 \if :has_receipts
-SELECT format('DELETE FROM %s WHERE slot IN (%L, %L)', name, :'slot', :'slot' || '/verified')
+SELECT format('DELETE FROM %s WHERE slot IN (%L, %L, %L)',
+              name, :'slot', :'slot' || '/verified', :'slot' || '/owner')
 FROM unnest(ARRAY['outrider.receipt_pipelines', 'outrider.receipt_tables', 'outrider.receipts']) name
 WHERE to_regclass(name) IS NOT NULL \gexec
 \endif
 
 SELECT format('DELETE FROM outrider.pauses WHERE slot = %L', :'slot')
 WHERE to_regclass('outrider.pauses') IS NOT NULL \gexec
+SELECT format($$DELETE FROM outrider.owners WHERE kind = 'slot' AND name = %L$$, :'slot')
+WHERE to_regclass('outrider.owners') IS NOT NULL \gexec
 
 -- All that follows may serve other readers too, and PostgreSQL does not record what a slot reads.
 SELECT count(*) > 0 AS is_shared, coalesce(string_agg(reader, ', '), '') AS readers
@@ -142,7 +145,7 @@ WHERE n.nspname = 'outrider'
   AND p.proname IN ('emit', 'emit_bytes', 'emit_binary_key', 'emit_message', 'annotate') \gexec
 
 DROP TABLE IF EXISTS outrider.polling_refusals;
-DROP TABLE IF EXISTS outrider.pauses, outrider.discards, outrider.active_relays;
+DROP TABLE IF EXISTS outrider.pauses, outrider.discards, outrider.active_relays, outrider.owners;
 DROP TABLE IF EXISTS outrider.receipt_pipelines, outrider.receipt_tables, outrider.receipts;
 
 -- The checkpoint table goes with the last slot that it serves.

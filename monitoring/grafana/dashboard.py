@@ -117,6 +117,7 @@ ROWS = [
           value("outbox_parked_keys", "{{pipeline}} parked keys"),
           value("outbox_gaps", "{{pipeline}} open gaps"),
           value("outbox_cleanup_blocked", "{{pipeline}} clean-up blocked"),
+          value("outbox_pair_disagrees", "{{pipeline}} relays disagree"),
           value("outbox_table_problems", "{{pipeline}} tables with a problem")],
          "Letters as counted every 10 s."),
         ("Age of the oldest dead letter", "s", "lines",

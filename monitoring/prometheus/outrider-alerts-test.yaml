@@ -470,6 +470,22 @@ tests:
               runbook: docs/reference/alerts.md#outriderlargetransaction
       - {eval_time: 1m15s, alertname: OutriderLargeTransaction, exp_alerts: []}
 
+  - name: one rollout ends, and another is forgotten
+    interval: 1m
+    input_series:
+      - {series: 'outbox_pair_disagrees{job="outrider", instance="a", pipeline="shop"}', values: '0x20'}
+      - {series: 'outbox_pair_disagrees{job="outrider", instance="b", pipeline="shop"}', values: '1x20'}
+      - {series: 'outbox_pair_disagrees{job="outrider", instance="b", pipeline="pay"}', values: '1x10 0x9'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: OutriderPairDisagrees, exp_alerts: []}
+      - eval_time: 16m
+        alertname: OutriderPairDisagrees
+        exp_alerts:
+          - exp_labels: {severity: warning, job: outrider, pipeline: shop}
+            exp_annotations:
+              summary: the relays of pipeline shop have different configurations
+              runbook: docs/reference/alerts.md#outriderpairdisagrees
+
   - name: gaps stay open and the clean-up is blocked
     interval: 1m
     input_series:

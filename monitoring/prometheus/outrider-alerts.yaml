@@ -68,6 +68,15 @@ groups:
           summary: pipeline {{ $labels.pipeline }} has lost its standby
           runbook: docs/reference/alerts.md#outriderstandbymissing
 
+      - alert: OutriderPairDisagrees
+        # A rollout is over sooner.
+        expr: max by (job, pipeline) (outbox_pair_disagrees) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: the relays of pipeline {{ $labels.pipeline }} have different configurations
+          runbook: docs/reference/alerts.md#outriderpairdisagrees
+
       - alert: OutriderRestarting
         expr: resets(outbox_loop_idle_seconds_total[30m]) >= 3
         labels: {severity: warning}

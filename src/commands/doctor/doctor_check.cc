@@ -27,7 +27,7 @@ std::vector<CheckRow> common_checks() {
   for (const std::span<const CheckRow> some :
        {configuration_checks(), relay_checks(), server_checks(), slot_checks(), outbox_checks(),
         neighbour_checks(), checkpoint_checks(), gap_checks(), receipt_checks(), recovery_checks(),
-        pause_checks(), unread_slot_checks()}) {
+        pause_checks(), unread_slot_checks(), owner_checks()}) {
     rows.insert(rows.end(), some.begin(), some.end());
   }
   return rows;
@@ -50,7 +50,8 @@ std::vector<Check> all_checks() {
 std::vector<Check> judge_all(const DoctorInput& input) {
   // These checks judge only a relay that reads the log.
   constexpr std::array kOfTheLog = {12, 13, 14, 15, 16, 17, 20, 21, 22, 30, 31, 32,
-                                    33, 34, 35, 36, 37, 38, 39, 41, 42, 44, 50, 51, 69};
+                                    33, 34, 35, 36, 37, 38, 39, 41, 42, 44, 50, 51, 69,
+                                    151};
   const bool polling = input.pipeline.source.mode == SourceMode::polling;
   std::vector<Check> checks;
   for (const CheckRow& row : common_checks()) {

@@ -46,6 +46,7 @@ std::span<const CheckRow> recovery_checks();
 std::span<const CheckRow> pause_checks();
 std::span<const CheckRow> gap_checks();
 std::span<const CheckRow> unread_slot_checks();
+std::span<const CheckRow> owner_checks();
 
 /// All of them, in the order of the report.
 std::vector<Check> all_checks();

@@ -13,6 +13,7 @@
 #include "commands/doctor/doctor_check.h"
 #include "commands/doctor/doctor_ids.h"
 #include "commands/doctor/server_capacity.h"
+#include "commands/shared/start/owner_check.h"
 #include "config/config.h"
 #include "core/ports/position.h"
 #include "postgres/client/query_result.h"
@@ -107,6 +108,7 @@ struct DoctorInput {
   DoctorReceipts receipts;
   DoctorRecovery recovery;
   std::optional<bool> is_paused;  ///< Nothing if the database has no place for a pause.
+  OwnerFindings owner;
   Result<std::optional<StoredPosition>> checkpoint;
   /// Of the source's database, then of those that hold dead letters or checkpoints.
   std::vector<Neighbours> neighbours;

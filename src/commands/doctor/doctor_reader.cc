@@ -181,6 +181,7 @@ Result<> Reader::source_facts(SqlSession& session) {
   }
   OUTRIDER_TRY(const QueryResult columns, session.query(numeric_columns_statement(in_)));
   in_.numbered = numbered_outboxes(in_, columns);
+  OUTRIDER_TRY(in_.owner, examine_owner(session, in_.pipeline, server));
   OUTRIDER_TRY(in_.emit, examine_emit(session, server, in_.pipeline));
   warn_of_other_outboxes(session, in_.pipeline, server, {}, in_.overlooked);
   warn_of_older_rows(session, in_.pipeline, server, {}, in_.overlooked);

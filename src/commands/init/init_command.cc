@@ -20,6 +20,7 @@
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/existing_outbox.h"
 #include "commands/shared/database/intended_target.h"
+#include "commands/shared/start/owner_check.h"
 #include "commands/shared/start/start_check.h"
 #include "config/secrets.h"
 #include "core/route/outbox_layout.h"
@@ -504,7 +505,6 @@ Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const
 }
 
 Result<bool> has_subscribers(SqlSession& session, const PipelineConfig& pipeline) {
-  if (pipeline.source.mode != SourceMode::wal) return false;
   OUTRIDER_TRY(const QueryResult carriers, session.query(receipt_carriers_sql(pipeline.source)));
   return !carriers.rows.empty();
 }
@@ -528,6 +528,14 @@ void print_wal_level_advice(const PipelineConfig& pipeline, const ServerFacts& f
                 check_wal_level(facts).error().hint.c_str());
     std::printf("-- Or %s\n", kPollingOffer);
   }
+}
+
+/// Not even a script is printed, since it would change what the owner reads.
+Result<> check_is_owner(SqlSession& session, const PipelineConfig& pipeline,
+                        const ServerFacts& facts, const InitFlags& flags) {
+  const bool is_whole = flags.has_file || !flags.write_config.empty();
+  OUTRIDER_TRY(const OwnerFindings owner, examine_owner(session, pipeline, facts, is_whole));
+  return owner.refusal ? fail(*owner.refusal) : Result<>();
 }
 
 /// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
@@ -565,6 +573,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     if (flags.apply) return fail(std::move(intended).error());
     warn_from_init(intended.error().message, intended.error().hint);
   }
+  OUTRIDER_TRY(check_is_owner(*session, pipeline, facts, flags));
   if (pipeline.source.mode == SourceMode::wal) {
     OUTRIDER_TRY(check_no_take_over(facts, pipeline.source));
     OUTRIDER_TRY(check_existing_tables(pipeline, facts, flags));

@@ -16,6 +16,7 @@
 #include "commands/shared/database/pipeline_traces.h"
 #include "commands/shared/flags/pipeline_choice.h"
 #include "commands/shared/losses/loss_check.h"
+#include "commands/shared/start/owner_check.h"
 #include "commands/teardown/other_users.h"
 #include "commands/teardown/waiting_events.h"
 #include "config/secrets.h"
@@ -56,6 +57,7 @@ struct Found {
   ReceiptState receipts;
   bool drops_receipts = false;     ///< Their tables exist, and hold no other pipeline's.
   bool is_paused = false;
+  std::string disown;  ///< Removes the pipeline from outrider.owners; empty if it is not there.
   bool drops_relay_tables = false;  ///< They exist, and the database has no other slot.
   std::size_t matches = 0;         ///< Tables that only match a pattern.
   std::vector<std::string> spared;  ///< What stays for others' sake, and why.
@@ -112,6 +114,9 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
                                                   pipeline.source.slot));
   if (found.server.in_recovery) found.receipts = {};
   OUTRIDER_TRY(look_at_relay_tables(session, pipeline.source.slot, tables, found));
+  OUTRIDER_TRY(const Disowning owned, plan_disowning(session, pipeline));
+  found.disown = owned.sql;
+  found.drops_relay_tables &= !owned.has_other_pollers;
   if (!tables) return found;
   found.drops_receipts = found.receipts.is_installed && !found.receipts.has_other_pipelines;
   OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
@@ -279,6 +284,9 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
     steps.push_back({"the pipeline's pause",
                      "DELETE FROM outrider.pauses WHERE slot = " + quote_literal(slot)});
   }
+  if (!found.disown.empty()) {
+    steps.push_back({"the record of what the pipeline owns", found.disown});
+  }
   if (found.may_remove_trigger) {
     steps.push_back({"the slot's entry in the event trigger, which itself goes with its last slot",
                      remove_event_trigger_sql(slot)});
@@ -313,8 +321,8 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
                      fmt::format("DROP TABLE {}{}", kReceiptTables, kDropSchemaIfEmpty)});
   }
   if (found.drops_relay_tables) {
-    steps.push_back({"the tables of pauses and discards, which no other pipeline uses",
-                     fmt::format("DROP TABLE {}{}", kRelayTables, kDropSchemaIfEmpty)});
+    steps.push_back({"the tables of pauses, discards and owners, which no other pipeline uses",
+                     fmt::format("DROP TABLE IF EXISTS {}{}", kRelayTables, kDropSchemaIfEmpty)});
   }
   return steps;
 }

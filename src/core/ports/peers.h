@@ -5,6 +5,8 @@
 
 #include <cstdint>
 
+#include "core/ports/position.h"
+
 namespace outrider {
 
 /// What a relay tells the others about its own sink.
@@ -34,6 +36,9 @@ class Peers {
   virtual void set_fitness(Fitness fitness) = 0;
   /// Whether a standby is able. It is known only while this relay streams and is cut off.
   virtual bool standby_is_able() const = 0;
+
+  /// False if the checkpoint is another pipeline's. The source then ends with that refusal.
+  virtual bool admits(const StoredPosition& /*stored*/) { return true; }
 };
 
 }  // namespace outrider

@@ -289,7 +289,14 @@ bool StreamHandshake::poll_loaded(Now now) {
 /// slot by its successor's checkpoint, and sign with a higher number than the successor's.
 bool StreamHandshake::poll_holding() {
   if (joined_ || ports_.peers == nullptr) return true;
-  if (!std::exchange(has_asked_for_hold_, true)) ports_.peers->check_hold();
+  if (!std::exchange(has_asked_for_hold_, true)) {
+    // Another pipeline must be refused before it claims the receipts.
+    const std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
+    const bool is_ours = !stored ||
+                         stored->identity.system_id != ports_.source.identity().system_id ||
+                         ports_.peers->admits(*stored);
+    if (is_ours) ports_.peers->check_hold();
+  }
   return ports_.peers->hold_is_checked();
 }
 

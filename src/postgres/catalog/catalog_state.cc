@@ -69,6 +69,7 @@ std::string CatalogState::encode() const {
     json.close_array().close_object();
   }
   write_nested(json, "gaps", gaps);
+  write_nested(json, "owner", owner);
   if (!slot_kind.empty()) json.name("slot_kind").text(slot_kind);
   if (!slot_note.empty()) json.name("slot_note").text(slot_note);
   return json.close_object().json() == "{}" ? "" : json.json();
@@ -80,6 +81,7 @@ CatalogState CatalogState::decode(std::string_view text) {
   state.identity = json["identity"].text();
   state.checkpoint = take_stored_check(json["check"]);
   state.gaps = read_nested(text, "gaps");
+  state.owner = read_nested(text, "owner");
   state.slot_kind = json["slot_kind"].text();
   state.slot_note = json["slot_note"].text();
   return state;

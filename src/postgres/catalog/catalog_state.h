@@ -88,6 +88,7 @@ struct CatalogState {
   std::string gaps = {};       ///< GapBook::encode().
   std::string slot_kind = {};  ///< See LostSlot, as for the note.
   std::string slot_note = {};
+  std::string owner = {};  ///< SlotOwnership::text().
 
   /// Serialises the state as a JSON object for the checkpoint. The text is empty until a catalog
   /// check has succeeded, a gap was opened or something is known of the slot.

@@ -375,9 +375,15 @@ std::string_view CatalogWatch::seen() const {
   return seen_;
 }
 
+void CatalogWatch::note_owner(std::string text) {
+  owner_ = std::move(text);
+  encode();
+}
+
 void CatalogWatch::encode() const {
   CatalogState stored = state_;
   stored.gaps = gaps_.encode();
+  stored.owner = owner_;
   // A pipeline of logical messages alone never checks the catalog.
   if (!stored.identity.empty() || rule_.empty()) stored.slot_kind = stream_.slot_kind;
   seen_ = stored.encode();

@@ -53,6 +53,8 @@ class CatalogWatch {
   const GapBook& gaps() const { return gaps_; }
   /// state() and gaps() in one text, so that a change is never stored without its gap.
   std::string_view seen() const;
+  /// Sets CatalogState::owner in seen().
+  void note_owner(std::string text);
 
   /// False: events come as messages only, which no change of the catalogue can hide.
   bool has_tables() const { return !rule_.empty(); }
@@ -113,6 +115,7 @@ class CatalogWatch {
   Findings unrelayed_;
   CatalogState state_;  ///< Of good_; until there is one, from the process before.
   GapBook gaps_;
+  std::string owner_;
   mutable std::string seen_;
   mutable std::uint64_t encoded_revision_ = 0;  ///< Of the gaps in seen_.
   bool unused_ = false;  ///< As told to remember().

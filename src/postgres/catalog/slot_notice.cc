@@ -24,7 +24,13 @@ std::uint32_t selection_digest(const OutboxConfig& outbox) {
 }
 
 std::string post_notice_sql(const std::optional<SlotNotice>& notice, int walsender_pid) {
-  std::string sql = "SELECT pg_catalog.pg_advisory_unlock_all()";
+  // The session also holds the locks that announce its pipeline's profile.
+  std::string sql = fmt::format(
+      R"(SELECT pg_catalog.pg_advisory_unlock_shared(classid::int, objid::int)
+FROM pg_catalog.pg_locks
+WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid()
+  AND classid::bigint - {} IN ({}, {}, {}))",
+      walsender_pid, kNoticeKeys[0], kNoticeKeys[1], kNoticeKeys[2]);
   if (!notice) return sql;
   const std::uint64_t since = notice->since.to_wire();
   const std::array<std::uint64_t, 3> words = {since >> 32U, since, notice->selection};

@@ -6,6 +6,7 @@
 
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
+#include "postgres/peers/slot_ownership.h"
 
 namespace outrider {
 
@@ -15,7 +16,17 @@ void PeerWatch::streams(int walsender_pid, Lsn confirmed) {
   link_.confirmed = confirmed;
 }
 
+void PeerWatch::closed() {
+  link_ = {};
+  if (ownership != nullptr) ownership->closed();
+}
+
+bool PeerWatch::admits(const StoredPosition& stored) {
+  return ownership == nullptr || ownership->admits(owner_of(stored));
+}
+
 void PeerWatch::connection_lost() {
+  if (ownership != nullptr) ownership->connection_lost();
   session_ = {};
   link_.confirmed = Lsn();
 }
@@ -65,6 +76,9 @@ void PeerWatch::take(const Answer& answer) {
   }
   const QueryResult& rows = answer.rows;
   session_.standby_is_able = rows.is_true(0, "standby_is_able");
+  if (ownership != nullptr && link_.walsender_pid == 0) {
+    ownership->saw_holder(rows.number(0, "active_pid").value_or(0));
+  }
   if (reads_tables_) {
     take_tables(rows);
   } else {
@@ -93,6 +107,8 @@ void PeerWatch::take_tables(const QueryResult& rows) {
 }
 
 std::optional<PeerWatch::Request> PeerWatch::next_request() {
+  if (auto request = ownership != nullptr ? ownership->next_request() : std::nullopt)
+    return request;
   if (address_.empty()) return std::nullopt;
   const bool offers = link_.walsender_pid == 0 && fitness_ == Fitness::able;
   if (std::exchange(session_.offers, offers) != offers) {

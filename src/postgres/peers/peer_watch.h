@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -17,6 +18,8 @@
 
 namespace outrider {
 
+class SlotOwnership;
+
 class PeerWatch final : public Peers {
  public:
   explicit PeerWatch(std::string slot) : slot_(std::move(slot)) {}
@@ -24,13 +27,17 @@ class PeerWatch final : public Peers {
   /// How operators reach this process. Without it, as in a dry run, the relay shows no presence.
   void set_address(std::string address) { address_ = std::move(address); }
 
+  /// Has its statements sent with ours, and judges a checkpoint by `owner_of` it. May stay null.
+  SlotOwnership* ownership = nullptr;
+  std::function<std::string(const StoredPosition&)> owner_of;
+
   // The source tells what becomes of each attempt to get the slot.
 
   void waits(bool behind_relay) { link_.is_behind_relay = behind_relay; }
   void streams(int walsender_pid, Lsn confirmed);
   /// The stream has read its gaps, which outlive this.
   void joined(const GapBook& gaps) { link_.gaps = &gaps; }
-  void closed() { link_ = {}; }
+  void closed();
   void connection_lost();
   /// True if check_hold() has found that the stream must be closed.
   bool has_lost_slot() const { return link_.check == Check::lost; }
@@ -51,6 +58,7 @@ class PeerWatch final : public Peers {
   bool another_relay_holds() const override { return link_.is_behind_relay; }
   void check_hold() override;
   bool hold_is_checked() const override { return link_.check == Check::done; }
+  bool admits(const StoredPosition& stored) override;
   bool is_paused() const override { return paused_at_.has_value(); }
   void set_fitness(Fitness fitness) override { fitness_ = fitness; }
   bool standby_is_able() const override { return session_.standby_is_able; }

@@ -12,6 +12,7 @@
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 #include "postgres/polling/polled_order.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/table/usable_index.h"
@@ -341,7 +342,7 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
     AND pg_catalog.has_table_privilege(r.oid, 'SELECT')
     AND pg_catalog.has_table_privilege(r.oid, 'INSERT')
     AND pg_catalog.has_table_privilege(r.oid, 'UPDATE')
-    AND pg_catalog.has_table_privilege(r.oid, 'DELETE')) AS may_note,
+    AND pg_catalog.has_table_privilege(r.oid, 'DELETE')) AS may_note, {owners} AS keeps_owners,
   EXISTS ({messages}) AS has_emit_message, pg_catalog.getdatabaseencoding() AS encoding,
   pg_catalog.concat_ws(' ', pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time()),
     pg_catalog.current_database()) AS database
@@ -359,6 +360,7 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
                                : "pg_catalog.has_table_privilege(c.oid, 'DELETE')"),
       fmt::arg("index", polling_index_present_sql(table, PollingIndex::pending)),
       fmt::arg("refused", polling_index_present_sql(table, PollingIndex::refused)),
+      fmt::arg("owners", owners_kept_sql(source)),
       fmt::arg("due", has_due), fmt::arg("messages", message_functions_present_sql()),
       fmt::arg("tree", table_tree_sql("f.oid")));
 }
@@ -375,6 +377,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.has_due = std::ranges::count(rows.columns, "has_due") > 0 && rows.text(0, "has_due") == "t";
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
   facts.may_note = rows.text(0, "may_note") == "t";
+  facts.keeps_owners = rows.is_true(0, "keeps_owners");
   facts.has_emit_message = rows.text(0, "has_emit_message") == "t";
   facts.is_utf8 = rows.text(0, "encoding") == "UTF8";
   facts.database = rows.text(0, "database");

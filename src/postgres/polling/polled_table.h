@@ -91,6 +91,7 @@ struct PollingFacts {
   bool has_due = false;      ///< Of what is not processed, by its due time.
   bool hides_rows = false;   ///< Row security, from this role.
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
+  bool keeps_owners = false;  ///< The same for outrider.owners.
   bool has_emit_message = false;
   bool may_identify = false;  ///< The role may read the system identifier.
   bool is_utf8 = true;        ///< The database can store any character.

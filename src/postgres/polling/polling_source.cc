@@ -34,6 +34,8 @@ constexpr milliseconds kSharedLockPatience{25};
 constexpr milliseconds kLocateAfter{50};
 constexpr milliseconds kSlotExaminedEvery{1'000};
 constexpr milliseconds kClientsExaminedEvery{5'000};
+/// Meanwhile another relay may have changed the table's owner, or `init` made the place for one.
+constexpr milliseconds kOwnerExaminedEvery{60'000};
 
 /// The connection, a read-only server, its resources or its operator: no table is at fault.
 bool concerns_the_server(const std::string& sqlstate) {
@@ -393,6 +395,7 @@ Result<> PollingSource::on_listed(QueryResult& rows, Now now) {
 }
 
 Result<> PollingSource::inspect(Now now) {
+  inspect_at_ = now.mono + kOwnerExaminedEvery;
   return send(brief_ + polled_table_sql(tables_.current().name), &PollingSource::on_columns, now,
               &PollingSource::on_table_refused);
 }
@@ -412,13 +415,37 @@ Result<> PollingSource::on_facts(QueryResult& rows, Now now) {
     return on_unfit(naming_table(transient("it was replaced meanwhile"), tables_.current().name),
                     now);
   }
-  const PollingFacts facts = take_polling_facts(rows);
+  const PollingFacts& facts = facts_ = take_polling_facts(rows);
   Result<> judged = claim_.check(inspected_->table.name, facts, knows_tables_);
   if (judged) judged = judge_polling(*inspected_, facts, source_);
   if (judged) judged = check_polled_cleanup(*inspected_, config_.cleanup);
   if (!judged) {
     return on_unfit(std::move(judged).error(), now);
   }
+  return facts.keeps_owners ? read_owners(now) : accept_table(now);
+}
+
+Result<> PollingSource::read_owners(Now now) {
+  return send(brief_ + TableOwnership::owners_sql(facts_.relatives), &PollingSource::on_owners, now,
+              &PollingSource::on_table_refused);
+}
+
+Result<> PollingSource::on_owners(QueryResult& rows, Now now) {
+  if (Result<> judged = ownership_.judge(rows); !judged) {
+    return on_unfit(std::move(judged).error(), now);
+  }
+  const std::optional<std::string> claim = ownership_.claim_sql(inspected_->table.name, rows);
+  if (!claim) return accept_table(now);
+  return send(*claim, &PollingSource::on_claimed, now, &PollingSource::on_table_refused);
+}
+
+Result<> PollingSource::on_claimed(QueryResult& rows, Now now) {
+  return rows.rows.empty() ? read_owners(now) : accept_table(now);
+}
+
+Result<> PollingSource::accept_table(Now now) {
+  const PollingFacts& facts = facts_;
+  ownership_.claimed(inspected_->table.name);
   PollingSql sql(*inspected_, source_, letters_.max_attempts);
   if (facts.has_refused) {
     sql.use_index_of_refused();
@@ -520,6 +547,7 @@ Result<> PollingSource::on_idle(Now now) {
     case TableRotation::Step::poll:
       break;
   }
+  if (now.mono >= inspect_at_) return inspect(now);
   TableRotation::Table& table = tables_.current();
   if (table.schedule.may_take(now) && !stands_by()) {
     return take("", now);

@@ -44,6 +44,7 @@
 #include "postgres/polling/polling_claim.h"
 #include "postgres/polling/polling_slot.h"
 #include "postgres/polling/polling_sql.h"
+#include "postgres/polling/table_ownership.h"
 #include "postgres/polling/table_rotation.h"
 
 namespace outrider {
@@ -96,6 +97,8 @@ class PollingSource final : public ChangeSource {
   void set_other_pipelines(const OtherPipelines& others) {
     near_matches_.set_other_pipelines(others);
   }
+  /// The aspects in which this relay differs from another that polls its tables.
+  const std::vector<std::string>& differences() const { return ownership_.differences(); }
   const TableRotation& tables() const { return tables_; }
   /// The tables have been examined, at least once.
   bool knows_tables() const { return knows_tables_; }
@@ -143,6 +146,10 @@ class PollingSource final : public ChangeSource {
   Result<> inspect(Now now);
   Result<> on_columns(QueryResult& rows, Now now);
   Result<> on_facts(QueryResult& rows, Now now);
+  Result<> read_owners(Now now);
+  Result<> on_owners(QueryResult& rows, Now now);
+  Result<> on_claimed(QueryResult& rows, Now now);
+  Result<> accept_table(Now now);
   Result<> listen(int backend_pid, Now now);
   Result<> prepare(Now now);
   Result<> on_idle(Now now);
@@ -205,6 +212,7 @@ class PollingSource final : public ChangeSource {
   PolledBatch batch_;
   PolledBatch::IsSettled is_settled_;
   PollingClaim claim_;
+  TableOwnership ownership_{config_};
   SlotIdentity identity_;
 
   bool prepared_ = false;  ///< This connection has validated the tables, and listens if it can.
@@ -221,6 +229,8 @@ class PollingSource final : public ChangeSource {
   MonoTime evict_at_{};
   std::optional<MonoTime> clients_due_;   ///< Of the next look for other clients of the server.
   std::optional<PolledTable> inspected_;  ///< Between the two statements that examine a table.
+  PollingFacts facts_;                    ///< Of that table.
+  MonoTime inspect_at_{};                 ///< When a table that is polled is examined again.
   std::string brief_;                     ///< What precedes a statement outside a batch.
   std::string begin_;                     ///< Of each transaction.
   bool open_ = false;

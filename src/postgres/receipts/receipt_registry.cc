@@ -12,6 +12,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/receipts/table_patterns.h"
 #include "postgres/receipts/verified_point.h"
@@ -436,9 +437,10 @@ WHERE slot = {slot})",
 std::string unregister_pipeline_sql(const std::string& slot) {
   return fmt::format(
       R"(DELETE FROM outrider.receipt_pipelines WHERE slot = {slot};
-DELETE FROM outrider.receipt_tables WHERE {with_points};
+DELETE FROM outrider.receipt_tables WHERE {with_points} OR slot = {owner};
 DELETE FROM outrider.receipts WHERE slot = {slot})",
-      fmt::arg("slot", quote_literal(slot)), fmt::arg("with_points", with_points_sql(slot)));
+      fmt::arg("owner", quote_literal(slot + kOwnerSuffix)), fmt::arg("slot", quote_literal(slot)),
+      fmt::arg("with_points", with_points_sql(slot)));
 }
 
 // Recording the rows themselves, and not only a time, tells them from later rows with any date.

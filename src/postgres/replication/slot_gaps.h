@@ -22,6 +22,7 @@ class SlotGaps {
   void note(const Error& warning);
   /// A stream has begun at this time of the server's clock.
   void stream_started(WallTime time) { started_at_ = time; }
+  WallTime started_at() const { return started_at_; }
   /// `stored` is the checkpoint of this server, which a replaced one lacks.
   void stream_joined(const std::optional<StoredPosition>& stored);
   void stream_ended() { is_joined_ = false; }

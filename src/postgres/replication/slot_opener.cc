@@ -12,6 +12,7 @@
 #include "core/model/remedy.h"
 #include "postgres/catalog/settled_tables.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/slot_ownership.h"
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"
@@ -145,6 +146,27 @@ Result<> SlotOpener::continue_preflight(Now now) {
     return control_.submit(*sql, now, kQueryTimeout,
                            expect_rows("cannot read the catalogue", take));
   }
+  // A listed table that is missing is rather a mistake in the owner's file, which preflight names.
+  const ServerFacts& facts = preflight_->facts();
+  SlotOwnership* const ownership = slot_watch_.peers->ownership;
+  if (ownership == nullptr || facts.tables.size() < facts.wanted.size())
+    return judge_preflight(now);
+  ownership->inquire(facts);
+  return check_owner(now);
+}
+
+Result<> SlotOpener::check_owner(Now now) {
+  std::optional<PeerWatch::Request> request = slot_watch_.peers->ownership->next_request();
+  if (!request) return judge_preflight(now);
+  const auto on_answer = [this, then = std::move(request->then)](Answer answer,
+                                                                 Now at) -> Result<> {
+    OUTRIDER_TRY(then(std::move(answer), at));
+    return check_owner(at);
+  };
+  return control_.submit(request->sql, now, kQueryTimeout, on_answer);
+}
+
+Result<> SlotOpener::judge_preflight(Now now) {
   // Detect a switch to a standby before checking the slot: a standby has no slot, or only a copy,
   // and streaming from that would leave the primary's slot unread.
   if (history_.was_primary && preflight_->facts().in_recovery) {

@@ -116,6 +116,8 @@ class SlotOpener {
 
   Result<> begin_preflight(Now now);
   Result<> continue_preflight(Now now);
+  Result<> check_owner(Now now);
+  Result<> judge_preflight(Now now);
   Result<StartPlan> plan_start() const;
   Result<> plan_recreation(Now now);
   Result<> read_lost_slot(Now now);

@@ -103,6 +103,13 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
   };
 }
 
+void WalSource::own_slot_as(const PipelineConfig& config) {
+  peers_.ownership = &ownership_.emplace(config, settings_.note);
+  peers_.owner_of = [](const StoredPosition& stored) {
+    return CatalogState::decode(stored.catalog).owner;
+  };
+}
+
 void WalSource::open(std::optional<Lsn> resume_from, Now) {
   OUTRIDER_CHECK(!opener_ && !stream_, "a source is opened when closed");
   opener_.emplace(settings_, control_, replication_.connection(), slot_watch_, partitions_,
@@ -121,6 +128,7 @@ void WalSource::close() {
 void WalSource::end_tenure(TenureEnd why) {
   if (opener_) opener_->forget_position();
   catalog_.end_tenure();
+  if (ownership_) ownership_->end_tenure();
   knows_gaps_ = false;
   told_flushed_lsn_ = Lsn();
   if (why != TenureEnd::superseded) return;
@@ -213,6 +221,7 @@ Result<> WalSource::drive(Now now) {
   if (Result<> driven = opener_ ? drive_opening(now) : drive_streaming(now); !driven) {
     return close_with(std::move(driven).error(), now);
   }
+  if (ownership_ && ownership_->refusal()) return close_with(*ownership_->refusal(), now);
   if (peers_.has_lost_slot()) {
     return close_with(transient("the stream lost the slot while the checkpoint was read"), now);
   }
@@ -437,6 +446,12 @@ void WalSource::watch_catalog(const std::optional<StoredPosition>& stored) {
       stored ? stored->catalog : std::string_view(), !stored && !slot_.decoded,
       {std::max(told_flushed_lsn_, stored ? stored->flushed : Lsn()), stored.has_value()});
   slot_gaps_.stream_joined(stored);
+  if (ownership_) {
+    const CheckpointContents before = CheckpointContents::of(stored);
+    ownership_->joined(slot_.walsender_pid, before.catalog.owner, before.delivered_until,
+                       slot_gaps_.started_at(), gaps());
+    catalog_.note_owner(ownership_->text());
+  }
   knows_gaps_ = true;
   peers_.joined(gaps());
   watch_.watch_catalog();

@@ -23,6 +23,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
+#include "postgres/peers/slot_ownership.h"
 #include "postgres/replication/consistency_wait.h"
 #include "postgres/replication/replication_stream.h"
 #include "postgres/replication/slot_claim.h"
@@ -94,6 +95,12 @@ class WalSource final : public SlotSource {
     return CheckpointContents::of(stored).delivered_until;
   }
   void end_tenure(TenureEnd why) override;
+  /// From now on the slot is used only if it is this pipeline's.
+  void own_slot_as(const PipelineConfig& config);
+  /// The aspects in which this standby differs from the relay that holds the slot.
+  std::vector<std::string> differences() const {
+    return ownership_ ? ownership_->differences() : std::vector<std::string>();
+  }
   PeerWatch& peers() { return peers_; }
   const PeerWatch& peers() const { return peers_; }
   /// No row is read from the stream, and none is known to be covered, before the first look.
@@ -230,6 +237,7 @@ class WalSource final : public SlotSource {
   CatalogWatch catalog_;
   SlotGaps slot_gaps_;
   PeerWatch peers_{settings_.source.slot};
+  std::optional<SlotOwnership> ownership_;
   WalOnlyWatch wal_only_{catalog_};
   SlotWatch slot_watch_;
   PartitionMap partitions_;

@@ -370,12 +370,14 @@ void add_relay_tables(const InitOptions& options, std::vector<InitStatement>& st
   if (options.role.empty()) return;
   statements.push_back(
       {.part = InitPart::grant,
-       .purpose = "the role may store a pause, discards and its address",
+       .purpose = "the role may store a pause, discards, its address and what it owns",
        .sql = fmt::format("GRANT USAGE ON SCHEMA outrider TO {0};\n"
                           "GRANT SELECT, INSERT, UPDATE, DELETE ON {1} TO {0}",
                           quote_identifier(options.role), kRelayTables),
-       .present = fmt::format("SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = {} AND {}",
-                              quote_literal(options.role), relay_tables_usable_sql("r.oid")),
+       .present = fmt::format(
+           "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = {} AND {} AND {}",
+           quote_literal(options.role), relay_tables_usable_sql("r.oid"),
+           owners_usable_sql("r.oid")),
        .is_extra = is_extra});
 }
 
@@ -515,8 +517,9 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   const bool checkpoints = options.wants(
       "checkpoints", uses_checkpoint_table(pipeline) && pipeline.delivery.checkpoint_dsn.empty());
   const bool receipts = options.wants("receipts", options.receipts.registers);
-  const bool relays = options.wants(
-      "relays", streams && !options.has_subscribers && (dead_letters || checkpoints || receipts));
+  const bool relays =
+      options.wants("relays", !options.helpers_only && !options.has_subscribers &&
+                                  (polling || dead_letters || checkpoints || receipts));
   if (functions || dead_letters || checkpoints || receipts || relays) {
     statements.push_back(create_schema("outrider", ""));
     statements.back().is_extra =

@@ -76,20 +76,6 @@ std::string receipt_grants_sql(const std::string& role) {
 
 // A publication of a schema is found through pg_depend, because PostgreSQL 14 lacks its catalog.
 // The pipeline's own publication can have a subscriber only if there is another pgoutput slot.
-std::string receipt_carriers_sql(const SourceConfig& source) {
-  return fmt::format(
-      R"(SELECT p.pubname FROM pg_catalog.pg_publication p
-  WHERE (p.puballtables OR EXISTS (
-      SELECT FROM pg_catalog.pg_depend a JOIN pg_catalog.pg_depend b USING (classid, objid)
-      JOIN pg_catalog.pg_namespace n ON n.tableoid = b.refclassid AND n.oid = b.refobjid
-      WHERE a.refclassid = p.tableoid AND a.refobjid = p.oid AND n.nspname = 'outrider'))
-    AND (p.pubname <> {publication} OR EXISTS (
-      SELECT FROM pg_catalog.pg_replication_slots WHERE database = pg_catalog.current_database()
-      AND plugin = 'pgoutput' AND NOT temporary AND slot_name <> {slot})))",
-      fmt::arg("publication", quote_literal(source.publication)),
-      fmt::arg("slot", quote_literal(source.slot)));
-}
-
 std::string row_receipt_sql(const TableReceipts& table, const std::string& otherwise) {
   return fmt::format(
       R"(CASE

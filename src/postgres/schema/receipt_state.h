@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "postgres/peers/relay_tables.h"
 #include "postgres/receipts/receipt_registry.h"
 #include "postgres/schema/run_statement.h"
 
@@ -35,9 +36,6 @@ Result<ReceiptState> read_receipt_state(const RunStatement& query, const std::st
 std::string writes_receipts_sql(const std::string& role);
 
 std::string receipt_grants_sql(const std::string& role);
-
-/// Lists as `pubname` the publications that would carry the receipts to somebody's subscriber.
-std::string receipt_carriers_sql(const SourceConfig& source);
 
 /// What the receipts say about one row.
 namespace row_receipt {

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <string_view>
 
+#include "postgres/peers/slot_inquiry.h"
 #include "postgres/replication/empty_transactions.h"
 #include "service/admin/health_words.h"
 #include "service/admin/letter_jobs.h"
@@ -114,6 +115,10 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
     for (const auto& [address, unread] : pipeline.wal()->unread_slots()) {
       verdicts.push_back({Concern::watch, unread.message + "; " + unread.hint});
     }
+  }
+  if (const std::vector<std::string> differences = pipeline.differences(); !differences.empty()) {
+    const Error warning = disagreement_warning(differences);
+    verdicts.push_back({Concern::act, warning.message + "; " + warning.hint});
   }
   if (const auto age = pipeline.snapshot_age(now);
       age && age->count() >= pipeline.config().limits.stall_timeout_ms) {

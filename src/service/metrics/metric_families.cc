@@ -271,6 +271,10 @@ const Metrics kRelayMetrics = {
        for (const char* role : kRoles) s.put(std::string_view(s.pipeline.role()) == role, {role});
      },
      {"role"}},
+    {gauge, "outbox_pair_disagrees",
+     "1 while this relay's tables, filter, route or destination differ from those of the relay "
+     "that holds the slot, or of another that polls its tables",
+     [](S s) { s.put(!s.pipeline.differences().empty()); }},
     {gauge, "outbox_pipeline_ready", "1 while /readyz calls the pipeline ready",
      [](S s) { s.put(s.supervised.readiness().ready); }},
     {gauge, "outbox_pipeline_failed",

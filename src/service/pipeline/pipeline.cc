@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "config/secrets.h"
+#include "config/sink_address.h"
 #include "core/route/source_headers.h"
 #include "formats/debezium/debezium_mapper.h"
 #include "formats/debezium/outbox_columns.h"
@@ -233,6 +234,7 @@ Result<ChangeSource*> Pipeline::add_receipts(ChangeSource& source) {
 
 void Pipeline::attach_slot(RelayPorts& ports) {
   source_->peers().set_address(address_);
+  source_->own_slot_as(with_resolved_addresses(with_native_columns(config_)));
   ports.peers = &source_->peers();
   if (config_.delivery.on_slot_lost == OnSlotLost::recreate) source_->recreate_invalidated_slots();
   if (!replaces_before_stop(config_)) return;
@@ -371,6 +373,11 @@ void Pipeline::observe_letters(Now now) {
   letters_->observe({peers.system_id(), "", config_.source.slot}, now);
 }
 
+std::vector<std::string> Pipeline::differences() const {
+  if (released()) return {};
+  return polling_ ? polling_->differences() : source_->differences();
+}
+
 const GapBook* Pipeline::shown_gaps() const {
   return gaps() != nullptr || !source_ ? gaps() : source_->peers().active_gaps();
 }
@@ -379,9 +386,8 @@ std::optional<MonoTime> Pipeline::deadline(Now now) const {
   if (released()) {
     return closing_ ? std::optional(closing_->deadline()) : std::nullopt;
   }
-  std::optional<MonoTime> count =
-      earliest(waiting_rows_ ? waiting_rows_->deadline() : std::nullopt,
-               reconciler_ ? reconciler_->deadline() : std::nullopt);
+  std::optional<MonoTime> count = earliest(waiting_rows_ ? waiting_rows_->deadline() : std::nullopt,
+                                           reconciler_ ? reconciler_->deadline() : std::nullopt);
   if (const RowReader* const reader = resting_reader()) count = earliest(count, reader->deadline());
   if (awaits_handler_to_stop()) count = earliest(count, now.mono + kHandlerGrace / 4);
   return earliest(earliest(earliest(relay_->deadline(now), count), stall_due_),
@@ -427,7 +433,7 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
                   "print the same ones for ever",
                   "look at the rows in the table, or set source.mode: wal for the dry run");
     }
-    OUTRIDER_TRY(polling_, PollingSource::create(loop_, known, dsn, note));
+    OUTRIDER_TRY(polling_, PollingSource::create(loop_, with_resolved_addresses(known), dsn, note));
     return polling_.get();
   }
   OUTRIDER_TRY(source_, WalSource::create(loop_, config_.source, known.outbox, known.route, dsn,

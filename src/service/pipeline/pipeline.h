@@ -159,6 +159,8 @@ class Pipeline {
   Relay& relay() { return *relay_; }
   const Relay& relay() const { return *relay_; }
   /// One of the two is null.
+  /// The aspects in which the configuration differs from that of another relay of the pipeline.
+  std::vector<std::string> differences() const;
   const WalSource* wal() const { return source_.get(); }
   /// Null with polling, and while the checkpoint is unread or another relay holds the slot.
   GapBook* gaps() const { return source_ && source_->knows_gaps() ? &source_->gaps() : nullptr; }

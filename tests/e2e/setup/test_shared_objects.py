@@ -189,7 +189,10 @@ def test_a_polled_table_stays(site, known):
     if known == "running":
         neighbour.start()
     told = site.teardown(leaving, "--pipeline", "orders", "--tables")
-    assert site.objects() == {"orders"} and "table public.orders: may be used by" in told
+    # A poller that has run is on record as the table's owner.
+    of_owner = ("pauses", "discards", "active_relays", "owners") if known == "running" else ()
+    assert site.objects() == {"orders", *(f"outrider.{name}" for name in of_owner)}
+    assert "table public.orders: may be used by" in told
     site.write("polls", "orders")
     if known != "running":
         neighbour.start()
@@ -263,7 +266,7 @@ def test_another_database_keeps_its_objects_its_dead_letter_table_and_the_role(s
     guest = site.pipeline("guest", letters_here, table="orders", database=other)
     visitor = site.prepared(guest, admin=site.cluster.dsn(other))
     site.teardown(site.file(orders, guest), "--pipeline", "orders", "--tables")
-    kept = ("dead_letters", "schema_version", "discards", "pauses", "active_relays")
+    kept = ("dead_letters", "schema_version", "discards", "pauses", "active_relays", "owners")
     assert site.objects() == {f"outrider.{name}" for name in kept}
     visitor.start()
     site.teardown(leaving, "--tables")

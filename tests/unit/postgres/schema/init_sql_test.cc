@@ -38,7 +38,7 @@ TEST(InitSql, MakesRoleTablesPublicationAndSlotInThatOrder) {
   EXPECT_THAT(statements[6].sql, HasSubstr("CREATE TABLE IF NOT EXISTS outrider.dead_letters"));
   EXPECT_THAT(statements[7].sql, HasSubstr("ON outrider.dead_letters TO outrider_relay"));
   EXPECT_THAT(statements[8].sql, HasSubstr("CREATE TABLE IF NOT EXISTS outrider.pauses"));
-  EXPECT_THAT(statements[9].sql, HasSubstr("outrider.active_relays TO outrider_relay"));
+  EXPECT_THAT(statements[9].sql, HasSubstr("outrider.owners TO outrider_relay"));
   EXPECT_THAT(statements[10].sql, HasSubstr("CREATE PUBLICATION outrider FOR TABLE shop.outbox"));
   EXPECT_THAT(statements[11].sql, HasSubstr("pg_create_logical_replication_slot('outrider'"));
 }
