@@ -148,9 +148,11 @@ Result<> SlotOpener::continue_preflight(Now now) {
   }
   // A listed table that is missing is rather a mistake in the owner's file, which preflight names.
   const ServerFacts& facts = preflight_->facts();
-  SlotOwnership* const ownership = slot_watch_.peers->ownership;
-  if (ownership == nullptr || facts.tables.size() < facts.wanted.size())
+  SlotOwnership* const ownership =
+      slot_watch_.peers != nullptr ? slot_watch_.peers->ownership : nullptr;
+  if (ownership == nullptr || facts.tables.size() < facts.wanted.size()) {
     return judge_preflight(now);
+  }
   ownership->inquire(facts);
   return check_owner(now);
 }
