@@ -224,10 +224,10 @@ def test_only_receipts_whose_rows_are_there_disprove_a_gap(receipts, history):
     if history == "deleted":
         r.sql("DELETE FROM outbox")
     r.hide("SELECT pg_logical_emit_message(true, 'noise', ''), pg_sleep(1)")
-    if history == "kept":
+    if history != "deleted":  # The index of a table that was never written is proof too.
         r.relay.wait_for_log("a possible gap is closed")
     assert r.count_missing() == r.count_missing() == 0
-    assert {gap["kind"] for gap in r.gaps()} == (set() if history == "kept" else {"possible"})
+    assert {gap["kind"] for gap in r.gaps()} == ({"possible"} if history == "deleted" else set())
 
 
 def test_rows_that_are_deleted_at_once_raise_no_alarm_and_leave_few_receipts(receipts):
