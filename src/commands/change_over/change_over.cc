@@ -340,8 +340,11 @@ WHERE slot = {slot} AND absent_since IS NULL AND first_second IS NOT NULL
     const auto query = std::bind_front(&SqlSession::query, session_.get());
     OUTRIDER_TRY(const ReceiptState state, read_receipt_state(query, source().slot));
     std::vector<TableReceipts> receipts;
-    for (const Table& table : tables_) {
-      if (auto own = state.receipts_of(table.name)) receipts.push_back(std::move(*own));
+    for (const RegisteredTable& table : state.tables) {
+      if (!table.definition) continue;
+      // A short run writes receipts before they have begun. Any row without one is then earlier.
+      receipts.push_back(
+          {table.slot, table.outbox, *table.definition, table.first_second.value_or(kEndOfTime)});
     }
     return receipts;
   }
