@@ -1,7 +1,6 @@
 #include "commands/repair/repair_command.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
@@ -9,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "commands/repair/gap_filler.h"
 #include "commands/repair/own_relay.h"
 #include "commands/repair/repair_lock.h"
@@ -287,8 +287,8 @@ class PipelineRepair {
     print_repair_line(
         "hosts", fmt::format("the slot was last read at {}, and source.dsn names {}; go on only if "
                              "this server replaces the former one, and is no copy beside it",
-                             fmt::join(damage_.checkpoint->identity.hosts, ", "),
-                             fmt::join(here_.hosts, ", ")));
+                             join(damage_.checkpoint->identity.hosts, ", "),
+                             join(here_.hosts, ", ")));
     if (!flags_.apply) return {};
     OUTRIDER_TRY(const auto place, checkpoint_place_of(config_));
     return place->amend(here_, [this](StoredPosition& stored) {

@@ -37,8 +37,8 @@ enum class PositionKeyIs : std::uint8_t {
 Result<PositionKeyIs> judge_position_key(std::string_view key, const SlotIdentity& identity,
                                          std::string* source_name = nullptr);
 
-/// `whose`: database and slot, as the key says. `tenure` is for a record that has none, and is above
-/// the numbers of all tenures that began before it was written.
+/// `whose`: database and slot, as the key says. `tenure` is for a record that has none, and is
+/// above the numbers of all tenures that began before it was written.
 Result<StoredPosition> decode_position(std::string_view value, const SlotIdentity& whose,
                                        std::uint64_t tenure = 0);
 

@@ -66,8 +66,8 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
                                        const std::optional<StoredPosition>& stored,
                                        const SlotPolicy& policy);
 
-/// A witness of record 1 as the judge should see it when the receipts hold the `exact` position beyond
-/// which no relay has confirmed the slot.
+/// A witness of record 1 as the judge should see it when the receipts hold the `exact` position
+/// beyond which no relay has confirmed the slot.
 std::optional<StoredPosition> without_margin(std::optional<StoredPosition> stored,
                                              std::optional<Lsn> exact);
 
