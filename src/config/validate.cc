@@ -286,7 +286,9 @@ class Validator {
               "there is no outbox table to clean up: remove it, or set outbox.tables");
     }
     if (config.source.mode == SourceMode::wal && !config.delivery.witness) {
-      problem(at_ + ".cleanup.retention_ms", "the clean-up needs receipts, and those need the checkpoint in " + checkpoint_place(config) + "; set witness: true, or retention_ms: 0");
+      problem(at_ + ".cleanup.retention_ms",
+              "the clean-up needs receipts, and those need the checkpoint in " +
+                  checkpoint_place(config) + "; set witness: true, or retention_ms: 0");
     }
   }
 

@@ -285,10 +285,10 @@ class PipelineRepair {
   Result<> accept_hosts() {
     if (!damage_.checkpoint || check_same_hosts(here_, *damage_.checkpoint)) return {};
     print_repair_line(
-        "hosts", fmt::format("the slot was last read at {}, and source.dsn names {}; go on only if "
-                             "this server replaces the former one, and is no copy beside it",
-                             join(damage_.checkpoint->identity.hosts, ", "),
-                             join(here_.hosts, ", ")));
+        "hosts",
+        fmt::format("the slot was last read at {}, and source.dsn names {}; go on only if "
+                    "this server replaces the former one, and is no copy beside it",
+                    join(damage_.checkpoint->identity.hosts, ", "), join(here_.hosts, ", ")));
     if (!flags_.apply) return {};
     OUTRIDER_TRY(const auto place, checkpoint_place_of(config_));
     return place->amend(here_, [this](StoredPosition& stored) {

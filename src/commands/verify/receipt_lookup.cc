@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 namespace outrider::verify {
 namespace {
 
@@ -46,11 +47,12 @@ Result<> ReceiptLookup::look_up(const TableReceipts& receipts, const std::vector
     seconds.insert(each->row.facts.receipt_second);
     hashes.insert(each->row.facts.receipt_hash);
   }
-  const std::string in_seconds = fmt::format("r.second = ANY ('{{{}}}')", fmt::join(seconds, ","));
+  const auto digits = [](std::int64_t number) { return std::to_string(number); };
+  const std::string in_seconds = "r.second = ANY ('{" + join(seconds, ",", digits) + "}')";
   OUTRIDER_TRY(const QueryResult found,
                database_.query(fmt::format(
                    "SELECT DISTINCT hash FROM ({}) h WHERE hash = ANY ('{{{}}}')",
-                   receipts.hashes_sql(kSentKinds, in_seconds), fmt::join(hashes, ","))));
+                   receipts.hashes_sql(kSentKinds, in_seconds), join(hashes, ",", digits))));
   for (std::size_t row = 0; row < found.rows.size(); ++row) {
     hashes.erase(found.number(row, "hash").value_or(0));
   }

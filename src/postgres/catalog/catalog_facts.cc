@@ -80,7 +80,8 @@ WHERE m.oid = ANY ({tree}))";
 constexpr char kHistory[] = R"((SELECT *, (SELECT json_object_agg(root, span) FROM (
   SELECT root, json_build_object('from', min(lsn), 'until', max(next)) AS span FROM (
     SELECT state ->> 'root' AS root, lsn, lead(lsn, 1, 'FFFFFFFF/0') OVER (ORDER BY e.id) AS next
-    FROM outrider_ddl.watched x, LATERAL (SELECT outrider_ddl.oldest_needed(x) AS oldest OFFSET 0) o,
+    FROM outrider_ddl.watched x,
+      LATERAL (SELECT outrider_ddl.oldest_needed(x) AS oldest OFFSET 0) o,
       outrider_ddl.log e
     WHERE (x.slot, x.schema_name, x.table_name, x.publication) = ({0}, t.schema_name::text
       COLLATE "default", t.table_name::text COLLATE "default", {1})

@@ -113,7 +113,8 @@ CleanupSql::CleanupSql(const PipelineConfig& config, const OtherAddresses& elsew
       polls_(config.source.mode == SourceMode::polling),
  readers_(config, elsewhere) {}
 
-Result<CleanupSql> CleanupSql::create(const PipelineConfig& config, const OtherAddresses& elsewhere) {
+Result<CleanupSql> CleanupSql::create(const PipelineConfig& config,
+                                      const OtherAddresses& elsewhere) {
   CleanupSql sql(config, elsewhere);
   OUTRIDER_TRY(sql.rule_, TableRule::create(config.outbox));
   return sql;

@@ -31,7 +31,8 @@ struct CleanupMark {
 class CleanupSql {
  public:
   /// Errors: an entry of outbox.tables that is no name or pattern.
-  static Result<CleanupSql> create(const PipelineConfig& config, const OtherAddresses& elsewhere = {});
+  static Result<CleanupSql> create(const PipelineConfig& config,
+                                   const OtherAddresses& elsewhere = {});
 
   std::string facts() const;
   /// Errors: `configuration`, with what repairs it. Those of a match are its `fault`.

@@ -61,11 +61,9 @@ tl::unexpected<Error> cleanup_refused(const ServerError& error) {
 
 }  // namespace
 
-Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(EventLoop& loop,
-                                                             const PipelineConfig& config, const OtherAddresses& elsewhere,
-                                                             const DsnProvider& dsn, NoteSink note,
-                                                             WalSource* source,
-                                                             ReceiptTable* receipts) {
+Result<std::unique_ptr<OutboxCleaner>> OutboxCleaner::create(
+    EventLoop& loop, const PipelineConfig& config, const OtherAddresses& elsewhere,
+    const DsnProvider& dsn, NoteSink note, WalSource* source, ReceiptTable* receipts) {
   OUTRIDER_TRY(CleanupSql sql, CleanupSql::create(config, elsewhere));
   std::optional<CleanedSlot> slot;
   if (source != nullptr) slot = CleanedSlot{[source] { return source->server_run(); }};

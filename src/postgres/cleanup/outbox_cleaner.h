@@ -51,7 +51,8 @@ class OutboxCleaner {
  public:
   /// `source`: null with source.mode polling. Errors: those of CleanupSql::create().
   static Result<std::unique_ptr<OutboxCleaner>> create(EventLoop& loop,
-                                                       const PipelineConfig& config, const OtherAddresses& elsewhere,
+                                                       const PipelineConfig& config,
+                                                       const OtherAddresses& elsewhere,
                                                        const DsnProvider& dsn, NoteSink note,
                                                        WalSource* source, ReceiptTable* receipts);
   OutboxCleaner(EventLoop& loop, const PipelineConfig& config, CleanupSql sql,

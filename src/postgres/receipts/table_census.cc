@@ -1,7 +1,6 @@
 #include "postgres/receipts/table_census.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -188,7 +187,8 @@ std::string TableCensus::unused_sql() const {
     pg_catalog.pg_relation_size(oid) <= pg_catalog.current_setting('block_size')::bigint
     AND (relfilenode = oid OR relfilenode::bigint = ANY ('{{{files}}}'::bigint[]))) IS NOT FALSE
   FROM pg_catalog.pg_class WHERE relkind = 'i' AND oid = ANY ({keys})))",
-      fmt::arg("files", fmt::to_string(fmt::join(point_.key_files, ","))),
+      fmt::arg("files",
+               join(point_.key_files, ",", [](std::int64_t file) { return std::to_string(file); })),
       fmt::arg("keys", key_indexes_sql(oid_sql())));
 }
 
