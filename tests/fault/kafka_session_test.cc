@@ -18,7 +18,6 @@ using test::SinkDriver;
 using testing::HasSubstr;
 
 constexpr const char* kPositions = "outrider.positions";
-constexpr std::uint64_t kAhead = 16 * 1024 * 1024;
 
 std::size_t stored_records(const MockBroker& broker) { return test::count_checkpoints(broker); }
 
@@ -33,7 +32,7 @@ TEST(KafkaSession, OpensWithNothingStoredAndConfirmsOnlyWhatAWitnessCovers) {
   EXPECT_EQ(driver.checkpoints().durable(), Lsn{});
   driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
   ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable() >= lsn(1'000); }));
-  EXPECT_EQ(driver.checkpoints().durable(), lsn(1'000 + kAhead));
+  EXPECT_EQ(driver.checkpoints().durable(), lsn(1'000));
   EXPECT_TRUE(driver.delivered_.empty()) << "a witness is no record of the relay's";
 }
 
@@ -55,7 +54,7 @@ TEST(KafkaSession, NextRelayReadsTheWitness) {
   ASSERT_TRUE(next.open_session());
   ASSERT_TRUE(next.checkpoints().loaded());
   EXPECT_EQ(next.checkpoints().loaded()->identity, kIdentity);
-  EXPECT_EQ(next.checkpoints().loaded()->point.lsn, lsn(1'000 + kAhead));
+  EXPECT_EQ(next.checkpoints().loaded()->point.lsn, lsn(1'000));
   EXPECT_EQ(next.checkpoints().loaded()->flushed, lsn(1'000));
   EXPECT_FALSE(next.checkpoints().loaded()->exactly_once);
   EXPECT_NE(next.checkpoints().loaded()->writer, next.checkpoints().writer())
@@ -100,15 +99,14 @@ TEST(KafkaSession, RecordOfAnotherSystemIsStoredButConfirmsNothing) {
   EXPECT_EQ(next.checkpoints().durable(), Lsn{});
 }
 
-TEST(KafkaSession, IdleAndSlowFlowsWriteOneWitness) {
+TEST(KafkaSession, APositionThatStandsStillIsWrittenOnce) {
   MockBroker broker;
   broker.create_topic(kPositions, 1);
   SinkDriver driver(broker.bootstrap_servers());
   ASSERT_TRUE(driver.open_session());
-  std::uint64_t position = 1'000;
   driver.turn_until(
       [&] {
-        driver.checkpoints().save(lsn(++position), SaveMode::lazy, SinkDriver::now());
+        driver.checkpoints().save(lsn(1'000), SaveMode::lazy, SinkDriver::now());
         return false;
       },
       2'500ms);
@@ -179,7 +177,7 @@ TEST(KafkaSession, WitnessesDoNotDisturbRecordsAndARestartKeepsTheLimit) {
   ASSERT_TRUE(driver.turn_until([&] { return driver.delivered_.size() == 200; }));
   ASSERT_TRUE(driver.turn_until([&] { return driver.checkpoints().durable().is_valid(); }));
   driver.sink().restart(SinkDriver::now());
-  EXPECT_EQ(driver.checkpoints().durable(), lsn(1'000 + kAhead)) << "it stays durable";
+  EXPECT_EQ(driver.checkpoints().durable(), lsn(1'000)) << "it stays durable";
   EXPECT_FALSE(driver.checkpoints().is_open());
   ASSERT_TRUE(driver.open_session());
   ASSERT_TRUE(driver.checkpoints().loaded());

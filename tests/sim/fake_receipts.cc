@@ -52,7 +52,8 @@ void FakeReceipts::open(const SlotIdentity& /*identity*/, Now /*now*/) {
   state_ = State::busy;
 }
 
-void FakeReceipts::claim(std::string_view /*writer*/, bool anew) {
+void FakeReceipts::claim(std::string_view writer, bool anew) {
+  writer_ = writer;
   is_claimed_ = true;
   anew_ = anew;
   state_ = State::busy;
@@ -91,9 +92,11 @@ Result<> FakeReceipts::drive(Now now) {
   if (state_ == State::busy && !is_claimed_) {
     loaded_ = {!stored.position.is_valid(), stored.position, stored.timeline != db_.timeline,
                false};
+    loaded_.writer = stored.writer;
     state_ = State::loaded;
   } else if (state_ == State::busy) {
     tables.writes.push_back({db_.wal_end, stored, {}});
+    stored.writer = writer_;
     if (anew_) {
       stored.position = Lsn();
       for (const auto& [id, commit_lsn] : tables.outbox) tables.earlier.insert(id);

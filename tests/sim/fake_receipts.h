@@ -24,6 +24,7 @@ struct ReceiptTables {
   struct Pipeline {
     Lsn position;
     std::uint32_t timeline = 1;
+    std::string writer = {};
   };
   struct Write {
     Lsn at;  ///< The end of the WAL then.
@@ -81,6 +82,7 @@ class FakeReceipts final : public ReceiptStore {
   Invariants& invariants_;
   State state_ = State::closed;
   StoredReceipts loaded_;
+  std::string writer_;
   bool is_claimed_ = false;
   bool anew_ = false;
   bool is_superseded_ = false;

@@ -674,11 +674,10 @@ bool Relay::position_settled(Now now) {
     tenure_->handshake.save(SaveMode::exact, now);
   }
   const bool may_come = open && sink_.healthy() && !late;
-  const Lsn flushed_rows = tenure_->tracker.flushed_lsn();
-  // The next stream begins at the position of the receipts.
-  const bool repeats_nothing = open && !transactional_ && !source_.traits().gives_older_rows &&
-                               (confirmable() >= tenure_->events_end || receipts().in_use());
-  return (repeats_nothing || confirmable() >= flushed_rows) && !may_come;
+  const bool repeats_nothing =
+      open && !transactional_ && !source_.traits().gives_older_rows &&
+      (confirmable() >= tenure_->events_end || tenure_->handshake.resumes_at_receipts());
+  return (repeats_nothing || confirmable() >= tenure_->tracker.flushed_lsn()) && !may_come;
 }
 
 void Relay::send_status_if_due(Now now) {

@@ -470,6 +470,13 @@ Lsn StreamHandshake::delivered_before(const std::optional<StoredPosition>& store
   return agrees ? receipted : stored->flushed;
 }
 
+// It needs a checkpoint of this process without an open gap. One that is beyond the stream's start
+// has no snapshot either.
+bool StreamHandshake::resumes_at_receipts() const {
+  return receipts_.in_use() && ports_.checkpoints.durable() > slot_at_start_ &&
+         !slot_->has_unstored_gaps() && !slot_->has_open_gap(known_position().value());
+}
+
 Result<StreamHandshake::Joined> StreamHandshake::join(Now now) {
   ChangeSource& source = ports_.source;
   OUTRIDER_TRY(std::optional<StoredPosition> stored, checkpoint_in_this_history());

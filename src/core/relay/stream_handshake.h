@@ -94,6 +94,8 @@ class StreamHandshake {
   void save(SaveMode mode, Now now);
   /// When save() has to be called again, although nothing else happens.
   std::optional<MonoTime> save_deadline() const;
+  /// Whether the next process would begin at the receipts' position, and not at the slot's.
+  bool resumes_at_receipts() const;
   /// Whether the checkpoint of a stop is durable.
   bool is_saved() const { return ports_.checkpoints.settled_at(pacer_.raised(position())); }
   ReceiptLedger& receipts() { return receipts_; }

@@ -576,7 +576,7 @@ const Metrics kCleanupMetrics = {
     {gauge,
      "outbox_cleanup_blocked",
      "Causes for which the clean-up leaves old rows, by reason: error, relay_behind, "
-     "open_transaction, lock, trigger, not_known_published, snapshot, no_time, future_time, "
+     "open_transaction, lock, trigger, not_known_published, no_time, future_time, "
      "other_slot, unselected; outrider status describes them",
      [](S s) {
        std::array<std::uint64_t, kCleanupReasons.size()> counts{};

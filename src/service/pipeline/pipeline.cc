@@ -204,13 +204,17 @@ Result<std::unique_ptr<Pipeline>> Pipeline::create(EventLoop& loop, Log& log, co
   options.proven = start.proven;
   pipeline->relay_ = std::make_unique<Relay>(options, ports);
   if (dry_run_out == nullptr && config.cleanup.retention_ms > 0) {
-    OUTRIDER_TRY(
-        pipeline->cleaner_,
-        OutboxCleaner::create(loop, with_native_columns(config), pipelines_elsewhere(config),
-                              pipeline->source_dsn(), observer.source_notes(),
-                              pipeline->source_.get(), pipeline->receipts_.get()));
+    OUTRIDER_TRY(pipeline->add_cleaner(config));
   }
   return pipeline;
+}
+
+Result<> Pipeline::add_cleaner(const PipelineConfig& config) {
+  OUTRIDER_TRY(cleaner_,
+               OutboxCleaner::create(loop_, with_native_columns(config),
+                                     pipelines_elsewhere(config), source_dsn(),
+                                     observer_->source_notes(), source_.get(), receipts_.get()));
+  return {};
 }
 
 /// Returns the source that the core reads.

@@ -241,6 +241,7 @@ class Pipeline {
   RowReader* resting_reader() const;
 
   Result<ChangeSource*> make_source(bool dry_run);
+  Result<> add_cleaner(const PipelineConfig& config);
   void attach_slot(RelayPorts& ports);
   void attach_polling(RelayPorts& ports);
   void attach_tracer(RelayPorts& ports, SpanTracer::Emit emit_span);

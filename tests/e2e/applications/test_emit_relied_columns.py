@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-
 TABLE = "CREATE TABLE outbox (aggregate_id text, event_type text, payload jsonb, meta jsonb, {})"
 POLLED = "id uuid PRIMARY KEY, processed_at timestamptz, created_at timestamptz DEFAULT now()"
 

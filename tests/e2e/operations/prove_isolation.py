@@ -12,7 +12,6 @@ import threading
 import time
 
 import psycopg2
-
 import pytest
 
 from support.cleanup import wait_until

@@ -1,4 +1,4 @@
-"""With receipts a slot that is moved by one row is noticed, and nothing passes without its receipt."""
+"""A slot that is moved by one row is noticed, and nothing passes without its receipt."""
 
 import contextlib
 

@@ -4,6 +4,7 @@ The relay is frozen or killed before each loss.
 """
 
 import contextlib
+import time
 
 import pytest
 
@@ -159,8 +160,9 @@ def test_a_gap_in_kafka_is_stored_before_there_is_a_slot(make_site, victim_kafka
     site = make_site("messages").start()
     victim_kafka.freeze()
     missed = lose(site, "running")
-    site.relay.wait_for_log("could not be recorded")
-    assert not site.slot()
+    site.relay.wait_for_log("SLOT_MISSING")
+    time.sleep(2)  # A slot would be made within this time.
+    assert site.relay.running() and not site.slot()
     victim_kafka.thaw()
     site.stops()
     site.write(5)

@@ -18,7 +18,6 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
-
 import pytest
 
 from support.cleanup import wait_until

@@ -325,7 +325,6 @@ def test_a_hidden_row_that_commits_after_the_repair_is_reported_and_kept(outbox)
 
 def test_a_gap_is_reported_although_a_relay_passed_it_before_storing_its_first_look(outbox):
     r = outbox(trigger=True, over=NO_LOOKS).start()
-    first = wait_until(lambda: stored_position(r), 60, "the first checkpoint")
     wait_until(lambda: stored_position(r).get("catalog"), 60, "the first look")
     r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'delete')")
     row = r.write("hidden")
@@ -340,9 +339,10 @@ def test_a_gap_is_reported_although_a_relay_passed_it_before_storing_its_first_l
 
     wait_until(slot_has_passed, 60, "the slot to pass the log's entries")
     r.relay.kill()
-    # This is what a kill within the first second leaves.
-    first.pop("catalog", None)
-    store_position(r, first)
+    # This is what a kill leaves if the stream was faster than the first look.
+    stored = stored_position(r)
+    del stored["catalog"]
+    store_position(r, stored)
     r.start().relay.wait_for_log(GAP_POSSIBLE)
     assert any(gap.covers(row) for gap in r.gaps())
 
