@@ -12,6 +12,7 @@
 #include "commands/shared/losses/loss_check.h"
 #include "commands/shared/losses/receipt_changes.h"
 #include "commands/shared/losses/stranded_letters.h"
+#include "commands/shared/start/owner_check.h"
 #include "config/secrets.h"
 #include "core/model/remedy.h"
 #include "postgres/client/conninfo.h"
@@ -42,16 +43,18 @@ Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlag
 /// A relay that streams would go on without what tells it of a gap. Where the database does not
 /// answer, which is usual in the middle of a move, nobody can tell. Returns the server's system
 /// identifier, empty if it is not known.
-Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool force) {
+Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, const ForgetFlags& flags) {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
   ServerFacts facts;
   std::string system_id;
   SlotOwner owner;
+  Result<> owned;
   const auto look = [&]() -> Result<> {
     OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
     OUTRIDER_TRY(facts, read_server(*session, kName, pipeline.source.slot));
     system_id = system_identifier_of(*session);
     OUTRIDER_TRY(owner, find_slot_owner(*session, pipeline));
+    if (!flags.accept_loss) owned = check_may_give_up_slot(*session, pipeline, facts, true);
     return {};
   };
   if (auto looked = look(); !looked) {
@@ -59,7 +62,8 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, bool forc
                  "outrider: warning: could not check whether a relay reads slot \"%s\": %s\n",
                  pipeline.source.slot.c_str(), looked.error().message.c_str());
   }
-  if (owner.kind != SlotOwner::Kind::own && !force) {
+  OUTRIDER_TRY(owned);
+  if (owner.kind != SlotOwner::Kind::own && !flags.force) {
     return fail(foreign_slot_error(pipeline, owner));
   }
   if (!facts.slot || !facts.slot->active) {
@@ -241,7 +245,7 @@ Result<> forget_command(const LoadRequest& request, const ForgetFlags& flags) {
   SlotIdentity identity;
   OUTRIDER_TRY(identity.database, database_of(*pipeline, flags));
   identity.slot = pipeline->source.slot;
-  OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline, flags.force));
+  OUTRIDER_TRY(identity.system_id, check_slot_is_free(*pipeline, flags));
   return Forgetting(*pipeline, flags, *place, std::move(identity)).run();
 }
 

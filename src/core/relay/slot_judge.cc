@@ -107,9 +107,9 @@ Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPos
                     "an older copy",
                 "records of " + between(wal_end, stored.flushed) + " are in " +
                     words_of(sink).name +
-                    " and not in the database; decide how consumers should treat them, run "
-                    "\"outrider adopt --apply\", or without receipts \"outrider forget-position\", "
-                    "and start again",
+                    " and not in the database; decide how consumers should treat them; unless "
+                    "this is a copy beside its original, run \"outrider adopt --apply\", or "
+                    "without receipts \"outrider forget-position\", and start again",
                 "SERVER_RESTORED");
   }
   return {};

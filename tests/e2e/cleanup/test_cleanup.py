@@ -171,6 +171,7 @@ def test_rows_that_a_lost_slot_took_with_it_stay(cleaned):
     assert "0 rows would be deleted, 1 as old stay" in told.stdout
 
 
+@pytest.mark.usefixtures("reporting")
 def test_rows_that_passed_the_publication_by_stay(cleaned):
     r = cleaned()
     begin(r)
@@ -188,6 +189,7 @@ def test_rows_that_passed_the_publication_by_stay(cleaned):
     assert "passed-by" not in r.values() and left(r) == ["passed-by"]
 
 
+@pytest.mark.usefixtures("reporting")
 def test_rows_of_a_table_that_joins_while_they_are_written_stay(cleaned):
     r = cleaned()
     r.sql("CREATE TABLE second (LIKE outbox INCLUDING ALL)")

@@ -20,7 +20,7 @@ SELECTING_FLAGS = {
     "verify": "since until pipeline",
     "tail": "id key type topic table pipeline",
     "trace": "id key topic pipeline",
-    "run": "until until-lsn table",
+    "run": "until-time until-lsn table",
     "init": "pipeline table only",
     "teardown": "pipeline slot publication",
     "forget-position": "pipeline database",

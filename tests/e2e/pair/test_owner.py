@@ -195,6 +195,22 @@ def test_no_other_file_takes_the_slot_of_a_stopped_relay(site, has_receipts):
     assert not open_gaps(orders)
 
 
+def test_another_file_gives_up_none_of_the_owners_events(site):
+    orders = site.has_run(site.init(site.file("orders")))
+    site.write(2)
+    site.sql("CREATE TABLE invoices (LIKE orders INCLUDING ALL)")
+    billing = site.file("billing", table="invoices")
+    for done in (
+        site.as_administrator(billing, "teardown", "--yes"),
+        site.run(billing, "forget-position"),
+    ):
+        assert done.returncode == EXIT_CONFIGURATION, done.stdout + done.stderr
+        assert REFUSAL in done.stderr and "--accept-loss" in done.stderr
+    start(orders)
+    site.expect(1, 2)
+    assert not open_gaps(orders)
+
+
 def test_the_owner_may_be_renamed_changed_and_replaced(site):
     site.has_run(site.init(site.file("orders")))
     site.write(2)

@@ -325,6 +325,7 @@ def test_a_hidden_row_that_commits_after_the_repair_is_reported_and_kept(outbox)
 
 def test_a_gap_is_reported_although_a_relay_passed_it_before_storing_its_first_look(outbox):
     r = outbox(trigger=True, over=NO_LOOKS).start()
+    first = wait_until(lambda: stored_position(r), 60, "the first checkpoint")
     wait_until(lambda: stored_position(r).get("catalog"), 60, "the first look")
     r.sql(f"ALTER PUBLICATION {r.slot} SET (publish = 'delete')")
     row = r.write("hidden")
@@ -339,10 +340,10 @@ def test_a_gap_is_reported_although_a_relay_passed_it_before_storing_its_first_l
 
     wait_until(slot_has_passed, 60, "the slot to pass the log's entries")
     r.relay.kill()
-    # This is what a kill leaves if the stream was faster than the first look.
-    stored = stored_position(r)
-    del stored["catalog"]
-    store_position(r, stored)
+    # A kill within the first second left this record 1, whose margin covers the slot.
+    witness = {name: first[name] for name in ("kind", "system_id", "timeline", "writer")}
+    witness |= {"v": 1, "flushed_lsn": first["lsn"], "lsn": r.cluster.current_lsn()}
+    store_position(r, witness)
     r.start().relay.wait_for_log(GAP_POSSIBLE)
     assert any(gap.covers(row) for gap in r.gaps())
 

@@ -65,6 +65,17 @@ Result<OwnerFindings> examine_owner(SqlSession& session, const PipelineConfig& p
                        inquiry.differences()};
 }
 
+Result<> check_may_give_up_slot(SqlSession& session, const PipelineConfig& pipeline,
+                                const ServerFacts& facts, bool is_whole) {
+  if (pipeline.source.mode != SourceMode::wal) return {};
+  OUTRIDER_TRY(const OwnerFindings owner, examine_owner(session, pipeline, facts, is_whole));
+  if (!owner.refusal) return {};
+  return fail(ErrorKind::configuration, owner.refusal->message + "; nothing was changed",
+              "run the command with the file of the slot's owner; to give up whatever that "
+              "pipeline has not sent, add --accept-loss",
+              kOtherOwnerCode);
+}
+
 Result<Disowning> plan_disowning(SqlSession& session, const PipelineConfig& pipeline) {
   OUTRIDER_TRY(QueryResult rows,
                session.query("SELECT 1 WHERE " + owners_kept_sql(pipeline.source)));
