@@ -180,7 +180,10 @@ def test_teardown_spares_a_publication_that_another_connector_may_read(
         outrider("teardown", "--debezium", relay.config_path, "--yes")
         assert (count(slots), count("pg_publication")) == (left, left)
     brokers = ("--bootstrap-servers", kafka.bootstrap_servers)
-    outrider("forget-position", "--debezium", relays[0].config_path, *brokers)
+    # Without the brokers, teardown could not note in the checkpoint that nothing was waiting.
+    forget = ("forget-position", "--debezium", relays[0].config_path, *brokers)
+    assert "--accept-loss" in outrider(*forget, code=78)
+    outrider(*forget, "--accept-loss")
 
 
 # What Kafka 4.3.1's InsertHeader and header converters made of each constant: text and type.

@@ -41,7 +41,7 @@ def assert_healed(r, events):
     """Also when the minute is over in which the server may still count a delete."""
     assert r.start(timeout_s=PATIENCE_S).read_all() == events
     r.relay.wait_for_log(COMPLETE)
-    earlier = "jsonb_build_object('recheck_until', date_part('epoch', now())::bigint - 61)"
+    earlier = "jsonb_build_object('recheck_until', date_part('epoch', now())::bigint - 70)"
     points = "outrider.receipt_tables"
     r.sql(f"UPDATE {points} SET definition = definition::jsonb || {earlier} WHERE {IS_POINT}")
     pending = f"{IS_POINT} AND definition::jsonb ->> 'recheck_until' <> '0'"

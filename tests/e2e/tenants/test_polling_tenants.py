@@ -387,9 +387,10 @@ def test_change_over_takes_several_names_and_refuses_a_pattern(tenants):
     r.relay.write_config()
     r.init("--apply", "--only", "dead_letters")
     written = []
-    for start, to in ((1, "wal"), (4, "polling")):
+    # Without receipts, only the operator can say that the slot has sent every row.
+    for start, words in ((1, ["wal"]), (4, ["polling", "--gap-is-filled"])):
         written += r.write("tenant_a", 3, start) + r.write("tenant_b", 3, start)
-        done = r.outrider("change-over", "--to", to)
+        done = r.outrider("change-over", "--to", *words)
         assert done.returncode == 0, done.stdout + done.stderr
         assert sorted(r.values()) == sorted(written)
     r.drain("tenant_a", "tenant_b")
