@@ -281,7 +281,9 @@ def _cases_for_ci(path, test, cases):
         return []
     # Without a server a further case costs next to nothing.
     has_server = not _SERVERS.isdisjoint(cases[0].fixturenames)
-    if len(cases) > 1 and has_server and not is_placed("every plugin and guarantee", path, test):
+    # A file that is named twice gives a test without parameters twice.
+    has_cases = len(cases) > 1 and hasattr(cases[0], "callspec")
+    if has_cases and has_server and not is_placed("every plugin and guarantee", path, test):
         cases = [case for case in cases if not _repeats_a_default(case, cases)]
     return cases[:1] if is_placed("first case", path, test) else cases
 

@@ -477,7 +477,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
   }
   if (!flags.accept_loss) {
     const bool has_file = !loaded.config_name.empty();
-    OUTRIDER_TRY(check_may_give_up_slot(*session, pipeline, found.server, has_file));
+    OUTRIDER_TRY(check_may_give_up_slot(*session, pipeline, has_file));
   }
   OUTRIDER_TRY(check_unsent_events(*session, pipeline, found, flags.accept_loss));
   tell(found, steps, pipeline.sink(), flags.tables);

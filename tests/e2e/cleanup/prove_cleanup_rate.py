@@ -19,6 +19,8 @@ RETENTION_S = 10
 BATCH = 100
 #: A round each second, its wait for the relay, and the time that the deletes themselves take.
 OVERDUE_S_MAX = 5
+#: The manual promises a full scan within 200 rounds.
+FULL_SCAN_S = 240
 _INSERT = """INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)
 SELECT 'order', n %% 1000, 'made', jsonb_build_object('note', repeat('x', 200))
 FROM generate_series(1, %s) n"""
@@ -42,7 +44,11 @@ def prove(short):
         )
         assert written / took >= 0.98 * rate, "this machine could not write that fast"
         assert worst <= OVERDUE_S_MAX * rate, "the clean-up falls behind"
-        wait_until(lambda: not r.sql("SELECT FROM outbox LIMIT 1"), 60, "an empty table", 1)
+        time.sleep(RETENTION_S + OVERDUE_S_MAX)
+        ((late,),) = r.sql("SELECT count(*) FROM outbox")
+        say(f"{late:,} rows in reused pages wait for the next full scan")
+        assert late <= rate, "more than a second of writing is left"
+        wait_until(lambda: not r.sql("SELECT FROM outbox LIMIT 1"), FULL_SCAN_S, "no row", 1)
         assert kafka.count(r.topic) == written
 
 

@@ -66,8 +66,14 @@ Result<OwnerFindings> examine_owner(SqlSession& session, const PipelineConfig& p
 }
 
 Result<> check_may_give_up_slot(SqlSession& session, const PipelineConfig& pipeline,
-                                const ServerFacts& facts, bool is_whole) {
+                                bool is_whole) {
   if (pipeline.source.mode != SourceMode::wal) return {};
+  ServerFacts facts;
+  OUTRIDER_TRY(facts.rule, TableRule::create(pipeline.outbox));
+  if (!facts.rule.empty()) {  // A renamed table is still the owner's, by its OID.
+    OUTRIDER_TRY(const QueryResult rows, session.query(tables_statement(facts.rule)));
+    take_tables(rows, facts);
+  }
   OUTRIDER_TRY(const OwnerFindings owner, examine_owner(session, pipeline, facts, is_whole));
   if (!owner.refusal) return {};
   return fail(ErrorKind::configuration, owner.refusal->message + "; nothing was changed",

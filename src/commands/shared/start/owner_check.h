@@ -27,8 +27,7 @@ Result<OwnerFindings> examine_owner(SqlSession& session, const PipelineConfig& p
 
 /// For a command that ends a slot or its checkpoint. Another pipeline's file cannot tell which of
 /// the owner's events would be given up.
-Result<> check_may_give_up_slot(SqlSession& session, const PipelineConfig& pipeline,
-                                const ServerFacts& facts, bool is_whole);
+Result<> check_may_give_up_slot(SqlSession& session, const PipelineConfig& pipeline, bool is_whole);
 
 struct Disowning {
   /// Removes the rows of the pipeline's slot and polled tables; empty if there are none.
