@@ -13,9 +13,9 @@ constexpr std::int64_t kLookPagesMax = 512;
 /// after this many without a new row.
 constexpr std::int64_t kRoomPagesInVain = 64;
 constexpr std::int64_t kRoomCreditMax = 4'096;
-/// If the server's statistics count more than this many writes per table page that partial scans
-/// have not found, a full scan is worth its cost and does not wait for further clean-up rounds.
-constexpr std::int64_t kWritesPerSurveyedPage = 16;
+/// A full scan does not wait for further clean-up rounds if it reads fewer pages than this for each
+/// written row that partial scans have not found. So the overdue rows stay a small part of a table.
+constexpr std::int64_t kSurveyedPagesPerRow = 4;
 /// If partial scans missed only a few new rows, the full scan that finds them is put off by one
 /// clean-up round per kSmallPages pages of the table, up to this many rounds.
 constexpr std::int64_t kRoundsPerSurveyMax = 200;
@@ -98,7 +98,7 @@ bool DueMap::survey_is_due() const {
   const std::int64_t age_ms = round_.now_ms - *surveyed_ms_;
   if (age_ms < round_.retention_ms) return false;
   if (age_ms >= kSurveyAnywayMs || uncounted_) return true;
-  if (unexplained_ > kWritesPerSurveyedPage * round_.pages) return true;
+  if (unexplained_ * kSurveyedPagesPerRow > round_.pages) return true;
   return unexplained_ > 0 &&
          rounds_since_survey_ >= std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax);
 }

@@ -25,9 +25,10 @@ class PagedModel {
         free_.insert(pages.size());
         pages.emplace_back();
       }
-      auto& page = pages[*free_.begin()];
+      const auto chosen = fills_backwards ? std::prev(free_.end()) : free_.begin();
+      auto& page = pages[*chosen];
       page.push_back(time_ms);
-      if (page.size() == kRowsInPage) free_.erase(free_.begin());
+      if (page.size() == kRowsInPage) free_.erase(chosen);
     }
   }
 
@@ -66,6 +67,7 @@ class PagedModel {
   std::int64_t now_ms = 1'000'000'000'000;
   std::int64_t writes = 0;
   std::int64_t reads = 0;
+  bool fills_backwards = false;
   bool locked = false;
   bool horizon_is_held = false;
   bool has_receipts = false;
@@ -170,6 +172,19 @@ TEST(DueMap, ReadsEachReusedPageAFewTimesHoweverManyRowsStay) {
       }
     }
     EXPECT_LE(table.reads, 3 * 300 * 40) << staying;
+  }
+}
+
+// The server may go on far from where the search of reused pages has got to.
+TEST(DueMap, KeepsUpWhereverTheServerReusesPages) {
+  constexpr std::int64_t kRowsInRound = 400 * kRowsInPage;
+  PagedModel table(10 * kMinuteMs, 8'192);
+  table.fills_backwards = true;
+  for (int round = 0; round < 120; ++round) {
+    if (round % 40 == 0) table.vacuum();
+    table.insert(kRowsInRound, table.now_ms);
+    table.round();
+    ASSERT_LE(table.overdue(), kRowsInRound) << round;
   }
 }
 
