@@ -128,6 +128,15 @@ Result<std::vector<CandidateTable>> GapFiller::list_tables() {
   return take_candidate_tables(rows, native);
 }
 
+Result<std::vector<std::string>> GapFiller::list_undated() {
+  std::vector<std::string> names;
+  OUTRIDER_TRY(const std::vector<CandidateTable> tables, list_tables());
+  for (const CandidateTable& table : tables) {
+    if (!table.definition) names.push_back(quote_table_name(table.name));
+  }
+  return names;
+}
+
 Result<std::vector<TableReceipts>> GapFiller::list_receipts() {
   verify::Database database(activity_, config_.source, config_.source.dsn, "source.dsn");
   OUTRIDER_TRY(const ReceiptState state, verify::read_usable_receipts(config_, database));

@@ -50,6 +50,8 @@ class GapFiller {
   };
   /// Sends the rest, late, beside the relay that holds the slot.
   Result<Outcome> run(SlotHolder& holder);
+  /// The tables that lack a time or a key, so that only Kafka can tell which rows were missed.
+  Result<std::vector<std::string>> list_undated();
 
  private:
   /// The rows that lie in a possible gap, and of which no receipt tells whether they were sent.

@@ -88,7 +88,7 @@ class PipelineRepair {
       OUTRIDER_TRY(missing, count_unsent_rows(*session_, damage_));
     }
     OUTRIDER_TRY(history_, find_history(*session_, damage_, state.gaps));
-    const RepairPlan plan = plan_of("", state.gaps, missing);
+    OUTRIDER_TRY(const RepairPlan plan, plan_of("", state.gaps, missing));
     print_repair_plan(config_, plan);
     if (!flags_.apply) return end_of_plan(plan);
     OUTRIDER_TRY(const GapFiller::Outcome outcome, gap_filler().run(running_));
@@ -114,7 +114,7 @@ class PipelineRepair {
     OUTRIDER_TRY(history_, find_history(*session_, damage_, damage_.contents.gaps));
     const bool would_repeat = can_recover() && !unsent.empty() && recovery_would_repeat();
     if (would_repeat && allows_repeats()) config_.delivery.guarantee = Delivery::at_least_once;
-    RepairPlan plan = plan_of(damage_.slot_loss, damage_.contents.gaps, unsent);
+    OUTRIDER_TRY(RepairPlan plan, plan_of(damage_.slot_loss, damage_.contents.gaps, unsent));
     plan.order = order_after_loss(would_repeat);
     print_repair_plan(config_, plan);
     if (would_repeat && flags_.allow.empty()) {
@@ -339,18 +339,20 @@ class PipelineRepair {
            !receipts_account_for(stored->point, damage_.receipts_position);
   }
 
-  RepairPlan plan_of(const std::string& slot_loss, const std::vector<Gap>& gaps,
-                     const UnsentRows& unsent) const {
-    return {.slot_loss = slot_loss,
-            .lacks_snapshot = damage_.skips_commits,
-            .gaps = gaps,
-            .unsent = unsent.empty() ? "" : unsent_rows_words(unsent),
-            .receipts_defect = damage_.receipts_defect,
-            .trusts_receipts = trusts_receipts(),
-            .allows_repeats = allows_repeats(),
-            .may_be_changed = !departures_.objection.empty(),
-            .old_rows = history_.unsent_rows,
-            .departure = departures_.clause()};
+  Result<RepairPlan> plan_of(const std::string& slot_loss, const std::vector<Gap>& gaps,
+                             const UnsentRows& unsent) {
+    OUTRIDER_TRY(std::vector<std::string> undated, gap_filler().list_undated());
+    return RepairPlan{.slot_loss = slot_loss,
+                      .lacks_snapshot = damage_.skips_commits,
+                      .gaps = gaps,
+                      .unsent = unsent.empty() ? "" : unsent_rows_words(unsent),
+                      .receipts_defect = damage_.receipts_defect,
+                      .trusts_receipts = trusts_receipts(),
+                      .allows_repeats = allows_repeats(),
+                      .may_be_changed = !departures_.objection.empty(),
+                      .old_rows = history_.unsent_rows,
+                      .departure = departures_.clause(),
+                      .undated = std::move(undated)};
   }
 
   ExitCode end_of_plan(const RepairPlan& plan) const {
