@@ -48,6 +48,12 @@ GapRecorder::Step GapRecorder::rewrite(const StoredPosition& stored, Now now) {
     return Step::done;
   }
   if (stored.point.lsn == stored.flushed && catalog_.empty()) return Step::done;
+  // The store signs with the hosts for which it was opened, and nothing vouches for these.
+  if (lacks_hosts(identity_, stored)) {
+    identity_.hosts.clear();
+    reload(now);
+    return Step::loading;
+  }
   gap_begins_ = stored.flushed;
   store_.note_snapshot(stored.point.snapshot, now);
   store_.note_catalog(catalog_.empty() ? stored.catalog : catalog_, now);

@@ -87,6 +87,10 @@ bool RecoveryRule::is_accounted(const Facts& facts) const {
 std::string RecoveryRule::find_obstacle(const Facts& facts, bool has_loss) const {
   if (!snapshot_of(facts.checkpoint).empty()) return "the snapshot is not finished";
   if (has_loss && !facts.obstacle.empty()) return facts.obstacle;
+  if (has_loss && !policy_.insists && facts.checkpoint &&
+      lacks_hosts(facts.identity, *facts.checkpoint)) {
+    return "the checkpoint names no hosts, so this server may be a copy of the one that was read";
+  }
   if (!facts.receipts_position.is_valid()) return "the receipts begin anew";
   return is_accounted(facts) ? "" : kUnaccounted;
 }

@@ -87,6 +87,10 @@ Result<> check_same_hosts(const SlotIdentity& identity, const StoredPosition& st
        "OTHER_HOSTS"}));
 }
 
+bool lacks_hosts(const SlotIdentity& identity, const StoredPosition& stored) {
+  return stored.identity.hosts.empty() && !identity.hosts.empty();
+}
+
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,
                       SinkKind sink) {
   OUTRIDER_TRY(check_same_cluster(identity, stored, sink));

@@ -28,6 +28,7 @@ struct SlotPolicy {
   /// The relay that last held the slot has reconnected within this time, if it still runs.
   std::chrono::milliseconds reconnect_time{4'000};
   bool takes_snapshot = false;  ///< A slot that the relay makes gets one (source.snapshot).
+  bool insists = false;  ///< A person has asked for missed rows to be sent.
 };
 
 /// What to tell people about a slot that may be used.
@@ -56,6 +57,8 @@ Result<> check_same_cluster(const SlotIdentity& identity, const StoredPosition& 
 /// For a slot that is not sound. Fails if the checkpoint was written through other hosts, since the
 /// server may then be a copy whose original is still in use.
 Result<> check_same_hosts(const SlotIdentity& identity, const StoredPosition& stored);
+/// Whether that check passes only because position record 1 had no hosts.
+bool lacks_hosts(const SlotIdentity& identity, const StoredPosition& stored);
 
 /// Fails for a position of another server, or of a history that this server does not have.
 Result<> judge_server(const SlotIdentity& identity, Lsn wal_end, const StoredPosition& stored,

@@ -113,7 +113,8 @@ SlotPolicy slot_policy(const PipelineConfig& config) {
           has_checkpoints_in_source(config),
           sends_missed_rows(config),
           milliseconds(config.source.reconnect_max_ms) + std::chrono::seconds(1),
-          config.source.snapshot != SnapshotMode::never};
+          config.source.snapshot != SnapshotMode::never,
+          insists_on_recovery(config)};
 }
 
 bool needs_dead_letter_table(const PipelineConfig& config) {

@@ -14,6 +14,7 @@ from support.rigs.control import obeyed, socket_in
 from support.rigs.field_faults import EXACTLY_ONCE, LETTERS, letters
 from support.rigs.installation import NO_RECEIPTS
 from support.rigs.log_messages import GAP_FOUND, GAP_POSSIBLE
+from support.rigs.neighbours import outrider
 from support.rigs.open_gaps import open_gaps, wait_gaps
 from support.rigs.positions import pass_idle_wal
 from support.rigs.recovering import PATIENCE_S
@@ -77,6 +78,27 @@ def test_rows_that_were_reported_as_missing_still_wait_for_a_person(site, releas
     obeyed(r.relay, "republish", "--missing")
     assert_reads(r, range(1, 6))
     wait_until(lambda: not open_gaps(r.relay), PATIENCE_S, "the gap to close", 0.2)
+
+
+@pytest.mark.parametrize("loss", ["dropped", "advanced"])
+def test_a_slot_that_was_lost_before_the_upgrade_still_waits_for_a_person(site, release, loss):
+    """Nothing in that checkpoint tells production from a copy of it."""
+    r = site().prepare(release)
+    r.start(program=release).insert("1")
+    assert_reads(r, [1])
+    r.stop()
+    r.singles(3, start=2)
+    if loss == "dropped":
+        r.sql("SELECT pg_drop_replication_slot(%s)", (r.slot,))
+    else:
+        r.sql("SELECT pg_replication_slot_advance(%s, pg_current_wal_lsn())", (r.slot,))
+    for _ in range(2):  # The second start reads what the first has converted.
+        assert r.start(wait_ready=False).relay.wait(PATIENCE_S) == EXIT_FATAL
+        assert "may be a copy" in r.relay.log_text()
+        assert r.read() == [1]
+    outrider("repair", "--apply", "-c", r.relay.config_path)
+    r.start().insert("5")
+    assert_reads(r, range(1, 6))
 
 
 def test_a_gap_that_only_the_checkpoint_knows_stays_open(site, release):

@@ -44,6 +44,16 @@ TEST_F(RecoveryRuleTest, AnEventWithoutAReceiptIsAwaitedAndThenStops) {
   EXPECT_EQ(decide(8).error().kind, ErrorKind::fatal);
 }
 
+TEST_F(RecoveryRuleTest, ACheckpointWithoutHostsHealsOnlyIfAPersonAsks) {
+  facts_.identity.hosts = {"db:5432"};
+  const auto refused = decide();
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(describe(refused.error()), ::testing::HasSubstr("may be a copy"));
+  EXPECT_EQ(RecoveryRule({.insists = true}, true).decide(facts_, second(0))->until, wal(900));
+  stored_.identity.hosts = facts_.identity.hosts;
+  EXPECT_EQ(decide()->until, wal(900));
+}
+
 TEST_F(RecoveryRuleTest, APartlyCommittedTransactionIsNotAccountedFor) {
   stored_.point.partial_commit_lsn = wal(500);
   stored_.point.partial_rows = 3;
