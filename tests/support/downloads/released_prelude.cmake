@@ -3,6 +3,7 @@ function(outrider_compile_quickly)
   include(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/../../../cmake/common_headers.cmake)
   file(CONFIGURE OUTPUT prelude.cc CONTENT "")
   add_library(prelude OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/prelude.cc)
+  set_target_properties(prelude PROPERTIES POSITION_INDEPENDENT_CODE ON)  # As the modules are.
   target_link_libraries(prelude PRIVATE tl::expected fmt::fmt)
   target_precompile_headers(prelude PRIVATE ${OUTRIDER_COMMON_HEADERS} <tl/expected.hpp>)
   get_property(modules GLOBAL PROPERTY OUTRIDER_MODULES)
