@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "postgres/catalog/catalog_gate.h"
 #include "postgres/catalog/catalog_state.h"
-#include "postgres/catalog/slot_notice.h"
 #include "postgres/gaps/stored_gaps.h"
 #include "postgres/receipts/receipt_definition.h"
 #include "postgres/receipts/verified_point.h"
@@ -41,7 +40,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto snapshot = outrider::XidSnapshot::parse(text)) {
     OUTRIDER_CHECK(!snapshot->sees(snapshot->xmax), "a snapshot does not see its xmax");
   }
-  (void)outrider::take_notice(text);
   if (auto progress = outrider::decode_snapshot(text)) {
     std::vector<outrider::TableMatch> found = {{{"a", "outbox"}, 1}, {{"b", "outbox"}, 2}};
     (void)outrider::plan_matches(*progress, found, true);

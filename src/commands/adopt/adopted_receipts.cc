@@ -8,8 +8,8 @@
 
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/losses/row_selection.h"
+#include "core/route/event_filter.h"
 #include "core/route/outbox_layout.h"
-#include "postgres/catalog/slot_notice.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_census.h"

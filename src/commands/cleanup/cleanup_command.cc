@@ -86,14 +86,12 @@ class DryRun {
       OUTRIDER_TRY(const QueryResult rows, session_->query(others.statement()));
       others.take(rows);
     }
-    ReceiptRegistry registry;
-    if (facts_.has_receipts) {
-      OUTRIDER_TRY(QueryResult rows, session_->query(other_patterns_sql(config_.source.slot)));
-      registry.other_patterns = take_other_patterns(rows, config_.cleanup);
-      OUTRIDER_TRY(rows, session_->query(registered_tables_sql({})));
-      registry.tables = take_registered_tables(rows);
+    DatabaseReaders readers(facts_, config_.source.slot);
+    while (const std::optional<std::string> sql = readers.next_statement()) {
+      OUTRIDER_TRY(const QueryResult rows, session_->query(*sql));
+      readers.take(rows, config_.cleanup);
     }
-    add_database_readers(facts_, registry, others, false);
+    readers.add_to(facts_, others, false);
     if (const std::optional<Error> warning = others.unheeded(); warning && !polls(config_)) {
       std::printf("Warning: %s.\n", describe(*warning).c_str());
     }

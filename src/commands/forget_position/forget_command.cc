@@ -51,10 +51,10 @@ Result<std::string> check_slot_is_free(const PipelineConfig& pipeline, const For
   Result<> owned;
   const auto look = [&]() -> Result<> {
     OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, {.application_name = kName}));
+    if (!flags.accept_loss) owned = check_may_give_up_slot(*session, pipeline, true);
     OUTRIDER_TRY(facts, read_server(*session, kName, pipeline.source.slot));
     system_id = system_identifier_of(*session);
     OUTRIDER_TRY(owner, find_slot_owner(*session, pipeline));
-    if (!flags.accept_loss) owned = check_may_give_up_slot(*session, pipeline, true);
     return {};
   };
   if (auto looked = look(); !looked) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/murmur2.h"
+#include "base/text.h"
 #include "core/route/column_plan.h"
 #include "core/route/outbox_layout.h"
 
@@ -51,6 +52,11 @@ std::uint32_t filter_digest(const OutboxConfig& outbox) {
   for (const std::string& pattern : outbox.filter.exclude) digest += murmur2('-' + pattern);
   if (outbox.skip_replicated) digest += murmur2("replicated");
   return digest | 1U;
+}
+
+std::uint32_t selection_digest(const OutboxConfig& outbox) {
+  return filter_digest(outbox) ^
+         murmur2(join(outbox.tables, ",") + ';' + join(outbox.exclude_tables, ","));
 }
 
 std::optional<TypePlace> find_type_place(std::span<const Column> columns,

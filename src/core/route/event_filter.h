@@ -22,6 +22,8 @@ bool selects(const FilterConfig& filter, std::string_view event_type);
 /// Changes with the patterns and with the column that they apply to; zero without a filter. It is
 /// stored in checkpoints, so the formula must never change.
 std::uint32_t filter_digest(const OutboxConfig& outbox);
+/// Changes with the tables too. It is stored with the receipts.
+std::uint32_t selection_digest(const OutboxConfig& outbox);
 
 /// A column, and the names that lead to a member inside it.
 struct TypePlace {

@@ -71,6 +71,8 @@ struct TableReader {
   std::optional<TableReceipts> receipts = {};
   /// True if the pipeline's DSN has another address. It then counts only if its slot is here.
   bool may_be_elsewhere = false;
+  /// For a poller that only outrider.owners shows, the statement that removes that record.
+  std::string release = {};
 };
 
 struct CleanupTable {
@@ -120,6 +122,7 @@ struct CleanupFacts {
   std::optional<Error> missing;
   std::int64_t now_ms = 0;
   bool has_receipts = false;  ///< True if the database has receipts that our role may read.
+  bool has_owners = false;    ///< The same for outrider.owners.
 };
 
 }  // namespace outrider

@@ -10,6 +10,12 @@ namespace outrider {
 std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
   std::string remedy;
   for (const TableReader& reader : table.readers) {
+    if (!reader.release.empty()) {
+      remedy += fmt::format(
+          "if {} has its own columns for the marks, let it clean up instead, and if it is retired, "
+          "run {}; ",
+          reader.name, reader.release);
+    }
     if (reader.receipts || reader.slot.empty()) continue;
     remedy += fmt::format(
         "{} keeps no receipts for this table, so run \"outrider init --apply\" for it; ",

@@ -12,6 +12,7 @@
 #include "postgres/cleanup/receipted_rows.h"
 #include "postgres/cleanup/removal_rule.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 #include "postgres/preflight/outbox_access.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/table_parts.h"
@@ -154,7 +155,7 @@ std::string CleanupSql::facts() const {
   return fmt::format(
       "SET LOCAL enable_seqscan = off; "
       "SELECT c.*, c.oid::text AS table_oid, {now} AS now_ms, pg_catalog.pg_is_in_recovery() AS "
-      "recovery, {receipts} AS has_receipts, l.oid::text AS leaf_oid, "
+      "recovery, {receipts} AS has_receipts, {owners} AS has_owners, l.oid::text AS leaf_oid, "
       "pg_catalog.date_trunc('second', {cutoff})::text AS cutoff, "
       "l.relhastriggers, pg_catalog.pg_stat_get_tuples_deleted(l.oid) AS deletes, NOT "
       "(pg_catalog.has_schema_privilege(l.relnamespace, 'USAGE') AND "
@@ -177,7 +178,7 @@ std::string CleanupSql::facts() const {
       "LATERAL (SELECT CASE WHEN {by_time} THEN {from} END AS begins_at, CASE WHEN {by_time} THEN "
       "{to} END AS ends_at OFFSET 0) b ORDER BY c.number, c.oid, b.ends_at, l.relname",
       fmt::arg("now", epoch_ms_sql("pg_catalog.now()")),
-      fmt::arg("receipts", receipts_usable_sql()), fmt::arg("part", part_oid_sql()),
+      fmt::arg("receipts", receipts_usable_sql()), fmt::arg("owners", polls_ ? "false" : owners_usable_sql()), fmt::arg("part", part_oid_sql()),
       fmt::arg("pages", page_count_sql("l.oid")), fmt::arg("cutoff", cutoff()),
       fmt::arg("tables", table_facts()), fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("by_time", by_time), fmt::arg("from", bound("FROM")), fmt::arg("to", bound("TO")));
@@ -291,6 +292,7 @@ Result<CleanupFacts> CleanupSql::take_facts(const QueryResult& rows) const {
       }
       facts.now_ms = rows.number(row, "now_ms").value_or(0);
       facts.has_receipts = rows.is_true(row, "has_receipts");
+      facts.has_owners = rows.is_true(row, "has_owners");
       shared.clear();
     }
     take_leaf(rows, row, facts, shared);

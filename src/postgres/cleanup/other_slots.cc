@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "postgres/catalog/slot_notice.h"
+#include "postgres/peers/slot_inquiry.h"
 
 namespace outrider {
 namespace {
@@ -40,11 +40,11 @@ bool OtherSlots::is_in_database(const std::string& slot) const {
 // A slot that is still being created has no position yet.
 std::string OtherSlots::statement() const {
   return fmt::format(
-      R"(SELECT slot_name, confirmed_flush_lsn, wal_status, temporary, {notice} AS notice
-FROM pg_catalog.pg_replication_slots s
+      R"(SELECT slot_name, confirmed_flush_lsn, wal_status, temporary, {announced} AS announced
+FROM pg_catalog.pg_replication_slots other
 WHERE database = pg_catalog.current_database() AND confirmed_flush_lsn IS NOT NULL
 ORDER BY 1)",
-      fmt::arg("notice", slots_.empty() ? "NULL" : read_notice_sql()));
+      fmt::arg("announced", slots_.empty() ? "NULL" : announced_sql("other.slot_name")));
 }
 
 void OtherSlots::take(const QueryResult& rows) {
@@ -55,7 +55,7 @@ void OtherSlots::take(const QueryResult& rows) {
     if (const auto slot = std::ranges::find(slots_, name, &Slot::name); slot != slots_.end()) {
       slot->fault = rows.text(row, "wal_status") == "lost" ? "was invalidated" : nullptr;
       slot->confirmed = Lsn::parse(rows.text(row, "confirmed_flush_lsn")).value_or(Lsn());
-      slot->has_relay |= take_notice(rows.text(row, "notice")).has_value();
+      slot->has_relay |= !rows.text(row, "announced").empty();
     } else if (name != config_.source.slot && !rows.is_true(row, "temporary")) {
       unnamed_.push_back(name);
     }

@@ -1,9 +1,9 @@
 // OtherSlots knows the database's other logical slots, and whether those in cleanup.other_slots
 // have passed the clean-up's mark.
 //
-// Of another program's slot only the position is known. An Outrider shows itself by its notice
-// (slot_notice.h), and must then have receipts (table_readers.h). Pure: the caller runs statement()
-// and passes its rows to take().
+// Of another program's slot only the position is known. An Outrider shows itself by its
+// announcement (slot_inquiry.h), and must then have receipts (table_readers.h). Pure: the caller
+// runs statement() and passes its rows to take().
 #pragma once
 
 #include <optional>

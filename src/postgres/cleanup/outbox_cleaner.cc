@@ -265,25 +265,24 @@ Result<> OutboxCleaner::pause(Now now, milliseconds delay, Resume then) {
 
 Result<> OutboxCleaner::on_facts(const QueryResult& rows, Now now) {
   OUTRIDER_TRY(facts_, sql_.take_facts(rows));
-  registry_ = {};
-  return facts_.has_receipts
-             ? query(other_patterns_sql(slot_name_), &OutboxCleaner::on_patterns, now)
+  readers_ = DatabaseReaders(facts_, slot_name_);
+  return ask_readers(now);
+}
+
+Result<> OutboxCleaner::ask_readers(Now now) {
+  const std::optional<std::string> sql = readers_.next_statement();
+  return sql ? query(*sql, &OutboxCleaner::on_readers, now)
              : query(others_.statement(), &OutboxCleaner::begin_round, now);
 }
 
-Result<> OutboxCleaner::on_patterns(const QueryResult& rows, Now now) {
-  registry_.other_patterns = take_other_patterns(rows, config_);
-  return query(registered_tables_sql({}), &OutboxCleaner::on_readers, now);
-}
-
 Result<> OutboxCleaner::on_readers(const QueryResult& rows, Now now) {
-  registry_.tables = take_registered_tables(rows);
-  return query(others_.statement(), &OutboxCleaner::begin_round, now);
+  readers_.take(rows, config_);
+  return ask_readers(now);
 }
 
 Result<> OutboxCleaner::begin_round(const QueryResult& slots, Now now) {
   others_.take(slots);
-  add_database_readers(facts_, registry_, others_, slot_ && slot_->writes_receipts());
+  readers_.add_to(facts_, others_, slot_ && slot_->writes_receipts());
   leaf_ = 0;
   leaf_begun_ = false;
   table_ = 0;

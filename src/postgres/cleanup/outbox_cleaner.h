@@ -98,7 +98,7 @@ class OutboxCleaner {
 
   Result<> advance(Now now);
   Result<> on_facts(const QueryResult& rows, Now now);
-  Result<> on_patterns(const QueryResult& rows, Now now);
+  Result<> ask_readers(Now now);
   Result<> on_readers(const QueryResult& rows, Now now);
   Result<> begin_round(const QueryResult& slots, Now now);
   Result<> ask_others(Now now);
@@ -150,7 +150,7 @@ class OutboxCleaner {
   Resume resume_ = nullptr;
   MonoTime next_{};  ///< Of the next statement, or round.
   CleanupFacts facts_;
-  ReceiptRegistry registry_;
+  DatabaseReaders readers_;
   CleanupMark mark_;
   Lsn mark_lsn_;
   MonoTime marked_at_{};

@@ -14,6 +14,7 @@
 #include "postgres/cleanup/removal_rule.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 
 namespace outrider {
 namespace {
@@ -45,6 +46,10 @@ std::optional<std::string> selected_by(const OutboxConfig& outbox,
 
 TableReader slot_reader(const std::string& slot) {
   return {fmt::format("slot \"{}\"", slot), slot};
+}
+
+TableReader polling_reader(const std::string& name) {
+  return {fmt::format("polling pipeline \"{}\"", name), ""};
 }
 
 /// Adds a reader of all rows, unless the slot is among the table's readers.
@@ -118,7 +123,7 @@ void FileReaders::add_to(CleanupTable& table, const QueryResult& rows, std::size
     if (each.is_listed) table.selected = sql_or(table.selected, selected.value_or("false"));
     TableReader reader = slot_reader(each.source.slot);
     if (each.source.mode == SourceMode::polling) {
-      reader = {fmt::format("polling pipeline \"{}\"", each.name), ""};
+      reader = polling_reader(each.name);
       reader.marks = take_polled_marks(each.source.polling, rows, row, i);
       // A pooler gives one database a second address, so polling's columns count as evidence too.
       if (!each.has_our_address && !reader.marks) continue;
@@ -132,18 +137,56 @@ void FileReaders::add_to(CleanupTable& table, const QueryResult& rows, std::size
   }
 }
 
-void add_database_readers(CleanupFacts& facts, const ReceiptRegistry& registry,
-                          const OtherSlots& slots, bool has_own) {
+DatabaseReaders::DatabaseReaders(const CleanupFacts& facts, std::string own_slot)
+    : own_slot_(std::move(own_slot)) {
+  if (facts.has_receipts) questions_ = {Question::tables, Question::patterns};
+  if (facts.has_owners) questions_.push_back(Question::pollers);
+}
+
+std::optional<std::string> DatabaseReaders::next_statement() const {
+  if (questions_.empty()) return std::nullopt;
+  if (questions_.back() == Question::patterns) return other_patterns_sql(own_slot_);
+  if (questions_.back() == Question::tables) return registered_tables_sql({});
+  return "SELECT name, profile FROM outrider.owners WHERE kind = 'table'";
+}
+
+void DatabaseReaders::take(const QueryResult& rows, const CleanupConfig& cleanup) {
+  const Question asked = questions_.back();
+  questions_.pop_back();
+  if (asked == Question::patterns) other_patterns_ = take_other_patterns(rows, cleanup);
+  if (asked == Question::tables) tables_ = take_registered_tables(rows);
+  for (std::size_t row = 0; asked == Question::pollers && row < rows.rows.size(); ++row) {
+    const JsonDom profile = JsonDom::parse(rows.text(row, "profile")).value_or(JsonDom());
+    if (auto owner = PipelineProfile::read(profile)) pollers_[rows.text(row, "name")] = *owner;
+  }
+}
+
+/// A table has one poller at most. One with our slot's name is this pipeline before a change-over.
+void DatabaseReaders::add_poller(CleanupTable& table) const {
+  const auto owner = pollers_.find(quote_table_name(table.name));
+  if (owner == pollers_.end() || owner->second.awaited_slot == own_slot_ ||
+      std::ranges::count(table.readers, "", &TableReader::slot) > 0) {
+    return;
+  }
+  TableReader poller = polling_reader(owner->second.name);
+  poller.name += " of another file";
+  poller.marks = std::exchange(table.readers.front().marks, std::nullopt);
+  poller.release = release_owner_sql("table", owner->first);
+  table.readers.push_back(std::move(poller));
+}
+
+void DatabaseReaders::add_to(CleanupFacts& facts, const OtherSlots& slots, bool has_own) const {
   std::map<std::string, std::vector<const RegisteredTable*>> by_name;
   std::set<std::string> registered;
-  for (const RegisteredTable& each : registry.tables) {
+  for (const RegisteredTable& each : tables_) {
     // Receipts under the name of a polling pipeline's slot are from its own time on the WAL.
     if (slots.is_polled_as(each.slot)) continue;
     by_name[each.outbox].push_back(&each);
     registered.insert(each.slot);
   }
-  for (const SelectedTables& each : registry.other_patterns) registered.insert(each.slot);
+  for (const SelectedTables& each : other_patterns_) registered.insert(each.slot);
   for (CleanupTable& table : facts.tables) {
+    add_poller(table);
     table.awaits_receipts = has_own;
     for (const RegisteredTable* each : by_name[quote_table_name(table.name)]) {
       const bool is_seen = !each->oid.empty();
@@ -151,7 +194,7 @@ void add_database_readers(CleanupFacts& facts, const ReceiptRegistry& registry,
       if (each->definition || (is_seen && !each->is_absent)) add_registered(table, *each);
     }
     // A pipeline registers a new table only while it runs.
-    for (const auto& [slot, rule] : registry.other_patterns) {
+    for (const auto& [slot, rule] : other_patterns_) {
       if (rule.matches(table.name)) reader_of_slot(table, slot);
     }
     for (const OtherSlots::Slot& slot : slots.listed()) {

@@ -1,10 +1,14 @@
 // Finds the readers of each outbox table, for which the clean-up must keep a row until it is sent.
 //
 // They are the pipeline that cleans up, the other pipelines of its file, each pipeline with
-// receipts in this database, and the relays of cleanup.other_slots. Pure.
+// receipts in this database, the owner of a polled table, and the relays of cleanup.other_slots.
+// Pure.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -13,6 +17,7 @@
 #include "core/route/table_rule.h"
 #include "postgres/cleanup/cleanup_facts.h"
 #include "postgres/cleanup/other_slots.h"
+#include "postgres/peers/pipeline_profile.h"
 #include "postgres/receipts/receipt_registry.h"
 #include "postgres/receipts/table_patterns.h"
 
@@ -47,15 +52,28 @@ class FileReaders {
   std::vector<std::string> other_types_;
 };
 
-/// What the tables of the receipts say; empty where there are none.
-struct ReceiptRegistry {
-  std::vector<RegisteredTable> tables;
-  std::vector<SelectedTables> other_patterns;
-};
+/// The readers that the database shows, for one round. The rows of each statement go to take().
+class DatabaseReaders {
+ public:
+  DatabaseReaders() = default;
+  DatabaseReaders(const CleanupFacts& facts, std::string own_slot);
 
-/// Completes CleanupTable::readers by what the database shows. `has_own`: the pipeline that cleans
-/// up writes receipts.
-void add_database_readers(CleanupFacts& facts, const ReceiptRegistry& registry,
-                          const OtherSlots& slots, bool has_own);
+  /// Nothing once all is known.
+  std::optional<std::string> next_statement() const;
+  void take(const QueryResult& rows, const CleanupConfig& cleanup);
+  /// Completes CleanupTable::readers. `has_own`: the pipeline that cleans up writes receipts.
+  void add_to(CleanupFacts& facts, const OtherSlots& slots, bool has_own) const;
+
+ private:
+  enum class Question : std::uint8_t { patterns, tables, pollers };
+
+  void add_poller(CleanupTable& table) const;
+
+  std::string own_slot_;
+  std::vector<Question> questions_;  ///< The next one is the last.
+  std::vector<RegisteredTable> tables_;
+  std::vector<SelectedTables> other_patterns_;
+  std::map<std::string, PipelineProfile> pollers_;  ///< By the quoted name of the table.
+};
 
 }  // namespace outrider

@@ -113,12 +113,14 @@ std::optional<PipelineProfile> PipelineProfile::read(const JsonDom& json) {
     profile.digests.at(i) = word(json["digests"][kAspectNames.at(i)]);
   }
   for (const JsonDom& key : json["keys"].elements()) profile.keys.insert(word(key));
+  profile.awaited_slot = json["awaited_slot"].text();
   return profile;
 }
 
 std::string PipelineProfile::encode() const {
   JsonWriter json;
   json.open_object().name("name").text(name).name("sink").text(sink);
+  if (!awaited_slot.empty()) json.name("awaited_slot").text(awaited_slot);
   selection.write(json.name("selection"));
   json.name("digests").open_object();
   for (std::size_t i = 0; i < kAspectNames.size(); ++i) {

@@ -36,6 +36,8 @@ struct PipelineProfile {
   /// One for each listed table's name and each message prefix, and the listed tables' OIDs, which
   /// outlast a renaming.
   std::set<std::uint32_t> keys = {};
+  /// Only of a poller: its source.slot, whose existence ends its polling.
+  std::string awaited_slot = {};
 
   /// `config` is as with_resolved_addresses() returns it.
   static PipelineProfile of(const PipelineConfig& config);

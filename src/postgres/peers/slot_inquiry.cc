@@ -22,23 +22,6 @@ constexpr std::int64_t kAnnouncedStep = 0x0100'0000;
 /// The server's table of locks is small, so a pipeline with more keys announces none.
 constexpr std::size_t kAnnouncedKeysMax = 8;
 
-// Any role can take such a lock, so only those of the walsender's role count.
-std::string announced_sql(const std::string& slot) {
-  return fmt::format(
-      R"((SELECT pg_catalog.json_agg(ARRAY[k.first / {step}, l.objid::bigint])
- FROM pg_catalog.pg_replication_slots s, pg_catalog.pg_locks l,
-   LATERAL (SELECT l.classid::bigint - {base} - s.active_pid) k (first)
- WHERE s.slot_name = {slot} AND s.database = pg_catalog.current_database()
-   AND l.locktype = 'advisory' AND l.objsubid = 2 AND k.first >= 0 AND k.first % {step} = 0
-   AND l.pid IN (
-     SELECT same.pid
-     FROM pg_catalog.pg_stat_get_activity(NULL) sender
-     JOIN pg_catalog.pg_stat_get_activity(NULL) same USING (usesysid)
-     WHERE sender.pid = s.active_pid)))",
-      fmt::arg("step", kAnnouncedStep), fmt::arg("base", kAnnouncedBase),
-      fmt::arg("slot", quote_literal(slot)));
-}
-
 std::vector<JsonDom> pairs_in(const std::string& json) {
   return JsonDom::parse(json).value_or(JsonDom()).elements();
 }
@@ -97,6 +80,22 @@ std::string proposed_slot(const PipelineProfile& file) {
 
 }  // namespace
 
+// Any role can take such a lock, so only those of the walsender's role count.
+std::string announced_sql(const std::string& slot) {
+  return fmt::format(
+      R"((SELECT pg_catalog.json_agg(ARRAY[k.first / {step}, l.objid::bigint])
+ FROM pg_catalog.pg_replication_slots s, pg_catalog.pg_locks l,
+   LATERAL (SELECT l.classid::bigint - {base} - s.active_pid) k (first)
+ WHERE s.slot_name = {slot} AND s.database = pg_catalog.current_database()
+   AND l.locktype = 'advisory' AND l.objsubid = 2 AND k.first >= 0 AND k.first % {step} = 0
+   AND l.pid IN (
+     SELECT same.pid
+     FROM pg_catalog.pg_stat_get_activity(NULL) sender
+     JOIN pg_catalog.pg_stat_get_activity(NULL) same USING (usesysid)
+     WHERE sender.pid = s.active_pid)))",
+      fmt::arg("step", kAnnouncedStep), fmt::arg("base", kAnnouncedBase), fmt::arg("slot", slot));
+}
+
 // The name's lock is taken last, so a reader that sees it has seen all the others.
 std::string announce_sql(const PipelineProfile& profile, int walsender_pid) {
   std::vector<std::string> calls;
@@ -133,7 +132,7 @@ std::string SlotInquiry::probe_sql() const {
      AND pg_catalog.has_table_privilege(oid, 'SELECT')
      AND pg_catalog.has_table_privilege(oid, 'INSERT')) AS has_receipts)",
       fmt::arg("owners", owners_kept_sql(source_)),
-      fmt::arg("announced", announced_sql(source_.slot)));
+      fmt::arg("announced", announced_sql(quote_literal(source_.slot))));
 }
 
 std::string SlotInquiry::read_sql() const {

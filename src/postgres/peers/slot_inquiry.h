@@ -21,6 +21,8 @@ namespace outrider {
 
 /// Announces `profile` as that of the relay to which this walsender streams.
 std::string announce_sql(const PipelineProfile& profile, int walsender_pid);
+/// An expression for what the slot's holder has announced, or NULL. `slot` is an expression too.
+std::string announced_sql(const std::string& slot);
 
 class SlotInquiry {
  public:

@@ -18,6 +18,7 @@ PipelineProfile polled_profile(const PipelineConfig& config) {
   PipelineProfile profile = PipelineProfile::of(config);
   profile.selection = {};
   profile.keys.clear();
+  profile.awaited_slot = config.source.slot;
   return profile;
 }
 

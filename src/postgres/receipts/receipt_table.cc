@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "postgres/catalog/slot_notice.h"
+#include "core/route/event_filter.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/position_sql.h"

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/json.h"
-#include "postgres/catalog/slot_notice.h"
+#include "core/route/event_filter.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/receipts/verified_point.h"
 

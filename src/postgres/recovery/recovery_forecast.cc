@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "core/route/event_filter.h"
 #include "core/route/outbox_layout.h"
-#include "postgres/catalog/slot_notice.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_directory.h"
 #include "postgres/recovery/recovery_sql.h"

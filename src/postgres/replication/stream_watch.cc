@@ -99,7 +99,6 @@ Result<> StreamWatch::on_control_lost(const Error& error, Now now) {
   slot_.lost();
   gate_.connection_lost();
   stream_.fresh_connection = true;
-  stream_.posted.reset();
   if (error.code == "57P03" || stream_.shutdown_suspected) {
     Error down = error;
     down.kind = ErrorKind::transient;
@@ -334,12 +333,6 @@ Result<> StreamWatch::ask(Now now) {
   }
   if (auto request = slot_.next_request()) {
     return submit(request->sql, now, std::move(request->then));
-  }
-  if (const auto wanted = stream_.next_look ? notice() : std::nullopt; wanted != stream_.posted) {
-    // A refusal concerns only the clean-up of another pipeline, which reports the missing notice.
-    stream_.posted = wanted;
-    return submit(post_notice_sql(wanted, stream_.walsender_pid), now,
-                  [](const Answer&, Now) { return Result<>(); });
   }
   const auto due = stream_.next_look && !stream_.must_look ? gate_.deadline() : std::nullopt;
   if (due && now.mono >= *due && !after_probe && gate_.has_looked()) {

@@ -22,7 +22,6 @@
 #include "postgres/catalog/catalog_watch.h"
 #include "postgres/catalog/near_matches.h"
 #include "postgres/catalog/partition_map.h"
-#include "postgres/catalog/slot_notice.h"
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/replication/heartbeat.h"
@@ -76,9 +75,6 @@ class StreamWatch {
   /// Called after each good look.
   std::function<void()> on_look = [] {};
 
-  /// What to tell other pipelines, once the slot was compared with the checkpoint.
-  std::function<std::optional<SlotNotice>()> notice = [] { return std::nullopt; };
-
   /// Asked when nothing else is due; null: nobody wants to know.
   NearMatchWatch* near_matches = nullptr;
 
@@ -126,7 +122,6 @@ class StreamWatch {
     Trouble control_down;
     bool has_synchronous_standby = false;
     bool fresh_connection = false;
-    std::optional<SlotNotice> posted;
   };
 
   Result<> on_control_lost(const Error& error, Now now);

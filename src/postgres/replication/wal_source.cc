@@ -97,10 +97,6 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       stream_->reconnect();
     }
   };
-  watch_.notice = [this, selection = selection_digest(settings_.outbox)] {
-    const bool is_sure = catalog_.facts() && !watch_.drift() && catalog_.unrelayed().empty();
-    return is_sure ? std::optional(SlotNotice{Lsn(), selection}) : std::nullopt;
-  };
 }
 
 void WalSource::own_slot_as(const PipelineConfig& config) {

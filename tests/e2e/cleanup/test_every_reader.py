@@ -1,4 +1,4 @@
-"""The clean-up waits for each pipeline of its file, although the file does not ask it to."""
+"""The clean-up waits for each pipeline that it can know of, although no file asks it to."""
 
 import contextlib
 
@@ -79,6 +79,18 @@ def test_a_poller_that_a_reload_adds_counts_also_under_another_address(readers):
     obeyed(r.relay, "pause", "--pipeline", "other")
     r.fill()
     r.wait_kept_for("other")
+
+
+def test_rows_stay_for_a_stopped_poller_of_another_file(readers):
+    r = readers({}).add("other", POLLS).init()
+    poller = r.relay_apart(r.others.pop("other")).start()
+    wait_until(lambda: r.sql("SELECT FROM outrider.owners WHERE kind = 'table'"), 40, "its record")
+    poller.stop()
+    r.configure({}).start().fill()
+    r.wait_kept_for('polling pipeline "other" of another file')
+    poller.start()
+    assert sorted(map(int, r.sent_by("other", ROWS))) == list(range(1, ROWS + 1))
+    r.wait_left()
 
 
 def test_rows_stay_for_a_pipeline_that_keeps_no_receipts(readers):

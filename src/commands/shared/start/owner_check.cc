@@ -34,15 +34,11 @@ Result<OwnerFindings> examine_polled_owners(SqlSession& session, const PipelineC
 Result<std::string> own_tables_sql(SqlSession& session, const PipelineConfig& pipeline) {
   OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
   OUTRIDER_TRY(const QueryResult rows, session.query(outbox_tables_sql(rule)));
-  std::vector<std::string> names;
-  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
-    names.push_back(
-        quote_table_name({rows.text(row, "schema_name"), rows.text(row, "table_name")}));
-  }
+  const auto literal = [](const auto& table) { return quote_literal(quote_table_name(table)); };
   return fmt::format(
       "kind = 'table' AND name = ANY (ARRAY[{}]::text[]) "
       "AND coalesce(profile::json ->> 'name' = {}, true)",
-      join(names, ", ", quote_literal), quote_literal(pipeline.name));
+      join(take_outbox_tables(rows), ", ", literal), quote_literal(pipeline.name));
 }
 
 }  // namespace
