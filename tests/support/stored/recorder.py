@@ -16,6 +16,7 @@ import sys
 
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
+from support.paths import CHECKOUT
 from support.rigs.field_faults import EXACTLY_ONCE, LETTERS
 from support.rigs.installation import NO_RECEIPTS
 from support.rigs.open_gaps import wait_gaps
@@ -28,6 +29,8 @@ from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 from support.stored.incidents import LARGE, RECOVERING, SNAPSHOTTING, KafkaSite, run
 from support.stored.shop import POLLED, Shop
+
+_FIRST = "0.1.0-4cbaf54"
 
 
 class Recorder:
@@ -43,7 +46,7 @@ class Recorder:
         with contextlib.closing(shop):
             self._stream()
             self._poll()
-            if not self._release.startswith("0.1.0-4cbaf54"):  # It had only Kafka.
+            if self._release != _FIRST:  # It had only Kafka.
                 self._queue()
             self._save_shop()
         self._leave("split transaction", SPLITTING, self._split)
@@ -54,16 +57,23 @@ class Recorder:
         lines = [{"state": state, "record": text} for state, text in self._checkpoints.items()]
         self._save("checkpoints.jsonl", lines)
 
-    def _start(self, relay, *flags):
+    def _start(self, relay, *extras):
         shop = self._shop
-        run(self._program, "init", "--apply", "--role", shop.name, *shop.as_admin(relay), *flags)
+        init = (self._program, "init", "--apply", "--role", shop.name, *shop.as_admin(relay))
+        if self._release == _FIRST:  # Its extras were only scripts.
+            run(*init)
+            for name in extras:
+                script = run("git", "-C", CHECKOUT, "show", f"4cbaf54:sql/{name}.sql")
+                shop.cluster.psql(f"\\set table {POLLED}\n{script}", shop.name)
+        else:
+            run(*init, *(("--with", ",".join(extras)) if extras else ()))
         return relay.start(program=self._program)
 
     def _stream(self):
         """Leaves a sent row, a parked key with two letters and, where there are gaps, one gap."""
         shop = self._shop
         self._kafka.admin.alter_topic(shop.name, {"max.message.bytes": LARGE - 1})
-        relay = self._start(shop.streaming, "--with", "messages,inbox,uuidv7")
+        relay = self._start(shop.streaming, "messages", "inbox", "uuidv7")
         shop.write("outbox", "free", "sent")
         self._consumer.read_until(shop.name, 1)
         shop.write("outbox", "parked", "refused " + "x" * LARGE)
@@ -86,7 +96,7 @@ class Recorder:
     def _poll(self):
         """Leaves a marked row, and one that waits."""
         shop = self._shop
-        relay = self._start(shop.polling, "--with", "emit")
+        relay = self._start(shop.polling, "emit")
         shop.sql("""SELECT outrider.emit('made', 'k', '"sent"')""")
         self._consumer.read_until(f"{shop.name}.polled", 1)
         assert relay.stop() == EXIT_OK
