@@ -39,7 +39,8 @@ std::optional<PipelineProfile> take_announced(const std::string& json) {
 }
 
 // Receipts that the slot has passed are not being kept, so their tables may be outdated. A table
-// that is still unused before any relay has run may be one that `init` made by mistake.
+// that is still unused before any relay has run may be one that `init` made by mistake. Its
+// size is not asked while a migration holds it, because that would wait for the lock.
 std::string receipted_tables_sql(const std::string& slot) {
   return fmt::format(
       R"((SELECT pg_catalog.json_agg(ARRAY[t.outbox, t.table_oid::text])
@@ -50,6 +51,8 @@ std::string receipted_tables_sql(const std::string& slot) {
    AND p.position >= s.confirmed_flush_lsn
    AND (
      SELECT CASE WHEN p.system_id IS NOT NULL OR c.relhassubclass THEN true
+       WHEN c.oid IN (
+         SELECT relation FROM pg_catalog.pg_locks WHERE mode = 'AccessExclusiveLock') THEN true
        ELSE pg_catalog.pg_relation_size(c.oid) > 0 END
      FROM pg_catalog.pg_class c
      WHERE c.oid = t.table_oid)))",
