@@ -307,7 +307,11 @@ def test_partitions_that_join_empty_raise_no_doubt_and_are_cleaned(outbox):
 def test_a_hidden_row_that_commits_after_the_repair_is_reported_and_kept(outbox):
     """Its xid is above every finished one, so no snapshot lists it as running."""
     r = outbox()
-    stop_after_cleaning(r)
+    r.start().wait_cleaned()
+    # A later DELETE would renew the server's cache of the publication, and the row would arrive.
+    wait_until(lambda: not r.sql("SELECT FROM outbox"), 60, "the last marker to go", 0.2)
+    r.wait_confirmed(60)
+    assert r.relay.stop() == 0
     r.sql(f"ALTER PUBLICATION {r.slot} DROP TABLE outbox")
     repair = r.cluster.connect(r.dbname, autocommit=False)
     repair.cursor().execute(f"ALTER PUBLICATION {r.slot} ADD TABLE app.outbox")

@@ -117,7 +117,9 @@ def test_a_neighbour_goes_on_and_the_last_teardown_removes_all(site, known, runs
         neighbour.start()
     site.expect_arrival("bills")
     site.stop(neighbour)
-    site.teardown(last, "--pipeline", "bills", "--tables")
+    # Without the trigger, a first start after the first event cannot rule out a gap.
+    has_gap = known == "no_trigger" and not runs
+    site.teardown(last, "--pipeline", "bills", "--tables", *["--accept-loss"] * has_gap)
     assert site.objects() <= {"orders"}
     site.teardown(leaving, "--pipeline", "orders", "--tables")
     assert site.objects() == set()
