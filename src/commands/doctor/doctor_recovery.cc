@@ -51,17 +51,24 @@ Outcome letters_came_along(const DoctorInput& in) {
                 "unless this server is a clone, run outrider adopt --apply");
 }
 
-Result<> read_forecast(SqlSession& session, DoctorInput& in) {
+Result<> read_forecast(SqlSession& session, DoctorInput& in, const std::string& system_id) {
   const ReceiptState& state = in.receipts.state;
   if (!sends_missed_rows(in.pipeline) || !state.is_registered || in.server.in_recovery) {
     return {};
   }
-  const bool is_read = in.server.slot && in.server.slot->active;
+  const std::optional<SlotFacts>& slot = in.server.slot;
+  const bool is_read = slot && slot->active;
   if (is_read && std::ranges::all_of(state.tables, &RegisteredTable::is_current)) return {};
   RecoveryForecast forecast(with_native_columns(in.pipeline), WallTime());
   while (!forecast.is_done()) {
     OUTRIDER_TRY(const QueryResult rows, scan_outbox(session, forecast.statement()));
     forecast.take(rows);
+    // The rest reads every outbox table, which a sound slot does not call for.
+    if (!insists_on_recovery(in.pipeline) && slot && !slot->is_invalidated() &&
+        slot->confirmed_flush_lsn <=
+            forecast.position_on(system_id, slot->server_wal_end, std::nullopt)) {
+      return {};
+    }
   }
   in.recovery.forecast = std::move(forecast);
   return {};
@@ -82,7 +89,7 @@ Result<> read_recovery_facts(SqlSession& session, DoctorInput& in) {
     in.recovery.stranded_letters = letters->letters();
   }
   // Without a forecast, check 69 fails for a lost slot, and promises no recovery.
-  static_cast<void>(read_forecast(session, in));
+  static_cast<void>(read_forecast(session, in, here.system_id));
   std::vector<QualifiedName> names;
   for (const CandidateTable& table : in.receipts.tables) names.push_back(table.name);
   if (names.empty()) return {};
