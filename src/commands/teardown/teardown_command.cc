@@ -50,25 +50,27 @@ struct Found {
   bool has_trigger = false;  ///< The event trigger watches tables for the slot.
   bool may_remove_trigger = false;
   std::vector<QualifiedName> tables;
-  bool has_functions = false;  ///< Those that send events.
-  bool drops_letters = false;  ///< The dead-letter table exists, and is empty.
-  bool letters_wait = false;   ///< It exists, and is not.
+  bool has_functions = false;      ///< Those that send events.
+  bool drops_letters = false;      ///< The dead-letter table exists, and is empty.
+  bool letters_wait = false;       ///< It exists, and is not.
   bool drops_checkpoints = false;  ///< Their table exists, and holds no other pipeline's.
   ReceiptState receipts;
-  bool drops_receipts = false;     ///< Their tables exist, and hold no other pipeline's.
+  bool drops_receipts = false;  ///< Their tables exist, and hold no other pipeline's.
   bool is_paused = false;
   std::string disown;  ///< Removes the pipeline from outrider.owners; empty if it is not there.
+  /// Those of its tables whose rows another pipeline's clean-up may keep for it until then.
+  std::vector<QualifiedName> released;
   bool drops_relay_tables = false;  ///< They exist, and the database has no other slot.
-  std::size_t matches = 0;         ///< Tables that only match a pattern.
+  std::size_t matches = 0;          ///< Tables that only match a pattern.
   std::vector<std::string> spared;  ///< What stays for others' sake, and why.
 };
 
 /// Refuses the teardown, and warns of what the slot that stays will do.
 tl::unexpected<Error> left_behind(const PipelineConfig& pipeline, std::string message,
                                   const std::string& hint, std::string code = {}) {
-  return fail(ErrorKind::configuration, std::move(message),
-              hint + "; while slot \"" + pipeline.source.slot +
-                  "\" is there the server keeps WAL for it until the disk is full",
+  const std::string warning = "; while slot \"" + pipeline.source.slot +
+                              "\" is there the server keeps WAL for it until the disk is full";
+  return fail(ErrorKind::configuration, std::move(message), hint + (polls(pipeline) ? "" : warning),
               std::move(code));
 }
 
@@ -116,6 +118,7 @@ Result<Found> look(SqlSession& session, const PipelineConfig& pipeline, bool tab
   OUTRIDER_TRY(look_at_relay_tables(session, pipeline.source.slot, tables, found));
   OUTRIDER_TRY(const Disowning owned, plan_disowning(session, pipeline));
   found.disown = owned.sql;
+  if (!owned.sql.empty() && found.receipts.has_other_pipelines) found.released = owned.tables;
   found.drops_relay_tables &= !owned.has_other_pollers;
   if (!tables) return found;
   found.drops_receipts = found.receipts.is_installed && !found.receipts.has_other_pipelines;
@@ -272,8 +275,7 @@ std::vector<Step> plan(const Found& found, const PipelineConfig& pipeline) {
   if (found.server.slot) {
     steps.push_back({"slot \"" + slot + "\", which keeps " +
                          bytes_words(found.more.retained_bytes) + " of WAL; " +
-                         bytes_words(found.more.unconfirmed_bytes) +
-                         " of it was never confirmed",
+                         bytes_words(found.more.unconfirmed_bytes) + " of it was never confirmed",
                      "SELECT pg_catalog.pg_drop_replication_slot(" + quote_literal(slot) + ")"});
   }
   if (found.receipts.is_registered && found.receipts.is_writable) {
@@ -405,7 +407,8 @@ Result<> check_unsent_events(SqlSession& session, const PipelineConfig& pipeline
                              const Found& found, bool accepts_loss) {
   Losses losses;
   if (polls(pipeline)) {
-    OUTRIDER_TRY(add_unmarked_rows(losses, session, pipeline, found.tables));
+    OUTRIDER_TRY(add_unmarked_rows(losses, session, pipeline,
+                                   found.released.empty() ? found.tables : found.released));
     return refuse_losses(losses, accepts_loss);
   }
   const SlotIdentity identity{system_identifier_of(session), found.server.database,

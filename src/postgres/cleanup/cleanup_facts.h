@@ -71,8 +71,7 @@ struct TableReader {
   std::optional<TableReceipts> receipts = {};
   /// True if the pipeline's DSN has another address. It then counts only if its slot is here.
   bool may_be_elsewhere = false;
-  /// For a poller that only outrider.owners shows, the statement that removes that record.
-  std::string release = {};
+  bool has_other_file = false;  ///< A poller that only outrider.owners shows.
 };
 
 struct CleanupTable {
@@ -82,6 +81,7 @@ struct CleanupTable {
   TimeColumn time;
   bool by_time = false;  ///< True if the table is range-partitioned by the time column.
   std::optional<PolledMarks> marks;
+  std::optional<PolledMarks> default_marks;  ///< For a poller of another file.
   bool is_partitioned = false;
   /// True if a pattern in outbox.tables selected the table. An error on such a table does not stop
   /// the clean-up of the others.

@@ -10,11 +10,11 @@ namespace outrider {
 std::string kept_rows_remedy(const CleanupTable& table, bool verifiable) {
   std::string remedy;
   for (const TableReader& reader : table.readers) {
-    if (!reader.release.empty()) {
+    if (reader.has_other_file) {
       remedy += fmt::format(
-          "if {} has its own columns for the marks, let it clean up instead, and if it is retired, "
-          "run {}; ",
-          reader.name, reader.release);
+          "{} {}, or if it is retired, run \"outrider teardown\" with its file; ", reader.name,
+          reader.marks ? "may not have sent them: start it"
+                       : "marks rows in a column of its own: let it clean up instead");
     }
     if (reader.receipts || reader.slot.empty()) continue;
     remedy += fmt::format(

@@ -42,6 +42,7 @@ void DueMap::begin_round(Round round) {
   const bool reset = round.writes < round_.writes;
   const std::int64_t written = reset ? 1 + round.writes : round.writes - round_.writes;
   if (reset) unexplained_ = std::max<std::int64_t>(unexplained_, 0);
+  was_reset_ |= reset;
   // If the table grows without counted writes and the horizon stands still, an open transaction is
   // loading it. Its rows are not visible yet, so a scan for them would be wasted.
   const bool loading =
@@ -99,7 +100,7 @@ bool DueMap::survey_is_due() const {
   if (age_ms < round_.retention_ms) return false;
   if (age_ms >= kSurveyAnywayMs || uncounted_) return true;
   if (unexplained_ * kSurveyedPagesPerRow > round_.pages) return true;
-  return unexplained_ > 0 &&
+  return (unexplained_ > 0 || was_reset_) &&
          rounds_since_survey_ >= std::min(round_.pages / kSmallPages, kRoundsPerSurveyMax);
 }
 
@@ -288,6 +289,7 @@ void DueMap::found(const Step& step, const std::vector<Found>& ranges) {
   deleted_at_survey_ = deleted_by_others_;
   seen_pages_ = round_.pages;
   rounds_since_survey_ = unexplained_ = room_credit_ = 0;
+  was_reset_ = false;
   room_at_ = 0;
   begin_sweep();
 }

@@ -14,7 +14,6 @@
 #include "postgres/cleanup/removal_rule.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/peers/relay_tables.h"
 
 namespace outrider {
 namespace {
@@ -106,12 +105,13 @@ std::string FileReaders::columns_sql() const {
     if (i > 0 && !is_polling) continue;
     sql += ", " + polled_marks_sql(each.source.polling, is_polling && each.has_our_address, i);
   }
-  return sql;
+  return sql + ", " + polled_marks_sql({}, true, pipelines_.size());
 }
 
 void FileReaders::add_to(CleanupTable& table, const QueryResult& rows, std::size_t row) const {
   const std::vector<Column> columns = take_column_list(rows.text(row, "column_list"));
   table.marks = take_polled_marks(pipelines_.front().source.polling, rows, row, 0);
+  table.default_marks = take_polled_marks({}, rows, row, pipelines_.size());
   OutboxConfig unwanted = pipelines_.front().outbox;
   unwanted.filter = {other_types_, {}};
   table.selected =
@@ -170,8 +170,9 @@ void DatabaseReaders::add_poller(CleanupTable& table) const {
   }
   TableReader poller = polling_reader(owner->second.name);
   poller.name += " of another file";
-  poller.marks = std::exchange(table.readers.front().marks, std::nullopt);
-  poller.release = release_owner_sql("table", owner->first);
+  if (!owner->second.has_named_marks) poller.marks = table.default_marks;
+  table.readers.front().marks.reset();
+  poller.has_other_file = true;
   table.readers.push_back(std::move(poller));
 }
 

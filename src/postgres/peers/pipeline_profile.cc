@@ -114,6 +114,7 @@ std::optional<PipelineProfile> PipelineProfile::read(const JsonDom& json) {
   }
   for (const JsonDom& key : json["keys"].elements()) profile.keys.insert(word(key));
   profile.awaited_slot = json["awaited_slot"].text();
+  profile.has_named_marks = json["marks"].text() == "named";
   return profile;
 }
 
@@ -121,6 +122,7 @@ std::string PipelineProfile::encode() const {
   JsonWriter json;
   json.open_object().name("name").text(name).name("sink").text(sink);
   if (!awaited_slot.empty()) json.name("awaited_slot").text(awaited_slot);
+  if (has_named_marks) json.name("marks").text("named");
   selection.write(json.name("selection"));
   json.name("digests").open_object();
   for (std::size_t i = 0; i < kAspectNames.size(); ++i) {

@@ -38,6 +38,7 @@ struct PipelineProfile {
   std::set<std::uint32_t> keys = {};
   /// Only of a poller: its source.slot, whose existence ends its polling.
   std::string awaited_slot = {};
+  bool has_named_marks = false;  ///< Only of a poller: it does not mark rows in processed_at.
 
   /// `config` is as with_resolved_addresses() returns it.
   static PipelineProfile of(const PipelineConfig& config);

@@ -19,6 +19,7 @@ PipelineProfile polled_profile(const PipelineConfig& config) {
   profile.selection = {};
   profile.keys.clear();
   profile.awaited_slot = config.source.slot;
+  profile.has_named_marks = config.source.polling.is_named();
   return profile;
 }
 

@@ -82,12 +82,17 @@ def test_a_poller_that_a_reload_adds_counts_also_under_another_address(readers):
 
 
 def test_rows_stay_for_a_stopped_poller_of_another_file(readers):
-    r = readers({}).add("other", POLLS).init()
+    r = readers({})
+    r.sql("ALTER TABLE outbox DROP retry_after")  # As in the table that `init` creates.
+    r.add("other", POLLS).init()
     poller = r.relay_apart(r.others.pop("other")).start()
     wait_until(lambda: r.sql("SELECT FROM outrider.owners WHERE kind = 'table'"), 40, "its record")
     poller.stop()
     r.configure({}).start().fill()
     r.wait_kept_for('polling pipeline "other" of another file')
+    assert "start it" in r.kept()
+    teardown = ("teardown", "--yes", "-c", poller.config_path, "--dsn", r.cluster.dsn(r.dbname))
+    assert f"{ROWS} row(s) of public.outbox are unsent" in outrider(*teardown, code=None).stderr
     poller.start()
     assert sorted(map(int, r.sent_by("other", ROWS))) == list(range(1, ROWS + 1))
     r.wait_left()

@@ -1,7 +1,5 @@
 """`repair` does what its plan says for a table that has no time, and so no receipts."""
 
-import pytest
-
 from support.rigs.failovers import PATIENCE_S
 from support.rigs.installation import NO_RECEIPTS
 from support.rigs.neighbours import outrider

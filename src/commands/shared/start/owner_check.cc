@@ -31,14 +31,13 @@ Result<OwnerFindings> examine_polled_owners(SqlSession& session, const PipelineC
   return found;
 }
 
-Result<std::string> own_tables_sql(SqlSession& session, const PipelineConfig& pipeline) {
-  OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
-  OUTRIDER_TRY(const QueryResult rows, session.query(outbox_tables_sql(rule)));
+std::string own_tables_sql(const std::vector<QualifiedName>& tables,
+                           const PipelineConfig& pipeline) {
   const auto literal = [](const auto& table) { return quote_literal(quote_table_name(table)); };
   return fmt::format(
       "kind = 'table' AND name = ANY (ARRAY[{}]::text[]) "
       "AND coalesce(profile::json ->> 'name' = {}, true)",
-      join(take_outbox_tables(rows), ", ", literal), quote_literal(pipeline.name));
+      join(tables, ", ", literal), quote_literal(pipeline.name));
 }
 
 }  // namespace
@@ -82,7 +81,10 @@ Result<Disowning> plan_disowning(SqlSession& session, const PipelineConfig& pipe
   OUTRIDER_TRY(QueryResult rows,
                session.query("SELECT 1 WHERE " + owners_kept_sql(pipeline.source)));
   if (rows.rows.empty()) return Disowning();
-  OUTRIDER_TRY(std::string own, own_tables_sql(session, pipeline));
+  OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
+  OUTRIDER_TRY(rows, session.query(outbox_tables_sql(rule)));
+  const std::vector<QualifiedName> tables = take_outbox_tables(rows);
+  std::string own = own_tables_sql(tables, pipeline);
   if (pipeline.source.mode == SourceMode::wal) {
     own += " OR kind = 'slot' AND name = " + quote_literal(pipeline.source.slot);
   }
@@ -92,7 +94,7 @@ Result<Disowning> plan_disowning(SqlSession& session, const PipelineConfig& pipe
                    "AND NOT ({0})) AS others FROM outrider.owners",
                    own)));
   return Disowning{rows.is_true(0, "owns") ? "DELETE FROM outrider.owners WHERE " + own : "",
-                   rows.is_true(0, "others")};
+                   rows.is_true(0, "others"), tables};
 }
 
 }  // namespace outrider

@@ -33,6 +33,7 @@ struct Disowning {
   /// Removes the rows of the pipeline's slot and polled tables; empty if there are none.
   std::string sql = {};
   bool has_other_pollers = false;
+  std::vector<QualifiedName> tables = {};  ///< The pipeline's outbox tables.
 };
 
 Result<Disowning> plan_disowning(SqlSession& session, const PipelineConfig& pipeline);

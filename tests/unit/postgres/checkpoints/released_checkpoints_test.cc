@@ -49,7 +49,11 @@ TEST(ReleasedCheckpoints, AStreamGoesOnWithItsLastCheckOfTheCatalog) {
 TEST(ReleasedCheckpoints, AnOpenGapKeepsItsTableAndRows) {
   for (const auto& [release, stored] : released_checkpoints("streaming")) {
     SCOPED_TRACE(release);
-    const std::vector<Gap> gaps = CheckpointContents::of(stored).gaps;
+    std::vector<Gap> gaps = CheckpointContents::of(stored).gaps;
+    if (release == "0.4.0") {  // It kept the possible gap beside the certain one.
+      EXPECT_EQ(gaps.at(0).kind, Gap::Kind::possible);
+      gaps.erase(gaps.begin());
+    }
     ASSERT_EQ(gaps.size(), release >= "0.4.0" ? 1U : 0U);
     for (const Gap& gap : gaps) {
       EXPECT_EQ(gap.kind, Gap::Kind::missing);

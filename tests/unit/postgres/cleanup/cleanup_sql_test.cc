@@ -36,7 +36,8 @@ Values healthy() {
           {"is_young", "f"},        {"ends_at", "2026-01-01 00:00:00+00"},
           {"is_over", "t"},         {"through_root", "f"},
           {"has_receipts", "f"},    {"time_number", "6"},
-          {"column_list", ""},
+          {"column_list", ""},      {"has_owners", "f"},
+          {"has_processed1", "t"},
           {"relhastriggers", "f"},  {"deletes", "0"}};
 }
 

@@ -140,7 +140,7 @@ class CleanupRig {
          "has_processed0", "by_time",  "leaf",       "pages",   "leaf_oid",     "cutoff",
          "is_default",     "is_young", "ends_at",    "is_over", "through_root", "has_receipts",
          "table_oid",      "now_ms",   "file",       "writes",  "time_number",  "column_list",
-         "relhastriggers", "deletes"},
+         "relhastriggers", "deletes",  "has_owners", "has_processed1"},
         {{"0",          "f",
           "t",          "t",
           "app",        std::to_string(kTimestamptzOid),
@@ -153,7 +153,8 @@ class CleanupRig {
           "16390",      "1000000",
           "16400",      "0",
           "6",          "",
-          "f",          "0"}});
+          "f",          "0",
+          "f",          "t"}});
   }
 
   const bool polls_;
