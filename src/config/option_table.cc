@@ -436,7 +436,7 @@ const std::vector<Option> kOptions = {
      {.words = {"auto", "report", "send"}}},
     {PIPELINE_OPTION(delivery.order_by),
      "Column that sorts the rows which a recovery or `republish` sends from the table. Empty: an "
-     "identity or serial column with CACHE 1, or else the time.",
+     "identity or serial column with CACHE 1, or else the time, or else the transaction.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(delivery.on_slot_lost),
      "What to do if the slot is missing or does not fit its checkpoint, and its rows are not sent "

@@ -85,18 +85,12 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
     print_repair_line("to send",
                       "if the gap is older than the first receipt, also " + by_other_means);
   }
-  const std::string undated = join(plan.undated, ", ");
-  if (!undated.empty() && !asks_kafka) {
-    print_repair_line("but", "no row of " + undated +
-                                 ", where nothing tells which were missed; --apply prints a "
-                                 "command that sends them all");
+  if (!plan.undated.empty() && !asks_kafka) {
+    print_repair_line("but", fmt::format("no row of {}, where nothing tells which were missed; "
+                                         "--apply prints a command that sends them all",
+                                         join(plan.undated, ", ")));
   }
   print_repair_line("order", planned_order(plan.order));
-  if (!undated.empty() && asks_kafka) {
-    print_repair_line("but", "rows of " + undated +
-                                 " follow their primary key, unless the table has a serial column "
-                                 "or you set delivery.order_by");
-  }
   print_repair_line("repeats", planned_repeats(plan, asks_kafka));
   print_repair_line("beyond it", config.outbox.messages.prefixes.empty()
                                      ? "any rows of the gap that have left the outbox"

@@ -271,6 +271,8 @@ WHERE s.plugin = 'pgoutput'
     row_.known = values_[plan.relation.columns.size()].text;
     if (const std::optional<std::size_t> at = plan.order_column) {
       row_.facts.rank = rank_of(plan.relation.columns[*at], values_[*at].text);
+    } else {
+      row_.facts.rank = row_.facts.write_order;
     }
     if (const std::optional<std::size_t> at = plan.time_column) {
       row_.facts.time_ms = earliest_time_ms(plan.relation.columns[*at], values_[*at].text);

@@ -133,7 +133,7 @@ class DueMap {
   /// True while the statistics miss many rows that scans have found, as during a procedure that
   /// commits in a loop. Only a full scan then finds the rows in reused pages.
   bool uncounted_ = false;
-  bool was_reset_ = false;  ///< The statistics were reset since the last full scan.
+  bool was_reset_ = false;    ///< The statistics were reset since the last full scan.
   std::int64_t removed_ = 0;  ///< The number of rows that the clean-up itself has deleted.
   /// The number of rows deleted by other sessions, now and at the last full scan.
   std::int64_t deleted_by_others_ = 0;

@@ -35,6 +35,16 @@ const char* lowest_value(const Column& column) {
   }
 }
 
+/// The 64-bit id of the transaction that wrote the row, which is the same in every snapshot.
+std::string writer_sql(const PagedTable& table) {
+  return fmt::format(
+      "({next} - (({next} - {table}.xmin::text::bigint) & 4294967295))",
+      fmt::arg(
+          "next",
+          "(SELECT pg_catalog.pg_snapshot_xmax(pg_catalog.pg_current_snapshot())::text::bigint)"),
+      fmt::arg("table", quote_always(table.name.table)));
+}
+
 std::uint64_t rank_of_number(std::optional<std::int64_t> number) {
   return number ? static_cast<std::uint64_t>(*number) ^ (std::uint64_t{1} << 63U) : 0;
 }
@@ -80,7 +90,7 @@ bool RowOrder::is_by_time(const PagedTable& table) const {
 
 Result<std::string> RowOrder::sort_sql(const PagedTable& table) const {
   OUTRIDER_TRY(const std::optional<std::size_t> index, column_of(table));
-  if (!index) return std::string();
+  if (!index) return writer_sql(table);
   const Column& column = table.columns[*index];
   return fmt::format("coalesce({}.{}, {})", quote_always(table.name.table),
                      quote_always(column.name), lowest_value(column));

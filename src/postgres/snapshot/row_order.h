@@ -20,12 +20,13 @@ struct RowOrder {
 
   static RowOrder of(const PipelineConfig& pipeline);
 
-  /// Nothing if only the key is left. Errors: the named column is missing or cannot sort.
+  /// Nothing if the table has none. Errors: the named column is missing or cannot sort.
   Result<std::optional<std::size_t>> column_of(const PagedTable& table) const;
 
   bool is_by_time(const PagedTable& table) const;
 
-  /// The value for PagedTable::sort; empty if only the key is left.
+  /// The value for PagedTable::sort. Without a column it is the writing transaction, since a
+  /// random key would shuffle the events.
   Result<std::string> sort_sql(const PagedTable& table) const;
 };
 

@@ -136,11 +136,12 @@ class CleanupRig {
 
   Answer facts() const {
     return rows_answer(
-        {"number",         "recovery", "may_delete", "may_own", "owner",        "time_type",
-         "has_processed0", "by_time",  "leaf",       "pages",   "leaf_oid",     "cutoff",
-         "is_default",     "is_young", "ends_at",    "is_over", "through_root", "has_receipts",
-         "table_oid",      "now_ms",   "file",       "writes",  "time_number",  "column_list",
-         "relhastriggers", "deletes",  "has_owners", "has_processed1"},
+        {"number",    "recovery",       "may_delete",    "may_own",     "owner",
+         "time_type", "has_processed0", "by_time",       "leaf",        "pages",
+         "leaf_oid",  "cutoff",         "is_default",    "is_young",    "ends_at",
+         "is_over",   "through_root",   "has_receipts",  "table_oid",   "now_ms",
+         "file",      "writes",         "time_number",   "column_list", "relhastriggers",
+         "deletes",   "has_owners",     "has_processed1"},
         {{"0",          "f",
           "t",          "t",
           "app",        std::to_string(kTimestamptzOid),
