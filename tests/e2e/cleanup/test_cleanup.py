@@ -299,7 +299,8 @@ def test_old_partitions_go_as_a_whole(rig, method, plugin):
     r.relay.config["pipelines"][0]["cleanup"]["retention_ms"] = DAY_MS // 8
     r.relay.write_config()
     r.start()
-    wait_until(lambda: len(days(r)) == 5, 30, "two partitions to go")
+    # A drop waits only 100 ms for its lock, and the next round comes a minute later.
+    wait_until(lambda: len(days(r)) == 5, 150, "two partitions to go")
     assert days(r)[0] == "ago_5" and days(r)[-1] == "outbox_default"
     gone = [name for name in ("ago_3", "ago_4")
             if r.sql("SELECT to_regclass(%s)::text", (name,)) == [(None,)]]
