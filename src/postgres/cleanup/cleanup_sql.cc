@@ -178,7 +178,8 @@ std::string CleanupSql::facts() const {
       "LATERAL (SELECT CASE WHEN {by_time} THEN {from} END AS begins_at, CASE WHEN {by_time} THEN "
       "{to} END AS ends_at OFFSET 0) b ORDER BY c.number, c.oid, b.ends_at, l.relname",
       fmt::arg("now", epoch_ms_sql("pg_catalog.now()")),
-      fmt::arg("receipts", receipts_usable_sql()), fmt::arg("owners", polls_ ? "false" : owners_usable_sql()), fmt::arg("part", part_oid_sql()),
+      fmt::arg("receipts", receipts_usable_sql()),
+      fmt::arg("owners", polls_ ? "false" : owners_usable_sql()), fmt::arg("part", part_oid_sql()),
       fmt::arg("pages", page_count_sql("l.oid")), fmt::arg("cutoff", cutoff()),
       fmt::arg("tables", table_facts()), fmt::arg("tree", table_tree_sql("c.oid")),
       fmt::arg("by_time", by_time), fmt::arg("from", bound("FROM")), fmt::arg("to", bound("TO")));
