@@ -50,8 +50,8 @@ def test_an_unread_checkpoint_before_a_reconnect_hides_no_later_gap(rig):
     r.hold_restart_lsn()
     r.insert("1")
     r.wait_confirmed(PATIENCE_S)
-    own = stored_position(r)
     freeze_and_free_the_slot(r)
+    own = stored_position(r)  # An earlier one could be behind the slot.
     store_position(r, own | {"writer": "another"})
     r.relay.thaw()
     # A write of the first tenure may still arrive, and is no sign that the checkpoint was read.
