@@ -206,4 +206,7 @@ def test_a_gap_that_was_opened_under_report_waits_for_a_person(bare):
 
 
 def test_so_does_one_of_the_last_release(bare, release):
-    assert_gap_waits_for_a_person(skip_rows(bare(program=release), release))
+    r = skip_rows(bare(program=release), release)
+    r.stop()
+    # Only a slot that is lost after the upgrade heals by itself.
+    assert_gap_waits_for_a_person(r.start(timeout_s=PATIENCE_S).wait_verified())
