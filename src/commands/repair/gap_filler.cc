@@ -130,6 +130,7 @@ Result<std::vector<CandidateTable>> GapFiller::list_tables() {
 
 Result<std::vector<std::string>> GapFiller::list_undated() {
   std::vector<std::string> names;
+  if (asks_kafka()) return names;
   OUTRIDER_TRY(const std::vector<CandidateTable> tables, list_tables());
   for (const CandidateTable& table : tables) {
     if (!table.definition) names.push_back(quote_table_name(table.name));

@@ -50,7 +50,7 @@ class GapFiller {
   };
   /// Sends the rest, late, beside the relay that holds the slot.
   Result<Outcome> run(SlotHolder& holder);
-  /// The tables that lack a time or a key, so that only Kafka can tell which rows were missed.
+  /// The tables without a time or a key, whose missed rows nothing tells. Empty with Kafka.
   Result<std::vector<std::string>> list_undated();
 
  private:

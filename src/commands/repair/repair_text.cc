@@ -85,7 +85,7 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
     print_repair_line("to send",
                       "if the gap is older than the first receipt, also " + by_other_means);
   }
-  if (!plan.undated.empty() && !asks_kafka) {
+  if (!plan.undated.empty()) {
     print_repair_line("but", fmt::format("no row of {}, where nothing tells which were missed; "
                                          "--apply prints a command that sends them all",
                                          join(plan.undated, ", ")));
