@@ -109,7 +109,8 @@ def test_a_view_whose_suffix_the_server_had_cut_is_found_and_uninstalled(team):
     (view,) = names_ending(t, "_dead_letters")
     t.sql(f"DROP VIEW {view}; CREATE VIEW {CYRILLIC}_dead_letters AS TABLE {CYRILLIC}")
     run_script(t, "outbox_table", table=CYRILLIC, polling="on")
-    assert [did for did in t.complete() if "role" not in did and "outrider" not in did] == []
+    schema, relay_tables = (did for did in t.complete() if "role" not in did)
+    assert schema == "schema outrider" and relay_tables.endswith("outrider.owners")
     assert names_ending(t, "_dead_letters") == []
     run_script(t, "uninstall", table=CYRILLIC, drop_table="on", role=t.role)
     assert t.sql(RELATIONS) == []
