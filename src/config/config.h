@@ -67,6 +67,7 @@ struct SourceConfig {
   bool failover_slot = false;
   bool names_failover_slot = false;  ///< No option: whether that one is written.
   SnapshotMode snapshot = SnapshotMode::never;
+  bool names_snapshot = false;  ///< No option: whether that one is written.
   /// Set by `outrider change-over`: the SQL condition of the waiting rows, by quoted table name.
   /// The snapshot then has only those rows, in polling's order.
   std::map<std::string, std::string> left_by_polling;
@@ -111,7 +112,9 @@ struct ColumnMapping {
   std::string timestamp = {};
   std::string partition = {};
   std::string trace_context = {};
-  std::string headers = {};  ///< A JSON object, each member a header.
+  /// A JSON object, each member a header. Unless the option is written, that of init's own table.
+  std::string headers = {};
+  bool names_headers = false;  ///< No option: whether that one is written.
 };
 
 /// Also a member of the envelope.
@@ -126,6 +129,7 @@ struct HeaderColumn {
 struct MessageConfig {
   std::vector<std::string> prefixes;  ///< Empty: none, and the server is not asked for any.
   bool non_transactional = false;     ///< Those are events too, whatever becomes of a transaction.
+  bool names_prefixes = false;        ///< No option: whether `prefixes` is written.
 };
 
 enum class MissingColumn : std::uint8_t { refuse, ignore };
@@ -171,6 +175,7 @@ struct OutboxConfig {
   EmptyPayload empty_payload = EmptyPayload::send;
   RecordKey key = RecordKey::aggregate_id;
   PayloadEncoding payload_encoding = PayloadEncoding::none;
+  bool names_payload_encoding = false;  ///< No option: whether that one is written.
   bool position_headers = false;
   bool source_headers = false;
   bool baggage = false;  ///< W3C baggage is passed on wherever the trace context is.
@@ -343,7 +348,7 @@ struct HttpConfig {
 };
 
 struct ControlConfig {
-  std::string socket;  ///< Absolute path of the Unix socket for commands; empty: none.
+  std::string socket = "auto";  ///< Or the absolute path of the socket for commands; empty: none.
 };
 
 struct SpansConfig {
