@@ -41,7 +41,7 @@ struct MarkConfig {
   std::vector<std::string> waiting_values;
   std::string sent_value;
   std::string sent_time_column;  ///< Is written together with a flag in sent_column.
-  bool zero_waits = false;       ///< Also in a nullable integer that has no default.
+  bool zero_waits = true;        ///< Also in a nullable integer that has no default.
 };
 
 struct PollingConfig : MarkConfig {
@@ -49,7 +49,7 @@ struct PollingConfig : MarkConfig {
   OnPublished on_success = OnPublished::mark;
   std::string order_by = "number";  ///< Column with the order of insertion.
   std::string due_column;           ///< A row waits until this time; empty: none does.
-  std::string due_zone;             ///< Of a due_column that has no zone; empty: UTC.
+  std::string due_zone;             ///< Required for a due_column that has no zone.
   std::string channel = "outrider";  ///< A NOTIFY on it wakes the relay.
   std::int64_t batch_rows_max = 0;   ///< 0: auto.
   std::int64_t batch_bytes_max = 1024 * 1024;
@@ -176,6 +176,7 @@ struct OutboxConfig {
   RecordKey key = RecordKey::aggregate_id;
   PayloadEncoding payload_encoding = PayloadEncoding::none;
   bool names_payload_encoding = false;  ///< No option: whether that one is written.
+  bool timestamp_is_utc = false;  ///< Required for a columns.timestamp that has no zone.
   bool position_headers = false;
   bool source_headers = false;
   bool baggage = false;  ///< W3C baggage is passed on wherever the trace context is.
@@ -267,7 +268,7 @@ struct DeliveryConfig {
   OnSlotLost on_slot_lost = OnSlotLost::automatic;
   OnMissedRows on_missed_rows = OnMissedRows::automatic;
   std::string order_by;  ///< Sorts the rows that are sent from a table; empty: it is recognised.
-  OnExpired on_expired = OnExpired::warn;  ///< An event older than its topic's retention.
+  OnExpired on_expired = OnExpired::stamp_now;  ///< An event near its topic's retention.
   OnLargeTransaction on_large_transaction = OnLargeTransaction::split;
   std::int64_t transaction_records_max = 100'000;
   std::int64_t transaction_bytes_max = 64 * 1024 * 1024;

@@ -197,9 +197,6 @@ class Validator {
       problem(at + "sent_time_column",
               "needs a flag as sent_column; name a time that has no flag as sent_column alone");
     }
-    if (marks.zero_waits && !marks.status_column.empty()) {
-      problem(at + "zero_waits", "has no effect with status_column: put 0 in waiting_values");
-    }
   }
 
   // PostgreSQL reads a bare offset as POSIX does, where +07 lies west of Greenwich.

@@ -15,7 +15,7 @@ namespace outrider {
 struct TopicConfig {
   bool create = false;
   std::int64_t partitions = 6;
-  std::int64_t replication_factor = -1;  ///< -1 uses the broker's default replication factor.
+  std::int64_t replication_factor = -1;  ///< -1 leaves the choice to TopicCreation.
   std::map<std::string, std::string> config;
 };
 
