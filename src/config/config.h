@@ -233,11 +233,11 @@ struct SchemaRegistryConfig {
 enum class OnPoison : std::uint8_t { dead_letter, park_key, stop };
 enum class OnTopicError : std::uint8_t { wait, stop, dead_letter };
 enum class OnExpired : std::uint8_t { warn, stamp_now, stop };
-/// automatic: only with park_key, where a retry keeps the order.
+/// automatic: only the letters that park a key, whose retry keeps the order.
 enum class AutomaticRetry : std::uint8_t { automatic, on, off };
 
 struct DeadLetterConfig {
-  OnPoison on_poison = OnPoison::dead_letter;
+  OnPoison on_poison = OnPoison::park_key;  ///< Unless written, dead_letter beside `topic`.
   OnTopicError on_topic_error = OnTopicError::wait;
   SecretText dsn;     ///< Where the table is; empty: source.dsn.
   std::string topic;  ///< Not empty: dead letters go to this topic and no table is used.

@@ -382,8 +382,11 @@ class Validator {
                 "needs the stream");
   }
 
-  void dead_letters(const PipelineConfig& config) {
-    const DeadLetterConfig& letters = config.dead_letters;
+  void dead_letters(PipelineConfig& config) {
+    DeadLetterConfig& letters = config.dead_letters;
+    if (!letters.topic.empty() && !is_written(at_ + ".dead_letters.on_poison")) {
+      letters.on_poison = OnPoison::dead_letter;
+    }
     if (capabilities_of(config.sink()).position_topic) {
       kafka_topics(config);
     }
