@@ -9,6 +9,7 @@
 #include "commands/verify/external_sort.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/client/xid_sql.h"
 #include "postgres/snapshot/row_identity.h"
 #include "postgres/snapshot/table_parts.h"
 
@@ -135,8 +136,8 @@ class PartScan {
                      fmt::arg("select_bounds", part_bounds_sql(part)), fmt::arg("files", files),
                      fmt::arg("pages", page_count_sql("m")), fmt::arg("members", each))));
     in_part_ = fmt::format("tableoid IN ({}) AND ({})", members_, rows.text(0, "bounds"));
-    recent_ = fmt::format("pg_catalog.age(xmin) BETWEEN 0 AND pg_catalog.age({}::pg_catalog.xid)",
-                          quote_literal(rows.text(0, "horizon")));
+    recent_ =
+        written_since_sql("xmin", quote_literal(rows.text(0, "horizon")) + "::pg_catalog.xid");
     rewritten_ = fmt::format("{} <> {}", files, quote_literal(rows.text(0, "files")));
     const std::int64_t pages = rows.number(0, "pages").value_or(0);
     range_pages_ = range_pages_for(pages, kSurveyRangesMax);

@@ -11,6 +11,7 @@
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/catalog/suspect_facts.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/client/xid_sql.h"
 #include "postgres/preflight/outbox_tables.h"
 
 namespace outrider {
@@ -61,7 +62,7 @@ SELECT count(*) - 1 || ' (' || left(md5(string_agg(m.oid::text, ',' ORDER BY m.o
        WHEN 'a' || i.xmin = ANY ({known}) OR 't' || m.oid = ANY ({known}) THEN NULL
        ELSE 'l' || i.xmin || ',m' || m.oid END), ',')
      FROM pg_inherits i WHERE i.inhrelid = m.oid AND m.oid <> c.oid AND NOT i.inhdetachpending
-       AND age(i.xmin) BETWEEN 0 AND age({oldest})
+       AND {is_recent}
        AND NOT EXISTS (SELECT FROM pg_attribute a, pg_attribute s WHERE a.attrelid = m.oid
          AND a.attinhcount > 0 AND s.attrelid = m.oid AND s.attnum = -1 AND a.cmin = s.cmin
          AND a.xmin = s.xmin AND i.xmin = s.xmin AND ({wal2json} OR relispartition OR mr IS NULL))
@@ -279,13 +280,14 @@ std::string catalog_statement(const CatalogQuestion& question) {
   const char* schemas = since_15 ? "pg_publication_namespace"
                                  : "(SELECT oid, xmin, xmax, oid AS pnpubid, oid AS pnnspid FROM "
                                    "pg_publication WHERE false)";
+  const std::string oldest = last ? fmt::format("'{}'::xid", last->xid)
+                                  : "coalesce(slot.catalog_xmin, xid(w.oldest_xid))";
   const std::string members = fmt::format(
       kMembers, arg("child_filter", since_15 ? "mr.prqual" : "NULL"), arg("schemas", schemas),
       arg("toast_by", tied_by("pg_class", "m.reltoastrelid")),
       arg("member_by", tied_by("pg_type", "m.reltype")), arg("wal2json", question.wal2json),
       arg("known", known), arg("tree", tree), arg("comment", quote_literal(kAttachedEmptyComment)),
-      arg("oldest", last ? fmt::format("'{}'::xid", last->xid)
-                         : "coalesce(slot.catalog_xmin, xid(w.oldest_xid))"));
+      arg("is_recent", written_since_sql("i.xmin", oldest)));
   const std::string from =
       question.flushed.is_valid() ? std::to_string(question.flushed.to_wire()) : "";
   const std::string history =

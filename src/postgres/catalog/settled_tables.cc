@@ -4,6 +4,7 @@
 
 #include "postgres/catalog/catalog_facts.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/client/xid_sql.h"
 
 namespace outrider {
 
@@ -31,7 +32,8 @@ WHERE (getdatabaseencoding() = 'UTF8' OR concat(nspname, relname, columns) !~ '[
       SELECT n.xmin
       UNION ALL SELECT xmin FROM pg_type WHERE oid = c.reltype
       UNION ALL SELECT xmin FROM pg_attribute WHERE attrelid = c.oid) written
-    WHERE s.slot_name = {slot} AND age(written.xmin) BETWEEN 0 AND age(s.catalog_xmin)))",
+    WHERE s.slot_name = {slot} AND {in_backlog}))",
+      fmt::arg("in_backlog", written_since_sql("written.xmin", "s.catalog_xmin")),
       fmt::arg("limit", kLeftOutTablesMax), fmt::arg("slot", quote_literal(slot)));
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/client/xid_sql.h"
 
 namespace outrider {
 namespace {
@@ -78,7 +79,7 @@ JOIN pg_attribute birth ON birth.attrelid = c.oid AND birth.attnum = -1
 JOIN pg_replication_slots s ON s.slot_name = {slot}
 WHERE n.nspname = {schema} AND c.relname = {table}
   AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid)
-  AND (SELECT bool_and(age(x.xmin) NOT BETWEEN 0 AND age(s.catalog_xmin)
+  AND (SELECT bool_and(NOT {in_backlog}
                        OR x.xmin = birth.xmin AND age(x.xmin) > age('{xid}'::xid))
        FROM (SELECT xmin FROM pg_type WHERE oid = c.reltype
              UNION ALL SELECT xmin FROM pg_attribute WHERE attrelid = c.oid) x))";
@@ -100,7 +101,7 @@ SELECT n.nspname, c.relname, NOT EXISTS (
     JOIN pg_attribute birth ON birth.attrelid = a.attrelid AND birth.attnum = -1
     JOIN pg_replication_slots s ON s.slot_name = {slot}
     WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-      AND (a.xmin = birth.xmin OR age(a.xmin) NOT BETWEEN 0 AND age(s.catalog_xmin))
+      AND (a.xmin = birth.xmin OR NOT {in_backlog})
   ) AS may_be_detached
 FROM lineage
 JOIN pg_class c ON c.oid = relid
@@ -112,7 +113,7 @@ JOIN pg_type ty ON ty.oid = c.reltype
 JOIN pg_attribute birth ON birth.attrelid = c.oid AND birth.attnum = -1
 JOIN pg_replication_slots s ON s.slot_name = {slot}
 WHERE c.oid = {oid} AND c.relkind = 'p' AND ty.xmin <> birth.xmin
-  AND age(ty.xmin) BETWEEN 0 AND age(s.catalog_xmin))";
+  AND {in_backlog})";
 
 // A table that is new since the checkpoint is asked about too. Otherwise a series of sign-ups would
 // use up the repeats of a check, and leave its last table in doubt.
@@ -148,12 +149,14 @@ std::string suspect_facts_sql(const CatalogQuestion& question) {
 std::string stood_alone_sql(const QualifiedName& table, std::uint32_t xid,
                             const std::string& slot) {
   return fmt::format(kStoodAlone, fmt::arg("slot", quote_literal(slot)),
+                     fmt::arg("in_backlog", written_since_sql("x.xmin", "s.catalog_xmin")),
                      fmt::arg("schema", quote_literal(table.schema)),
                      fmt::arg("table", quote_literal(table.table)), fmt::arg("xid", xid));
 }
 
 std::string lineage_sql(const QualifiedName& table, const std::string& slot) {
   return fmt::format(kLineage, fmt::arg("slot", quote_literal(slot)),
+                     fmt::arg("in_backlog", written_since_sql("a.xmin", "s.catalog_xmin")),
                      fmt::arg("schema", quote_literal(table.schema)),
                      fmt::arg("table", quote_literal(table.table)));
 }
@@ -168,7 +171,8 @@ Lineage take_lineage(const QueryResult& rows) {
 }
 
 std::string renamed_root_sql(std::uint32_t oid, const std::string& slot) {
-  return fmt::format(kRenamedRoot, fmt::arg("oid", oid), fmt::arg("slot", quote_literal(slot)));
+  return fmt::format(kRenamedRoot, fmt::arg("oid", oid), fmt::arg("slot", quote_literal(slot)),
+                     fmt::arg("in_backlog", written_since_sql("ty.xmin", "s.catalog_xmin")));
 }
 
 }  // namespace outrider

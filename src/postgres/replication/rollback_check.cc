@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/client/xid_sql.h"
 #include "postgres/preflight/outbox_tables.h"
 
 namespace outrider {
@@ -39,8 +40,12 @@ constexpr const char* kOutboxChangedSql = R"(EXISTS (SELECT FROM (
       || ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = m)
       || ARRAY(SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace))
     FROM ({tables}) o, {class_of_table} c, unnest({tree}) m) ddl
-  WHERE age(writer) BETWEEN 0 AND
-    (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = {slot})))";
+  WHERE {in_backlog}))";
+
+std::string catalog_xmin_sql(const std::string& slot) {
+  return fmt::format("(SELECT catalog_xmin FROM pg_replication_slots WHERE slot_name = {})",
+                     quote_literal(slot));
+}
 
 }  // namespace
 
@@ -49,7 +54,8 @@ RollbackCheck::RollbackCheck(const SourceConfig& source, const TableRule& rule, 
           kOutboxChangedSql, fmt::arg("publication", quote_literal(source.publication)),
           fmt::arg("tables", outbox_tables_sql(rule)),
           fmt::arg("class_of_table", kClassOfOutboxTableSql),
-          fmt::arg("tree", table_tree_sql("c.oid")), fmt::arg("slot", quote_literal(source.slot)))),
+          fmt::arg("tree", table_tree_sql("c.oid")),
+          fmt::arg("in_backlog", written_since_sql("writer", catalog_xmin_sql(source.slot))))),
       start_lsn_(start_lsn) {}
 
 std::optional<std::string> RollbackCheck::sql(

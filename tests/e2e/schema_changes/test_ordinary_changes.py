@@ -297,6 +297,35 @@ def test_no_statement_is_offered_for_the_rows_of_an_attached_table(outbox, trigg
     assert "age(xmin)" not in r.relay.log_text()
 
 
+# The built-in age(), except that a look which has called it waits for an advisory lock.
+PAUSING_AGE = """
+ALTER FUNCTION pg_catalog.age(xid) RENAME TO built_in_age;
+CREATE FUNCTION pg_catalog.age(xid) RETURNS int STABLE STRICT LANGUAGE plpgsql AS $$
+DECLARE
+  answer int := pg_catalog.built_in_age($1);
+BEGIN
+  IF current_query() ~ 'SELECT w.lsn' THEN PERFORM pg_advisory_xact_lock_shared(1); END IF;
+  RETURN answer;
+END $$"""
+PAUSED = """SELECT FROM pg_locks JOIN pg_database d ON d.oid = database
+WHERE datname = current_database() AND locktype = 'advisory' AND objid = 1 AND NOT granted"""
+
+
+def test_a_table_that_is_attached_just_after_a_look_first_calls_age_is_noticed(outbox):
+    """age() counts from its first call, which the planner can make before the snapshot is taken."""
+    r = outbox(PARTITIONED, trigger=False, plugin="pgoutput")
+    r.sql("CREATE TABLE loaded (LIKE outbox INCLUDING ALL); INSERT INTO loaded (part) VALUES (1)")
+    r.sql(PAUSING_AGE)
+    checked(r.start())
+    r.sql("SELECT pg_advisory_lock(1)")
+    wait_until(lambda: r.sql(PAUSED), 30, "a look that has called age()", 0.005)
+    r.sql("SELECT pg_current_xact_id()")  # From here on, transactions have a negative age.
+    r.sql("ALTER TABLE outbox ATTACH PARTITION loaded FOR VALUES IN (1)")
+    r.sql("SELECT pg_advisory_unlock(1)")
+    r.relay.wait_for_log("partitions of outbox table")
+    r.relay.wait_for_log(GAP_POSSIBLE, 3)
+
+
 @pytest.mark.parametrize(
     "removal", [f"DROP TABLE outbox; {PLAIN}", "TRUNCATE outbox"], ids=["drop", "truncate"]
 )
