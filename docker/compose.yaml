@@ -1,6 +1,6 @@
 # PostgreSQL, Kafka, the relay, Prometheus and Grafana on one machine, to try them together:
 #
-#   RELAY_PASSWORD=… POSTGRES_PASSWORD=… docker compose -f docker/compose.yaml up --build
+#   RELAY_PASSWORD=… POSTGRES_PASSWORD=… HTTP_TOKEN=… docker compose -f docker/compose.yaml up --build
 #
 # Then Grafana on http://127.0.0.1:3000, Prometheus on 9090, the relay on 9640, PostgreSQL on 5432;
 # all on loopback. Not for production: one broker, no TLS, and Grafana asks nobody for a password.
@@ -79,6 +79,8 @@ services:
     # Compose can give a read-only service a secret from a file only, not from a variable.
     environment:
       RELAY_PASSWORD: ${RELAY_PASSWORD:?choose a password of the relay}
+      # The relay listens on all addresses of its container, so its status page needs a token.
+      OUTRIDER_HTTP__TOKEN: ${HTTP_TOKEN:?choose a token for the status page}
     ports: ["127.0.0.1:9640:9640"]
     # Longer than limits.shutdown_timeout_ms.
     stop_grace_period: 60s
@@ -99,6 +101,7 @@ services:
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yml:ro
       - ../monitoring/prometheus/outrider-alerts.yaml:/etc/prometheus/outrider-alerts.yaml:ro
+    secrets: [http_token]
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:
@@ -112,6 +115,9 @@ services:
       - ./grafana-dashboards.yaml:/etc/grafana/provisioning/dashboards/outrider.yaml:ro
       - ../monitoring/grafana/outrider.json:/var/lib/grafana/dashboards/outrider.json:ro
     ports: ["127.0.0.1:3000:3000"]
+
+secrets:
+  http_token: {environment: HTTP_TOKEN}
 
 volumes:
   postgres:

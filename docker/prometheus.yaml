@@ -6,5 +6,7 @@ rule_files:
   - /etc/prometheus/outrider-alerts.yaml
 scrape_configs:
   - job_name: outrider
+    authorization:
+      credentials_file: /run/secrets/http_token
     static_configs:
       - targets: ["relay:9640"]

@@ -30,7 +30,8 @@ const std::vector<Option> kOptions = {
     {PROCESS_OPTION(http.token),
      "Bearer token that requests for the status, metrics and recent events must carry. /livez, "
      "/readyz and the empty status page stay open. Write it as `${env:NAME}` or `${file:/path}`; "
-     "it is read again at each request. Empty: no token is needed.",
+     "it is read again at each request. Empty: the metrics are open, and the rest is served only "
+     "by a listener on loopback.",
      {.may_be_empty = true, .hidden = true}},
     {PROCESS_OPTION(http.admin_token),
      "Bearer token with which the status page also shows keys and payloads, retries and discards "

@@ -44,7 +44,7 @@ http:
   address: 0.0.0.0
   port: 9640
   # The Secret with the token that the status and metrics then require, as {name: …, key: …}.
-  # The ServiceMonitor sends it.
+  # The ServiceMonitor sends it. Without a token, the pods serve only the probes and the metrics.
   tokenSecret: {}
   # Likewise, a second token with which the status page shows payloads and runs commands.
   adminTokenSecret: {}

@@ -62,13 +62,6 @@ bool is_from_another_origin(const HttpRequest& request) {
   return !origin.empty() && !names("host") && !names("x-forwarded-host");
 }
 
-/// Whether "host" or "host:port" means this machine whatever DNS says.
-bool is_loopback_host(std::string_view host) {
-  const std::string name = to_lower(host.substr(0, host.find(':')));
-  const bool numeric = name.find_first_not_of("0123456789.") == std::string::npos;
-  return name == "localhost" || (numeric && name.starts_with("127.")) || host.starts_with("[::1]");
-}
-
 std::string readable_row(const JsonDom& row) {
   JsonWriter json;
   json.open_object().name("row").open_object();
@@ -115,12 +108,6 @@ HttpAnswer HttpCommands::post(const HttpRequest& http, bool admin) {
   if (is_from_another_origin(http)) {
     return refuse(http, "the request comes from a page of another origin",
                   "use the relay's own page; a proxy must pass on Host or set X-Forwarded-Host");
-  }
-  // A site that points its own name at 127.0.0.1 is of the same origin, but has no token.
-  if (!admin && config_.token.empty() && is_loopback_host(config_.listen) &&
-      !is_loopback_host(http.header("host"))) {
-    return refuse(http, "without a token, a relay on loopback takes commands only as localhost",
-                  "open it as localhost or 127.0.0.1, or set http.token");
   }
   std::string body = http.body;
   Result<ControlRequest> request = parse_control_request(body);

@@ -30,8 +30,17 @@ HttpResponse json_response(const Result<std::string>& json) {
               : HttpResponse{400, kText, json.error().message + "\n"};
 }
 
-bool is_open_path(std::string_view path) {
-  return path == "/" || path == "/livez" || path == "/readyz" || path == "/readyz/any";
+bool is_probe_path(std::string_view path) {
+  return path == "/livez" || path == "/readyz" || path == "/readyz/any";
+}
+
+bool is_open_path(std::string_view path) { return path == "/" || is_probe_path(path); }
+
+/// Whether "host" or "host:port" means this machine whatever DNS says.
+bool is_loopback_host(std::string_view host) {
+  const std::string name = to_lower(host.substr(0, host.find(':')));
+  const bool numeric = name.find_first_not_of("0123456789.") == std::string::npos;
+  return name == "localhost" || (numeric && name.starts_with("127.")) || host.starts_with("[::1]");
 }
 
 Result<std::string> read_token(const SecretText& secret, const std::string& option) {
@@ -74,7 +83,7 @@ std::optional<HttpResponse> refusal_of(const HttpRequest& request,
     return HttpResponse{.status = 503,
                         .body = "the token of http.token cannot be read; the log says why\n"};
   }
-  if (token->empty() || bearer_matches(request.authorization, *token)) {
+  if (bearer_matches(request.authorization, *token)) {
     return std::nullopt;
   }
   // After status 401 a browser may forget the password that it has for a proxy.
@@ -84,6 +93,25 @@ std::optional<HttpResponse> refusal_of(const HttpRequest& request,
   return HttpResponse{.status = 401,
                       .body = "a bearer token is needed (http.token)\n",
                       .headers = {{"WWW-Authenticate", "Bearer realm=\"outrider\""}}};
+}
+
+std::optional<HttpResponse> refusal_without_token(const HttpRequest& request, bool on_loopback) {
+  if (is_probe_path(request.path) || request.path == "/metrics") return std::nullopt;
+  if (!on_loopback) {
+    return HttpResponse{.status = 403,
+                        .body =
+                            "this relay listens beyond loopback, so without a token it serves only "
+                            "/livez, /readyz and /metrics; set http.token and restart it, or run "
+                            "\"outrider status\" on its host\n"};
+  }
+  // A site that points its own name at 127.0.0.1 is of the same origin for a browser, which always
+  // sends that name.
+  const std::string host = request.header("host");
+  if (host.empty() || is_loopback_host(host)) return std::nullopt;
+  return HttpResponse{.status = 403,
+                      .body =
+                          "without a token, this relay serves its status only under a loopback "
+                          "name; open it as localhost or 127.0.0.1, or set http.token\n"};
 }
 
 HttpResponse status_page_response() {
@@ -224,7 +252,9 @@ bool HttpRoutes::is_admin(const HttpRequest& request) {
 }
 
 std::optional<HttpResponse> HttpRoutes::guard(const HttpRequest& request) {
-  if (config_.token.empty() || is_open_path(request.path) || is_admin(request)) return std::nullopt;
+  const bool has_some_token = !config_.token.empty() || !config_.admin_token.empty();
+  if ((has_some_token && is_open_path(request.path)) || is_admin(request)) return std::nullopt;
+  if (config_.token.empty()) return refusal_without_token(request, http_.is_on_loopback());
   return refusal_of(request, logged(http_token(config_), "http.token"));
 }
 

@@ -1,8 +1,9 @@
 // HttpRoutes: what the relay answers over HTTP, by path.
 //
-// /livez, /readyz and /readyz/any are for probes and open to all who reach the port; so is the
-// status page at /, which holds no figure. All other paths ask for http.token, or the admin token,
-// where http.token is set. Only /command changes anything. Owns what /livez remembers of each
+// /livez, /readyz and /readyz/any are for probes and open to all who reach the port. Where a token
+// is set, so is the status page at /, which holds no figure and asks for that token. The other
+// paths need http.token or the admin token. Without http.token, /metrics is open, and the rest is
+// served only on loopback. Only /command changes anything. Owns what /livez remembers of each
 // pipeline. Endpoint, registry, log, pipelines and targets outlive it. Thread: loop.
 #pragma once
 
@@ -34,9 +35,12 @@ Result<std::string> http_token(const HttpConfig& config);
 /// same, which would give readers the admin's rights.
 Result<std::string> http_admin_token(const HttpConfig& config);
 
-/// The answer to someone who may not ask for that; nothing: go on.
+/// The answer to someone who may not ask for that while http.token is set; nothing: go on.
 std::optional<HttpResponse> refusal_of(const HttpRequest& request,
                                        const Result<std::string>& token);
+
+/// The same while http.token is not set. `on_loopback` is said of the listener.
+std::optional<HttpResponse> refusal_without_token(const HttpRequest& request, bool on_loopback);
 
 /// The status page with the headers that keep it to itself.
 HttpResponse status_page_response();

@@ -118,6 +118,7 @@ struct HttpEndpoint::Server {
   Now now{};
   std::optional<MonoTime> library_deadline;
   bool closed_one = false;  ///< During this run.
+  bool is_on_loopback = false;
 
   static MHD_Result on_request(void* self, MHD_Connection* connection, const char* url,
                                const char* method, const char* version, const char* upload_data,
@@ -247,6 +248,7 @@ Result<std::unique_ptr<HttpEndpoint>> HttpEndpoint::create(EventLoop& loop,
                                                            const std::string& listen) {
   OUTRIDER_TRY(const int socket, open_listen_socket(listen));
   auto server = std::make_unique<Server>();
+  server->is_on_loopback = is_bound_to_loopback(socket);
   // From here the descriptor is the library's, also when the start fails.
   server->daemon.reset(MHD_start_daemon(
       MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr, &Server::on_request,
@@ -308,6 +310,8 @@ std::optional<MonoTime> HttpEndpoint::deadline() const {
   }
   return due;
 }
+
+bool HttpEndpoint::is_on_loopback() const { return server_->is_on_loopback; }
 
 std::uint16_t HttpEndpoint::port() const {
   return MHD_get_daemon_info(server_->daemon.get(), MHD_DAEMON_INFO_BIND_PORT)->port;

@@ -91,6 +91,8 @@ class HttpEndpoint {
 
   /// The port that is bound.
   std::uint16_t port() const;
+  /// Whether only this machine can connect.
+  bool is_on_loopback() const;
 
  private:
   struct Server;

@@ -1,6 +1,7 @@
 #include "service/observe/listen_socket.h"
 
 #include <netdb.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -103,6 +104,17 @@ Result<int> open_listen_socket(const std::string& listen) {
   return fail(ErrorKind::configuration,
               "cannot listen on \"" + listen + "\": " + std::strerror(first_error),
               hint_for(first_error));
+}
+
+bool is_bound_to_loopback(int socket) {
+  sockaddr_storage bound{};
+  socklen_t size = sizeof(bound);
+  if (getsockname(socket, reinterpret_cast<sockaddr*>(&bound), &size) != 0) return false;
+  if (bound.ss_family == AF_INET6) {
+    return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6*>(&bound)->sin6_addr);
+  }
+  const in_addr_t address = ntohl(reinterpret_cast<const sockaddr_in*>(&bound)->sin_addr.s_addr);
+  return address >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
 }
 
 }  // namespace outrider

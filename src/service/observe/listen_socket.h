@@ -21,4 +21,7 @@ Result<ListenAddress> parse_listen_address(const std::string& listen);
 /// The descriptor is listening and non-blocking; the caller closes it.
 Result<int> open_listen_socket(const std::string& listen);
 
+/// Whether the socket is bound to an address that only this machine can reach.
+bool is_bound_to_loopback(int socket);
+
 }  // namespace outrider

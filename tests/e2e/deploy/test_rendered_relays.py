@@ -110,7 +110,10 @@ def test_the_pod_of_kustomize_relays(shop):
 
 def test_the_services_of_compose_prepare_the_database_and_relay(shop):
     shop.postgres.query("DROP ROLE IF EXISTS outrider_relay")
-    model = rendered.compose(RELAY_PASSWORD=PASSWORD, POSTGRES_PASSWORD=shop.postgres.password)
+    token = "the-token-of-the-page"
+    model = rendered.compose(
+        RELAY_PASSWORD=PASSWORD, POSTGRES_PASSWORD=shop.postgres.password, HTTP_TOKEN=token
+    )
     services = model["services"]
     init, password, relay = (
         shop.container(rendered.service(services[name])) for name in ("init", "password", "relay")
@@ -124,6 +127,11 @@ def test_the_services_of_compose_prepare_the_database_and_relay(shop):
     )
     (port,) = services["relay"]["ports"]
     relay.start().wait_for(port["target"], "/readyz")
+    for path in ("/status", "/metrics"):
+        assert relay.probe(port["target"], path, token=token)
+        assert not relay.probe(port["target"], path)
+    (secret,) = services["prometheus"]["secrets"]
+    assert model["secrets"][secret["source"]]["environment"] == "HTTP_TOKEN"
     relay.run(*services["relay"]["healthcheck"]["test"][1:])
     assert init.hosts | password.hosts | relay.hosts == {"postgres", "kafka:9092"}
     relays_events(shop, relay)

@@ -105,7 +105,7 @@ def test_a_worse_compose_file_is_noticed(old, new):
 @pytest.mark.parametrize("source, refused", [("environment", True), ("file", False)])
 def test_a_read_only_service_takes_secrets_from_files_only(source, refused):
     compose = yaml.safe_load(deploy_files.read(deploy_files.COMPOSE))
-    compose["secrets"] = {"password": {source: "PASSWORD"}}
+    compose["secrets"]["password"] = {source: "PASSWORD"}
     compose["services"]["relay"]["secrets"] = ["password"]
     assert bool(deploy_files.compose_findings(yaml.safe_dump(compose))) == refused
 
@@ -119,6 +119,9 @@ def test_prometheus_of_compose_takes_its_configuration():
     parsed = yaml.safe_load(text)
     (target,) = parsed["scrape_configs"][0]["static_configs"][0]["targets"]
     assert target.split(":")[0] in compose["services"]
+    (secret,) = compose["services"]["prometheus"]["secrets"]
+    assert parsed["scrape_configs"][0]["authorization"] == {
+        "credentials_file": f"/run/secrets/{secret}"}
     (rules,) = parsed["rule_files"]
     assert any(volume.split(":")[1] == rules for volume in
                compose["services"]["prometheus"]["volumes"])

@@ -1,5 +1,6 @@
 """The page works through the manual's nginx, which alternates between the two relays."""
 
+import functools
 import re
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from support.cleanup import wait_until
 from support.paths import CHECKOUT
 from support.proxies.outages import wait_status
+from support.rigs.incident import READER
 from support.rigs.pair import ADMIN, PATIENCE_S
 from support.rigs.status_page import click, enter
 from support.servers.nginx import Nginx
@@ -37,6 +39,10 @@ def passwords(request, tmp_path):
 
 def test_a_dead_letter_is_retried_and_the_pipeline_paused(pair, browser, passwords):
     r = pair()
+    for relay in r.relays:
+        relay.config["http"]["token"] = READER
+        relay.write_config()
+        relay.get = functools.partial(relay.get, token=READER)
     r.first.start()
     r.make_letters(1)
     r.first.stop()
@@ -48,6 +54,9 @@ def test_a_dead_letter_is_retried_and_the_pipeline_paused(pair, browser, passwor
         browser.open(nginx.url.replace("//", "//operator:secret@") + "/outrider/livez")
         browser.wait_text("body", "ok")
         browser.open(nginx.url + "/outrider/")
+        browser.wait_text("#ask", "asks for a token")
+        enter(browser, "#token", READER)
+        browser.wait_text("#sign-in", "Sign in", PATIENCE_S)
         click(browser, "#sign-in")
         enter(browser, "#token", ADMIN)
         browser.wait_text(PAUSE, "Pause", PATIENCE_S)

@@ -67,7 +67,7 @@ function ask(whom) {
   byId("ask").hidden = !whom;
   byId("token-cancel").hidden = whom !== "admin";
   byId("ask-title").textContent = whom === "admin" ? "Sign in" : "This relay asks for a token";
-  byId("ask-option").textContent = whom === "admin" ? "http.admin_token" : "http.token";
+  byId("ask-option").textContent = (whom === "admin" ? "" : "http.token or ") + "http.admin_token";
   byId("token-send").textContent = whom === "admin" ? "Sign in" : "Show the status";
   if (whom) byId("token").focus(); else byId("token-said").textContent = "";
 }

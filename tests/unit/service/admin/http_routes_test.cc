@@ -26,9 +26,17 @@ HttpRequest request_of(const char* path, const char* authorization = "") {
   return HttpRequest{"GET", path, authorization};
 }
 
-TEST(HttpAccess, WithoutATokenEverythingIsOpen) {
-  for (const char* path : {"/", "/livez", "/readyz", "/status", "/metrics", "/none"}) {
-    EXPECT_FALSE(refusal_of(request_of(path), std::string())) << path;
+TEST(HttpAccess, WithoutATokenOnlyANameThatNoSiteCanHaveOpensTheStatus) {
+  const auto is_refused = [](const char* host) {
+    HttpRequest request = request_of("/status");
+    request.headers["host"] = host;
+    return refusal_without_token(request, true).has_value();
+  };
+  for (const char* host : {"localhost", "LOCALHOST:1", "127.0.0.1:9640", "127.1.2.3", "[::1]:1"}) {
+    EXPECT_FALSE(is_refused(host)) << host;
+  }
+  for (const char* host : {"a.test", "localhost.a.test", "127.0.0.1.a.test:1", "10.0.0.1"}) {
+    EXPECT_TRUE(is_refused(host)) << host;
   }
 }
 
@@ -107,7 +115,7 @@ class LivezTest : public ::testing::Test {
     address.sin_port = htons(http_->port());
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     EXPECT_EQ(connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof(address)), 0);
-    const std::string request = "GET " + path + " HTTP/1.1\r\nHost: a\r\n\r\n";
+    const std::string request = "GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n";
     EXPECT_GT(send(fd, request.data(), request.size(), MSG_NOSIGNAL), 0);
     std::string answer;
     std::string buffer(65536, '\0');
