@@ -65,8 +65,16 @@ ProduceResult ConfirmChannel::admit(const Record& record, MonoTime now) {
 
 /// Narrows a rejection from the whole topic to records with the same topic, key and headers if the
 /// exchange name uses ${key} or ${header:NAME}, since other records may go to other exchanges.
+/// The broker quotes such names, so its text is cut: keys and header values must not be logged.
 Rejection ConfirmChannel::scoped(Rejection error) const {
-  if (form_.exchange_template().varies_by_row()) error.scope = FaultScope::route;
+  const bool exchange_varies = form_.exchange_template().varies_by_row();
+  const bool routing_key_varies = form_.routing_key_template().varies_by_row();
+  const std::size_t quote = error.message.find('\'');
+  if (quote != std::string::npos &&
+      (exchange_varies || (routing_key_varies && error.scope == FaultScope::route))) {
+    error.message.erase(quote).append("(the name is withheld, as it is made from the event)");
+  }
+  if (exchange_varies) error.scope = FaultScope::route;
   return error;
 }
 
@@ -159,9 +167,10 @@ Result<> ConfirmChannel::take_method(const AmqpFrame& frame, MonoTime now) {
 Rejection ConfirmChannel::unroutable(const amqp_basic_return_t& returned) const {
   const std::string exchange(amqp_text(returned.exchange));
   std::string message = exchange.empty() ? "the default exchange" : "exchange \"" + exchange + "\"";
+  // Omit a name that is built from the key or from headers, because those must not be logged.
+  if (form_.exchange_template().varies_by_row()) message = "the event's exchange";
   message += " routes the message to no queue";
-  // Omit a routing key that is built from headers, because header values must not be logged.
-  if (!form_.routing_key_template().names_header()) {
+  if (!form_.routing_key_template().varies_by_row()) {
     message += " (routing key \"" + std::string(amqp_text(returned.routing_key)) + "\")";
   }
   return {{ErrorKind::configuration, std::move(message),
@@ -177,7 +186,7 @@ Result<> ConfirmChannel::take_returned(const amqp_basic_properties_t& properties
   const auto has = [&](amqp_flags_t flag) { return (properties._flags & flag) != 0; };
   const std::string_view id =
       has(AMQP_BASIC_MESSAGE_ID_FLAG) ? amqp_text(properties.message_id) : "";
-  if (form_.routing_key_template().names_header()) {
+  if (form_.routing_key_template().varies_by_row()) {
     returning_->message.append(" (by the routing key of event \"").append(id).append("\")");
   }
   return pending_.returned(

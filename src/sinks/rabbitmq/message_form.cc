@@ -68,10 +68,6 @@ bool NameTemplate::names_topic() const {
   return std::ranges::count(parts_, Kind::topic, &TemplatePart::kind) > 0;
 }
 
-bool NameTemplate::names_header() const {
-  return std::ranges::count(parts_, Kind::header, &TemplatePart::kind) > 0;
-}
-
 bool NameTemplate::varies_by_row() const {
   return std::ranges::any_of(parts_, [](const TemplatePart& part) {
     return part.kind == Kind::key || part.kind == Kind::header;

@@ -31,7 +31,6 @@ class NameTemplate {
   /// Expands the template for `record` into `name`. A missing key or header expands to nothing.
   void fill(const Record& record, std::string& name) const;
   bool names_topic() const;
-  bool names_header() const;
   /// Returns true if the template uses ${key} or ${header:NAME}, and so can differ for each record.
   bool varies_by_row() const;
 

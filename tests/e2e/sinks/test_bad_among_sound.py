@@ -7,6 +7,7 @@ import collections
 import contextlib
 import dataclasses
 import itertools
+import re
 from collections.abc import Callable
 
 import pytest
@@ -348,3 +349,4 @@ def test_only_the_bad_rows_suffer(site, sink, guarantee, kind, policy):
     if policy != "stop":
         wait_until(lambda: not letters(rig), PATIENCE_S, "the dead letters to be removed")
     relay.wait_ready(PATIENCE_S)
+    assert not re.search(rf"\b{BAD_KEY}\b", relay.log_text())

@@ -67,7 +67,8 @@ def test_the_log_does_not_say_that_rows_flow_while_one_is_retried(sink_rig, rabb
     assert "rows flow again" not in rig.relay.log_text()
     ((event_id,),) = rig.sql("SELECT id::text FROM outbox")
     code, reason = rig.relay.get("/readyz", PATIENCE_S)
-    assert code == 503 and event_id in reason and 'routing key "k"' in reason
+    assert code == 503 and f'routing key of event "{event_id}"' in reason
+    assert '"k"' not in reason + rig.relay.log_text()
     bind(rabbit, rig.topic, "k")
     rig.expect([1])
     rig.relay.wait_for_log("rows flow again", PATIENCE_S)
