@@ -85,10 +85,12 @@ void expand_config_name(LoadedConfig& loaded, Problems& problems) {
 
 void note_written_options(LoadedConfig& loaded) {
   for (const Option& option : options()) {
-    if (option.rule.written == nullptr) continue;
+    const OptionRule& rule = option.rule;
+    if (rule.written == nullptr && rule.imply == nullptr) continue;
     for (std::size_t i = 0; i < loaded.config.pipelines.size(); ++i) {
-      option.rule.written(loaded.config.pipelines[i]) =
-          loaded.origins.contains(option.concrete_path(i));
+      const bool is_written = loaded.origins.contains(option.concrete_path(i));
+      if (rule.written != nullptr) rule.written(loaded.config.pipelines[i]) = is_written;
+      if (rule.imply != nullptr && !is_written) rule.imply(loaded.config.pipelines[i]);
     }
   }
 }

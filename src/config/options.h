@@ -77,6 +77,8 @@ struct OptionRule {
   /// For an option whose default, once written, means more than leaving it out: the field that
   /// records whether it was written.
   bool& (*written)(PipelineConfig&) = nullptr;
+  /// For an option whose default follows from other options: sets it, unless it is written.
+  void (*imply)(PipelineConfig&) = nullptr;
 };
 
 struct Option {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "postgres/client/tls_mode.h"
 
 namespace outrider {
 namespace {
@@ -82,7 +83,8 @@ std::string split_aws_parameters(std::string_view dsn, ConninfoValues& values) {
   return is_uri ? split_aws_from_uri(dsn, values) : split_aws_from_pairs(dsn, values);
 }
 
-Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_name) {
+Result<> check_aws_parameters(ConninfoValues& values, const TlsMode& tls,
+                              const std::string& dsn_name) {
   const auto refuse = [&dsn_name](const std::string& what, const char* hint) {
     return fail(ErrorKind::configuration, "\"" + dsn_name + "\" " + what, hint);
   };
@@ -96,7 +98,6 @@ Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_nam
     return refuse("has aws_* parameters, but neither aws_iam=on nor aws_iam=off",
                   "write aws_iam=on to log in by IAM");
   }
-  OUTRIDER_TRY(require_aws_library("\"" + dsn_name + "\""));
   const std::string host = parameter_of(values, "host");
   if (host.empty() || host.find_first_of(",/") != host.npos ||
       parameter_of(values, "user").empty()) {
@@ -106,11 +107,12 @@ Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_nam
   if (!parameter_of(values, "password").empty()) {
     return refuse("has both a password and aws_iam=on", "remove one of them");
   }
-  // The token is sent as a cleartext password, so it needs TLS.
-  const char* const inherited = std::getenv("PGSSLMODE");
-  const std::string& mode =
-      values.try_emplace("sslmode", inherited == nullptr ? "require" : inherited).first->second;
-  if (mode != "require" && !mode.starts_with("verify-")) {
+  // The token is sent as a cleartext password, so whoever answers can log in with it.
+  if (!tls.is_written && !tls.verifies()) {
+    return refuse("would give the token of aws_iam=on to a server that is not verified",
+                  "add sslrootcert, with the file of Amazon's certificate bundle for RDS");
+  }
+  if (!tls.encrypts()) {
     return refuse("would send the token of aws_iam=on without TLS",
                   "set sslmode=verify-full and sslrootcert");
   }
@@ -118,7 +120,7 @@ Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_nam
     const char* const port = std::getenv("PGPORT");
     values["port"] = port == nullptr ? "5432" : port;
   }
-  return {};
+  return require_aws_library("\"" + dsn_name + "\"");
 }
 
 Result<std::optional<RdsIam>> take_aws_parameters(ConninfoValues& values,

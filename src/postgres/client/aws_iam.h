@@ -19,9 +19,12 @@ using ConninfoValues = std::map<std::string, std::string>;
 /// Moves the aws_* parameters to `values` and returns the remaining DSN, in key=value or URI form.
 std::string split_aws_parameters(std::string_view dsn, ConninfoValues& values);
 
-/// Checks that the aws_* parameters are consistent with the libpq parameters, and makes TLS the
-/// default for an IAM login.
-Result<> check_aws_parameters(ConninfoValues& values, const std::string& dsn_name);
+struct TlsMode;
+
+/// Checks that the aws_* parameters are consistent with the libpq parameters, and that `tls`
+/// protects the token of an IAM login.
+Result<> check_aws_parameters(ConninfoValues& values, const TlsMode& tls,
+                              const std::string& dsn_name);
 
 struct RdsIam {
   RdsLogin login;

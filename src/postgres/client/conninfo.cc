@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "postgres/client/aws_iam.h"
 #include "postgres/client/conninfo_mistakes.h"
+#include "postgres/client/tls_mode.h"
 
 namespace outrider {
 namespace {
@@ -103,7 +104,9 @@ Result<std::map<std::string, std::string>> connection_parameters(const std::stri
                                                                  const ConnectionOptions& options,
                                                                  std::size_t rotation) {
   OUTRIDER_TRY(ConninfoParameters values, parse_conninfo(dsn, options.dsn_name));
-  OUTRIDER_TRY(check_aws_parameters(values, options.dsn_name));
+  const TlsMode tls = tls_mode_of(values);
+  OUTRIDER_TRY(check_aws_parameters(values, tls, options.dsn_name));
+  if (!tls.sslmode.empty()) values["sslmode"] = tls.sslmode;
   bool several = false;
   for (const char* list : {"host", "hostaddr", "port"}) {
     if (auto found = values.find(list); found != values.end()) {

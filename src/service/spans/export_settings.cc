@@ -19,7 +19,7 @@ namespace outrider {
 namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n";
-constexpr std::string_view kDefaultEndpoint = "http://localhost:4318";
+constexpr char kDefaultCollector[] = "://localhost:4318";
 constexpr std::string_view kHeaderNameMarks = "!#$%&'*+-.^_`|~";
 /// These headers frame a request, so only the exporter may set them.
 constexpr std::string_view kFramingHeaders[] = {"connection",     "content-encoding",
@@ -122,7 +122,11 @@ Result<Variable> choose_endpoint(const SpansConfig& config, const Variables& var
     return own;
   }
   Variable base = variables.named("OTEL_EXPORTER_OTLP_ENDPOINT");
-  if (base.value.empty()) base.value = kDefaultEndpoint;
+  if (base.value.empty()) {
+    const bool names_certificate = !variables.of_exporter("CERTIFICATE").value.empty() ||
+                                   !variables.of_exporter("CLIENT_CERTIFICATE").value.empty();
+    base.value = std::string(names_certificate ? "https" : "http") + kDefaultCollector;
+  }
   const std::size_t path_end = std::min(base.value.find('?'), base.value.size());
   const bool has_slash = base.value.substr(0, path_end).ends_with('/');
   base.value.insert(path_end, has_slash ? "v1/traces" : "/v1/traces");

@@ -432,15 +432,14 @@ KafkaDoctorInput read_kafka(const SinkQuestion& question) {
   if (const auto user = properties.find("sasl.username"); user != properties.end()) {
     if (auto name = resolve_secret(user->second)) in.kafka_user = "User:" + *name;
   }
-  const auto protocol = properties.find("security.protocol");
-  in.kafka_login = protocol != properties.end() && protocol->second.raw != "plaintext" &&
-                   protocol->second.raw != "PLAINTEXT";
-  in.kafka_login = in.kafka_login || in.pipeline.kafka.aws_iam;
   Result<ProducerSettings> settings = producer_settings(in.pipeline);
   if (!settings) {
     in.kafka.unreachable = std::move(settings).error();
     return in;
   }
+  const auto protocol = settings->properties.find("security.protocol");
+  in.kafka_login =
+      protocol != settings->properties.end() && to_lower(protocol->second) != "plaintext";
   in.bootstrap_servers = settings->bootstrap_servers;
   in.kafka = probe_kafka(kafka_question(question, std::move(*settings)));
   if (question.checkpoint != nullptr) *question.checkpoint = in.kafka.checkpoint;

@@ -55,7 +55,7 @@ Result<> AmqpConnection::log_in(const amqp_connection_start_t& start) {
   if (!by_certificate_ && !offers_plain) {
     return fail(ErrorKind::configuration, "it offers no login by password",
                 "add PLAIN to the broker's auth_mechanisms, or log in by certificate: set "
-                "rabbitmq.tls and certificate_file, and have the broker offer EXTERNAL",
+                "rabbitmq.certificate_file, and have the broker offer EXTERNAL",
                 "ACCESS_REFUSED");
   }
   // RabbitMQ reports a refused login or a resource alarm only to clients that announce the
@@ -125,8 +125,8 @@ const char* AmqpConnection::login_hint() const {
            "plugin rabbitmq_auth_mechanism_ssl, and add EXTERNAL to auth_mechanisms";
   }
   if (login_.password.empty()) {
-    return "rabbitmq.password is empty: set it or, to log in by certificate, set rabbitmq.tls and "
-           "certificate_file";
+    return "rabbitmq.password is empty: set it or, to log in by certificate, set "
+           "rabbitmq.certificate_file";
   }
   if (offers_external_ && login_.has_certificate) {
     return "check rabbitmq.username and rabbitmq.password or, to log in by the certificate, write "

@@ -155,7 +155,7 @@ def test_tls_checks_the_authority_and_the_host(make, rabbit):
     certificate, key = rabbit.authority.issue("relay", password="hunter2")
     trusted = {"hosts": f"localhost:{rabbit.tls_port}", "ca_file": rabbit.authority.path}
     own = {"certificate_file": certificate, "key_file": key, "key_password": "hunter2"}
-    rig = started(make({"tls": True, **trusted, **own}))
+    rig = started(make({**trusted, **own}))
     rig.numbers(40, keys=20, filler=100_000)
     assert_in_order_by_key(rig.records(40), 40, 20)
     assert rig.relay.stop(timeout_s=TIMEOUT_S) == 0

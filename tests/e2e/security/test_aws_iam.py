@@ -29,7 +29,7 @@ from support.servers.certificates import Authority
 from support.servers.login_endpoints import AwsEndpoint
 
 NO_LIBRARY = "asks for AWS IAM, but this outrider was built without aws-c-auth"
-IAM_DSN = "postgresql://relay@127.0.0.1:1/shop?aws_iam=on"
+IAM_DSN = "postgresql://relay@127.0.0.1:1/shop?aws_iam=on&sslrootcert=/rds.pem"
 
 
 def checked(dsn="host=127.0.0.1", **more):
@@ -52,6 +52,12 @@ def test_check_config_knows_whether_the_build_has_iam():
         else:
             assert done.returncode == EXIT_CONFIGURATION
             assert f"{setting} {NO_LIBRARY}" in done.stderr.replace('"', ""), done.stderr
+
+
+@pytest.mark.parametrize("more", ["", "sslcert=/own.pem"])
+def test_a_token_is_not_given_to_a_server_that_no_authority_verifies(more):
+    done = checked(f"host=127.0.0.1 user=relay aws_iam=on {more}")
+    assert done.returncode == EXIT_CONFIGURATION and "add sslrootcert" in done.stderr
 
 
 def test_a_region_without_iam_is_refused():

@@ -129,12 +129,12 @@ def ways(broker):
     other, locked = broker.authority.issue("relay", password="unlock")
     mutual = {"ssl_certificate_location": certificate, "ssl_key_location": key}
     return {
-        "TLS": broker.reach("TLS"),
+        "TLS": broker.reach("TLS", security_protocol=None),  # The authority implies it.
         "mutual TLS": broker.reach("MTLS", **mutual),
         "mutual TLS, locked key": broker.reach(
             "MTLS", ssl_certificate_location=other, ssl_key_location=locked,
             ssl_key_password="unlock"),
-        "PLAIN": broker.login("PLAIN"),
+        "PLAIN": broker.login("PLAIN", security_protocol=None),
         "SCRAM-SHA-256": broker.login("SCRAM-SHA-256"),
         "SCRAM-SHA-512": broker.login("SCRAM-SHA-512"),
         "SCRAM and mutual TLS": broker.login("SCRAM-SHA-512", way="BOTH", **mutual),
@@ -192,7 +192,8 @@ def wrong(broker):
     to_plain_port["bootstrap_servers"] = broker.bootstrap_servers
     return {
         "TLS, wrong authority": (
-            broker.reach("TLS", ssl_ca_location=other.path), "certificate verify failed"),
+            broker.reach("TLS", ssl_ca_location=other.path, security_protocol=None),
+            "certificate verify failed"),
         "TLS, wrong host name": (by_name, "ertificate"),
         "TLS to a plain port": (to_plain_port, "SSL"),
         "plain to a TLS port": (broker.reach("TLS", security_protocol="plaintext"),

@@ -70,8 +70,8 @@ TEST(SinkChoice, OptionsThatTheSinkIgnoresAreRefused) {
   const std::string table = "    delivery: {checkpoint_dsn: host=other}\n";
   EXPECT_EQ(problem_of(sinkless_file(kSqsLine + table)), "");
   EXPECT_THAT(problem_of(minimal_file(table)), HasSubstr("has no effect with Kafka"));
-  EXPECT_THAT(problem_of(sinkless_file("    rabbitmq: {hosts: mq, ca_file: ca.pem}\n")),
-              HasSubstr("ca_file: has no effect without rabbitmq.tls"));
+  EXPECT_THAT(problem_of(sinkless_file("    rabbitmq: {hosts: mq, tls: false, ca_file: ca.pem}\n")),
+              HasSubstr("ca_file: has no effect while rabbitmq.tls is false"));
 }
 
 TEST(SinkChoice, KafkasTopicRulesHoldOnlyForKafka) {

@@ -25,8 +25,15 @@ std::string connection_value(const ImportDraft& draft, const std::string& name) 
   return rabbit_value(draft, "connection." + name).value_or(uri_value(draft, name).value_or(""));
 }
 
+bool names_store(const ImportDraft& draft) {
+  return !connection_value(draft, "ssl.trust.store").empty() ||
+         !connection_value(draft, "ssl.key.store").empty();
+}
+
 bool uses_tls(const ImportDraft& draft) {
-  return is_true(connection_value(draft, "ssl.enabled")) || uri_value(draft, "ssl.enabled");
+  const std::string enabled = connection_value(draft, "ssl.enabled");
+  return (enabled.empty() ? names_store(draft) : is_true(enabled)) ||
+         uri_value(draft, "ssl.enabled");
 }
 
 /// Escapes "${" in an already expanded value, so that the relay does not expand it again.
@@ -183,7 +190,8 @@ constexpr KeyRule kRabbitMqKeys[] = {
     {.key = "connection.ssl.enabled", .bin = kHonoured, .note = "rabbitmq.tls"},
     {.key = "connection.ssl.validate.server.certificate",
      .bin = kMapped,
-     .note = "rabbitmq.tls_verify, which a store turns on too; it includes the host name"},
+     .note = "rabbitmq.tls_verify, with the host name; off only if this is false and no store is "
+             "named"},
     {.key = "connection.ssl.verify.hostname",
      .bin = kMapped,
      .note = "rabbitmq.tls_verify, which includes the certificate"},
@@ -229,20 +237,17 @@ void finish_rabbit_login(ImportDraft& draft) {
 
 void finish_rabbit_tls(ImportDraft& draft) {
   if (!uses_tls(draft)) return;
-  draft.yaml.set_plain("rabbitmq.tls", "true", "connection.ssl.enabled, or amqps");
+  draft.yaml.set_plain("rabbitmq.tls", "true", "connection.ssl.enabled, a store, or amqps");
   const bool checks_name = is_true(connection_value(draft, "ssl.verify.hostname"));
-  const bool verifies = checks_name ||
-                        is_true(connection_value(draft, "ssl.validate.server.certificate")) ||
-                        rabbit_value(draft, "connection.ssl.trust.store") ||
-                        rabbit_value(draft, "connection.ssl.key.store");
+  // Debezium Server trusts every certificate by default, which only a written `false` does here.
+  const std::string validates = connection_value(draft, "ssl.validate.server.certificate");
+  const bool verifies =
+      checks_name || validates.empty() || is_true(validates) || names_store(draft);
   draft.yaml.set_plain("rabbitmq.tls_verify", verifies ? "true" : "false", "connection.ssl.*");
-  if (!verifies) {
+  if (verifies && !checks_name) {
     draft.notices.emplace_back(
-        "RabbitMQ's certificate is not verified, as with Debezium Server; set "
-        "debezium.sink.rabbitmq.connection.ssl.validate.server.certificate=true");
-  } else if (!checks_name) {
-    draft.notices.emplace_back(
-        "RabbitMQ's certificate has to name its host, which Debezium Server did not check");
+        "RabbitMQ's certificate has to be trusted and to name its host, which Debezium Server may "
+        "not have checked");
   }
 }
 

@@ -92,6 +92,24 @@ Result<> check_kerberos_login(const LoginProperties& properties) {
               "OAUTHBEARER, or add the keytab");
 }
 
+// librdkafka's default is plain text, whatever certificates its properties name.
+void imply_security_protocol(const KafkaConfig& config, LoginProperties& properties) {
+  const auto is_given = [&](const char* name) {
+    // check-config leaves out a property whose secret it cannot read.
+    return config.properties.contains(name) &&
+           !login_value(properties, name, kUnknownProperty).empty();
+  };
+  const auto certificates = {"ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location",
+                             "ssl.certificate.pem", "ssl.keystore.location"};
+  const auto logins = {"sasl.mechanism", "sasl.mechanisms", "sasl.username", "sasl.kerberos.keytab",
+                       "sasl.oauthbearer.method"};
+  if (config.properties.contains("security.protocol") ||
+      std::ranges::none_of(certificates, is_given)) {
+    return;
+  }
+  properties["security.protocol"] = std::ranges::any_of(logins, is_given) ? "sasl_ssl" : "ssl";
+}
+
 }  // namespace
 
 Result<std::string> find_msk_region(const KafkaConfig& config, const std::string& servers) {
@@ -106,7 +124,10 @@ Result<> add_kafka_login(const KafkaConfig& config, ProducerSettings& settings) 
   }
   settings.oauth.extensions = config.oauth.extensions;
   if (!config.oauth.token_file.empty()) settings.oauth.read = TokenFile{config.oauth.token_file};
-  if (!config.aws_iam) return {};
+  if (!config.aws_iam) {
+    imply_security_protocol(config, settings.properties);
+    return {};
+  }
 
   settings.oauth.option = "kafka.aws_iam";
   auto& properties = settings.properties;

@@ -11,8 +11,9 @@ namespace outrider {
 /// Returns the MSK region from kafka.aws_region, the first broker's host name or the environment.
 Result<std::string> find_msk_region(const KafkaConfig& config, const std::string& servers);
 
-/// Adds authentication to `settings`, whose brokers and properties must already be set. IAM fails
-/// if the build lacks AWS support, the region is unknown or the SASL properties conflict.
+/// Adds authentication to `settings`, whose brokers and properties must already be set. A named
+/// certificate turns TLS on unless security.protocol is written. IAM fails if the build lacks AWS
+/// support, the region is unknown or the SASL properties conflict.
 Result<> add_kafka_login(const KafkaConfig& config, ProducerSettings& settings);
 
 /// The placeholder value of a property whose secret cannot be resolved on this machine.

@@ -10,6 +10,11 @@ constexpr Section kRabbitMqSections[] = {
     {"pipelines[].rabbitmq", "See [RabbitMQ](../guides/sinks/rabbitmq.md)."},
 };
 
+void imply_rabbitmq_tls(PipelineConfig& config) {
+  RabbitMqConfig& own = config.rabbitmq;
+  own.tls = !own.ca_file.empty() || !own.certificate_file.empty() || !own.key_file.empty();
+}
+
 const Option kRabbitMqOptions[] = {
     {PIPELINE_OPTION(rabbitmq.hosts),
      "Nodes, tried in turn: `host` or `host:port`, several with commas or as a list. The port is "
@@ -38,7 +43,10 @@ const Option kRabbitMqOptions[] = {
     {PIPELINE_OPTION(rabbitmq.content_type),
      "The `content_type` property of each message. Empty: none.",
      {.may_be_empty = true}},
-    {PIPELINE_OPTION(rabbitmq.tls), "Encrypt the connection with TLS.", {}},
+    {PIPELINE_OPTION(rabbitmq.tls),
+     "Encrypt the connection with TLS. If this is left out, ca_file or a client certificate turns "
+     "it on.",
+     {.imply = imply_rabbitmq_tls}},
     {PIPELINE_OPTION(rabbitmq.tls_verify),
      "Check the node's certificate and host name. Without it anybody on the way can pose as the "
      "node.",
@@ -68,7 +76,7 @@ const Option kRabbitMqOptions[] = {
      {.min = 100, .max = kHourMs, .advanced = true}},
 };
 
-// Rejects certificate options without rabbitmq.tls, since the user evidently expects encryption.
+// Rejects certificate options beside `tls: false`, since the user evidently expects encryption.
 std::vector<OptionFault> validate_rabbitmq(const PipelineConfig& config) {
   const RabbitMqConfig& rabbitmq = config.rabbitmq;
   std::vector<OptionFault> faults;
@@ -76,7 +84,7 @@ std::vector<OptionFault> validate_rabbitmq(const PipelineConfig& config) {
                                   {"rabbitmq.certificate_file", &rabbitmq.certificate_file},
                                   {"rabbitmq.key_file", &rabbitmq.key_file}}) {
     if (!rabbitmq.tls && !file->empty()) {
-      faults.push_back({key, "has no effect without rabbitmq.tls; set tls: true, or remove it"});
+      faults.push_back({key, "has no effect while rabbitmq.tls is false; remove one of them"});
     }
   }
   return faults;

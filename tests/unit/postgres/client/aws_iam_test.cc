@@ -50,15 +50,17 @@ TEST(AwsIam, SettingsThatCannotWorkAreRefused) {
   using ::testing::HasSubstr;
   EXPECT_THAT(iam_refusal_of("aws_iam=yes"), HasSubstr("neither aws_iam=on"));
   EXPECT_THAT(iam_refusal_of("aws_region=eu-west-1"), HasSubstr("neither aws_iam=on"));
-  if (aws_library_version().empty()) {
-    EXPECT_THAT(iam_refusal_of("host=h user=u aws_iam=on"), HasSubstr("built without aws-c-auth"));
-    return;
-  }
   EXPECT_THAT(iam_refusal_of("host=a,b user=u aws_iam=on"), HasSubstr("one host"));
   EXPECT_THAT(iam_refusal_of("host=h aws_iam=on"), HasSubstr("a user"));
   EXPECT_THAT(iam_refusal_of("host=h user=u password=p aws_iam=on"), HasSubstr("both"));
   EXPECT_THAT(iam_refusal_of("host=h user=u sslmode=prefer aws_iam=on"), HasSubstr("without TLS"));
-  EXPECT_EQ(connection_parameters("host=h user=u aws_iam=on", {}, 0)->at("sslmode"), "require");
+  const std::string verified = "host=h user=u aws_iam=on sslrootcert=/ca.pem";
+  if (aws_library_version().empty()) {
+    EXPECT_THAT(iam_refusal_of(verified), HasSubstr("built without aws-c-auth"));
+    return;
+  }
+  EXPECT_EQ(connection_parameters(verified, {}, 0)->at("sslmode"), "verify-ca");
+  EXPECT_EQ(iam_refusal_of("host=h user=u aws_iam=on sslmode=require"), "");
 }
 
 }  // namespace

@@ -24,6 +24,14 @@ ExportSettings settings_of(const Environment& environment, const std::string& en
   return choose(environment, endpoint).value().settings.value();
 }
 
+TEST(ExportSettings, ACertificateTurnsTlsOnUnlessAnEndpointIsWritten) {
+  for (const char* name : {"CERTIFICATE", "TRACES_CLIENT_CERTIFICATE"}) {
+    const Environment named = {{kOtlp + name, "/a.pem"}};
+    EXPECT_EQ(settings_of(named).url, "https://localhost:4318/v1/traces");
+    EXPECT_EQ(settings_of(named, "http://collector/").url, "http://collector/");
+  }
+}
+
 TEST(ExportSettings, NoVariableIsReadWhileSpansAreOff) {
   const auto choice = choose_export({}, [](const std::string& name) {
     ADD_FAILURE() << name;

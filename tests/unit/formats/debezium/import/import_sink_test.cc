@@ -128,6 +128,18 @@ TEST(ImportSink, VariablesAndSpringsNamesFindTheirKeys) {
                     HasSubstr(R"(ca_file: "/ca.pem")"), HasSubstr("tls_verify: true")));
 }
 
+TEST(ImportSink, RabbitMqIsVerifiedUnlessTheFileSaysOtherwise) {
+  const std::string store =
+      "~connection.ssl.trust.store=/ca.pem\n~connection.ssl.trust.store.type=pem\n";
+  const std::string enabled = "~connection.ssl.enabled=true\n";
+  for (const std::string& lines : {store, enabled, std::string("~connection.uri=amqps://mq\n")}) {
+    EXPECT_THAT(rabbit(lines).yaml, AllOf(HasSubstr("tls: true"), HasSubstr("tls_verify: true")));
+  }
+  EXPECT_THAT(rabbit(store + "~connection.ssl.enabled=false\n").yaml, Not(HasSubstr("tls: true")));
+  EXPECT_THAT(rabbit(enabled + "~connection.ssl.validate.server.certificate=false\n").yaml,
+              HasSubstr("tls_verify: false"));
+}
+
 TEST(ImportSink, OnlyAFifoQueueHasTheOneGroup) {
   const std::string queue = "~queue.url=http://127.0.0.1:1/0/events";
   EXPECT_THAT(try_server("sqs", queue + ".fifo").value().yaml,

@@ -18,6 +18,24 @@ std::string login_fault(std::map<std::string, std::string> properties) {
   return checked ? "" : checked.error().message;
 }
 
+std::string protocol_with(const std::map<std::string, std::string>& properties) {
+  PipelineConfig config;
+  config.kafka.bootstrap_servers.raw = "localhost:9092";
+  for (const auto& [name, value] : properties) config.kafka.properties[name].raw = value;
+  return producer_settings(config).value().properties["security.protocol"];
+}
+
+TEST(LoginCheck, ACertificateTurnsTlsOnUnlessAProtocolIsWritten) {
+  for (const char* name : {"ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location",
+                           "ssl.certificate.pem", "ssl.keystore.location"}) {
+    EXPECT_EQ(protocol_with({{name, "a"}}), "ssl") << name;
+    EXPECT_EQ(protocol_with({{name, "a"}, {"sasl.mechanism", "OAUTHBEARER"}}), "sasl_ssl") << name;
+    EXPECT_EQ(protocol_with({{name, "a"}, {"security.protocol", "plaintext"}}), "plaintext");
+    EXPECT_EQ(protocol_with({{name, ""}}), "") << name;
+  }
+  EXPECT_EQ(protocol_with({}), "");
+}
+
 TEST(LoginCheck, NamesWhatAMechanismLacks) {
   EXPECT_THAT(login_fault({{"sasl.mechanism", "SCRAM-SHA-256"}, {"sasl.username", "u"}}),
               HasSubstr("needs sasl.password"));
