@@ -496,7 +496,7 @@ const Metrics kKafkaMetrics = {
      "Bytes sent to brokers, compressed, requests included",
      [](S s) { s.put(s.kafka().totals().sent_bytes); }},
     {counter, "outbox_expired_records_total",
-     "Records whose timestamp is beyond their topic's retention or timestamp limits",
+     "Records whose timestamp is near or beyond their topic's retention or timestamp limits",
      [](S s) { s.put(s.pipeline.kafka()->expired_records()); }},
     {gauge, "outbox_kafka_producers", "Kafka producers in use; more than one while requests queue",
      [](S s) { s.put(s.pipeline.kafka()->producers()); }},

@@ -9,6 +9,7 @@
 #include "sinks/kafka/checkpoints/position_topic.h"
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/pipeline_settings.h"
+#include "sinks/kafka/topic_creation.h"
 
 namespace outrider {
 namespace {
@@ -64,9 +65,11 @@ std::string create_command(const KafkaDoctorInput& in, const TopicFacts& topic) 
   ProducerSettings settings;
   settings.topics = in.pipeline.kafka.topics;
   // The fewest settings: providers refuse the others.
-  const TopicConfig config = topic.use == TopicUse::positions
-                                 ? position_topic_configs(settings, true).back()
-                                 : settings.topics;
+  TopicConfig config = topic.use == TopicUse::positions
+                           ? position_topic_configs(settings, true).back()
+                           : settings.topics;
+  const TopicConfig safe = TopicCreation({config}, in.kafka.defaults).wish();
+  if (safe.replication_factor <= in.kafka.brokers) config = safe;
   std::string command = tool(in, "kafka-topics.sh") + " --create " + on_topic(topic) +
                         " --partitions " + std::to_string(config.partitions);
   if (config.replication_factor > 0) {

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <chrono>
+#include <map>
 #include <string_view>
 #include <utility>
 
@@ -16,6 +17,7 @@
 #include "sinks/kafka/client/errors.h"
 #include "sinks/kafka/client/instance.h"
 #include "sinks/kafka/client/metadata_request.h"
+#include "sinks/kafka/topic_creation.h"
 
 namespace outrider {
 namespace {
@@ -57,7 +59,7 @@ class Probe {
   void choose_topics();
   void look_up(TopicFacts& topic);
   void ask_settings();
-  void ask_creations(std::size_t attempt);
+  void ask_creations();
 
  private:
   /// The next event within a step; notes errors and statistics on the way.
@@ -67,6 +69,8 @@ class Probe {
   bool list(int timeout_ms);
   AdminRequest request() const { return {client_->client(), client_->queue(), kAnswerPatience}; }
   void take_settings(const DescribedTopic& described);
+  using Creations = std::map<std::string, std::pair<TopicFacts*, TopicCreation>>;
+  Creations validate(const Creations& creations);
 
   const KafkaQuestion& question_;
   KafkaFacts& facts_;
@@ -257,49 +261,62 @@ void Probe::ask_settings() {
   for (const DescribedTopic& described : described_topics(event.get())) take_settings(described);
 }
 
-// As the relay does, a later attempt asks for the position topic with fewer settings.
-void Probe::ask_creations(std::size_t attempt) {
-  const std::vector<TopicConfig> configs = position_topic_configs(question_.settings, true);
-  std::vector<NewTopicHandle> wishes;
+void Probe::ask_creations() {
+  if (std::ranges::all_of(facts_.topics, &TopicFacts::exists)) return;
+  const ProducerSettings& settings = question_.settings;
+  if (TopicCreation::heeds_defaults(settings.topics) && request_broker_defaults(request())) {
+    const EventHandle event = answer(RD_KAFKA_EVENT_DESCRIBECONFIGS_RESULT);
+    if (event != nullptr) facts_.defaults = broker_defaults(event.get());
+  }
+  Creations creations;
   for (TopicFacts& topic : facts_.topics) {
-    const bool made_by_relay = topic.use == TopicUse::positions || question_.settings.topics.create;
-    if (topic.exists || topic.fault || !made_by_relay) continue;
     const bool positions = topic.use == TopicUse::positions;
-    if (attempt > 0 && !positions) continue;
+    if (topic.exists || topic.fault || !(positions || settings.topics.create)) continue;
     topic.creation_asked = true;
-    Result<NewTopicHandle> wish =
-        make_new_topic(topic.name, positions ? configs.at(attempt) : question_.settings.topics);
+    const std::vector<TopicConfig> choices =
+        positions ? position_topic_configs(settings, true) : std::vector{settings.topics};
+    creations.try_emplace(topic.name, &topic, TopicCreation(choices, facts_.defaults));
+  }
+  while (!creations.empty()) creations = validate(creations);
+}
+
+/// Returns the topics for which the relay would go on with a lesser wish.
+Probe::Creations Probe::validate(const Creations& creations) {
+  std::vector<NewTopicHandle> wishes;
+  for (const auto& [name, entry] : creations) {
+    TopicFacts& topic = *entry.first;
+    Result<NewTopicHandle> wish = make_new_topic(name, entry.second.wish());
     if (!wish) {
-      topic.creation = wish.error();
-      topic.creation->message.insert(0, quoted_topic(topic.name) + " cannot be created: ");
+      topic.creation = prefixed(quoted_topic(name) + " cannot be created: ", wish.error());
       continue;
     }
     wishes.push_back(std::move(*wish));
-    topic.creation =
-        kafka_error(RD_KAFKA_RESP_ERR__TIMED_OUT,
-                    "cannot ask whether " + quoted_topic(topic.name) + " could be created");
+    topic.creation = kafka_error(RD_KAFKA_RESP_ERR__TIMED_OUT,
+                                 "cannot ask whether " + quoted_topic(name) + " could be created");
   }
-  if (wishes.empty()) return;
-  request_topic_creation(request(), wishes, TopicCreation::validate_only);
+  if (wishes.empty()) return {};
+  request_topic_creation(request(), wishes, CreationMode::validate_only);
   const EventHandle event = answer(RD_KAFKA_EVENT_CREATETOPICS_RESULT);
-  if (event == nullptr) return;
-  for (const auto& [name, code, reason] : created_topics(event.get())) {
-    for (TopicFacts& topic : facts_.topics) {
-      if (topic.name != name || !topic.creation_asked) continue;
-      topic.creation.reset();
-      if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
-        continue;
-      }
-      topic.creation = topic_admin_error(code, quoted_topic(topic.name) + " cannot be created");
-      if (std::string_view(reason) != rd_kafka_err2str(code)) {
-        topic.creation->message += std::string(": ") + reason;
-      }
-      if (topic.use == TopicUse::positions && refuses_topic_settings(code) &&
-          attempt + 1 < configs.size()) {
-        ask_creations(attempt + 1);
-      }
+  if (event == nullptr) return {};
+  Creations again;
+  for (const CreatedTopic& result : created_topics(event.get())) {
+    const auto found = creations.find(result.name);
+    if (found == creations.end()) continue;
+    auto [topic, creation] = found->second;
+    topic->creation.reset();
+    if (result.code == RD_KAFKA_RESP_ERR_NO_ERROR ||
+        result.code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS) {
+      continue;
     }
+    if (creation.step_down(result)) {
+      again.try_emplace(result.name, topic, std::move(creation));
+      continue;
+    }
+    const auto& [name, code, reason] = creation.refusal();
+    topic->creation = topic_admin_error(code, quoted_topic(name) + " cannot be created");
+    if (reason != rd_kafka_err2str(code)) topic->creation->message += ": " + reason;
   }
+  return again;
 }
 
 // Writing and reading --------------------------------------------------------------------------
@@ -418,7 +435,7 @@ KafkaFacts probe_once(const KafkaQuestion& question) {
   probe.choose_topics();
   for (TopicFacts& topic : facts.topics) probe.look_up(topic);
   probe.ask_settings();
-  probe.ask_creations(0);
+  probe.ask_creations();
   if (facts.mock) return facts;
   if (!facts.redpanda) ask_writes(question, facts);
   for (TopicFacts& topic : facts.topics) {

@@ -17,6 +17,7 @@
 
 #include "base/result.h"
 #include "core/ports/position.h"
+#include "sinks/kafka/client/admin_requests.h"
 #include "sinks/kafka/client/producer_config.h"
 
 namespace outrider {
@@ -63,6 +64,7 @@ struct KafkaQuestion {
 struct KafkaFacts {
   std::optional<Error> unreachable = {};
   int brokers = 0;
+  BrokerDefaults defaults = {};  ///< Asked for only if a topic is missing.
   std::string cluster_id;
   bool mock = false;
   bool redpanda = false;

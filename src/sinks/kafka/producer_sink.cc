@@ -185,7 +185,9 @@ Result<ProducerSink::Stamp> ProducerSink::stamp_for(const KafkaRecord& record,
   const bool may_restamp = options.stamp_expired || policy == OnExpired::stamp_now;
   const bool expired = is_expired(record.timestamp_ms, limits, now_ms);
   if (expired && policy == OnExpired::stop) return fail(expired_error(record, limits, now_ms));
-  if (expired && may_restamp) return Stamp::present_for_retention;
+  if (may_restamp && nears_expiry(record.timestamp_ms, limits, now_ms)) {
+    return Stamp::present_for_retention;
+  }
   OUTRIDER_TRY(check_time(record, limits, now_ms, may_restamp));
   if (windows_.needs_present_time(record, limits, now_ms)) return Stamp::present_for_limit;
   return expired ? Stamp::own_expired : Stamp::own;

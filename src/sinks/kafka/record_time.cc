@@ -8,6 +8,8 @@
 namespace outrider {
 namespace {
 
+constexpr std::int64_t kKafkaRetentionMs = std::int64_t{7} * 24 * 3'600'000;
+
 std::string seconds(std::int64_t time_ms) { return std::to_string(time_ms / 1'000); }
 
 tl::unexpected<Error> refuse(const KafkaRecord& record, std::int64_t distance_ms, const char* way,
@@ -25,6 +27,13 @@ tl::unexpected<Error> refuse(const KafkaRecord& record, std::int64_t distance_ms
 bool is_expired(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms) {
   if (limits.log_append_time || !limits.deletes || !limits.retention_ms) return false;
   return *limits.retention_ms > 0 && now_ms - timestamp_ms > *limits.retention_ms;
+}
+
+bool nears_expiry(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms) {
+  if (limits.log_append_time || !limits.deletes) return false;
+  const std::int64_t retention_ms =
+      limits.retention_ms.value_or(limits.settings_denied ? kKafkaRetentionMs : -1);
+  return retention_ms > 0 && now_ms - timestamp_ms > retention_ms / 2;
 }
 
 Result<> check_time(const KafkaRecord& record, const TopicLimits& limits, std::int64_t now_ms,
@@ -51,7 +60,7 @@ Error expired_error(const KafkaRecord& record, const TopicLimits& limits, std::i
                "a record of " + seconds(now_ms - record.timestamp_ms) + " s ago is older than " +
                    topic + " keeps records (" + seconds(limits.retention_ms.value_or(0)) +
                    " s): it would be acknowledged and then deleted",
-               "raise retention.ms of the topic, or set delivery.on_expired to stamp_now or warn",
+               "raise retention.ms of the topic, or set delivery.on_expired to stamp_now",
                "EXPIRED"};
 }
 

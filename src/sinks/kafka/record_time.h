@@ -20,6 +20,10 @@ inline std::int64_t wall_ms(Now now) {
 /// The topic would delete the record at its next retention check, acknowledged or not.
 bool is_expired(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms);
 
+/// More than half of the topic's retention has passed, which leaves its consumers too little time.
+/// A topic whose settings may not be read is taken to have Kafka's default retention.
+bool nears_expiry(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms);
+
 /// Kind poison if the row itself has a time that the topic refuses, however soon it is sent (the
 /// broker would refuse a whole batch). "Now" is not before the row's commit. With `may_restamp`, no
 /// time is too far back.

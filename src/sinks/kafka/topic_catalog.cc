@@ -22,6 +22,8 @@ constexpr milliseconds kDelayMax{5'000};
 /// A try to write to a forbidden topic costs a producer, so they get rarer.
 constexpr milliseconds kDenialFirst{1'000};
 constexpr milliseconds kDenialMax{15'000};
+/// A service that never tells its defaults must still get its topics.
+constexpr int kDefaultsTriesMax = 3;
 /// So long an answer may take before it is called trouble.
 constexpr milliseconds kPatience{2'000};
 /// So often the cluster is searched for a name that rules a missing topic out.
@@ -76,6 +78,13 @@ Error creation_refused(std::string_view name, std::size_t topics_max) {
           "TOO_MANY_TOPICS"};
 }
 
+std::string creation_news(std::string_view name, const TopicCreation& creation) {
+  const std::string& refusal = creation.refusal().reason;
+  return fmt::format("created {}{}{}", quoted_topic(name),
+                     refusal.empty() ? "" : " with fewer replicas or settings, as Kafka said: ",
+                     refusal);
+}
+
 }  // namespace
 
 TopicCatalog::TopicCatalog(std::vector<TopicConfig> configs, LogFunction log,
@@ -106,6 +115,7 @@ void TopicCatalog::detach() {
   }
   wanted_.clear();
   asked_.reset();
+  defaults_.reset();
   failure_.reset();
   client_ = nullptr;
   queue_ = nullptr;
@@ -273,14 +283,44 @@ void TopicCatalog::describe(const std::string& name, Now now) {
 }
 
 void TopicCatalog::create(const std::string& name, Topic& topic, Now now) {
-  const Result<NewTopicHandle> wish = make_new_topic(name, configs_.at(topic.config));
+  if (!defaults_ && TopicCreation::heeds_defaults(configs_.front())) {
+    if (request_broker_defaults(ask(name, now))) {
+      asked_->of_defaults = true;
+      topic.state = State::creating;
+      return;
+    }
+    asked_.reset();
+  }
+  creation_.emplace(configs_, defaults_.value_or(BrokerDefaults{}));
+  request_wish(name, topic, now);
+}
+
+bool TopicCatalog::take_defaults(rd_kafka_event_t* event, Now now) {
+  const std::string name = asked_->topic;
+  asked_.reset();
+  const rd_kafka_resp_err_t code = rd_kafka_event_error(event);
+  const bool answered =
+      code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE;
+  Topic& topic = topics_.find(name)->second;
+  if (answered || ++unanswered_defaults_ >= kDefaultsTriesMax) {
+    unanswered_defaults_ = 0;
+    defaults_ = broker_defaults(event);
+    create(name, topic, now);
+  } else {
+    ask_again(topic, kFirstDelay, now);
+  }
+  return answered;
+}
+
+void TopicCatalog::request_wish(const std::string& name, Topic& topic, Now now) {
+  const Result<NewTopicHandle> wish = make_new_topic(name, creation_->wish());
   if (!wish) {
     topic.fault = wish.error();
     topic.fault->message.insert(0, "cannot create " + quoted_topic(name) + ": ");
     ask_again(topic, kFirstDelay, now);
     return;
   }
-  request_topic_creation(ask(name, now), {&*wish, 1}, TopicCreation::create);
+  request_topic_creation(ask(name, now), {&*wish, 1}, CreationMode::create);
   topic.state = State::creating;
 }
 
@@ -293,6 +333,7 @@ bool TopicCatalog::take_answer(rd_kafka_event_t* event, Now now) {
   if (!asked_ || asked_->number != number) {
     return rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR_NO_ERROR;
   }
+  if (asked_->of_defaults) return take_defaults(event, now);
   if (description) return take_description(event, now);
   take_creation(event, now);
   return rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR_NO_ERROR;
@@ -355,7 +396,7 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
     topic.missing = false;
     topic.fault.reset();
     topic.delay = milliseconds(0);
-    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, "created " + quoted_topic(name));
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) log_(LogLevel::info, creation_news(name, *creation_));
     created_.insert(name);
     ask_again(topic, kCreatedDelay, now);
     return;
@@ -363,14 +404,11 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
   if (const std::string_view other = collision_in(text); !other.empty()) {
     return rule_out(name, topic, collision_error(name, other), now);
   }
+  if (creation_->step_down({name, code, text})) return request_wish(name, topic, now);
+  code = creation_->refusal().code;
+  text = creation_->refusal().reason;
   Error error = topic_admin_error(code, "cannot create " + quoted_topic(name));
   if (!text.empty()) error.message = "cannot create " + quoted_topic(name) + ": " + text;
-  if (refuses_topic_settings(code) && topic.config + 1 < configs_.size()) {
-    log_(LogLevel::info, error.message + "; trying again with fewer settings");
-    ++topic.config;
-    create(name, topic, now);
-    return;
-  }
   if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
       code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
     error.hint = "grant the relay's Kafka user CREATE on the topic, or create the topic by hand";

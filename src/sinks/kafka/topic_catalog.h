@@ -31,6 +31,7 @@
 #include "sinks/kafka/client/metadata_request.h"
 #include "sinks/kafka/client/topic_listing.h"
 #include "sinks/kafka/producer.h"
+#include "sinks/kafka/topic_creation.h"
 
 namespace outrider {
 
@@ -56,7 +57,7 @@ constexpr std::uintptr_t kSecondCatalogQuestions = std::uintptr_t{1} << 48;
 
 class TopicCatalog {
  public:
-  /// A topic is created with the first of `configs` that the broker's rules allow.
+  /// `configs` are the choices of TopicCreation.
   TopicCatalog(std::vector<TopicConfig> configs, LogFunction log, std::uintptr_t questions = 0);
 
   /// No more than so many different topics are created.
@@ -131,7 +132,6 @@ class TopicCatalog {
     bool described = false;       ///< The last description found it; other brokers may lag.
     bool settings_known = false;  ///< As far as the broker tells; kept for the next client.
     bool just_asked = false;      ///< Its settings were asked for in this look-up.
-    std::size_t config = 0;       ///< Which of `configs_` is tried.
     MonoTime due{};
     MonoTime waiting_since{};
     std::chrono::milliseconds delay{};
@@ -156,6 +156,7 @@ class TopicCatalog {
     std::uintptr_t number = 0;  ///< Travels with the request as its opaque.
     std::string topic;
     MonoTime patient_until{};
+    bool of_defaults = false;  ///< It asks for the broker's settings, before the topic is created.
   };
 
   Topic& entry_of(std::string_view name);
@@ -165,6 +166,8 @@ class TopicCatalog {
   void describe(const std::string& name, Now now);
   void probe(const std::string& name, Topic& topic, Now now);
   void create(const std::string& name, Topic& topic, Now now);
+  void request_wish(const std::string& name, Topic& topic, Now now);
+  bool take_defaults(rd_kafka_event_t* event, Now now);
   bool take_description(rd_kafka_event_t* event, Now now);
   void take_creation(rd_kafka_event_t* event, Now now);
   void take_settings(rd_kafka_event_t* event);
@@ -187,6 +190,9 @@ class TopicCatalog {
   std::string wanted_;             ///< The topic that use() could not give.
   bool connected_ = false;         ///< When last driven.
   std::optional<Question> asked_;  ///< The question under way.
+  std::optional<BrokerDefaults> defaults_;  ///< Once they were asked for.
+  int unanswered_defaults_ = 0;
+  std::optional<TopicCreation> creation_;  ///< Of the topic that `asked_` is to create.
   std::optional<MetadataRequest> probe_;
   std::string probed_;  ///< The topic of `probe_`.
   TopicListing listing_;

@@ -67,6 +67,7 @@ class _Case:
                      port=proxy.port, over={
                          "route": {"topic": "", "replacement": plugin + ".${routedByValue}"},
                          "outbox": {"columns": {"timestamp": "happened_at"}},
+                         "delivery": {"on_expired": "warn"},
                          "kafka": {**kafka.client(), "topics": {"create": False}},
                          "dead_letters": {"on_topic_error": "dead_letter"}})
         self.r.pipeline["kafka"]["properties"]["compression.codec"] = "none"

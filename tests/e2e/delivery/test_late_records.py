@@ -20,6 +20,7 @@ ORIGINAL = "outrider.original_timestamp"
 LIMIT_MS = 3_000
 HOUR_MS = 3_600_000
 BY_COLUMN = {"outbox": {"columns": {"timestamp": "created_at"}}}
+WARN = {"delivery": {"on_expired": "warn"}}
 ONCE = {"delivery": {"guarantee": "exactly_once"}}
 full = pytest.mark.full
 
@@ -84,7 +85,7 @@ def deny(result):
     [
         pytest.param({}, id="defaults"),
         pytest.param(BY_COLUMN, id="column"),
-        pytest.param({"delivery": {"on_expired": "stamp_now"}}, id="stamp_now", marks=full),
+        pytest.param(WARN, id="warn", marks=full),
         pytest.param({"delivery": {"on_expired": "stop"}}, id="stop", marks=full),
         pytest.param(ONCE, id="exactly_once", marks=full),
     ],
@@ -103,6 +104,18 @@ def test_a_backlog_is_delivered_when_the_limit_cannot_be_read(limited, proxy, ov
     r.numbers(300)
     outlast_limit()
     assert_restamped(r.start(), 300)
+
+
+def test_an_event_near_its_topics_retention_gets_the_present_time(limited):
+    r = limited(BY_COLUMN, limit_ms=None)
+    r.kafka.admin.alter_topic(r.topic, {"retention.ms": HOUR_MS})
+    for minutes in (90, 55, 10):
+        r.write(str(minutes), created_at=f"now() - interval '{minutes} minutes'")
+    expired, near, recent = r.start().records(3)
+    for record in (expired, near):
+        age_ms = record.timestamp_ms - int(record.header(ORIGINAL))
+        assert age_ms >= int(record.value) * 60_000
+    assert ORIGINAL not in dict(recent.headers)
 
 
 def test_the_limit_of_kafka_3_is_known_before_sending(limited, proxy):
@@ -169,7 +182,7 @@ def test_polled_rows_are_delivered(limited):
 
 
 def test_a_wrong_time_is_a_dead_letter_and_an_operator_can_send_an_old_one(limited):
-    r = limited(BY_COLUMN, limit_ms=HOUR_MS).start()
+    r = limited(merged(BY_COLUMN, WARN), limit_ms=HOUR_MS).start()
     r.write("old", created_at="now() - interval '2 hours'")
     r.write("ahead", created_at="now() + interval '2 hours'")
     r.write("sound", created_at="now() - interval '30 minutes'")

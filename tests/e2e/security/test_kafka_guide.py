@@ -25,11 +25,9 @@ def grant_permissions(kafka, folder):
 
 
 def configuration(kafka):
-    """The README's, with the guide's topics scaled down to one broker."""
+    """The README's, with the guide's topics, which one broker must be able to take."""
     config = yaml.safe_load(quickstart_blocks(language="yaml")[0])
     section = yaml.safe_load(blocks(GUIDE, "Topics", "yaml")[0])["kafka"]
-    section["topics"]["replication_factor"] = 1
-    section["topics"]["config"]["min.insync.replicas"] = 1
     config["pipelines"][0]["kafka"] = section | kafka.client()
     return yaml.safe_dump(config, width=200)
 

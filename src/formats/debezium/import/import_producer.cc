@@ -18,9 +18,8 @@ void take_producer_defaults(ImportDraft& draft, bool is_of_server) {
   const std::string connector = draft.value_of("name", "debezium");
   take("client.id", "client.id",
        is_of_server ? "producer-1" : "connector-producer-" + connector + "-0");
-  // Debezium stamps a record as it handles the row, so its backlog is never past the retention.
-  if (draft.value_of("transforms." + draft.router + ".table.field.event.timestamp").empty()) {
-    draft.yaml.set_text("delivery.on_expired", "stamp_now", "Debezium sends the present time");
+  if (!draft.value_of("transforms." + draft.router + ".table.field.event.timestamp").empty()) {
+    draft.yaml.set_text("delivery.on_expired", "warn", "Debezium always sends the column's time");
   }
 }
 

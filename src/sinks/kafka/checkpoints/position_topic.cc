@@ -1,5 +1,7 @@
 #include "sinks/kafka/checkpoints/position_topic.h"
 
+#include "sinks/kafka/topic_creation.h"
+
 namespace outrider {
 
 std::vector<TopicConfig> position_topic_configs(const ProducerSettings& settings, bool create) {
@@ -8,6 +10,10 @@ std::vector<TopicConfig> position_topic_configs(const ProducerSettings& settings
   least.partitions = 1;
   least.replication_factor = settings.topics.replication_factor;
   least.config = {{"cleanup.policy", "compact"}};
+  const auto& written = settings.topics.config;
+  if (const auto in_sync = written.find(kInSyncSetting); in_sync != written.end()) {
+    least.config.insert(*in_sync);
+  }
   // The broker refuses times too far from its own clock, and ours may be wrong.
   TopicConfig stamped = least;
   stamped.config.emplace("message.timestamp.type", "LogAppendTime");

@@ -56,6 +56,19 @@ TopicLimits read_limits(const rd_kafka_ConfigResource_t* resource) {
   return limits;
 }
 
+std::vector<const rd_kafka_ConfigResource_t*> described_resources(rd_kafka_event_t* answer,
+                                                                  rd_kafka_ResourceType_t type) {
+  if (rd_kafka_event_error(answer) != RD_KAFKA_RESP_ERR_NO_ERROR) return {};
+  std::size_t count = 0;
+  const rd_kafka_ConfigResource_t** first = rd_kafka_DescribeConfigs_result_resources(
+      rd_kafka_event_DescribeConfigs_result(answer), &count);
+  std::vector<const rd_kafka_ConfigResource_t*> resources(first, first + count);
+  std::erase_if(resources, [type](const rd_kafka_ConfigResource_t* each) {
+    return each == nullptr || rd_kafka_ConfigResource_type(each) != type;
+  });
+  return resources;
+}
+
 }  // namespace
 
 void request_topic_settings(const AdminRequest& request, const std::vector<std::string>& topics) {
@@ -71,17 +84,38 @@ void request_topic_settings(const AdminRequest& request, const std::vector<std::
 }
 
 std::vector<DescribedTopic> described_topics(rd_kafka_event_t* answer) {
-  if (rd_kafka_event_error(answer) != RD_KAFKA_RESP_ERR_NO_ERROR) return {};
-  std::size_t count = 0;
-  const rd_kafka_ConfigResource_t** first = rd_kafka_DescribeConfigs_result_resources(
-      rd_kafka_event_DescribeConfigs_result(answer), &count);
   std::vector<DescribedTopic> topics;
-  for (const rd_kafka_ConfigResource_t* resource : std::span(first, count)) {
-    if (resource == nullptr) continue;
+  for (const auto* resource : described_resources(answer, RD_KAFKA_RESOURCE_TOPIC)) {
     topics.push_back({rd_kafka_ConfigResource_name(resource),
                       rd_kafka_ConfigResource_error(resource), read_limits(resource)});
   }
   return topics;
+}
+
+bool request_broker_defaults(const AdminRequest& request) {
+  const std::int32_t broker = rd_kafka_controllerid(request.client, 0);
+  if (broker < 0) return false;
+  const ConfigResourceHandle owned(
+      rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, std::to_string(broker).c_str()));
+  rd_kafka_ConfigResource_t* resource = owned.get();
+  const AdminOptionsHandle options = admin_options(request, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
+  rd_kafka_DescribeConfigs(request.client, &resource, 1, options.get(), request.queue);
+  return true;
+}
+
+BrokerDefaults broker_defaults(rd_kafka_event_t* answer) {
+  BrokerDefaults defaults;
+  for (const auto* resource : described_resources(answer, RD_KAFKA_RESOURCE_BROKER)) {
+    std::size_t count = 0;
+    const rd_kafka_ConfigEntry_t** first = rd_kafka_ConfigResource_configs(resource, &count);
+    for (const rd_kafka_ConfigEntry_t* entry : std::span(first, count)) {
+      const std::string_view name = rd_kafka_ConfigEntry_name(entry);
+      const char* value = rd_kafka_ConfigEntry_value(entry);
+      if (name == "default.replication.factor") defaults.replicas = parse_number(value);
+      if (name == "min.insync.replicas") defaults.in_sync = parse_number(value);
+    }
+  }
+  return defaults;
 }
 
 Result<NewTopicHandle> make_new_topic(const std::string& name, const TopicConfig& config) {
@@ -100,9 +134,9 @@ Result<NewTopicHandle> make_new_topic(const std::string& name, const TopicConfig
 }
 
 void request_topic_creation(const AdminRequest& request, std::span<const NewTopicHandle> topics,
-                            TopicCreation mode) {
+                            CreationMode mode) {
   const AdminOptionsHandle options = admin_options(request, RD_KAFKA_ADMIN_OP_CREATETOPICS);
-  if (mode == TopicCreation::validate_only) {
+  if (mode == CreationMode::validate_only) {
     AdminErrorText reason{};
     const rd_kafka_resp_err_t code =
         rd_kafka_AdminOptions_set_validate_only(options.get(), 1, reason.data(), reason.size());

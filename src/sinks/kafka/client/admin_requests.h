@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -37,14 +38,24 @@ struct DescribedTopic {
 /// Parses a DescribeConfigs response. Returns no topics if the whole request failed.
 std::vector<DescribedTopic> described_topics(rd_kafka_event_t* answer);
 
+/// What a topic gets that is created without them; empty where the broker did not tell.
+struct BrokerDefaults {
+  std::optional<std::int64_t> replicas = {};
+  std::optional<std::int64_t> in_sync = {};
+};
+
+/// Sends a DescribeConfigs request for one broker. Returns false if the client knows of none.
+bool request_broker_defaults(const AdminRequest& request);
+BrokerDefaults broker_defaults(rd_kafka_event_t* answer);
+
 /// Builds a CreateTopics entry. An error has only librdkafka's text; the caller adds the topic
 /// name.
 Result<NewTopicHandle> make_new_topic(const std::string& name, const TopicConfig& config);
 
-enum class TopicCreation : std::uint8_t { create, validate_only };
+enum class CreationMode : std::uint8_t { create, validate_only };
 
 void request_topic_creation(const AdminRequest& request, std::span<const NewTopicHandle> topics,
-                            TopicCreation mode);
+                            CreationMode mode);
 
 struct CreatedTopic {
   std::string name;

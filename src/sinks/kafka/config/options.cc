@@ -46,7 +46,8 @@ const Option kKafkaOptions[] = {
      "Partitions of a created topic; -1 takes the broker's default.",
      {.min = -1, .max = 100'000}},
     {PIPELINE_OPTION(kafka.topics.replication_factor),
-     "Replicas of a created topic; -1 takes the broker's default.",
+     "Replicas of a created topic. -1: three, or the broker's default if that is higher, and "
+     "fewer only if Kafka refuses three.",
      {.min = -1, .max = 1'000}},
     {PIPELINE_OPTION(kafka.topics.config),
      "Settings of a created topic by Kafka's own names, such as `retention.ms`.",

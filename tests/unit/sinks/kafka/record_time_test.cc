@@ -83,6 +83,16 @@ TEST(RecordTime, ExpiredIsOlderThanTheRetentionOfATopicThatDeletes) {
   EXPECT_FALSE(is_expired(0, limits, kNow)) << "kept for ever";
 }
 
+TEST(RecordTime, ExpiryIsNearAfterHalfOfTheRetention) {
+  EXPECT_FALSE(nears_expiry(kNow - 84 * kHour, kafka_four(), kNow));
+  EXPECT_TRUE(nears_expiry(kNow - 84 * kHour - 1, kafka_four(), kNow));
+  TopicLimits unknown;
+  EXPECT_FALSE(nears_expiry(0, unknown, kNow));
+  unknown.settings_denied = true;
+  EXPECT_FALSE(nears_expiry(kNow - 84 * kHour, unknown, kNow));
+  EXPECT_TRUE(nears_expiry(kNow - 84 * kHour - 1, unknown, kNow));
+}
+
 TEST(RecordTime, ExpiredErrorNamesTopicAndWayOut) {
   const Error error = expired_error(record_at(kNow - 200 * kHour), kafka_four(), kNow);
   EXPECT_EQ(error.kind, ErrorKind::fatal);
