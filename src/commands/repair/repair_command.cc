@@ -116,6 +116,9 @@ class PipelineRepair {
     if (would_repeat && allows_repeats()) config_.delivery.guarantee = Delivery::at_least_once;
     OUTRIDER_TRY(RepairPlan plan, plan_of(damage_.slot_loss, damage_.contents.gaps, unsent));
     plan.order = order_after_loss(would_repeat);
+    if (plan.order == RepairPlan::Order::ahead) {
+      OUTRIDER_TRY(plan.unordered, list_unordered_tables(*session_, config_));
+    }
     print_repair_plan(config_, plan);
     if (would_repeat && flags_.allow.empty()) {
       return ask_order_or_repeats(

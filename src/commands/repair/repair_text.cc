@@ -19,8 +19,14 @@ void print_gap_lines(const char* label, const std::vector<Gap>& gaps) {
   }
 }
 
-const char* planned_order(RepairPlan::Order order) {
-  switch (order) {
+std::string planned_order(const RepairPlan& plan) {
+  if (!plan.unordered.empty()) {
+    return fmt::format(
+        "ahead of newer events, but perhaps not in order: no column of {} tells it, so rows go by "
+        "the transaction that last wrote them, and an updated row comes last",
+        join(plan.unordered, ", "));
+  }
+  switch (plan.order) {
     case RepairPlan::Order::recovery:
       return "in order and ahead of newer events; backdated rows come late";
     case RepairPlan::Order::ahead:
@@ -90,7 +96,7 @@ void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan) {
                                          "--apply prints a command that sends them all",
                                          join(plan.undated, ", ")));
   }
-  print_repair_line("order", planned_order(plan.order));
+  print_repair_line("order", planned_order(plan));
   print_repair_line("repeats", planned_repeats(plan, asks_kafka));
   print_repair_line("beyond it", config.outbox.messages.prefixes.empty()
                                      ? "any rows of the gap that have left the outbox"

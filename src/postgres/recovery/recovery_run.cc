@@ -43,7 +43,7 @@ std::unique_ptr<RowReader> RecoveryRun::make_reader() const {
     return exactly_once() ? receipt_entry_sql(receipts_of(table).definition) : std::string();
   };
   reader->sort({RowOrder::of(config), std::string(kJoinSettings) + kSearchSettings, label,
-                /*never_resumes=*/true});
+                /*sorts_commands=*/true});
   return reader;
 }
 

@@ -83,17 +83,30 @@ Result<std::optional<std::size_t>> RowOrder::column_of(const PagedTable& table) 
               "correct delivery.order_by, or remove it");
 }
 
-bool RowOrder::is_by_time(const PagedTable& table) const {
+bool RowOrder::ties_transactions(const PagedTable& table) const {
   const std::optional<std::size_t> column = column_of(table).value_or(std::nullopt);
-  return column && column == find_column(table.columns, time);
+  return !column || column == find_column(table.columns, time);
 }
 
-Result<std::string> RowOrder::sort_sql(const PagedTable& table) const {
+// A text key goes by its collation, and this order by bytes.
+bool RowOrder::follows_key(const PagedTable& table) const {
+  const std::optional<std::size_t> column = column_of(table).value_or(std::nullopt);
+  return column == table.key.front() && !ties_transactions(table) &&
+         !table.description.columns[*column].is_text();
+}
+
+Result<> RowOrder::apply_to(PagedTable& table) const {
   OUTRIDER_TRY(const std::optional<std::size_t> index, column_of(table));
-  if (!index) return writer_sql(table);
+  if (!index) {
+    table.sort = writer_sql(table);
+    table.sorted_by = "xmin";
+    return {};
+  }
   const Column& column = table.columns[*index];
-  return fmt::format("coalesce({}.{}, {})", quote_always(table.name.table),
-                     quote_always(column.name), lowest_value(column));
+  table.sort = fmt::format("coalesce({}.{}, {})", quote_always(table.name.table),
+                           quote_always(column.name), lowest_value(column));
+  table.sorted_by = fmt::format("{} {}", column.name, column.type_oid);
+  return {};
 }
 
 std::uint64_t rank_of(const Column& column, std::string_view text) {

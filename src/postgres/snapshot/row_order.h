@@ -23,11 +23,14 @@ struct RowOrder {
   /// Nothing if the table has none. Errors: the named column is missing or cannot sort.
   Result<std::optional<std::size_t>> column_of(const PagedTable& table) const;
 
-  bool is_by_time(const PagedTable& table) const;
+  /// Whether all rows of one transaction can have the same value.
+  bool ties_transactions(const PagedTable& table) const;
+  /// Whether the table's key has this order already.
+  bool follows_key(const PagedTable& table) const;
 
-  /// The value for PagedTable::sort. Without a column it is the writing transaction, since a
+  /// Sets PagedTable::sort and sorted_by. Without a column it is the writing transaction, since a
   /// random key would shuffle the events.
-  Result<std::string> sort_sql(const PagedTable& table) const;
+  Result<> apply_to(PagedTable& table) const;
 };
 
 /// A number that sorts like this value of an order column. Of a UUID or text only the beginning

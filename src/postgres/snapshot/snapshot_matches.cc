@@ -45,8 +45,12 @@ VanishedMatches plan_matches(SnapshotProgress& progress, std::vector<TableMatch>
       progress.tables.emplace_back(stored[i]).name = quote_table_name(match->name);
       continue;
     }
-    if (!is_current || progress.after != stored[i].until) vanished.names.push_back(stored[i].name);
-    if (is_current) progress.after.clear();
+    if (!is_current || progress.first_cursor() != stored[i].until) {
+      vanished.names.push_back(stored[i].name);
+    }
+    if (!is_current) continue;
+    progress.after.clear();
+    progress.sorted.reset();
   }
   progress.table = std::min(progress.table, listed);
   vanished.unnamed = later.count;

@@ -75,11 +75,19 @@ bool read_matches(const JsonDom& array, SnapshotProgress& progress) {
          read_number(numbers[2], later.count);
 }
 
+bool read_sort_cursor(const JsonDom& array, SortCursor& cursor) {
+  SnapshotKey texts;
+  if (!read_values(array, texts) || texts.size() != 3) return false;
+  cursor = {texts[0], texts[1], texts[2] == "key"};
+  return cursor.ties_by_key || texts[2] == "commands";
+}
+
 bool read_member(std::string_view name, const JsonDom& value, SnapshotProgress& progress) {
   if (name == "tables") return read_tables(value, progress.tables);
   if (name == "marks") return read_marks(value, progress.tables);
   if (name == "matches") return read_matches(value, progress);
   if (name == "after") return read_values(value, progress.after);
+  if (name == "sorted") return read_sort_cursor(value, progress.sorted.emplace());
   if (name == "slot" || name == "id") {
     if (value.kind() != JsonKind::string) return false;
     if (name == "id") {
@@ -117,6 +125,10 @@ std::string encode_snapshot(const SnapshotProgress& progress) {
   }
   json.name("table").number(std::uint64_t{progress.table}).name("after").open_array();
   write_values(json, progress.after);
+  if (const std::optional<SortCursor>& sorted = progress.sorted) {
+    json.close_array().name("sorted").open_array();
+    write_values(json, {sorted->by, sorted->value, sorted->ties_by_key ? "key" : "commands"});
+  }
   json.close_array().name("tables").open_array();
   for (const SnapshotTable& table : progress.tables) {
     json.open_array().text(table.name);

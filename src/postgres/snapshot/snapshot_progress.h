@@ -39,6 +39,16 @@ struct LaterMatches {
   bool operator==(const LaterMatches&) const = default;
 };
 
+/// Where the last row stands in a table that is read in another order than that of its key.
+struct SortCursor {
+  std::string by;     ///< PagedTable::sorted_by
+  std::string value;  ///< Of PagedTable::sort.
+  /// If not, the rows with that value went by their commands, which a later snapshot cannot tell.
+  bool ties_by_key = true;
+
+  bool operator==(const SortCursor&) const = default;
+};
+
 struct SnapshotProgress {
   Lsn slot;                ///< Where the slot stands meanwhile, and the stream begins.
   std::string id;          ///< Names the snapshot whose pages are counted.
@@ -50,9 +60,12 @@ struct SnapshotProgress {
   std::uint64_t rows = 0;              ///< Published, of all tables.
   std::optional<std::uint64_t> total;  ///< Counted, where that did not take too long.
   LaterMatches later = {};
+  std::optional<SortCursor> sorted = {};  ///< Belongs to `after`; nothing: it is read by its key.
 
   /// Whether it says which tables are read. If not, the snapshot begins at its first row.
   bool has_begun() const { return !tables.empty() || later.until != 0; }
+  /// Where the first page begins. Of a sorted table the reader lists only the rows that are left.
+  SnapshotKey first_cursor() const { return sorted ? SnapshotKey() : after; }
   /// How many of `tables` are listed.
   std::size_t listed() const;
 

@@ -49,6 +49,14 @@ std::string key_text(const PagedTable& table) {
   });
 }
 
+// Without an order column, an update moves a row that was sent behind the cursor. An owner that
+// may not repeat the ties of a cursor may not repeat that row either.
+bool goes_by_key(const Sorting& sorting, const PagedTable& table) {
+  if (!sorting.prefers_key) return false;
+  const Result<std::optional<std::size_t>> column = sorting.order.column_of(table);
+  return sorting.order.follows_key(table) || (column && !*column && !sorting.sorts_commands);
+}
+
 ConnectionOptions reader_options(const SourceConfig& source, const DsnProvider& dsn,
                                  NoteSink note, SnapshotKind kind) {
   using Purpose = SideConnection::Purpose;
@@ -206,8 +214,8 @@ Result<> SnapshotReader::prepare(std::size_t index) {
   if (first != table.columns.end()) {
     table.key.insert(table.key.begin(), static_cast<std::size_t>(first - table.columns.begin()));
   }
-  if (sorting_) {
-    OUTRIDER_TRY(table.sort, sorting_->order.sort_sql(table));
+  if (sorting_ && !goes_by_key(*sorting_, table)) {
+    OUTRIDER_TRY(sorting_->order.apply_to(table));
     if (sorting_->label_of) table.label = sorting_->label_of(table);
   }
   if (conditions_of_) {
@@ -455,12 +463,14 @@ Result<> SnapshotReader::skip_if_lost(std::size_t table, Error why, Now now,
 
 void SnapshotReader::leave_out(std::size_t table, std::optional<Error> fault) {
   SnapshotTable& noted = progress_.tables[table];
-  const bool was_read =
-      table == progress_.table && !noted.until.empty() && progress_.after == noted.until;
+  const bool was_read = table == progress_.table && !noted.until.empty() &&
+                        progress_.first_cursor() == noted.until;
   if (left_out_.insert(table).second && !was_read) on_left_out_({noted.name, std::move(fault)});
   if (ready()) return;
   noted.until.clear();
-  if (table == progress_.table) progress_.after.clear();
+  if (table != progress_.table) return;
+  progress_.after.clear();
+  progress_.sorted.reset();
 }
 
 // ---- counts and pages --------------------------------------------------------------------------
@@ -475,7 +485,12 @@ std::string SnapshotReader::counting_sql() const {
 /// Only a later snapshot has rows beyond the last key.
 std::string SnapshotReader::list_sql(std::size_t table, const SnapshotKey& after) {
   const SnapshotKey until = resumed_ ? progress_.tables[table].until : SnapshotKey();
-  return sorted_.list_sql(tables_[table], wanted(table, {after, until}));
+  PageRange range = wanted(table, {after, until});
+  if (table == progress_.table && progress_.sorted) {
+    range.conditions.push_back(
+        sorted_behind_sql(tables_[table], *progress_.sorted, progress_.after));
+  }
+  return sorted_.list_sql(tables_[table], std::move(range));
 }
 
 /// Of each table the number of rows, for which there is not much time.
@@ -492,9 +507,9 @@ Result<> SnapshotReader::compare(std::size_t table, const SeenTable& seen) {
   // The first child may be younger than the look at the table, which came before the slot.
   PagedTable& paged = tables_[table];
   paged.shared_keys = paged.shared_keys || (seen.has_members && !paged.partitioned);
-  paged.sorts_commands = sorting_ && sorting_->never_resumes && !paged.shared_keys &&
-                         sorting_->order.is_by_time(paged);
-  if (table == progress_.table) progress_.after = cursor_for_new_snapshot(paged, progress_.after);
+  paged.sorts_commands = sorting_ && sorting_->sorts_commands && !paged.shared_keys &&
+                         sorting_->order.ties_transactions(paged);
+  if (table == progress_.table) carry_cursor_over(paged);
   TableMark& mark = progress_.tables[table].mark;
   const std::string key = key_text(tables_[table]);
   const bool noted = !mark.newest.empty() && !progress_.tables[table].until.empty();
@@ -518,6 +533,19 @@ Result<> SnapshotReader::compare(std::size_t table, const SeenTable& seen) {
   return {};
 }
 
+// A table that was begun by its key is finished so. In any other order than the cursor's, rows on
+// both sides of it may be unsent, so the table is read again.
+void SnapshotReader::carry_cursor_over(PagedTable& table) {
+  if (progress_.after.empty()) return;
+  if (!progress_.sorted) {
+    table.sort.clear();
+  } else if (progress_.sorted->by != table.sorted_by) {
+    progress_.after.clear();
+    progress_.sorted.reset();
+  }
+  progress_.after = cursor_for_new_snapshot(table, progress_.after);
+}
+
 /// Where it takes too long nobody knows how many rows there are.
 Result<> SnapshotReader::next_count(std::size_t table, std::uint64_t counted, Now now) {
   while (table < tables_.size() && progress_.tables[table].until.empty()) {
@@ -526,7 +554,7 @@ Result<> SnapshotReader::next_count(std::size_t table, std::uint64_t counted, No
   if (table == tables_.size()) {
     return end_counting(counted, now);
   }
-  const PageRange range{table == progress_.table ? progress_.after : SnapshotKey{},
+  const PageRange range{table == progress_.table ? progress_.first_cursor() : SnapshotKey{},
                         progress_.tables[table].until};
   const auto go_on = [this, table](std::uint64_t sum, Now at) {
     if (!is_match(table)) return next_count(table + 1, sum, at);
@@ -587,6 +615,8 @@ Result<> SnapshotReader::read_page(std::size_t table, const PageRange& range, No
 }
 
 Result<> SnapshotReader::ask_sorted(std::size_t table, const SortedRows::Start& start, Now now) {
+  // A match may be dropped as soon as it is drained, so it is not read to find its end.
+  if (is_match(table) && sorted_.is_end(start)) return give_no_page()(now);
   if (const std::optional<std::string> sql = sorted_.read_sql(tables_[table], start)) {
     const auto take = [this, table, start](QueryResult page, Now at) {
       sorted_.take_page(tables_[table], start, page);

@@ -43,8 +43,11 @@ struct Sorting {
   /// SET LOCAL statements for the queries that evaluate the conditions.
   std::string settings = {};
   std::function<std::string(const PagedTable&)> label_of = {};
-  /// No cursor is carried into another snapshot, which allows PagedTable::sorts_commands.
-  bool never_resumes = false;
+  /// Allows PagedTable::sorts_commands. A cursor that is carried into another snapshot then gives
+  /// the rows with its sort value again.
+  bool sorts_commands = false;
+  /// A table whose key has the order is read by the key's index, and gets no labels.
+  bool prefers_key = false;
 };
 
 class SnapshotReader final : public RowReader {
@@ -118,6 +121,7 @@ class SnapshotReader final : public RowReader {
   Result<> ask_for_marks(Now now);
   Result<> on_marks(const QueryResult& rows, Now now);
   Result<> compare(std::size_t table, const SeenTable& seen);
+  void carry_cursor_over(PagedTable& table);
   Result<> on_matches(const QueryResult& rows, Now now);
   Result<> on_match_columns(const QueryResult& rows, const std::vector<QualifiedName>& names,
                             Now now);

@@ -51,16 +51,24 @@ SourceNote left_out_warning(const LeftOutTable& table) {
 
 }  // namespace
 
-Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(
-    EventLoop& loop, const SourceConfig& source, const OutboxConfig& outbox,
-    const RouteConfig& route, const DsnProvider& dsn, const NoteSink& note, SlotSource& inner) {
-  OUTRIDER_TRY(TableRule rule, TableRule::create(outbox));
+Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(EventLoop& loop,
+                                                               const PipelineConfig& config,
+                                                               const DsnProvider& dsn,
+                                                               const NoteSink& note,
+                                                               SlotSource& inner) {
+  const SourceConfig& source = config.source;
+  OUTRIDER_TRY(TableRule rule, TableRule::create(config.outbox));
   const auto warn = [note](const LeftOutTable& table) { note(left_out_warning(table)); };
-  return std::make_unique<SnapshotSource>(
-      source.snapshot, source.slot,
-      make_snapshot_reader(loop, source, route, dsn, std::move(rule), wanted_rows(source), note,
-                           warn, SnapshotKind::first),
-      note, inner, outbox, route);
+  std::unique_ptr<SnapshotReader> reader =
+      make_snapshot_reader(loop, source, config.route, dsn, std::move(rule), wanted_rows(source),
+                           note, warn, SnapshotKind::first);
+  RowOrder order = RowOrder::of(config);
+  if (!source.left_by_polling.empty()) order.polled = source.polling.order_by;
+  reader->sort({.order = std::move(order),
+                .sorts_commands = config.delivery.guarantee != Delivery::exactly_once,
+                .prefers_key = true});
+  return std::make_unique<SnapshotSource>(source.snapshot, source.slot, std::move(reader), note,
+                                          inner, config.outbox, config.route);
 }
 
 void SnapshotSource::note(LogLevel level, std::string message,

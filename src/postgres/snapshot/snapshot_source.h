@@ -42,9 +42,8 @@ const char* to_string(SnapshotStatus::State state);
 class SnapshotSource final : public ChangeSource, public SlotHandshake {
  public:
   /// Errors: `configuration` for an entry of outbox.tables that is no name or pattern.
-  static Result<std::unique_ptr<SnapshotSource>> create(EventLoop& loop, const SourceConfig& source,
-                                                        const OutboxConfig& outbox,
-                                                        const RouteConfig& route,
+  static Result<std::unique_ptr<SnapshotSource>> create(EventLoop& loop,
+                                                        const PipelineConfig& config,
                                                         const DsnProvider& dsn,
                                                         const NoteSink& note, SlotSource& inner);
   SnapshotSource(SnapshotMode mode, std::string slot, std::unique_ptr<RowReader> reader,

@@ -100,21 +100,25 @@ std::string list_position_sql(const PagedTable& table, std::string_view listed) 
 
 }  // namespace
 
+std::string sorted_behind_sql(const PagedTable& table, const SortCursor& sorted,
+                              const SnapshotKey& after) {
+  const std::string value = quote_literal(sorted.value);
+  if (!sorted.ties_by_key) return fmt::format("{} >= {}", table.sort, value);
+  std::vector<std::string> compared = order_columns(table);
+  compared.resize(after.size());
+  return fmt::format("({}, {}) > ({}, {})", table.sort, join(compared, ", "), value,
+                     join(after, ", ", quote_literal));
+}
+
 std::string SortedRows::list_sql(const PagedTable& table, PageRange range) {
   const SnapshotKey after = std::exchange(range.after, {});
   const Bookmark& first = bookmark({table.name, after});
-  std::vector<std::string> compared = order_columns(table);
-  std::string passed;
-  if (table.sorts_commands) {
-    OUTRIDER_CHECK(first.list || after.empty(), "commands are sorted within one snapshot");
-    if (first.list) passed = first.list->highest;
+  OUTRIDER_CHECK(first.list || after.empty(), "a later page has the bookmark of the one before");
+  if (table.sorts_commands && first.list) {
+    range.conditions.push_back(fmt::format("({}, {}) > ({})", table.sort,
+                                           join(order_columns(table), ", "), first.list->highest));
   } else if (first.sort_value) {
-    compared.resize(after.size());
-    passed = quote_literal(*first.sort_value) + ", " + join(after, ", ", quote_literal);
-  }
-  if (!passed.empty()) {
-    range.conditions.push_back(
-        fmt::format("({}, {}) > ({})", table.sort, join(compared, ", "), passed));
+    range.conditions.push_back(sorted_behind_sql(table, {{}, *first.sort_value}, after));
   }
   return table.sorts_commands ? list_by_command_sql(table, range) : list_by_key_sql(table, range);
 }
@@ -134,13 +138,10 @@ bool SortedRows::has_rows() const {
       bookmarks_, [](const Bookmark& each) { return each.list && !each.list->addresses.empty(); });
 }
 
-// A table's first bookmark is made anew, so that it follows the pages of the tables before it.
-void SortedRows::forget_lists() {
-  std::erase_if(bookmarks_, [](const Bookmark& each) { return each.start.after.empty(); });
-  for (Bookmark& each : bookmarks_) {
-    each.list.reset();
-    each.is_read = false;
-  }
+bool SortedRows::is_end(const Start& start) const {
+  const auto found = std::ranges::find(bookmarks_, start, &Bookmark::start);
+  return found != bookmarks_.end() && found->list && found->list->is_complete &&
+         found->offset == found->list->addresses.size();
 }
 
 // A page looks at one more row than it gives, to find twins. A list of commands has no twins, and
@@ -154,7 +155,7 @@ std::optional<std::string> SortedRows::read_sql(const PagedTable& table, const S
   if (is_used_up && !first.list->is_complete) return std::nullopt;
   const std::string_view listed = addresses.substr(first.offset, end - first.offset);
   PagedTable sorted = table;
-  if (table.sorts_commands) sorted.sort = list_position_sql(table, listed);
+  if (table.sorts_commands) sorted.arrangement = list_position_sql(table, listed);
   return page_sql(sorted, range_of_addresses(listed));
 }
 
@@ -175,17 +176,8 @@ void SortedRows::forget_before(const Start& start) {
 }
 
 SortedRows::Bookmark& SortedRows::bookmark(const Start& start) {
-  auto found = std::ranges::find(bookmarks_, start, &Bookmark::start);
-  if (found != bookmarks_.end()) return *found;
-  if (start.after.empty()) return bookmarks_.emplace_back(Bookmark{start});
-  // In a new snapshot the table may have another name, or the cursor another ctid at its end.
-  found = std::ranges::find_if(bookmarks_, [&start](const Bookmark& each) {
-    if (each.start.after == start.after) return true;
-    return start.after.back() == "(0,0)" && each.start.after.size() == start.after.size() &&
-           std::equal(start.after.begin(), start.after.end() - 1, each.start.after.begin());
-  });
-  return bookmarks_.emplace_back(
-      Bookmark{start, found != bookmarks_.end() ? found->sort_value : std::nullopt});
+  const auto found = std::ranges::find(bookmarks_, start, &Bookmark::start);
+  return found != bookmarks_.end() ? *found : bookmarks_.emplace_back(Bookmark{start});
 }
 
 std::size_t SortedRows::List::offset_behind(std::size_t offset, std::size_t rows) const {

@@ -19,6 +19,10 @@
 
 namespace outrider {
 
+/// The SQL condition for the rows that are left behind this cursor of an earlier snapshot.
+std::string sorted_behind_sql(const PagedTable& table, const SortCursor& sorted,
+                              const SnapshotKey& after);
+
 class SortedRows {
  public:
   static constexpr std::int64_t kListRowsMax = 500'000;
@@ -35,8 +39,10 @@ class SortedRows {
   std::string list_sql(const PagedTable& table, PageRange range);
   void take_list(const Start& start, QueryResult rows);
   bool has_rows() const;
-  /// The snapshot has ended. The bookmarks stay, so that a new one can go on.
-  void forget_lists();
+  /// The snapshot has ended.
+  void forget_lists() { bookmarks_.clear(); }
+  /// Whether the page that begins there is known to be empty.
+  bool is_end(const Start& start) const;
 
   /// Reads the page that begins there; nothing if its rows have to be listed first.
   std::optional<std::string> read_sql(const PagedTable& table, const Start& start);

@@ -218,8 +218,10 @@ std::string page_sql(const PagedTable& table, const PageRange& range) {
     inner.push_back((table.label.empty() ? "NULL" : table.label) + " AS label");
     inner.push_back(table.sort + " AS sort");
     outer.emplace_back("label, sort");
-    order.insert(order.begin(), "sort");
-    sorted_by.insert(sorted_by.begin(), table.sort);
+    const bool is_arranged = !table.arrangement.empty();
+    if (is_arranged) inner.push_back(table.arrangement + " AS arranged");
+    order.insert(order.begin(), is_arranged ? "arranged" : "sort");
+    sorted_by.insert(sorted_by.begin(), is_arranged ? table.arrangement : table.sort);
   }
   return fmt::format(
       "SELECT {0} FROM (SELECT r.*, pg_catalog.sum(r.size) OVER w AS before{1} FROM (SELECT {2}, "

@@ -44,6 +44,10 @@ struct PagedTable {
   std::string label = {};
   /// Rows of one transaction with the same `sort` go in the order of their commands, not by key.
   bool sorts_commands = false;
+  /// What `sort` is, in words that outlast a new name of the table.
+  std::string sorted_by = {};
+  /// An expression that arranges the rows of a page in the place of `sort`.
+  std::string arrangement = {};
 };
 
 /// One row for each column of each table, and one for `tableoid` where that is part of the

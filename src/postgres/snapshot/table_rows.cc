@@ -16,6 +16,12 @@ namespace {
 constexpr std::uint64_t kTableLayouts = 1ULL << 62;
 std::uint64_t next_layout = kTableLayouts;
 
+std::optional<SortCursor> sort_cursor_of(const PagedTable& table, const QueryResult& page,
+                                         std::size_t row) {
+  if (table.sort.empty()) return std::nullopt;
+  return SortCursor{table.sorted_by, page.rows[row].back().value_or(""), !table.sorts_commands};
+}
+
 }  // namespace
 
 Lsn TableRows::position(std::uint64_t page) const {
@@ -79,7 +85,9 @@ Result<TableRows::Given> TableRows::next(Change& change, Now now) {
 void TableRows::start_reading() {
   planned_ = reader_->progress();
   table_ = planned_.table;
-  at_.after = after_ = planned_.after;
+  at_.after = planned_.after;
+  at_.sorted = planned_.sorted;
+  after_ = planned_.first_cursor();
   at_.id = planned_.id;
   at_.total = planned_.total;
   keep_tables_from(planned_, table_, at_);
@@ -133,11 +141,13 @@ Result<bool> TableRows::take_page(Now now) {
           "the outbox tables have more than " + std::to_string(kPagesMax) + " pages of older rows",
           "delete what nobody needs, or publish a part with \"outrider republish\"");
     }
-    SnapshotKey last = cursor_of(reader_->tables()[table_], *rows, rows->rows.size() - 1);
+    const PagedTable& table = reader_->tables()[table_];
+    SnapshotKey last = cursor_of(table, *rows, rows->rows.size() - 1);
+    const std::optional<SortCursor> sorted = sort_cursor_of(table, *rows, rows->rows.size() - 1);
     OUTRIDER_TRY(const std::uint64_t removed, remove_streamed(table_, *rows));
     left_out_ += removed;
     pages_.push_back(
-        Page{++last_page_, table_, {after_, last}, rows->rows.size(), rows_, left_out_});
+        Page{++last_page_, table_, {after_, last}, rows->rows.size(), rows_, left_out_, sorted});
     rows_ += rows->rows.size();
     after_ = std::move(last);
   } else if (rows->rows.empty() && planned_.tables[page(next_page_).table].oid != 0) {
@@ -227,6 +237,7 @@ SnapshotProgress TableRows::behind(const Page& page) const {
   progress.row = page.rows;
   keep_tables_from(planned_, page.table, progress);
   progress.after = page.range.until;
+  progress.sorted = page.sorted;
   progress.rows = page.before + page.rows;
   if (planned_.total) progress.total = *planned_.total - std::min(*planned_.total, page.left_out);
   return progress;
@@ -239,6 +250,7 @@ SnapshotProgress TableRows::progress_at(const ResumePoint& point) const {
     SnapshotProgress progress = behind(open);
     progress.row = point.partial_rows;
     progress.after = cursor_of(reader_->tables()[open.table], hand_->rows, hand_->next - 1);
+    progress.sorted = sort_cursor_of(reader_->tables()[open.table], hand_->rows, hand_->next - 1);
     progress.rows = open.before + hand_->next;
     return progress;
   }

@@ -88,6 +88,7 @@ class TableRows {
     std::uint64_t rows = 0;
     std::uint64_t before = 0;    ///< Rows published before it.
     std::uint64_t left_out = 0;  ///< Rows of this snapshot that the stream brings, up to its end.
+    std::optional<SortCursor> sorted = {};  ///< Of its last row.
   };
   /// The one being given.
   struct Hand {

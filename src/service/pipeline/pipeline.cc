@@ -452,8 +452,8 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
     return source_.get();
   }
   OUTRIDER_TRY(snapshot_,
-               SnapshotSource::create(loop_, config_.source, known.outbox, known.route, dsn,
-                                      opening_gaps(note, *source_, clock_), *source_));
+               SnapshotSource::create(loop_, known, dsn, opening_gaps(note, *source_, clock_),
+                                      *source_));
   return snapshot_.get();
 }
 

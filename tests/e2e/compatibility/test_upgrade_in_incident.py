@@ -153,6 +153,15 @@ def test_an_unfinished_snapshot_goes_on(site, release):
     assert_no_alarm(r.relay)
 
 
+@pytest.mark.parametrize("site", ["exactly_once"], indirect=True)
+def test_a_snapshot_that_was_begun_by_the_key_is_finished_so(site, release):
+    """The column `number` runs against the key, so a change of order would skip and repeat rows."""
+    r = site(SNAPSHOTTING)
+    r.prepare(release).stop_in_snapshot(release, numbers_descend=True)
+    r.start(wait_ready=False)
+    assert_reads(r, NOT_HELD, after_crash=True)
+
+
 def test_an_unfinished_recovery_goes_on(site, release):
     r = site(RECOVERING)
     r.prepare(release).stop_in_recovery(release)

@@ -108,7 +108,7 @@ def test_rows_in_flight_are_not_missing(receipts, victim_kafka):
 
 
 def held_snapshot(r):
-    """Starts a snapshot that waits halfway. Returns its gates."""
+    """Starts a snapshot that waits at its last row. Returns its gates."""
     gates = Gates(r)
     gates.put(uuid_at(0.5))
     r.start(wait_ready=False)

@@ -35,7 +35,7 @@ def repair(r, *flags):
 def test_kafka_gets_the_missed_rows_in_order_although_their_ids_are_random(init_rig):
     r = init_rig(WITHOUT_TIME).init()
     lose_slot(r)
-    assert "in order and ahead of newer events" in repair(r, "--apply").stdout
+    assert "perhaps not in order: no column of public.outbox" in repair(r, "--apply").stdout
     assert r.values(len(ROWS)) == ROWS
 
 

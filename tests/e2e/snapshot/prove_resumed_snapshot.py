@@ -17,7 +17,7 @@ from support.proofs import say
 from support.rigs.footprint import Installed
 from support.rigs.log_messages import SNAPSHOT_END
 from support.rigs.rig import OUTBOX, merged
-from support.rigs.snapshot_gates import SNAPSHOT, Gates, uuid_at
+from support.rigs.snapshot_gates import SNAPSHOT, Gates
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
 
@@ -48,10 +48,9 @@ def prove(short):
 
 def _run(r, rows, kills, once):
     gates = Gates(r, partitions=6)
-    r.numbers(rows, keys=1_000)
     names = [f"gate{number:02}" for number in range(kills + 1)]
-    for number, name in enumerate(names, start=1):
-        gates.put(uuid_at(number / (len(names) + 1)), name)
+    shares = {name: number / (len(names) + 1) for number, name in enumerate(names, start=1)}
+    gates.put_among(rows, shares, keys=1_000)
     r.start(wait_ready=False).relay.wait_for_log('"streaming"', 120)
     with _Writer(r, "a") as first, _Writer(r, "b") as second:
         before_pages = _interrupt(r, gates, names, first)

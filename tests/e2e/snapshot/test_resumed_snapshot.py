@@ -9,7 +9,7 @@ from support.rigs.log_messages import SNAPSHOT_END
 from support.rigs.relay import EXIT_OK
 from support.rigs.rig import OUTBOX, first_appearances, merged
 from support.rigs.sink_rig import SinkRig
-from support.rigs.snapshot_gates import SNAPSHOT, Gates, finish, uuid_at
+from support.rigs.snapshot_gates import SNAPSHOT, Gates, finish
 from support.servers.elasticmq import SqsDestination
 
 OLDER = 6_000
@@ -25,8 +25,7 @@ def texts(first, last):
 
 def held_within(r):
     gates = Gates(r)
-    r.numbers(OLDER)
-    gates.put(uuid_at(1 / 4))
+    gates.put_among(OLDER, {"gate": 1 / 4})
     r.start(wait_ready=False)
     gates.reached()
     return gates
@@ -88,9 +87,7 @@ def test_open_and_asynchronous_transactions_and_a_second_kill(installed):
     """The open one also leaves WAL that the idle server does not write out."""
     r = installed(PLAIN, EXACTLY_ONCE)
     gates = Gates(r)
-    r.numbers(OLDER)
-    gates.put(uuid_at(1 / 4))
-    gates.put(uuid_at(1 / 2), "second")
+    gates.put_among(OLDER, {"gate": 1 / 4, "second": 1 / 2})
     r.start(wait_ready=False)
     gates.reached()
     r.relay.kill()

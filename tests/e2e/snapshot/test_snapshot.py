@@ -16,7 +16,7 @@ from support.cleanup import wait_until
 from support.rigs.control import command, obeyed, socket_in
 from support.rigs.log_messages import SNAPSHOT_END
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, EXIT_POISON, EXIT_USAGE
-from support.rigs.snapshot_gates import Gates, uuid_at
+from support.rigs.snapshot_gates import Gates
 
 INITIAL = {"source": {"snapshot": "initial"}}
 ONLY = {"source": {"snapshot": "only"}}
@@ -45,9 +45,7 @@ def test_older_rows_come_before_newer_ones_and_once(rig, plugin):
     r.wait_confirmed()
     values = r.values(2_550)
     assert sorted(map(int, values)) == list(range(1, 2_551))
-    assert set(map(int, values[:2_500])) == set(range(1, 2_501)), "the stream came first"
-    ids = [record.header("id") for record in r.records()[:2_500]]
-    assert ids == sorted(ids), "the order is that of the primary key"
+    assert list(map(int, values[:2_500])) == list(range(1, 2_501))
     assert all(record.timestamp_ms >= before for record in r.records())
     assert r.relay.metric("outbox_snapshot_published_rows") == 2_500
     assert r.relay.stop() == EXIT_OK
@@ -156,9 +154,7 @@ def test_lost_links_and_a_standby_within_the_snapshot(rig, guarantee):
     r = rig(over={**INITIAL, "delivery": {"guarantee": guarantee},
                   "limits": {"in_flight_records_max": 500}})
     gates = Gates(r)
-    r.numbers(12_000, filler=200)
-    for number, gate in enumerate(("stream", "session", "kill"), start=1):
-        gates.put(uuid_at(number / 4), gate)
+    gates.put_among(12_000, {"stream": 1 / 4, "session": 2 / 4, "kill": 3 / 4}, filler=200)
     r.start(wait_ready=False)
     first, standby = r.relay, r.another_relay()
     try:
@@ -184,8 +180,7 @@ def _held_within(rig):
     """A relay that stands at a gate, with its progress stored and most rows still to come."""
     r = rig(over=INITIAL)
     gates = Gates(r)
-    r.numbers(10_000)
-    gates.put(uuid_at(1 / 4))
+    gates.put_among(10_000, {"gate": 1 / 4})
     r.start(wait_ready=False)
     gates.reached()
     return r, gates

@@ -38,6 +38,17 @@ class Gates:
         statement = f"INSERT INTO {table} (id, event_type, payload) VALUES (%s, %s, 'gate')"
         self._rig.sql(statement, (row_id, gate))
 
+    def put_among(self, count, shares, **options):
+        """Writes so many rows, with each gate of {name: share} behind that share of them, both
+        by the order of writing and by the random ids."""
+        written = 0
+        for gate, share in shares.items():
+            before = int(share * count) - written
+            self._rig.numbers(before, start=written + 1, **options)
+            self.put(uuid_at(share), gate)
+            written += before
+        self._rig.numbers(count - written, start=written + 1, **options)
+
     def reached(self, gate="gate", rows=1):
         """Waits until the relay stands at the gate and has stored a progress of so many rows."""
         relay = self._rig.relay

@@ -62,9 +62,11 @@ class _Site:
         """The sink does not answer for the row with this payload, until go_on()."""
         self.sql("UPDATE outbox SET event_type = 'held' WHERE payload = %s", (str(number),))
 
-    def stop_in_snapshot(self, program):
+    def stop_in_snapshot(self, program, numbers_descend=False):
         """For SNAPSHOTTING. The table has the rows 1 to ROWS, whose ids ascend."""
         self.numbers(ROWS)
+        if numbers_descend:
+            self.sql(f"UPDATE outbox SET payload = {ROWS + 1} - payload::integer")
         self.sql("UPDATE outbox SET id = lpad(payload, 32, '0')::uuid")
         self._kill_at_held_row(program, '"after":["')
 

@@ -17,6 +17,7 @@
 #include "postgres/receipts/table_directory.h"
 #include "postgres/receipts/verified_point.h"
 #include "postgres/recovery/recovery_sql.h"
+#include "postgres/snapshot/row_order.h"
 
 namespace outrider {
 namespace {
@@ -249,6 +250,26 @@ std::string unsent_rows_words(const UnsentRows& rows) {
   for (const auto& [table, count] : rows) sum += count;
   return fmt::format("{} row(s) of {}{}", sum, rows.begin()->first,
                      rows.size() > 1 ? fmt::format(" and {} more table(s)", rows.size() - 1) : "");
+}
+
+Result<std::vector<std::string>> list_unordered_tables(SqlSession& session,
+                                                       const PipelineConfig& pipeline) {
+  std::vector<std::string> unordered;
+  OUTRIDER_TRY(const TableRule rule, TableRule::create(pipeline.outbox));
+  if (rule.empty()) return unordered;
+  OUTRIDER_TRY(QueryResult rows, session.query(candidate_tables_sql(pipeline, rule)));
+  std::vector<QualifiedName> undated;
+  for (const CandidateTable& table : take_candidate_tables(rows, pipeline)) {
+    if (!table.definition) undated.push_back(table.name);
+  }
+  if (undated.empty()) return unordered;
+  OUTRIDER_TRY(rows, session.query(paged_tables_sql(undated)));
+  for (const auto& table : take_paged_matches(rows, undated, 0)) {
+    if (!table || !*table) continue;
+    const auto column = RowOrder::of(pipeline).column_of(**table);
+    if (column && !*column) unordered.push_back(quote_table_name((*table)->name));
+  }
+  return unordered;
 }
 
 }  // namespace outrider

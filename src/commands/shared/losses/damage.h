@@ -81,4 +81,8 @@ Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage);
 /// Such as "12 row(s) of public.outbox".
 std::string unsent_rows_words(const UnsentRows& rows);
 
+/// The outbox tables that have no column by which their rows can be sorted.
+Result<std::vector<std::string>> list_unordered_tables(SqlSession& session,
+                                                       const PipelineConfig& pipeline);
+
 }  // namespace outrider

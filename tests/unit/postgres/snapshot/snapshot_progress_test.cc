@@ -18,6 +18,7 @@ SnapshotProgress sample() {
                       {"16400", "-42", "id 20, day 1184"}},
                      {"public.empty", {}}};
   progress.after = {"17", "it's \"this\"\n\\ \xC3\xA9"};
+  progress.sorted = SortCursor{"created_at 1184", "2026-01-02 03:04:05+00", false};
   progress.rows = 6'500;
   progress.total = 500'000;
   return progress;
