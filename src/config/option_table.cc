@@ -189,8 +189,9 @@ const std::vector<Option> kOptions = {
      "Time that is set together with the flag in `sent_column`.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.polling.zero_waits),
-     "A row whose integer mark is 0 waits, as with NULL. Needed only if that column is nullable "
-     "and has no default.",
+     "A row whose integer mark is 0 waits, and a placeholder such as -1 or `0001-01-01` stops the "
+     "relay. false: a placeholder counts as sent, and so does 0 in a nullable column without a "
+     "default.",
      {}},
     {PIPELINE_OPTION(source.polling.status_column),
      "Text, enum or integer column that tells whether a row waits. A `sent_column` is then only "
@@ -211,8 +212,8 @@ const std::vector<Option> kOptions = {
      "overtake it meanwhile. NULL is due at once.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.polling.due_zone),
-     "Time zone of a `due_column` that has none, such as `Europe/Berlin`. Empty: UTC. `init` "
-     "proposes it.",
+     "Time zone of a `due_column` that has none, such as `UTC` or `Europe/Berlin`. Such a column "
+     "is refused without it.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(source.polling.channel),
      "Channel that your own trigger or application notifies, spelt as in `pg_notify()`. The relay "
@@ -256,8 +257,8 @@ const std::vector<Option> kOptions = {
      "Column that becomes the record's value.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.timestamp),
-     "Column with the record's timestamp: timestamptz, timestamp (read as UTC) or bigint "
-     "(milliseconds since 1970). Empty, or NULL in a row: the time of the commit.",
+     "Column with the record's timestamp: timestamptz, bigint (milliseconds since 1970), or "
+     "timestamp with `outbox.timestamp_is_utc`. Empty, or NULL in a row: the time of the commit.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.partition),
      "Kafka only: column with the number of the record's partition: smallint, integer or bigint. "
@@ -302,6 +303,9 @@ const std::vector<Option> kOptions = {
      "envelope. send: send it as it is. tombstone: send a null value. Without an envelope, NULL is "
      "always a null value.",
      {.words = {"send", "tombstone"}, .native_router = true}},
+    {PIPELINE_OPTION(outbox.timestamp_is_utc),
+     "The times in `columns.timestamp` that have no zone are in UTC. They are refused without it.",
+     {.native_router = true}},
     {PIPELINE_OPTION(outbox.position_headers),
      "Add the headers `outrider.xid`, `outrider.commit_lsn` and `outrider.index`.",
      {.native_router = true}},
@@ -447,10 +451,10 @@ const std::vector<Option> kOptions = {
      "invalidated.",
      {.words = {"auto", "stop", "recreate"}}},
     {PIPELINE_OPTION(delivery.on_expired),
-     "Kafka only: what to do with an event that is older than its topic's retention, which Kafka "
-     "may delete at once. warn: send it as it is. stamp_now: send it with the present time, and "
-     "its own in a header. stop: exit. An event that has become too old for the topic to accept "
-     "always gets the present time.",
+     "Kafka only: what to do with an event so old that Kafka may delete it unread. stamp_now: "
+     "once half of its topic's retention has passed, send it with the present time, and its own "
+     "in a header. warn: send it as it is. stop: exit once the whole retention has passed. An "
+     "event that has become too old for the topic to accept always gets the present time.",
      {.words = {"warn", "stamp_now", "stop"}, .needs = &SinkCapabilities::retention}},
     {PIPELINE_OPTION(delivery.on_large_transaction),
      "Exactly once only: what to do if a PostgreSQL transaction exceeds the `transaction_*` "

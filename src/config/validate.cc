@@ -199,10 +199,11 @@ class Validator {
     }
   }
 
-  // PostgreSQL reads a bare offset as POSIX does, where +07 lies west of Greenwich.
+  // PostgreSQL reads an offset as POSIX does, where +07 and UTC+7 lie west of Greenwich.
   void polled_due_zone(const PollingConfig& polling) {
     const std::string& zone = polling.due_zone;
-    if (zone.find_first_of("+-0123456789") == 0) {
+    const std::size_t prefix = zone.starts_with("UTC") || zone.starts_with("GMT") ? 3 : 0;
+    if (zone.find_first_of("+-0123456789") == prefix) {
       problem(at_ + ".source.polling.due_zone",
               "is an offset, whose sign PostgreSQL would reverse: name a zone, such as "
               "Asia/Jakarta");

@@ -306,9 +306,8 @@ class Adoption {
     const bool has_time = !safe_time().empty();
     return fmt::format(
         "Without receipts, the relay sends no older row by itself.\n{}Start "
-        "the relay and, unless the former slot was drained, send the rows{}: {}",
+        "the relay and, unless the former slot was drained, send the rows: {}",
         server_.slot ? "" : "Make the slot: " + advice_.on_pipeline({"init", "--apply"}) + "\n",
-        has_time ? kLocalTimeAdvice : "",
         advice_.to_relay({"republish", "--since", has_time ? safe_time() : "TIME"}));
   }
 

@@ -17,8 +17,10 @@
 #include "postgres/polling/polled_table.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/table_facts_query.h"
+#include "postgres/receipts/receipt_definition.h"
 #include "postgres/snapshot/row_identity.h"
 #include "postgres/snapshot/row_order.h"
+#include "postgres/table/time_bounds.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider::verify {
@@ -27,15 +29,13 @@ namespace {
 /// The scan allows at least this many distinct topics, overriding route.topics_max. That limit is
 /// for one run of the relay, but a table holds rows from many runs.
 constexpr std::int64_t kScannedTopicsMax = 100'000;
-/// A `timestamp` column may hold local time, which is at most this far ahead of UTC.
-constexpr std::chrono::hours kZoneOffsetMax{14};
 
 std::int64_t earliest_time_ms(const Column& column, std::string_view text) {
   const bool zoned = column.type_oid == kTimestamptzOid;
   const std::optional<WallTime> time = zoned ? parse_timestamptz(text) : parse_timestamp(text);
   if (!time) return kUnknownTime;
   const auto since_1970 = std::chrono::floor<std::chrono::milliseconds>(*time).time_since_epoch();
-  return (zoned ? since_1970 : since_1970 - kZoneOffsetMax).count();
+  return (zoned ? since_1970 : since_1970 - std::chrono::seconds(kZoneAheadMax)).count();
 }
 
 class TableScan {
@@ -198,14 +198,16 @@ WHERE s.plugin = 'pgoutput'
         options_.time_column.empty() ? config_.cleanup.time_column : options_.time_column;
     if (description.time(name) != nullptr)
       plan.time_column = find_column(plan.relation.columns, name);
-    const auto bound = [&](const char* comparison, const std::string& time) {
-      if (time.empty()) return;
-      // Include rows whose time column is NULL, since they may lie between --since and --until.
-      plan.conditions.push_back(quote_always(name) + comparison + quote_literal(time) + " OR " +
-                                quote_always(name) + " IS NULL");
-    };
-    bound(" >= ", options_.since);
-    bound(" < ", options_.until);
+    const ColumnTraits* column = description.find(name);
+    const TimeBounds range(quote_always(name), column != nullptr ? column->type : 0);
+    // Include rows whose time column is NULL, since they may lie between --since and --until.
+    const std::string or_null = fmt::format(" OR {} IS NULL", quote_always(name));
+    if (!options_.since.empty()) {
+      plan.conditions.push_back(range.since(quote_literal(options_.since)) + or_null);
+    }
+    if (!options_.until.empty()) {
+      plan.conditions.push_back(range.until(quote_literal(options_.until)) + or_null);
+    }
     if (const Scope& scope = options_.scope; !scope.empty()) {
       const auto rows = scope.find(quote_table_name(plan.relation.name));
       plan.conditions.push_back(rows != scope.end() ? rows->second.condition : "false");

@@ -47,6 +47,7 @@ struct DeadLetterFilter {
   std::string topic = {};        ///< Where it was to go. Polled rows keep none, and never match.
   bool newest_first = false;     ///< Descending numbers, below `after` unless that is 0.
   bool without_content = false;  ///< Key, payload, headers and raw row may be left empty.
+  bool for_discard = false;      ///< A polled row whose time is in doubt then does not match.
   /// If not 0, a fetch may end at the letter so far from `after`, and gives it even if it does not
   /// match (StoredLetter::matches). That bounds the work of a filter that has no index.
   std::uint32_t examined_max = 0;

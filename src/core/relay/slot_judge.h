@@ -44,8 +44,6 @@ inline Error gap_warning(std::string message) { return with_gap(transient(std::m
 /// A time for `republish --since` that covers the rows committed after `delivered_until`; empty if
 /// that is the epoch. A row has the time at which its transaction began, so it is ten minutes less.
 std::string safe_since(WallTime delivered_until);
-/// Follows that time in a message, since `republish` reads a column without a zone as UTC.
-inline constexpr char kLocalTimeAdvice[] = " (12 hours earlier if the column holds local time)";
 
 /// What delivery.on_slot_lost makes of this error: a stop, or a warning.
 Result<Error> tolerate_loss(const Error& loss, OnSlotLost policy);

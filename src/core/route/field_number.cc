@@ -9,12 +9,12 @@
 namespace outrider {
 namespace {
 
-std::optional<std::int64_t> epoch_ms(std::string_view text) {
+std::optional<std::int64_t> epoch_ms(std::string_view text, bool is_utc) {
   if (const std::optional<std::int64_t> number = parse_number(text)) {
     return number;
   }
   std::optional<WallTime> time = parse_timestamptz(text);
-  if (!time) {
+  if (!time && is_utc) {
     time = parse_timestamp(text);
   }
   if (!time) {
@@ -25,12 +25,15 @@ std::optional<std::int64_t> epoch_ms(std::string_view text) {
 
 }  // namespace
 
-Result<std::optional<std::int64_t>> field_epoch_ms(const Field& field) {
+Result<std::optional<std::int64_t>> field_epoch_ms(const Field& field, bool is_utc) {
   OUTRIDER_TRY(const std::optional<std::string_view> text, field_text(field));
   if (!text) {
     return std::optional<std::int64_t>();
   }
-  const std::optional<std::int64_t> time = epoch_ms(*text);
+  const std::optional<std::int64_t> time = epoch_ms(*text, is_utc);
+  if (!time && parse_timestamp(*text)) {
+    return refuse_field(field, "holds a time without a zone", kTimestampZoneHint);
+  }
   if (!time) {
     return refuse_field(field, "does not hold a finite date and time",
                         "write a date and time, or NULL for the time of the commit");

@@ -9,10 +9,14 @@
 
 namespace outrider {
 
-/// Milliseconds since 1970, rounded down, from a timestamptz, a timestamp (as UTC) or a whole
+inline constexpr char kTimestampZoneHint[] =
+    "if the application writes UTC there, set outbox.timestamp_is_utc: true; otherwise remove "
+    "outbox.columns.timestamp, so that records get the time of their commit";
+
+/// Milliseconds since 1970, rounded down, from a timestamptz, a timestamp (if in UTC) or a whole
 /// number. Nothing for NULL. Refused before 1970 and at its first millisecond: Kafka's clients take
 /// these for "now".
-Result<std::optional<std::int64_t>> field_epoch_ms(const Field& field);
+Result<std::optional<std::int64_t>> field_epoch_ms(const Field& field, bool is_utc);
 
 /// Nothing for NULL. Whether the topic has such a partition is the sink's to say.
 Result<std::optional<std::int32_t>> field_partition(const Field& field);

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "core/route/column_plan.h"
 #include "core/route/role_names.h"
+#include "core/route/field_number.h"
 
 namespace outrider {
 namespace {
@@ -163,6 +164,14 @@ Result<> check_types(std::span<const Column> of_table, const OutboxConfig& outbo
       !is_one_of(columns[*layout.timestamp], {kTimestamptzOid, kTimestampOid, kInt8Oid})) {
     return wrong(columns[*layout.timestamp], "outbox.columns.timestamp",
                  "timestamptz, timestamp or bigint");
+  }
+  if (layout.timestamp && !outbox.timestamp_is_utc &&
+      columns[*layout.timestamp].type_oid == kTimestampOid) {
+    return fail(ErrorKind::configuration,
+                "column \"" + columns[*layout.timestamp].name +
+                    "\" (outbox.columns.timestamp) has no time zone, so records could be dated "
+                    "hours off",
+                kTimestampZoneHint);
   }
   if (layout.partition && !is_one_of(columns[*layout.partition], {kInt2Oid, kInt4Oid, kInt8Oid})) {
     return wrong(columns[*layout.partition], "outbox.columns.partition",

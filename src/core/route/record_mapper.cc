@@ -220,7 +220,8 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
       record.value && (envelope_.is_used() || record.value->data() == value_scratch_.data());
   stamp(context, record);
   if (layout.timestamp) {
-    OUTRIDER_TRY(const std::optional<std::int64_t> time, field_epoch_ms(field(*layout.timestamp)));
+    OUTRIDER_TRY(const std::optional<std::int64_t> time,
+                 field_epoch_ms(field(*layout.timestamp), outbox_.timestamp_is_utc));
     record.timestamp_ms = time.value_or(record.committed_ms);
   }
   if (layout.partition) {

@@ -39,8 +39,6 @@ struct Bookkeeping {
   bool notes_refusals() const { return attempts && retry_after; }
   /// Whether false or 0 in the `processed` column means "not processed", as NULL does.
   bool has_flag() const;
-  /// Whether a row with 0 in the `processed` column is passed over.
-  bool skips_zero() const { return !status && processed && processed->is_integer() && !has_flag(); }
   /// Returns whether the `processed` column can hold both states of a row: pending and published.
   bool can_mark() const;
   /// Returns whether the default of the `processed` column means "not yet published".

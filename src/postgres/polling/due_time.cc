@@ -39,8 +39,7 @@ std::string DueTime::local_clock() const {
 std::string DueTime::has_come(std::string_view row) const {
   std::string has_passed = fmt::format("{} <= (SELECT pg_catalog.clock_timestamp())", instant(row));
   if (!lacks_zone()) return has_passed;
-  std::string by_local_clock = fmt::format("{} <= (SELECT {})", value(row), local_clock());
-  if (zone.empty()) return by_local_clock;
+  const std::string by_local_clock = fmt::format("{} <= (SELECT {})", value(row), local_clock());
   // The index can serve only the first condition. The second holds back a time of the hour that
   // comes twice in autumn until its second turn, so that no row is early or stops being due.
   return fmt::format("({} AND {})", by_local_clock, has_passed);

@@ -12,9 +12,13 @@
 
 namespace outrider {
 
+inline constexpr char kDueZoneHint[] =
+    "name the zone in which the application writes that column in source.polling.due_zone, such "
+    "as UTC or America/New_York";
+
 struct DueTime {
   ColumnTraits column;
-  std::string zone = {};  ///< Empty: UTC.
+  std::string zone = {};  ///< Polling requires it if lacks_zone().
 
   /// For a caller that has not looked up the column's type. No index serves its has_come().
   static DueTime named_in(const PollingConfig& polling);

@@ -93,35 +93,10 @@ std::string unset_marks_sql(const std::vector<ColumnTraits>& columns) {
     // In such a column both NULL and 0 or false count as unset.
     column.not_null = false;
     Bookkeeping book;
-    book.marks.zero_waits = true;
     book.processed = column;
     tests.push_back(book.waits());
   }
   return tests.empty() ? "true" : join(tests, " AND ");
-}
-
-/// Fails if rows have a mark that looks like a placeholder for "not yet", which polling skips.
-Result<> check_no_placeholders(SqlSession& session, const QualifiedName& table,
-                               const Bookkeeping& book) {
-  if (book.status || !book.processed) return {};
-  if (!book.marks_with_time() && !book.processed->is_integer()) return {};
-  const std::string column = quote_identifier(book.processed->name);
-  const QueryResult rows = brief_look(
-      session,
-      fmt::format(
-          R"(SELECT v
-FROM (SELECT {column} AS v FROM {table} LIMIT {rows}) s
-WHERE v IS NOT NULL AND NOT ({is_usual})
-LIMIT 1)",
-          fmt::arg("column", column), fmt::arg("table", quote_table_name(table)),
-          fmt::arg("rows", kStatusRowsSampled),
-          fmt::arg("is_usual", book.marks_with_time() ? is_real_time_sql("v") : "v >= 0")));
-  if (rows.rows.empty()) return {};
-  return fail(
-      ErrorKind::configuration,
-      fmt::format("rows of {} whose {} is {} are neither sent nor cleaned up",
-                  quote_table_name(table), column, rows.text(0, "v")),
-      fmt::format("if that value means that a row waits, write {} instead", book.waiting_value()));
 }
 
 /// Returns the options for a table whose sent rows have `mark`, and perhaps its flag or time too.
@@ -136,7 +111,6 @@ MarkConfig marks_around(const ColumnTraits& mark, const std::vector<ColumnTraits
       marks.sent_time_column = mark.name;
     }
   }
-  marks.zero_waits = Bookkeeping::of(columns, marks).skips_zero();
   return marks;
 }
 
@@ -214,7 +188,6 @@ std::string MarkProposal::flags(const PipelineConfig& pipeline) const {
   }
   if (!marks.sent_column.empty()) set("sent_column", marks.sent_column);
   if (!marks.sent_time_column.empty()) set("sent_time_column", marks.sent_time_column);
-  if (marks.zero_waits) set("zero_waits", "true");
   return join(words, " ");
 }
 
@@ -269,9 +242,7 @@ std::vector<Error> advise_on_marks(SqlSession& session, const QualifiedName& tab
     if (!checked) advice.push_back(checked.error());
   };
   const MarkProposal found = propose_marks(session, table, pipeline.source.polling);
-  note(check_no_placeholders(session, table, book));
   note(check_marks_are_named(table, book, found, pipeline));
-  if (book.skips_zero()) advice.push_back(skipped_zero_warning(table, book.processed->name));
   note(check_flag_has_its_time(table, book, found.columns, pipeline));
   note(check_none_given_up(session, table, book, found.columns));
   const TimeProposal times(session, table, {found.columns}, pipeline);

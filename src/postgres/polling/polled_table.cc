@@ -15,6 +15,7 @@
 #include "postgres/peers/relay_tables.h"
 #include "postgres/polling/polled_order.h"
 #include "postgres/preflight/outbox_access.h"
+#include "postgres/schema/emit_settings.h"
 #include "postgres/table/usable_index.h"
 
 namespace outrider {
@@ -143,6 +144,16 @@ Result<> choose_due_time(PolledTable& polled, const std::vector<ColumnTraits>& c
   if (!column->is_time()) return unfit("is not a timestamp");
   if (polled.book.writes(name)) return unfit("is written by the relay");
   polled.due = DueTime{*column, polling.due_zone};
+  if (polled.due->lacks_zone() && polling.due_zone.empty()) {
+    return fail(naming_table(
+        {ErrorKind::configuration,
+         fmt::format("its due column \"{}\" has no time zone, so events could be sent hours early "
+                     "or late; they wait in the table",
+                     name),
+         kDueZoneHint,
+         {}},
+        polled.table.name));
+  }
   return {};
 }
 
@@ -343,6 +354,7 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
     AND pg_catalog.has_table_privilege(r.oid, 'INSERT')
     AND pg_catalog.has_table_privilege(r.oid, 'UPDATE')
     AND pg_catalog.has_table_privilege(r.oid, 'DELETE')) AS may_note, {owners} AS keeps_owners,
+  EXISTS ({emit_deletes}) AS emit_deletes,
   EXISTS ({messages}) AS has_emit_message, pg_catalog.getdatabaseencoding() AS encoding,
   pg_catalog.concat_ws(' ', pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time()),
     pg_catalog.current_database()) AS database
@@ -361,6 +373,7 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
       fmt::arg("index", polling_index_present_sql(table, PollingIndex::pending)),
       fmt::arg("refused", polling_index_present_sql(table, PollingIndex::refused)),
       fmt::arg("owners", owners_kept_sql(source)),
+      fmt::arg("emit_deletes", emit_deletes_from_sql(table.table.name)),
       fmt::arg("due", has_due), fmt::arg("messages", message_functions_present_sql()),
       fmt::arg("tree", table_tree_sql("f.oid")));
 }
@@ -379,6 +392,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.may_note = rows.text(0, "may_note") == "t";
   facts.keeps_owners = rows.is_true(0, "keeps_owners");
   facts.has_emit_message = rows.text(0, "has_emit_message") == "t";
+  facts.emit_deletes = rows.is_true(0, "emit_deletes");
   facts.is_utf8 = rows.text(0, "encoding") == "UTF8";
   facts.database = rows.text(0, "database");
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
@@ -419,20 +433,13 @@ Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                 "row security of " + name + " may hide rows from the relay's role",
                 Advice::run("ALTER ROLE " + quote_identifier(facts.role) + " BYPASSRLS"));
   }
+  if (facts.emit_deletes) {
+    return fail(naming_table(polling_misses_emitted_rows(), table.table.name));
+  }
   if (!table.book.notes_refusals() && !facts.may_note) {
     return fail(refusals_have_no_place(table));
   }
   return check_polled_order(table, source.polling);
-}
-
-Error skipped_zero_warning(const QualifiedName& table, const std::string& column) {
-  return {
-      ErrorKind::configuration,
-      fmt::format("any row of {} whose {} is 0 is NOT sent and stays in the table, because only "
-                  "NULL counts as waiting there",
-                  quote_table_name(table), quote_identifier(column)),
-      "unless 0 marks a sent row, set source.polling.zero_waits: true",
-      {}};
 }
 
 std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts& facts,
@@ -442,9 +449,6 @@ std::vector<Error> polling_warnings(const PolledTable& table, const PollingFacts
   const auto warn = [&](std::string message, const Advice& advice) {
     warnings.push_back(advice.error(ErrorKind::transient, std::move(message)));
   };
-  if (table.book.skips_zero()) {
-    warnings.push_back(skipped_zero_warning(table.table.name, table.book.processed->name));
-  }
   if (table.hides_key() && source.polling.ordering == PollingOrder::per_key) {
     warn("the key is inside column \"" + table.table.columns[*table.key].name +
              "\", which is not jsonb, so all rows of " + name +

@@ -93,6 +93,7 @@ struct PollingFacts {
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
   bool keeps_owners = false;  ///< The same for outrider.owners.
   bool has_emit_message = false;
+  bool emit_deletes = false;  ///< outrider.emit() deletes its rows from this table at once.
   bool may_identify = false;  ///< The role may read the system identifier.
   bool is_utf8 = true;        ///< The database can store any character.
   std::string database;       ///< Tells the database from others, however the dsn spells it.
@@ -116,8 +117,6 @@ Error naming_table(Error error, const QualifiedName& table);
 /// What keeps the table from being polled.
 Result<> judge_polling(const PolledTable& table, const PollingFacts& facts,
                        const SourceConfig& source);
-/// For a table whose Bookkeeping::skips_zero().
-Error skipped_zero_warning(const QualifiedName& table, const std::string& column);
 /// The code of a warning of a missing index.
 inline constexpr char kNoIndex[] = "NO_INDEX";
 /// What people should know although it works; each with a hint.

@@ -6,6 +6,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
+#include "postgres/table/time_bounds.h"
 
 namespace outrider {
 namespace {
@@ -60,15 +61,18 @@ std::string PollingSql::meant(const DeadLetterFilter& filter) const {
   if ((by_time && !table_.time) || !filter.topic.empty()) {
     return sql + " AND false";
   }
-  for (const auto& [comparison, ms] :
-       {std::pair(">=", filter.since_ms), std::pair("<", filter.until_ms)}) {
-    if (!ms) continue;
-    sql += " AND " + table_.time_sql() + comparison + " pg_catalog.to_timestamp(" +
-           std::to_string(*ms) + " / 1000.0)";
-  }
+  if (!by_time) return sql;
+  using Doubt = TimeBounds::Doubt;
+  const TimeBounds range("o." + quote_identifier(table_.time->name), table_.time->type,
+                         filter.for_discard ? Doubt::leaves_out : Doubt::includes);
+  const auto at = [](std::int64_t ms) {
+    return fmt::format("pg_catalog.to_timestamp({} / 1000.0)", ms);
+  };
+  if (filter.since_ms) sql += " AND " + range.since(at(*filter.since_ms));
+  if (filter.until_ms) sql += " AND " + range.until(at(*filter.until_ms));
   if (filter.older_than) {
-    sql += " AND " + table_.time_sql() + " <= pg_catalog.now() - interval '" +
-           std::to_string(filter.older_than->count()) + " seconds'";
+    sql += " AND " + range.until(fmt::format("pg_catalog.now() - interval '{} seconds'",
+                                             filter.older_than->count()));
   }
   return sql;
 }

@@ -79,11 +79,6 @@ WallTime earliest_creation(const TableRotation::Table& table, Now now) {
   return now.wall - std::chrono::duration_cast<WallTime::duration>(now.mono - empty_at);
 }
 
-std::optional<DueZoneTrial> due_zone_trial(const PolledTable& table) {
-  if (!table.due || !table.due->lacks_zone()) return std::nullopt;
-  return DueZoneTrial(table.table.name, *table.due, table.time ? &*table.time : nullptr);
-}
-
 /// Drawn from the upper half, so that rows that failed together do not come back together.
 milliseconds retry_pause(const DeadLetterConfig& letters, std::int64_t refusals,
                          std::mt19937_64& random) {
@@ -133,6 +128,7 @@ void PollingSource::note(LogLevel level, std::string message, std::string hint) 
 
 void PollingSource::open(std::optional<Lsn> resume_from, Now) {
   claim_.announce();
+  skipped_rows_.forget_counts();
   open_ = true;
   started_ = finishing_ = false;
   if (!runner_.closed() && runner_.connection().hung_up()) {
@@ -232,13 +228,19 @@ Result<> PollingSource::watch_old_snapshot(Now now) {
                       });
 }
 
-Result<> PollingSource::watch_due_zone(Now now) {
-  return runner_.send(local_lock_timeout(kSharedLockPatience) + due_zone_.ask(now.mono), now,
-                      [this](const Answer& answer, Now) {
-                        if (const auto found = due_zone_.take(answer, config_)) {
-                          note(LogLevel::warn, found->message, found->hint);
-                        }
-                        return Result<>();
+// One of several tables is only reported, since the others must go on.
+Result<> PollingSource::watch_skipped_rows(Now now) {
+  // The slot's reader gets even the rows that are deleted at once.
+  if (stands_by()) skipped_rows_.forget_counts();
+  const std::optional<std::string> sql = skipped_rows_.ask(now.mono);
+  if (!sql) return {};
+  return runner_.send(local_lock_timeout(kSharedLockPatience) + *sql, now,
+                      [this](const Answer& answer, Now at) -> Result<> {
+                        const auto found = skipped_rows_.take(answer, pooled_, at.mono);
+                        if (!found) return {};
+                        if (!tables_.several()) return fail(never_retried(*found));
+                        note(LogLevel::error, found->message, found->hint);
+                        return {};
                       });
 }
 
@@ -467,21 +469,20 @@ Result<> PollingSource::accept_table(Now now) {
                               large_object_warning(table.name, table.columns, outbox_, route_)}) {
     if (warning) warnings.push_back(*warning);
   }
-  due_zone_.on_inspected(table.name, due_zone_trial(*inspected_));
   tables_.on_inspected(std::move(sql), Relation{next_polled_layout++, table.name, table.columns},
                        warnings, now);
   return tables_.several() ? Result<>() : listen(facts.backend_pid, now);
 }
 
 Result<> PollingSource::listen(int backend_pid, Now now) {
-  const bool pooled = backend_pid != runner_.connection().backend_pid();
+  pooled_ = backend_pid != runner_.connection().backend_pid();
   // A pooler hides a shutdown, and its sessions are not ours to end.
-  clients_due_ = pooled ? std::nullopt : std::optional(now.mono + kClientsExaminedEvery);
+  clients_due_ = pooled_ ? std::nullopt : std::optional(now.mono + kClientsExaminedEvery);
   if (!std::exchange(told_, true)) {
     if (const auto untested = untested_version_warning(runner_.connection().server_version())) {
       note(LogLevel::warn, untested->message, untested->hint);
     }
-    if (pooled) {
+    if (pooled_) {
       note(LogLevel::warn,
            "the connection goes through a pooler, so no notification wakes this relay: it looks "
            "for rows every " +
@@ -492,10 +493,10 @@ Result<> PollingSource::listen(int backend_pid, Now now) {
                                                          tables_.all().size())
                                            : "polling the outbox table");
   }
-  return pooled ? Result<>()
-                : send(fmt::format("LISTEN {}; LISTEN {}", kPollingChannel,
-                                   quote_always(source_.polling.channel)),
-                       nullptr, now);
+  if (pooled_) return {};
+  return send(
+      fmt::format("LISTEN {}; LISTEN {}", kPollingChannel, quote_always(source_.polling.channel)),
+      nullptr, now);
 }
 
 Result<> PollingSource::prepare(Now now) {
@@ -514,6 +515,7 @@ Result<> PollingSource::prepare(Now now) {
 
 Result<> PollingSource::on_idle(Now now) {
   if (finishing_ || !reading_ || !started_) {
+    skipped_rows_.forget_counts();
     return {};
   }
   if (slot_is_due_) {
@@ -525,7 +527,7 @@ Result<> PollingSource::on_idle(Now now) {
     return runner_.send(std::exchange(eviction_, {}), now, {});
   }
   if (old_snapshot_.due(now.mono)) return watch_old_snapshot(now);
-  if (due_zone_.due(now.mono)) return watch_due_zone(now);
+  if (skipped_rows_.due(now.mono)) return watch_skipped_rows(now);
   if (near_matches_.due(now.mono)) {
     return runner_.send(near_matches_.ask(now), now, [this](const Answer& answer, Now at) {
       near_matches_.take(answer, at);
@@ -769,6 +771,7 @@ Result<> PollingSource::release(Now now) {
                         batch_.bytes() > 4 * source_.polling.batch_bytes_max);
   }
   old_snapshot_.on_batch(tables_.current().sql->table(), batch_.size(), now.mono);
+  skipped_rows_.on_batch(tables_.current().name, batch_.size());
   const QueryResult spent = batch_.clear();  // It is freed while the server works.
   forget_batch();
   if (std::exchange(gave_back_, false)) {
@@ -783,7 +786,7 @@ Result<> PollingSource::release(Now now) {
                 &PollingSource::on_marks_refused);
   }
   const bool goes_on = schedule.may_take(now) && reading_ && !finishing_ && started_ &&
-                       !old_snapshot_.due(now.mono);
+                       !old_snapshot_.due(now.mono) && !skipped_rows_.due(now.mono);
   return goes_on ? take(end + "; ", now) : send(end, nullptr, now);
 }
 
@@ -858,7 +861,7 @@ std::optional<MonoTime> PollingSource::deadline() const {
   if (!batch_.held()) {
     const std::optional<MonoTime> watch = earliest(clients_due_, shutdown_.deadline());
     if (!started_ || !reading_ || finishing_) return watch;
-    const std::optional<MonoTime> checks = earliest(old_snapshot_.deadline(), due_zone_.deadline());
+    const auto checks = earliest(old_snapshot_.deadline(), skipped_rows_.deadline());
     return earliest(earliest(watch, checks), tables_.due_at());
   }
   if (give_back_) {

@@ -37,13 +37,13 @@
 #include "postgres/client/side_connection.h"
 #include "postgres/polling/batch_hold.h"
 #include "postgres/polling/batch_limit.h"
-#include "postgres/polling/due_zone.h"
 #include "postgres/polling/old_snapshot.h"
 #include "postgres/polling/polled_batch.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_claim.h"
 #include "postgres/polling/polling_slot.h"
 #include "postgres/polling/polling_sql.h"
+#include "postgres/polling/skipped_rows.h"
 #include "postgres/polling/table_ownership.h"
 #include "postgres/polling/table_rotation.h"
 
@@ -103,7 +103,8 @@ class PollingSource final : public ChangeSource {
   /// The tables have been examined, at least once.
   bool knows_tables() const { return knows_tables_; }
   std::vector<Error> table_problems() const {
-    return near_matches_.added_to(idle_patterns_.added_to(tables_.problems()));
+    return near_matches_.added_to(
+        idle_patterns_.added_to(skipped_rows_.added_to(tables_.problems())));
   }
   const ConnectionOptions& options() const { return options_; }
   /// A slot says that the log is relayed instead: this relay only waits.
@@ -166,7 +167,7 @@ class PollingSource final : public ChangeSource {
   Error give_back(Now now);
   Result<> watch_shutdown(Now now);
   Result<> watch_old_snapshot(Now now);
-  Result<> watch_due_zone(Now now);
+  Result<> watch_skipped_rows(Now now);
   Result<> take(const std::string& before, Now now);
   Result<> mark_part(Now now);
   std::string marks_of_flushed(Now now);
@@ -208,7 +209,7 @@ class PollingSource final : public ChangeSource {
   NearMatchWatch near_matches_;
   IdlePatterns idle_patterns_;
   OldSnapshotWatch old_snapshot_;
-  DueZoneWatch due_zone_;
+  SkippedRowWatch skipped_rows_{config_, tables_};
   PolledBatch batch_;
   PolledBatch::IsSettled is_settled_;
   PollingClaim claim_;
@@ -217,6 +218,7 @@ class PollingSource final : public ChangeSource {
 
   bool prepared_ = false;  ///< This connection has validated the tables, and listens if it can.
   bool knows_tables_ = false;
+  bool pooled_ = false;
   PollingSlot slot_ = PollingSlot::none;
   bool slot_is_due_ = false;  ///< The next statement examines the slot.
   MonoTime slot_examined_at_{};

@@ -10,7 +10,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/brief_look.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/polling/due_zone.h"
+#include "postgres/polling/due_time.h"
 #include "postgres/polling/proposed_setting.h"
 #include "postgres/polling/usual_names.h"
 #include "postgres/table/row_sample.h"
@@ -142,6 +142,7 @@ const ColumnTraits* TimeProposal::tried_due_time(const std::string& waits) const
 std::optional<Error> TimeProposal::advice_on_due_time(const std::string& waits) const {
   const PollingConfig& polling = pipeline_.source.polling;
   const bool is_named = !polling.due_column.empty();
+  if (is_named && pipeline_.source.mode == SourceMode::polling) return std::nullopt;
   const ColumnTraits* due =
       is_named ? description_.find(polling.due_column) : tried_due_time(waits);
   if (due == nullptr) return std::nullopt;
@@ -153,27 +154,11 @@ std::optional<Error> TimeProposal::advice_on_due_time(const std::string& waits) 
       "only polling can hold a row back: see docs/guides/scheduled-events.md",
       {}};
   if (pipeline_.source.mode != SourceMode::polling) return unheeded;
-  std::string flags = proposed_setting(pipeline_, "source.polling.due_column", due->name);
-  if (const DueTime time{*due, polling.due_zone}; time.lacks_zone()) {
-    const DueZoneTrial trial(table_, time, insertion_time());
-    const QueryResult rows = brief_look(session_, trial.statement());
-    if (is_named) return trial.warning(rows, pipeline_);
-    if (const std::optional<DueZoneDoubt> doubt = trial.doubt(rows)) {
-      unheeded.message += "; it has no time zone and would be read as UTC, but " + doubt->reason;
-      flags += " " + proposed_setting(pipeline_, "source.polling.due_zone", doubt->zone);
-      if (doubt->zone.empty()) {
-        unheeded.hint =
-            "to have a row wait for that time, name the column in source.polling.due_column, and "
-            "the zone in which the application writes it in due_zone";
-        return unheeded;
-      }
-    }
-  }
-  if (is_named) return std::nullopt;
   unheeded.hint =
       "to have a row wait for that time, while later rows of its key overtake it, put this in the "
       "configuration and run init again: " +
-      flags;
+      proposed_setting(pipeline_, "source.polling.due_column", due->name);
+  if (DueTime{*due}.lacks_zone()) unheeded.hint.insert(0, fmt::format("{}; and ", kDueZoneHint));
   return unheeded;
 }
 

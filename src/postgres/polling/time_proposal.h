@@ -24,7 +24,7 @@ class TimeProposal {
 
   /// Proposes cleanup.time_column, or says that the named column is NULL in some rows.
   std::optional<Error> advice_on_insertion_time() const;
-  /// Proposes due_column and due_zone. `waits` is the SQL condition that a row may be unsent.
+  /// Proposes due_column. `waits` is the SQL condition that a row may be unsent.
   std::optional<Error> advice_on_due_time(const std::string& waits) const;
 
  private:

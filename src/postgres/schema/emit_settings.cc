@@ -26,6 +26,7 @@ constexpr char kFromEmitFunctions[] = R"(FROM pg_catalog.pg_proc,
 WHERE proname IN ('emit', 'emit_bytes')
   AND pronamespace = pg_catalog.to_regnamespace('outrider'))";
 
+constexpr char kKeepRowsHint[] = "run outrider init --with emit --keep-rows --apply";
 constexpr char kReinstallEmitHint[] =
     "run outrider init --with emit --apply with this configuration";
 
@@ -209,18 +210,12 @@ WHERE attrelid = pg_catalog.to_regclass({table}) AND attname = {column})",
 }
 
 Result<> check_rows_may_go(const PipelineConfig& pipeline) {
-  const std::string keep = "run outrider init --with emit --keep-rows --apply, or set ";
-  if (pipeline.source.mode == SourceMode::polling) {
-    return fail(ErrorKind::configuration,
-                "polling never sees a row that outrider.emit() deletes at once, so every such "
-                "event is lost",
-                keep + "source.mode: wal");
-  }
+  if (pipeline.source.mode == SourceMode::polling) return fail(polling_misses_emitted_rows());
   if (pipeline.delivery.on_missed_rows == OnMissedRows::send) {
     return fail(ErrorKind::configuration,
                 "delivery.on_missed_rows: send cannot recover a row that outrider.emit() deletes "
                 "at once",
-                keep + "delivery.on_missed_rows: auto");
+                fmt::format("{}, or set delivery.on_missed_rows: auto", kKeepRowsHint));
   }
   return {};
 }
@@ -244,6 +239,21 @@ std::optional<QualifiedName> emit_table(SqlSession& session) {
     if (const auto table = parse_table_name(found.text(i, "target"))) return *table;
   }
   return std::nullopt;
+}
+
+Error polling_misses_emitted_rows() {
+  return {ErrorKind::configuration,
+          "polling never sees a row that outrider.emit() deletes at once, so every such event is "
+          "lost",
+          fmt::format("{}, or set source.mode: wal", kKeepRowsHint),
+          {}};
+}
+
+std::string emit_deletes_from_sql(const QualifiedName& table) {
+  return fmt::format(
+      "SELECT 1 {} AND settings -> 'delete_at_once' = 'true' "
+      "AND pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', {}, {})) > 0",
+      kFromEmitFunctions, quote_literal(table.schema), quote_literal(table.table));
 }
 
 Error polled_rows_must_stay() {

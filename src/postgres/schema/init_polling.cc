@@ -12,6 +12,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/backlog_notice.h"
 #include "postgres/polling/mark_proposal.h"
+#include "postgres/polling/placeholder_marks.h"
 #include "postgres/polling/polled_order.h"
 #include "postgres/schema/init_index.h"
 #include "postgres/schema/init_sql.h"
@@ -151,6 +152,8 @@ Result<> examine_polled_tables(SqlSession& session, const ServerFacts& facts,
       if (table) {
         const auto disorder = polled_order_warning(*table, pipeline.source.polling);
         if (disorder) warnings.push_back(*disorder);
+        const Result<> marks = search_for_placeholder(session, *table);
+        if (!marks) warnings.push_back(marks.error());
       }
     }
     if (!table && is_listed && !options.helpers_only) {

@@ -441,6 +441,7 @@ std::unique_ptr<LetterJob> make_letter_job(ControlServer& server, std::uint64_t 
     return std::make_unique<ListJob>(server, session, target, std::move(order), now);
   }
   if (order.command == LetterCommand::discard) {
+    order.filter.for_discard = true;
     return std::make_unique<DiscardJob>(server, session, target, std::move(order), now);
   }
   return std::make_unique<RetryJob>(server, session, target, std::move(order), now);

@@ -21,6 +21,7 @@
 #include "postgres/receipts/receipt_table.h"
 #include "postgres/snapshot/snapshot_reader.h"
 #include "postgres/snapshot/table_source.h"
+#include "postgres/table/time_bounds.h"
 #include "service/pipeline/missing_search.h"
 #include "service/pipeline/pipeline.h"
 #include "service/pipeline/pipeline_sink.h"
@@ -77,15 +78,16 @@ Result<std::vector<std::string>> conditions_of(const PagedTable& table,
   if (time.empty()) {
     time = table.description.insertion_time(config.cleanup.time_column);
   }
-  for (const auto& [comparison, bound] :
-       {std::pair(" >= ", order.since), std::pair(" < ", order.until)}) {
-    if (bound.empty()) continue;
-    if (!find_column(table.columns, time)) {
+  if (!order.since.empty() || !order.until.empty()) {
+    const ColumnTraits* column = table.description.find(time);
+    if (column == nullptr) {
       return fail(ErrorKind::configuration,
                   "table " + quote_table_name(table.name) + " has no column " + time,
                   "name the column that holds the time of insertion with --time-column");
     }
-    conditions.push_back(quote_identifier(time) + comparison + quote_literal(bound));
+    const TimeBounds range(quote_identifier(time), column->type);
+    if (!order.since.empty()) conditions.push_back(range.since(quote_literal(order.since)));
+    if (!order.until.empty()) conditions.push_back(range.until(quote_literal(order.until)));
   }
   // The mapper applies the filter too, but the rows are counted by the server.
   if (const auto type = find_type_place(table.columns, config.outbox);

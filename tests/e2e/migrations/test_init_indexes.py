@@ -163,7 +163,7 @@ def status(*waiting, sent="done"):
         ("smallint", status("0", "-1", sent="2")),
         ("bigint", status("0", "-1", sent="2")),
         ("boolean", {"sent_column": "Mark"}),
-        ("bigint", {"sent_column": "Mark", "zero_waits": True}),
+        ("bigint", {"sent_column": "Mark"}),
         ("timestamp(3)", {"due_column": "Mark"}),
     ],
 )

@@ -1,4 +1,4 @@
-"""A due time without a zone: what init proposes, what is warned of, and when its rows leave."""
+"""A due time without a zone: it needs its zone, and then its rows leave on time."""
 
 import datetime
 import json
@@ -6,18 +6,17 @@ import re
 
 import pytest
 
-from support.rigs.polled_by_init import BOOKKEEPING, ROLE, UUID_EVENT
+from support.rigs.polled_by_init import BOOKKEEPING, UUID_EVENT
 from support.rigs.relay import EXIT_CONFIGURATION
 
 EAST, WEST = "Asia/Jakarta", "America/Los_Angeles"
-DUE = {"source": {"polling": {"due_column": "available_at"}}}
-DOUBT = "has no time zone"
-IN_UTC = "now() AT TIME ZONE 'UTC'"
+DUE = {"source": {"polling": {"due_column": "available_at", "due_zone": "UTC"}}}
 
 
-def outbox(zone, due="timestamp DEFAULT now()", book=BOOKKEEPING):
+def outbox(zone, due="timestamp DEFAULT now()"):
     """The database and the test's own session get the zone."""
-    return f"""CREATE TABLE outbox ({UUID_EVENT}, {book}, number bigserial, available_at {due});
+    return f"""CREATE TABLE outbox (
+          {UUID_EVENT}, {BOOKKEEPING}, number bigserial, available_at {due});
         DO $$ BEGIN
           EXECUTE format('ALTER DATABASE %I SET timezone = %L', current_database(), '{zone}');
         END $$;
@@ -38,12 +37,12 @@ def configure(r, **polling):
 
 
 @pytest.mark.parametrize("zone", [EAST, WEST])
-def test_rows_leave_when_they_are_due_with_what_init_proposes(by_init, zone):
+def test_rows_leave_when_they_are_due_in_the_named_zone(by_init, zone):
     r = by_init(outbox(zone), init=None)
-    options = proposed(r.init().stderr)
-    assert options == {"due_column": "available_at", "due_zone": zone}
-    configure(r, **options)
-    assert DOUBT not in r.init().stderr
+    said = r.init().stderr
+    assert proposed(said) == {"due_column": "available_at"} and "polling.due_zone" in said
+    configure(r, due_column="available_at", due_zone=zone)
+    assert r.init().returncode == 0
     write(r, "later", "now() + interval '20 minutes'")
     write(r, "now", "DEFAULT")
     (record,) = r.start().records(1)
@@ -54,75 +53,17 @@ def test_rows_leave_when_they_are_due_with_what_init_proposes(by_init, zone):
     assert r.outrider("verify").returncode == 0
     assert json.loads(r.outrider("republish", "--where", "true", "--json").stdout)["matched"] == 1
     assert r.values() == ["now", "now"]
-    assert DOUBT not in r.relay.log_text()
 
 
-def test_an_unchanged_file_keeps_utc_and_is_warned(by_init):
-    r = by_init(outbox(EAST), over=DUE)
-    write(r, "local", "DEFAULT")
-    write(r, "utc", f"{IN_UTC} - interval '1 day'")
-    check = r.polling_check()
-    assert check["verdict"] == "warn" and DOUBT in check["found"]
-    assert proposed(check["fix"]["note"]) == {"due_zone": EAST}
-    r.start().logs(f"due_zone={EAST}")
-    r.expect(["utc"])
-
-
-ZONELESS_BOOK = BOOKKEEPING.replace("created_at timestamptz", "created_at timestamp")
-#: {case: (server's zone, the column, its time in one row, due_zone, what init proposes)}
-#: None stands for no warning, and "" for a warning that proposes no zone.
-EVIDENCE = {
-    "a-server-in-utc": ("Etc/UTC", "timestamp DEFAULT now()", "DEFAULT", "", None),
-    "a-delay-in-utc": ("UTC", "timestamp", "now() + interval '7 hours'", "", None),
-    "a-default-in-utc": (EAST, f"timestamp DEFAULT ({IN_UTC})", None, "", None),
-    "a-default-elsewhere": ("UTC", f"timestamp DEFAULT timezone('{WEST}', now())", None, "", WEST),
-    "rows-in-utc": (EAST, "timestamp DEFAULT now()", IN_UTC, "", None),
-    "only-the-server": (WEST, "timestamp", "now() + interval '1 day'", "", WEST),
-    "summer-time-only": ("Europe/London", "timestamp DEFAULT now()", None, "", "Europe/London"),
-    "an-abbreviation": ("CET", "timestamp DEFAULT now()", None, "", "Europe/Brussels"),
-    "utc-is-confirmed": (EAST, "timestamp DEFAULT now()", None, "UTC", None),
-    "a-wrong-zone": (EAST, "timestamp", IN_UTC, EAST, "UTC"),
-    "a-driver-in-the-west": ("UTC", "timestamp", f"now() AT TIME ZONE '{WEST}'", "", ""),
-    "a-column-with-a-zone": (EAST, "timestamptz DEFAULT now()", "DEFAULT", "", None),
-}
-
-
-def doubted_zone(r):
-    done = r.init()
-    assert done.returncode == 0, done.stderr
-    return proposed(done.stderr).get("due_zone", "") if DOUBT in done.stderr else None
-
-
-def test_the_rows_count_before_the_default_and_that_before_the_server(by_init):
-    r = by_init(init=None, over=DUE, create_topic=False)
-    found = {}
-    for case, (zone, column, time, named, _) in EVIDENCE.items():
-        r.sql(f"DROP TABLE IF EXISTS outbox CASCADE; {outbox(zone, column)}")
-        if time:
-            write(r, "1", time)
-        configure(r, due_zone=named)
-        found[case] = doubted_zone(r)
-    assert found == {case: facts[-1] for case, facts in EVIDENCE.items()}
-
-
-def test_a_table_that_has_no_time_with_a_zone(by_init):
-    r = by_init(outbox(EAST, book=ZONELESS_BOOK), over=DUE, create_topic=False)
-    r.sql(f"INSERT INTO outbox (created_at, available_at) VALUES ({IN_UTC}, {IN_UTC})")
-    assert doubted_zone(r) is None
-    write(r, "local", "DEFAULT")
-    configure(r, due_zone="UTC")
-    assert doubted_zone(r) == EAST
-
-
-def test_the_zone_of_the_writing_role_comes_before_that_of_the_relay(by_init):
-    r = by_init(outbox("UTC"), over=DUE, create_topic=False)
-    writer = f"writer_{r.dbname}"
-    r.sql(
-        f"""CREATE ROLE {writer}; GRANT INSERT ON outbox TO {writer};
-        ALTER ROLE {writer} IN DATABASE {r.dbname} SET timezone = '{WEST}';
-        ALTER ROLE {ROLE} IN DATABASE {r.dbname} SET timezone = '{EAST}'"""
-    )
-    assert proposed(r.polling_check()["fix"]["note"]) == {"due_zone": WEST}
+def test_a_due_column_without_a_zone_is_refused_also_on_a_server_in_utc(by_init):
+    r = by_init(outbox("UTC"), over=DUE)
+    write(r, "waits", "DEFAULT")
+    configure(r, due_zone="")
+    for done in (r.init(), r.outrider("check-config", "--connect"), r.outrider("run")):
+        assert done.returncode == EXIT_CONFIGURATION, done.stderr
+        assert "has no time zone" in done.stderr and "source.polling.due_zone" in done.stderr
+    assert r.polling_check()["verdict"] == "fail"
+    assert r.sql("SELECT payload FROM outbox WHERE processed_at IS NULL") == [("waits",)]
 
 
 def test_no_row_is_early_in_the_hour_that_comes_twice(by_init):
@@ -164,7 +105,8 @@ def test_a_zone_that_cannot_work_is_refused_by_name(by_init):
     for done in (r.init(), r.outrider("check-config", "--connect"), r.outrider("run")):
         assert done.returncode == EXIT_CONFIGURATION, done.stderr
         assert "Berlim" in done.stderr and "source.polling.due_zone" in done.stderr
-    configure(r, due_zone="+07:00")
-    assert "name a zone" in r.outrider("check-config").stderr
+    for offset in ("+07:00", "UTC-5"):
+        configure(r, due_zone=offset)
+        assert "name a zone" in r.outrider("check-config").stderr
     configure(r, due_zone=EAST, due_column="")
     assert "needs due_column" in r.outrider("check-config").stderr

@@ -11,7 +11,6 @@ from support.rigs.relay import EXIT_CONFIGURATION
 TIED = """published_at timestamptz, published boolean NOT NULL DEFAULT false,
   CHECK (published = (published_at IS NOT NULL))"""
 PAIR = {"sent_column": "published", "sent_time_column": "published_at"}
-ZERO_WARNING = "whose sent is 0 is NOT sent"
 ZERO_ROWS = "INSERT INTO outbox (payload, sent) VALUES ('a', 1), ('b', 0), ('c', NULL)"
 
 
@@ -31,28 +30,25 @@ def follow_init(r):
     return options
 
 
-def test_zero_waits_by_the_option_that_init_proposes(by_init):
-    r = rig(by_init, "sent integer")
-    r.sql(ZERO_ROWS)
-    assert follow_init(r) == {"sent_column": "sent", "zero_waits": True}
-    r.start().drained(waiting="sent IS DISTINCT FROM 1")
+def test_a_row_with_zero_waits(by_init):
+    r = rig(by_init, "processed integer")
+    r.sql(ZERO_ROWS.replace("sent", "processed"))
+    assert r.init().returncode == 0
+    r.start().drained(waiting="processed IS DISTINCT FROM 1")
     r.expect("bc")
-    assert not re.search(f"{ZERO_WARNING}|no index finds", r.relay.log_text())
+    assert "no index finds" not in r.relay.log_text()
 
 
-def test_without_the_option_a_zero_is_warned_of_and_kept_for_later(by_init):
-    r = rig(
-        by_init, "sent integer, created_at timestamptz DEFAULT '2020-01-01'", sent_column="sent"
-    )
+def test_a_zero_that_is_said_not_to_wait_is_kept_for_later(by_init):
+    columns = "sent integer, created_at timestamptz DEFAULT '2020-01-01'"
+    r = rig(by_init, columns, sent_column="sent", zero_waits=False)
     r.pipeline["cleanup"] = {"retention_ms": 1_000}
     r.relay.write_config()
     r.sql(ZERO_ROWS)
-    assert ZERO_WARNING in r.init().stderr
-    assert ZERO_WARNING in r.outrider("doctor", "--json").stdout
+    assert r.init().returncode == 0
     r.start().until("SELECT payload FROM outbox", [("b",)])
-    assert ZERO_WARNING in r.relay.log_text()
     assert r.relay.stop() == 0
-    r.pipeline["source"]["polling"]["zero_waits"] = True
+    del r.pipeline["source"]["polling"]["zero_waits"]
     r.relay.write_config()
     r.start().expect("cb")
     assert "no index finds" in r.relay.log_text()

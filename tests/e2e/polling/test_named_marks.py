@@ -74,9 +74,16 @@ def test_a_placeholder_is_named_and_its_row_is_kept(by_init, column, kind, sent,
         f" VALUES ('waits', '{placeholder}'), ('sent', '{sent}')",
         over={"source": {"polling": marks}, "cleanup": {"retention_ms": 3_600_000}},
     )
-    assert f"whose {column} is {placeholder}" in r.init().stderr
+    finding = f"whose {column} is '{placeholder}"
+    assert finding in r.init().stderr
+    check = r.polling_check()
+    assert check["verdict"] == "fail" and finding in check["found"]
+    done = r.outrider("run")
+    assert done.returncode == EXIT_CONFIGURATION and finding in done.stderr
+    r.pipeline["source"]["polling"]["zero_waits"] = False
+    r.relay.write_config()
     r.start().until("SELECT payload FROM outbox", [("waits",)])
-    assert f"whose {column} is {placeholder}" in r.outrider("doctor", "--json").stdout
+    assert not r.doctor_failures()
 
 
 def test_a_status_that_the_column_is_too_short_for_is_refused(by_init):

@@ -1,7 +1,7 @@
 """The second pipeline of a set-up's file: scheduled events, as their guide has them.
 
 `init` makes its table, or the application has one whose due time is its own local time. Then the
-pipeline names neither that column nor its zone, and has to get both from the hints of `init`.
+pipeline names neither that column nor its zone, and has to follow the hints of `init`.
 """
 
 import yaml

@@ -159,6 +159,8 @@ class Site(Rig):
             for section in sections:
                 options = options.setdefault(section, {})
             options[option] = yaml.safe_load(value)
+            if option == "due_column" and "source.polling.due_zone" in text:
+                options["due_zone"] = TIME_ZONES[self.setup.zone]
         self.relay.write_config()
         return bool(flags)
 

@@ -57,7 +57,8 @@ void add_time_range(CLI::App& command, const std::string& subject, std::string& 
                     std::string& until) {
   command.add_option("--since", since)
       ->description(subject + " at or after this time: 1h (ago), '2026-02-03 04:05' (UTC), " +
-                    "2026-02-03T04:05:06+01:00 or @SECONDS")
+                    "2026-02-03T04:05:06+01:00 or @SECONDS; for a column without a zone, the " +
+                    "range is widened to fit any zone")
       ->type_name("TIME");
   command.add_option("--until", until, subject + " before this time")->type_name("TIME");
 }

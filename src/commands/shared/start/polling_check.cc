@@ -13,6 +13,7 @@
 #include "formats/debezium/outbox_columns.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/polling/old_snapshot.h"
+#include "postgres/polling/placeholder_marks.h"
 #include "postgres/polling/polled_table.h"
 #include "postgres/polling/polling_claim.h"
 #include "postgres/polling/polling_slot.h"
@@ -27,6 +28,7 @@ constexpr std::size_t kPollingFaultsShown = 20;
 /// Asks the server what the catalog cannot tell: how the relay's own statements would fare.
 Result<> prove_polling(SqlSession& session, const PipelineConfig& config, const PolledTable& table,
                        const PollingFacts& facts, std::vector<Error>& warnings) {
+  OUTRIDER_TRY(search_for_placeholder(session, table));
   OUTRIDER_TRY(const std::vector<Error> of_marks, try_marks(session, table, config.source.polling));
   warnings.insert(warnings.end(), of_marks.begin(), of_marks.end());
   PollingSql sql(table, config.source, config.dead_letters.max_attempts);

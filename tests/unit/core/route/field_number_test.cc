@@ -14,6 +14,7 @@ namespace {
 TEST(FieldNumber, TakesTheTimestampFromAColumn) {
   OutboxConfig config;
   config.columns.timestamp = "tenant";
+  config.timestamp_is_utc = true;
   Outbox outbox(config);
   outbox.context.commit_time = WallTime(std::chrono::seconds(5));
   for (auto [type, value, expected] : std::vector<std::tuple<std::uint32_t, const char*, int>>{
@@ -32,6 +33,18 @@ TEST(FieldNumber, TakesTheTimestampFromAColumn) {
   EXPECT_TRUE(has(outbox.refused({{"tenant", text("infinity")}}), "does not hold a finite date"));
   outbox.set_type("tenant", kUuidOid);
   EXPECT_TRUE(has(outbox.refused(), "is no timestamptz, timestamp or bigint"));
+}
+
+TEST(FieldNumber, RefusesATimeWithoutAZone) {
+  OutboxConfig config;
+  config.columns.timestamp = "payload->at";
+  Outbox in_member(config);
+  EXPECT_TRUE(has(in_member.refused({{"payload", text(R"({"at":"2026-01-02 03:04:05"})")}}),
+                  "a time without a zone"));
+  config.columns.timestamp = "tenant";
+  Outbox in_column(config);
+  in_column.set_type("tenant", kTimestampOid);
+  EXPECT_TRUE(has(in_column.refused(), "has no time zone"));
 }
 
 TEST(FieldNumber, TakesThePartitionFromAColumn) {

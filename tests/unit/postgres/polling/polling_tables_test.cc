@@ -59,7 +59,7 @@ class TenantsModel {
     if (statement.sql == "ROLLBACK") end_transaction();
     EXPECT_FALSE(aborted_) << "a failed transaction is still open";
     if (statement.has("AS granted")) return listing(statement.session);
-    if (statement.has("AS all_in_ours")) return {};
+    if (statement.has("AS all_in_ours") || statement.has("AS has_peers")) return {};
     const std::vector<std::string> schemas = schemas_in(statement.sql);
     for (const std::string& schema : schemas) {
       const std::string error = tenants.contains(schema) ? tenants[schema].error : "42P01";
