@@ -346,6 +346,22 @@ tests:
               runbook: docs/reference/alerts.md#outriderdeadletters
       - {eval_time: 45m, alertname: OutriderDeadLetters, exp_alerts: *stored}
 
+  - name: events that wait in a parked key
+    interval: 1m
+    input_series:
+      - {series: 'outbox_parked_event_oldest_age_seconds{job="outrider", instance="a", pipeline="shop"}', values: '0+60x20 stale'}
+      - {series: 'outbox_parked_event_oldest_age_seconds{job="outrider", instance="a", pipeline="pay"}', values: '0+60x8 0+60x8'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: OutriderKeyParked, exp_alerts: []}
+      - eval_time: 12m
+        alertname: OutriderKeyParked
+        exp_alerts:
+          - exp_labels: {severity: critical, job: outrider, pipeline: shop}
+            exp_annotations:
+              summary: events of shop have waited behind a dead letter for ten minutes
+              runbook: docs/reference/alerts.md#outriderkeyparked
+      - {eval_time: 23m, alertname: OutriderKeyParked, exp_alerts: []}
+
   - name: slots that are lost, in three ways
     interval: 15s
     input_series:

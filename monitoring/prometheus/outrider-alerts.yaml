@@ -237,6 +237,13 @@ groups:
           summary: pipeline {{ $labels.pipeline }} has dead letters
           runbook: docs/reference/alerts.md#outriderdeadletters
 
+      - alert: OutriderKeyParked
+        expr: max by (job, pipeline) (outbox_parked_event_oldest_age_seconds) > 600
+        labels: {severity: critical}
+        annotations:
+          summary: events of {{ $labels.pipeline }} have waited behind a dead letter for ten minutes
+          runbook: docs/reference/alerts.md#outriderkeyparked
+
       # The slot and the server ------------------------------------------------------------------
       - alert: OutriderSlotLost
         expr: |

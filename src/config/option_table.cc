@@ -484,9 +484,9 @@ const std::vector<Option> kOptions = {
      "transaction_max_ms, at most the broker's `transaction.max.timeout.ms`.",
      {.min = 1'000, .max = kHourMs, .needs = &SinkCapabilities::transactions, .advanced = true}},
     {PIPELINE_OPTION(dead_letters.on_poison),
-     "A row cannot be sent. dead_letter: store it and go on. park_key: also store later rows "
-     "of its key. stop: exit with 65. Under polling, `source.polling.ordering` decides unless "
-     "this is stop.",
+     "A row cannot be sent. park_key: store it, and later rows of its key behind it. dead_letter: "
+     "let those overtake it, the default with `dead_letters.topic`. stop: exit with 65. Under "
+     "polling, `source.polling.ordering` decides unless this is stop.",
      {.words = {"dead_letter", "park_key", "stop"}}},
     {PIPELINE_OPTION(dead_letters.on_topic_error),
      "A topic is missing or forbidden. wait: all rows wait. stop: exit. dead_letter: its rows "
@@ -511,17 +511,19 @@ const std::vector<Option> kOptions = {
      "Dead letters allowed each minute after a burst.",
      {.min = 1, .max = 1'000'000, .advanced = true}},
     {PIPELINE_OPTION(dead_letters.automatic_retry),
-     "Retry dead letters automatically. auto: only with park_key, where that keeps order.",
+     "Retry dead letters automatically. auto: only those that park a key, which keeps its order.",
      {.words = {"auto", "on", "off"}, .excluded_by = kLetterTopic}},
     {PIPELINE_OPTION(dead_letters.max_attempts),
-     "Refusals, the first included, after which automatic retries end.",
+     "Refusals, the first included, after which automatic retries end for a polled row, or a "
+     "letter that parks no key.",
      {.min = 1, .max = 1'000, .excluded_by = kLetterTopic}},
     {PIPELINE_OPTION(dead_letters.retry_first_ms),
      "Pause before the first automatic retry of a letter; it doubles with each, up to "
      "retry_max_ms.",
      {.min = 100, .max = 24 * kHourMs, .excluded_by = kLetterTopic, .advanced = true}},
     {PIPELINE_OPTION(dead_letters.retry_max_ms),
-     "Longest pause between two automatic retries of a letter.",
+     "Longest pause between two automatic retries of a letter; for a parked key at most "
+     "ten minutes.",
      {.min = 100, .max = 24 * kHourMs, .excluded_by = kLetterTopic, .advanced = true}},
     {PIPELINE_OPTION(cleanup.retention_ms),
      "Published rows are removed from the outbox tables when they are this old. 0: nothing is "

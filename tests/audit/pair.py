@@ -46,7 +46,7 @@ class PairAudit:
         self._pauses = []  # [(the last event before it, the end offset before the resume)]
         self._discards = {}  # {event: the end offset at the return, or infinity without one}
 
-    def run(self, faults):
+    def run(self, faults, settling_s=PATIENCE_S):
         """Returns the counts and the breaches."""
         with self._admin, ThreadPoolExecutor(1) as pool:
             writer = pool.submit(self._write)
@@ -58,7 +58,7 @@ class PairAudit:
                 self._repair(math.inf)
             writer.result()
             try:
-                wait_until(self._is_settled, PATIENCE_S, "the last events and dead letters", 0.5)
+                wait_until(self._is_settled, settling_s, "the last events and dead letters", 0.5)
             except TimeoutError as error:
                 self._breaches.append(str(error))
         self._judge()
@@ -73,25 +73,32 @@ class PairAudit:
             ):
                 connection.autocommit = True
                 while not self._done.wait(0.03):
-                    self._begun = number = self._begun + 1
-                    connection.cursor().execute(
-                        "INSERT INTO outbox (aggregate_id, payload) VALUES (%s, %s)",
-                        (number % KEYS, f"{number}{TOO_LARGE if number % 97 == 0 else ''}"),
-                    )
+                    self._begun += 1
+                    self._insert(connection.cursor(), self._begun)
+
+    def _insert(self, cursor, number):
+        cursor.execute(
+            "INSERT INTO outbox (aggregate_id, payload) VALUES (%s, %s)",
+            (number % KEYS, f"{number}{TOO_LARGE if number % 97 == 0 else ''}"),
+        )
 
     def _take_step(self, step):
         self._step = step
         self._repair(step)
+        self._inflict(self._random.choice(self._faults()))
+        act = self._random.choice([self._pause, self._retry, self._discard, self._discard])
+        # An operator who is refused by one relay asks the other.
+        any(map(act, self._random.sample(self._rig.relays, 2)))
+
+    def _faults(self):
         faults = [self.kill, self.terminate, self.reload, self.cut_off, self.freeze, self.freeze]
-        faults += [self.end_wal_sender, self.restart_database, self.crash_database]
-        fault = self._random.choice(faults)
+        return [*faults, self.end_wal_sender, self.restart_database, self.crash_database]
+
+    def _inflict(self, fault):
         fault(self._random.choice(self._rig.relays))
         self._counts.update(["faults", fault.__name__])
         time.sleep(self._random.uniform(0.2, 2.5))
         self._supervise()
-        act = self._random.choice([self._pause, self._retry, self._discard, self._discard])
-        # An operator who is refused by one relay asks the other.
-        any(map(act, self._random.sample(self._rig.relays, 2)))
 
     def _later(self, repair):
         self._repairs.append((self._step + self._random.randint(1, 3), repair))
@@ -120,7 +127,7 @@ class PairAudit:
         os.kill(relay.pid, signal.SIGTERM)
 
     def reload(self, relay):
-        self._ask(relay, "reload", "--restart", "test")
+        self._ask(relay, "reload", "--restart", relay.config["pipelines"][0]["name"])
 
     def cut_off(self, relay):
         relay.cut_off()
@@ -220,11 +227,13 @@ class PairAudit:
         any(map(self._retry, self._rig.relays))
         return not self._rig.letters() and not self._missing()
 
+    def _records(self):
+        return [(int(record.value.split(b" ")[0]), record) for record in committed(self._rig)]
+
     def _judge(self):
         self._breaches += [f"event {number} is lost" for number in sorted(self._missing())]
         seen, newest = set(), {}
-        for record in committed(self._rig):
-            number = int(record.value.split(b" ")[0])
+        for number, record in self._records():
             wrongs = {
                 "repeats": number in seen and self._exactly_once,
                 "is out of order": number not in seen and number < newest.get(record.key, 0),

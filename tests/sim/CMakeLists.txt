@@ -195,8 +195,9 @@ outrider_mutant(relay_that_keeps_its_isolator_over_a_new_producer src/core/relay
 outrider_mutant(keyed_relay_that_sends_the_followers_of_a_parked_key src/core/relay/dead_letterer.cc
   "answers_->take_followers(sequence)" "{}")
 outrider_mutant(retry_that_removes_letters_that_are_not_delivered
-  src/core/relay/dead_letter_retry.cc
-  "!batch_.is_delivered(index)" "!batch_.is_delivered(0)")
+  src/core/relay/dead_letter_outcomes.cc
+  "if (fate == Fate::open || fate == Fate::unsent) {"
+  "if (gone.delivered) fate = Fate::delivered;\n    if (fate == Fate::open || fate == Fate::unsent) {")
 outrider_mutant(relay_without_a_breaker src/core/relay/dead_letterer.cc
   "book_.policy.dead_lettered();" "")
 outrider_mutant(relay_that_confirms_an_unchecked_position src/core/relay/stream_handshake.cc

@@ -8,18 +8,7 @@
 namespace outrider::sim {
 
 const std::vector<ParkedKey>& FakePlace::parked_keys() const {
-  std::map<std::string, RowPlace> keys;
-  for (const auto& [number, letter] : table_.rows) {
-    if (letter.parked_key) {
-      RowPlace& first = keys.try_emplace(*letter.parked_key, letter.row).first->second;
-      first = std::min(first, letter.row);
-    }
-  }
-  parked_.clear();
-  for (const auto& [key, first] : keys) {
-    parked_.push_back({key, first});
-  }
-  return parked_;
+  return parked_ = testing::parked_keys_in(table_.rows);
 }
 
 Result<ProduceStatus> FakePlace::store(const DeadLetter& letter, std::uint64_t sequence, Now) {
@@ -30,6 +19,7 @@ Result<ProduceStatus> FakePlace::store(const DeadLetter& letter, std::uint64_t s
   stored.row = letter.row;
   stored.commit_time = letter.commit_time;
   stored.event_id = letter.event.event_id;
+  stored.aggregate_id = letter.event.aggregate_id;
   stored.mapped = letter.record != nullptr;
   stored.raw_row = letter.raw_row;
   stored.attempts = letter.attempts;
@@ -60,17 +50,12 @@ bool FakePlace::next_stored(std::uint64_t& sequence) {
 /// A page of two, so that pages end anywhere; of five for a parked key, so that batches do too.
 std::vector<StoredLetter> FakePlace::select(const DeadLetterFilter& filter, Now now) const {
   std::vector<StoredLetter> page;
-  std::set<std::string> waiting_keys;
   for (const auto& [number, letter] : table_.rows) {
-    const bool due = letter.retry_after <= now.wall && letter.attempts < policy_.max_attempts &&
-                     !waiting_keys.contains(letter.parked_key.value_or(""));
-    if (!due && letter.parked_key) {
-      waiting_keys.insert(*letter.parked_key);
-    }
+    const bool due = letter.retry_after <= now.wall && letter.attempts < policy_.max_attempts;
     const bool in_range = !filter.rows_from || (letter.row >= *filter.rows_from &&
                                                 letter.row.commit_lsn < filter.rows_before);
     if (number > after_ && in_range && (due || !filter.due_only) &&
-        (filter.parked_key.empty() || letter.parked_key == filter.parked_key)) {
+        testing::is_of_keys(filter, letter)) {
       page.push_back(letter);
     }
   }
@@ -78,7 +63,7 @@ std::vector<StoredLetter> FakePlace::select(const DeadLetterFilter& filter, Now 
     std::stable_sort(page.begin(), page.end(),
                      [](const StoredLetter& a, const StoredLetter& b) { return a.row < b.row; });
   }
-  std::size_t size = std::min<std::size_t>(page.size(), filter.parked_key.empty() ? 2 : 5);
+  std::size_t size = std::min<std::size_t>(page.size(), filter.lanes.empty() ? 2 : 5);
   while (filter.rows_from && size < page.size() && page[size].row == page[size - 1].row) {
     ++size;
   }
@@ -111,7 +96,7 @@ void FakePlace::apply(const RetryOutcome& outcome, Now now) {
       table_.rows.erase(number);
     }
   } else {
-    ++found->second.attempts;
+    found->second.attempts += outcome.uses_attempt ? 1 : 0;
     found->second.retry_after = now.wall + outcome.retry_after;
   }
 }

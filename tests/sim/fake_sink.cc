@@ -297,7 +297,7 @@ void FakeSink::work_on_transaction() {
     if (wanted_ && *wanted_ > limit_) {
       const ResumePoint last = broker_.stored ? broker_.stored->point : ResumePoint{};
       store(position(
-          {*wanted_, {}, 0, last.retried_letter, snapshot_, last.retried_row, 0, history_},
+          ResumePoint{*wanted_, {}, 0, 0, snapshot_, {}, 0, history_}.with_retried_of(last),
           *wanted_));
     }
   }

@@ -77,8 +77,18 @@ void Invariants::reported_gap(Lsn from, Lsn to) {
   }
 }
 
+std::string Invariants::lane_of(const Event& event) const {
+  const bool has_topic = !event.bad || event.poison;
+  return (across_topics_ || !has_topic ? "" : event.topic) + "/" + event.key;
+}
+
 void Invariants::left(const std::string& id, bool follower, Now now) {
-  events_[id].left = true;
+  Event& event = events_[id];
+  event.left = true;
+  // A row that cannot be routed keeps its own reason when it follows a letter.
+  const bool may_follow =
+      !lanes_left_.insert(lane_of(event)).second && policy_.on_poison == OnPoison::park_key;
+  follower = follower || (may_follow && event.bad && !event.poison);
   left_since_start_ += follower ? 0 : 1;
   const std::int64_t earned =
       (now.mono - started_at_) * policy_.per_minute / std::chrono::minutes(1);
@@ -102,7 +112,7 @@ void Invariants::dead_lettered(const std::string& id, const RowPlace& row) {
   }
   Event& event = found->second;
   const bool parks = policy_.on_poison == OnPoison::park_key;
-  std::uint64_t& first = first_dead_.try_emplace(event.key, event.number).first->second;
+  std::uint64_t& first = first_dead_.try_emplace(lane_of(event), event.number).first->second;
   first = std::min(first, event.number);
   const bool of_row = event.bad && policy_.on_poison != OnPoison::stop;
   const bool of_topic =
@@ -117,7 +127,7 @@ void Invariants::dead_lettered(const std::string& id, const RowPlace& row) {
     breach("row " + id + " was sent and became a dead letter too");
   }
   if (parks && event.appends == 0) {
-    parked_[event.key].insert(event.number);
+    parked_[lane_of(event)].insert(event.number);
   }
   event.dead = true;
   event.excuses_at_letter = excuses_;
@@ -157,7 +167,7 @@ void Invariants::appended(const std::string& id, const std::string& topic, const
     return;
   }
   event.excuses_at_first = excuses_;
-  std::set<std::uint64_t>& parked = parked_[key];
+  std::set<std::uint64_t>& parked = parked_[lane_of(event)];
   parked.erase(event.number);
   if (!parked.empty() && event.number > *parked.begin()) {
     breach("row " + id + " passed a parked row of its key");

@@ -32,6 +32,8 @@ class Invariants {
   /// The slot had moved on before the snapshot's end was stored. What it has passed is published,
   /// and may come again from the table, which knows no notes and gives other places.
   void snapshot_resumed_at(Lsn slot);
+  /// A key keeps its order across topics, as with the sinks other than Kafka.
+  void expect_order_across_topics() { across_topics_ = true; }
   /// The record has to carry this note; empty: none.
   void annotated(const std::string& id, const std::string& note) { events_[id].note = note; }
   /// The row can never become a record; `poison`: because the broker refuses it.
@@ -98,11 +100,14 @@ class Invariants {
     RowPlace place;
     std::uint64_t excuses_at_letter = 0;
   };
+  std::string lane_of(const Event& event) const;
   bool may_come_again(const Event& event) const;
   void settled(const Event& event, const std::string& id);
   std::unordered_map<std::string, Event> events_;
-  std::map<std::string, std::uint64_t> first_dead_;        ///< By key: its first row that left.
-  std::map<std::string, std::set<std::uint64_t>> parked_;  ///< By key: rows that are only letters.
+  std::map<std::string, std::uint64_t> first_dead_;        ///< By lane: its first row that left.
+  std::map<std::string, std::set<std::uint64_t>> parked_;  ///< By lane: rows that are only letters.
+  std::set<std::string> lanes_left_;
+  bool across_topics_ = false;
   std::set<std::string> failed_topics_;
   DeadLetterConfig policy_;
   MonoTime started_at_{};

@@ -21,6 +21,7 @@ SimWorld::SimWorld(std::uint64_t seed, bool keyed, bool receipts)
   now_ = Now{MonoTime{} + std::chrono::hours(1), WallTime{microseconds{1'800'000'000'000'000}}};
   draw_odds();
   if (keyed_) {
+    invariants_.expect_order_across_topics();
     odds_.transactional = false;
     odds_.fatal_producer = odds_.idle_clone = 0;
     odds_.handler_fails = chance(0.5) ? 0.95 : 0;
@@ -323,7 +324,8 @@ Row SimWorld::make_row() {
   row.id = std::to_string(next_id_++);
   const std::size_t key = pick(0, key_numbers_.size() - 1);
   row.key = "k" + std::to_string(key);
-  row.topic = "t" + std::to_string(key % 2);
+  // The first two keys have events in both topics.
+  row.topic = "t" + std::to_string((key + (key < 2 ? key_numbers_[key] / 2 : 0)) % 2);
   if (row.outbox) {
     row.number = ++key_numbers_[key];
     row.poison = chance(odds_.poison) && rows_may_be_bad();
@@ -539,7 +541,7 @@ void SimWorld::on_row_refused(const OutboxEvent&, Lsn, const Error& error) {
 }
 void SimWorld::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
                               DeadLetterReason reason, const Error&) {
-  invariants_.left(std::string(event.event_id), reason == DeadLetterReason::key_parked, now_);
+  invariants_.left(std::string(event.event_id), only_waits(reason), now_);
   invariants_.trace(row.commit_lsn.to_wire() + row.index);
 }
 void SimWorld::on_transaction_acked(WallTime, std::uint64_t records, Now) {

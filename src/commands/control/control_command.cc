@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
 #include <utility>
 
@@ -136,13 +135,6 @@ Result<> check_flags(const CommandFlags& flags) {
   return {};
 }
 
-constexpr std::array<DeadLetterReason, 8> kReasons = {
-    DeadLetterReason::unroutable,     DeadLetterReason::undecodable,
-    DeadLetterReason::too_large,      DeadLetterReason::bad_timestamp,
-    DeadLetterReason::refused,        DeadLetterReason::topic_missing,
-    DeadLetterReason::not_authorised, DeadLetterReason::key_parked,
-};
-
 /// Until interrupted. A relay that goes away after it has answered once is waited for: it may be
 /// on its way back.
 int watch(const LoadRequest& request, const CommandFlags& flags) {
@@ -175,7 +167,7 @@ std::optional<std::int64_t> parse_age(std::string_view text) {
 }
 
 std::string letter_reasons() {
-  return join(kReasons, ", ", [](DeadLetterReason reason) { return to_string(reason); });
+  return join(kDeadLetterReasons, ", ", [](const auto& reason) { return reason.second; });
 }
 
 Result<ControlArguments> control_arguments(const CommandFlags& flags) {
@@ -198,6 +190,7 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   put(arguments, "all", letters.all ? "true" : "");
   put(arguments, "dry_run", letters.dry_run ? "true" : "");
   put(arguments, "ahead", letters.ahead ? "true" : "");
+  put(arguments, "accept_loss", letters.accept_loss ? "true" : "");
   put(arguments, "keep", flags.keep ? "true" : "");
   if (!letters.reason.empty() && !parse_dead_letter_reason(letters.reason)) {
     return fail(ErrorKind::configuration, "\"" + letters.reason + "\" is not a reason",

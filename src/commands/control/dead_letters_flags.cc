@@ -66,12 +66,14 @@ void add_dead_letters(CLI::App& app, CommandLine& line) {
     }
   });
   CLI::App* retry = add("retry", "send dead letters again, oldest first");
-  CLI::App* discard = add("discard", "delete dead letters permanently, without sending them");
+  CLI::App* discard = add("discard", "delete refused events permanently, without sending them");
   for (CLI::App* command : {retry, discard}) {
     add_filters(*command, control);
     command->add_flag("--all", flags.all, "all dead letters of the pipeline");
   }
   discard->add_flag("--yes", flags.yes, "on a terminal, do not ask before --all or a filter");
+  discard->add_flag("--accept-loss", flags.accept_loss,
+                    "with --key, also delete the events that only wait behind a refused one");
   retry->add_option("--topic", flags.topic,
                     "send them to this topic instead (not possible for reason unroutable)");
   retry->add_flag("--ahead", flags.ahead,

@@ -167,6 +167,14 @@ std::string counter_rows(const JsonDom& counters) {
                                               with_noun(counters["producer_restarts"], "time")));
 }
 
+std::string waiting_row(const JsonDom& letters) {
+  const std::optional<std::uint64_t> seconds = letters["waiting_age_s"].as_uint64();
+  if (!seconds) return "";
+  return status_row("waiting", fmt::format("{} in parked keys, the oldest for {}",
+                                           with_noun(letters["waiting"], "event"),
+                                           duration_words(static_cast<double>(*seconds))));
+}
+
 std::string dead_letter_row(const JsonDom& letters, bool polled) {
   if (letters["place"].text() == "none") return status_row("dead letters", "none are kept");
   const std::string what =
@@ -186,7 +194,7 @@ std::string dead_letter_row(const JsonDom& letters, bool polled) {
   if (is_counted && !reasons.empty()) out += " (" + reasons + ")";
   if (!polled) out += ", " + with_noun(letters["parked_keys"], "key") + " parked";
   if (letters["retry_running"].is_true()) out += ", a retry is running";
-  return status_row("dead letters", out);
+  return status_row("dead letters", out) + waiting_row(letters);
 }
 
 std::string stuck_event_rows(const JsonDom& event) {

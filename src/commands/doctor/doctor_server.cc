@@ -89,7 +89,8 @@ Outcome row_faults(const DoctorInput& in) {
   return {
       Verdict::warn,
       "dead_letters.on_poison is stop: one event that cannot be published stops the whole pipeline",
-      {FixKind::config, "pipelines." + in.pipeline.name + ".dead_letters.on_poison: dead_letter",
+      {FixKind::config, "pipelines." + in.pipeline.name + ".dead_letters.on_poison: " +
+                            (in.pipeline.dead_letters.topic.empty() ? "park_key" : "dead_letter"),
        "keep stop only if no row may ever be set aside"}};
 }
 

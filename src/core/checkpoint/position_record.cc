@@ -89,6 +89,31 @@ std::string read_recovery(const JsonDom& json) {
   return RecoveryProgress::decode(progress.encode()) == progress ? progress.encode() : "";
 }
 
+/// Writes ascending numbers as pairs of the first and the last of each run.
+void write_runs(JsonWriter& json, const std::vector<std::int64_t>& numbers) {
+  json.open_array();
+  for (std::size_t first = 0, last = 0; first < numbers.size(); first = ++last) {
+    while (last + 1 < numbers.size() && numbers[last + 1] - 1 == numbers[last]) ++last;
+    json.open_array().number(numbers[first]).number(numbers[last]).close_array();
+  }
+  json.close_array();
+}
+
+/// Returns no number if the member is malformed.
+std::vector<std::int64_t> read_runs(const JsonDom& json) {
+  std::vector<std::int64_t> numbers;
+  for (const JsonDom& run : json.elements()) {
+    const std::vector<JsonDom> ends = run.elements();
+    if (ends.size() != 2) return {};
+    const std::int64_t first = parse_number(ends[0].text()).value_or(0);
+    const std::int64_t last = parse_number(ends[1].text()).value_or(0);
+    const bool ascends = first > (numbers.empty() ? 0 : numbers.back()) && last >= first;
+    if (!ascends || last - first >= kRetriedLettersMax - std::ssize(numbers)) return {};
+    for (std::int64_t step = 0; step <= last - first; ++step) numbers.push_back(first + step);
+  }
+  return numbers;
+}
+
 void write_point(JsonWriter& json, const ResumePoint& point) {
   json.name("lsn").text(point.lsn.to_string());
   if (point.partial_rows > 0) {
@@ -100,6 +125,9 @@ void write_point(JsonWriter& json, const ResumePoint& point) {
     json.name("retried_letter").number(point.retried_letter);
     json.name("retried_commit_lsn").text(point.retried_row.commit_lsn.to_string());
     json.name("retried_index").number(point.retried_row.index);
+    if (!point.retried_numbers.empty()) {
+      write_runs(json.name("retried_numbers"), point.retried_numbers);
+    }
   }
   if (const HistoryMark& mark = point.history; mark.kind != HistoryMark::Kind::none) {
     json.name("history").open_object();
@@ -122,6 +150,8 @@ ResumePoint read_point(std::string_view record, const JsonDom& root, RecordMembe
                     read_nested(record, "snapshot"),
                     {members.lsn("retried_commit_lsn"), members.number("retried_index")},
                     members.number("partial_digest")};
+  if (point.retried_letter > 0) point.retried_numbers = read_runs(root["retried_numbers"]);
+  members.require("retried_numbers", !point.retried_numbers.empty());
   if (root.has("recovery")) point.snapshot = read_recovery(root["recovery"]);
   members.require("recovery", !point.snapshot.empty());
   const JsonDom history = root["history"];

@@ -39,10 +39,11 @@ enum class DeadLetterReason : std::uint8_t {
   topic_missing,   ///< on_topic_error: dead_letter
   not_authorised,  ///< on_topic_error: dead_letter
   key_parked,      ///< An earlier row of the key is parked.
+  postponed,       ///< Its key has waited for the receiver, and was about to hold up the others.
 };
 
 /// The word in the table, in metrics and in the command's filters.
-inline constexpr std::array<std::pair<DeadLetterReason, const char*>, 8> kDeadLetterReasons = {{
+inline constexpr std::array<std::pair<DeadLetterReason, const char*>, 9> kDeadLetterReasons = {{
     {DeadLetterReason::unroutable, "unroutable"},
     {DeadLetterReason::undecodable, "undecodable"},
     {DeadLetterReason::too_large, "too_large"},
@@ -51,7 +52,13 @@ inline constexpr std::array<std::pair<DeadLetterReason, const char*>, 8> kDeadLe
     {DeadLetterReason::topic_missing, "topic_missing"},
     {DeadLetterReason::not_authorised, "not_authorised"},
     {DeadLetterReason::key_parked, "key_parked"},
+    {DeadLetterReason::postponed, "postponed"},
 }};
+
+/// True if nobody had refused the event when its letter was stored.
+constexpr bool only_waits(DeadLetterReason reason) {
+  return reason == DeadLetterReason::key_parked || reason == DeadLetterReason::postponed;
+}
 
 constexpr const char* to_string(DeadLetterReason reason) {
   for (const auto& [each, word] : kDeadLetterReasons) {

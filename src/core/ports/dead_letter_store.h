@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -26,6 +27,14 @@
 
 namespace outrider {
 
+/// The events that a dead letter holds back: those of its key, and with Kafka only in its topic.
+struct Lane {
+  std::string key;
+  std::string topic;  ///< Empty where topics do not count, and for rows that have none.
+
+  auto operator<=>(const Lane&) const = default;
+};
+
 /// Which letters a command means; empty fields match all. Conditions are joined by "and".
 struct DeadLetterFilter {
   std::optional<DeadLetterReason> reason;
@@ -37,8 +46,7 @@ struct DeadLetterFilter {
   std::optional<std::chrono::seconds> older_than;  ///< Since the last failure.
   std::optional<std::int64_t> since_ms;  ///< The last failure is at or after this Unix time.
   std::optional<std::int64_t> until_ms;  ///< The last failure is before this Unix time.
-  /// For automatic retries: retry_after has passed, and max_attempts is not reached. Of a parked
-  /// key, only the first letter has to be given, and none if that is not due.
+  /// For automatic retries: retry_after has passed, and max_attempts is not reached.
   bool due_only = false;
   /// Letters of rows from here on, given in the order of the rows instead of the letters'. After
   /// a restore several can share a row position; a page has all of them, even beyond its limits.
@@ -55,27 +63,51 @@ struct DeadLetterFilter {
   /// With rows_from and no other condition: discarded letters are given too. Of each letter only
   /// the row, its commit time and its event id or raw row are filled in.
   bool with_discarded = false;
+  std::optional<bool> parks = {};  ///< Only the letters with a parked key, or only those without.
+  bool unmapped_only = false;
+  bool refused_only = false;  ///< Leaves out the events that only wait, and were never refused.
+  /// Only the letters of these parked keys. With `lanes_by_topic` the topic has to match too, which
+  /// for a letter without a record is empty.
+  std::vector<Lane> lanes = {};
+  bool lanes_by_topic = false;
 };
 
 /// What became of one letter that was sent again, or of a batch that was delivered.
 ///
-/// A batch is named by the `number` of its first letter and the `row` of its last, which is the
-/// first later letter of the same parked key at that row. Its other letters are those of the key
-/// that lie between the two by both number and row.
+/// A batch is named by its `numbers`, and by the `number` and `row` of the letter with the latest
+/// row. That pair tells whether the numbers still mean the same letters. A stored checkpoint may
+/// have no `numbers`: then `number` is the first letter's, `row` that of a later one of its parked
+/// key, and the batch has the key's letters that lie between the two by both number and row.
 struct RetryOutcome {
   std::int64_t number = 0;
   bool delivered = false;  ///< The letter is removed.
   std::string code;        ///< Else: the new refusal; attempts grow by one.
   std::string message;
   std::chrono::milliseconds retry_after{0};  ///< Else: earliest next automatic attempt, from now.
-  RowPlace row = {};                         ///< Of the letter, or the batch's last one.
+  RowPlace row = {};                         ///< Only of a batch.
   bool uses_attempt = true;                  ///< False if the destination may be at fault.
+  std::vector<std::int64_t> numbers = {};    ///< Ascending.
 };
 
-inline bool retries_automatically(const DeadLetterConfig& config) {
+/// The letters that were delivered together with this checkpoint.
+inline RetryOutcome retried_batch(const ResumePoint& point) {
+  RetryOutcome batch;
+  batch.number = point.retried_letter;
+  batch.delivered = true;
+  batch.row = point.retried_row;
+  batch.numbers = point.retried_numbers;
+  return batch;
+}
+
+/// Whether the relay retries a letter by itself, by whether that letter parks a key.
+inline bool is_retried(const DeadLetterConfig& config, bool parks) {
   return config.automatic_retry == AutomaticRetry::on ||
-         (config.automatic_retry == AutomaticRetry::automatic &&
-          config.on_poison == OnPoison::park_key);
+         (config.automatic_retry == AutomaticRetry::automatic && parks);
+}
+
+/// Whether a key that waits for its receiver is parked before it fills the window.
+inline bool parks_waiting_keys(const DeadLetterConfig& config) {
+  return config.on_poison == OnPoison::park_key && is_retried(config, true);
 }
 
 /// Until the next automatic attempt, after so many that were refused; doubles with each.
@@ -88,11 +120,18 @@ inline std::chrono::milliseconds retry_delay(const DeadLetterConfig& config,
   return std::chrono::milliseconds(std::min(delay, config.retry_max_ms));
 }
 
-/// Only rows behind the first parked one follow it: what lies before comes again after a crash and
-/// was sent.
+/// The same for a letter that parks a key, behind which other events wait.
+inline std::chrono::milliseconds parked_retry_delay(const DeadLetterConfig& config,
+                                                    std::int64_t refusals) {
+  constexpr std::chrono::milliseconds kMost = std::chrono::minutes(10);
+  return std::min(retry_delay(config, refusals), kMost);
+}
+
+/// The stored letters of one parked key, and with Kafka of one topic.
 struct ParkedKey {
   std::string key;
   RowPlace first;
+  std::string topic = {};  ///< Empty for the letters that have no record.
 };
 
 /// Takes the dead letters of the stream.

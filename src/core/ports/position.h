@@ -53,6 +53,9 @@ struct HistoryMark {
   bool operator==(const HistoryMark&) const = default;
 };
 
+/// The most dead letters that are sent again in one batch.
+inline constexpr std::uint32_t kRetriedLettersMax = 1'000;
+
 /// From where a stream goes on: everything committed before `lsn` is in, and the first
 /// `partial_rows` outbox rows of the transaction whose commit record starts at `partial_commit_lsn`
 /// (at or after `lsn`; only when a transaction had to be split).
@@ -60,17 +63,27 @@ struct ResumePoint {
   Lsn lsn;
   Lsn partial_commit_lsn;
   std::uint64_t partial_rows = 0;
-  /// The first dead letter that was sent again in the same Kafka transaction; 0: none.
+  /// Names the dead letters that were sent again in the same Kafka transaction, together with
+  /// `retried_row` and `retried_numbers`, as RetryOutcome does; 0: none.
   std::int64_t retried_letter = 0;
   /// How far a snapshot has come that is published before the stream, in the source's own words;
   /// empty: none is under way (docs/internals/design/sources.md).
   std::string snapshot = {};
-  /// The row of the last such letter (see RetryOutcome): numbers begin anew in another table.
   RowPlace retried_row = {};
   /// Of the tables and ids of those `partial_rows`: under other settings the same count names other
   /// rows. 0: not known.
   std::uint64_t partial_digest = 0;
   HistoryMark history = {};
+  std::vector<std::int64_t> retried_numbers = {};
+
+  /// Returns this point with the dead letters that `other` names.
+  ResumePoint with_retried_of(const ResumePoint& other) const {
+    ResumePoint point = *this;
+    point.retried_letter = other.retried_letter;
+    point.retried_row = other.retried_row;
+    point.retried_numbers = other.retried_numbers;
+    return point;
+  }
 
   bool operator==(const ResumePoint&) const = default;
 };

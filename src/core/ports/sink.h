@@ -133,8 +133,9 @@ struct Refused {
 
 enum class Blame : std::uint8_t {
   record,
-  key,       ///< The key's previous record was turned down too.
-  unproven,  ///< A dead letter's retry has failed, but so may everything else.
+  key,        ///< The key's previous record was turned down too.
+  unproven,   ///< A dead letter's retry has failed, but so may everything else.
+  postponed,  ///< The record is not refused, but must not go on waiting in the sink.
 };
 
 /// Reports that the broker refused this very record, while the sink goes on with other keys. The
@@ -144,6 +145,7 @@ struct TurnedDown {
   Rejection error;
   MessagePtr message;
   Blame blame = Blame::record;
+  std::chrono::milliseconds delay{0};  ///< How much longer the receiver has asked it to wait.
 };
 
 /// Reports that the sink is unusable until restart(). Every Refused is followed by this report, so
@@ -194,6 +196,9 @@ class Refusals {
   /// Asks for TurnedDown for this record. One that is in flight is given back only if it fails, so
   /// repeat the call after each drive().
   virtual void recall(std::uint64_t sequence) = 0;
+  /// Asks for TurnedDown for at most `most` rows whose keys wait while others could pass. The
+  /// relay repeats the call for as long as its window is half full, or even `is_full`.
+  virtual void postpone_waiting(bool is_full, std::size_t most, Now now) = 0;
 };
 
 /// The part of a sink that commits records and their checkpoint atomically.

@@ -1,17 +1,14 @@
 // DeadLetterRetry: sends dead letters again, by command or by themselves.
 //
-// Reads letters from the place in pages, in the order they were stored, and takes turns with the
-// rows to send one alone, so a refusal is this letter's own. Letters of a parked key go in order
-// and in batches, and stop at the first that is refused; when none is left the key is released.
-// Only a refusal of the record counts as an attempt; a topic or route that is away burns none, and
-// the run goes on without its letters and their parked keys. Owns the letters being sent (bounded
-// by the place's fetch limits). Thread: loop. Pure.
+// It takes turns with the rows. A letter that may well be refused goes alone, so that a refusal is
+// its own. Once such a letter is delivered, those like it go in batches, whatever their keys. A
+// parked lane leaves the run at its first letter that stays. Only a refusal of the record counts
+// as an attempt; a topic or route that is away burns none. Owns one page of letters. Thread: loop.
+// Pure.
 #pragma once
 
 #include <cstdint>
-#include <deque>
-#include <map>
-#include <memory>
+#include <list>
 #include <optional>
 #include <random>
 #include <set>
@@ -25,17 +22,10 @@
 #include "core/relay/letter_book.h"
 #include "core/relay/outlet.h"
 #include "core/relay/release_pace.h"
-#include "core/route/raw_row.h"
-#include "core/route/record_mapper.h"
+#include "core/relay/retry_pages.h"
+#include "core/relay/retry_timer.h"
 
 namespace outrider {
-
-struct RetryRequest {
-  DeadLetterFilter filter;
-  std::string topic;         ///< Send there instead; empty: where the row belongs.
-  bool release_key = false;  ///< All letters of filter.parked_key, then the key is free.
-  bool ahead = false;        ///< Only the selected letters, although their key is parked.
-};
 
 struct RetryRefusal {
   std::int64_t number = 0;
@@ -58,7 +48,6 @@ struct RetryProgress {
 
 class DeadLetterRetry {
  public:
-  static constexpr std::uint32_t kPage = 100;
   static constexpr std::uint64_t kSequenceBit = LetterBatch::kSequenceBit;
 
   /// True if the sequence number is that of a retried letter, and not of a row.
@@ -68,7 +57,8 @@ class DeadLetterRetry {
                   const StreamHandshake& handshake, const RelayCounters& counters, Outlet& outlet,
                   LetterBook& book);
 
-  bool start(RetryRequest request);
+  /// False while another run is under way. An automatic one then ends as soon as it can.
+  bool start(const RetryRequest& request);
   const RetryProgress& progress() const { return progress_; }
   /// Ends the run that a command has started, as soon as the letters in flight are answered.
   void cancel() { progress_.cancelled |= progress_.running; }
@@ -88,7 +78,7 @@ class DeadLetterRetry {
   /// True if not even a row that has been read may be sent.
   bool blocks_rows() const;
   bool reading() const { return fetching_; }
-  std::size_t suspects() const { return job_ ? job_->suspects.size() : 0; }
+  std::size_t suspects() const { return run_ ? run_->suspects.size() : 0; }
   std::optional<MonoTime> deadline(Now now) const;
 
   // The sink's answers about a retried letter.
@@ -98,19 +88,26 @@ class DeadLetterRetry {
   /// The producer was replaced: what is not delivered is sent again.
   void producer_lost(Now now);
   /// The checkpoint was read again, and tells whether a lost batch was committed.
-  void session_opened(const std::optional<StoredPosition>& stored, DeadLetterReader& place,
-                      Now now);
-  /// A row of this key was parked just now: the key is not free yet.
-  void parked(std::string_view key);
+  void session_opened(const std::optional<StoredPosition>& stored, Now now);
+  /// A row has become a letter just now, of this lane if it parks one.
+  void letter_stored(const std::optional<Lane>& lane, Now now);
 
  private:
-  struct Job {
-    RetryRequest request;
+  /// A sink with Refusals gets letters of so many keys at once, and of more while it takes them.
+  /// Each may wait for a timeout, and a stop waits for all.
+  static constexpr std::size_t kKeysFirst = 8;
+  static constexpr std::size_t kKeysMax = 256;
+
+  struct Run {
+    RetryPages pages;
     bool automatic = false;
+    std::string topic;  ///< As RetryRequest's.
     ReleasePace pace;
-    std::int64_t after = 0;
-    std::set<Destination> working = {};    ///< The topics that have taken a letter of this release.
+    /// The topics that have taken a letter, and the earlier faults of those letters.
+    std::set<std::uint64_t> mended = {};
     std::set<std::int64_t> suspects = {};  ///< By number; at most a page.
+    AbsentDestinations absent = {};
+    std::size_t keys_max = kKeysFirst;
   };
 
   // The turn, in dead_letter_turn.cc.
@@ -118,77 +115,56 @@ class DeadLetterRetry {
   bool awaits_commit() const;
   bool unresolved() const;
   bool follows_lost_row(const StoredLetter& letter) const;
+  void pass_over_first(Now now);
   bool send_batch(bool alone, Now now);
-  ProduceResult send_letter(const Record& record, PoisonIsolator::Sent how, Now now);
-  void rejected(const Rejection& error, Now now, Blame blame = Blame::record);
-
-  /// Prolongs the rows' turn after a batch that has stopped them. Call it before drive().
-  void let_rows_catch_up(bool rows_are_behind, Now now);
-  /// Read what is to be sent next. `is_allowed`: else only what was asked for is taken.
-  void drive(DeadLetterReader& place, bool is_allowed, Now now);
+  void fill_batch(Now now);
+  ProduceResult send_letter(std::list<RetriedLetter>::iterator in_page, PoisonIsolator::Sent how,
+                            Now now);
   /// A record waits to be sent, and rows have had their turn since the last one.
   bool wants_turn(Now now) const {
-    return record_ && batch_.empty() && !held_ && !is_cancelled() && now.mono >= rest_until_;
+    return is_prepared_ && !held_ && !must_end() && now.mono >= rest_until_;
   }
   /// Rows should wait between two transactions, so that a release can reach its key's last letter.
-  bool holds_rows() const { return job_ && job_->pace.holds_rows(); }
-  /// Returns when holds_rows() ends at the latest.
-  std::optional<MonoTime> hold_deadline() const {
-    return job_ ? job_->pace.deadline() : std::nullopt;
+  bool holds_rows() const { return run_ && run_->pace.holds_rows(); }
+
+  // The run, in dead_letter_retry.cc.
+  /// Reads what is to be sent next. `is_allowed`: else only what was asked for is taken.
+  void drive(bool is_allowed, Now now);
+  void begin_automatic_run(Now now);
+  void fetch_page(Now now);
+  /// Passes over the page's first letters until one can be sent.
+  void prepare(Now now);
+  bool must_end() const {
+    return run_ && (run_->automatic ? command_waits_ : progress_.cancelled);
   }
-  std::optional<MonoTime> run_deadline() const;
-
-  /// The letter at hand. It is the first of the batch that is or will be sent.
-  const StoredLetter& letter() const { return letters_.front(); }
-  /// True if that letter is likely to be refused, and so makes a batch by itself.
-  bool goes_alone() const { return !is_trusted(letter(), *record_); }
-  /// The letters that the sink has taken, and the one that would be next.
-  std::size_t batch_size() const { return batch_.size(); }
-  const StoredLetter& next_letter() const { return letters_[batch_.size()]; }
-  std::uint64_t next_sequence() const { return batch_.next_sequence(); }
-  /// Returns the record of next_letter(), if there is one that may join the batch.
-  std::optional<Record> next_record();
-  const StoredLetter& letter_of(std::uint64_t sequence) const {
-    return letters_[batch_.index_of(sequence)];
-  }
-  Record record_of(const StoredLetter& letter) const;
-  /// Names the batch in a checkpoint.
-  void name_batch(ResumePoint& point) const;
-
-  void count_delivery(std::uint64_t sequence, DeadLetterReader& place, Now now);
-  /// Ends the batch at a letter that the sink has refused, which becomes the one at hand. Those
-  /// before it were delivered, and the sink no longer has those behind it.
-  void stop_at(std::uint64_t sequence, DeadLetterReader& place, Now now);
-  /// The letter at hand was refused.
-  void count_refusal(DeadLetterReader& place, const Error& error, bool uses_attempt, Now now);
-  /// Its topic or route is away: the letter is left for another run, no attempt is burnt.
-  void give_up(const Error& error, Now now, FaultScope scope = FaultScope::topic);
-  /// A key of which no letter is left.
-  std::optional<std::string> take_released_key();
-
-  bool is_cancelled() const { return progress_.running && progress_.cancelled; }
-  void begin_job(RetryRequest request, bool automatic);
-  void fetch_page(DeadLetterReader& place, Now now);
-  void take_page(std::vector<StoredLetter> letters, Now now);
-  void prepare(DeadLetterReader& place, Now now);
-  void await_mapper(const Error& error, Now now);
-  Result<Record> build(StoredLetter& letter);
-  Result<> map_raw_row(StoredLetter& letter);
-  bool is_trusted(const StoredLetter& letter, const Record& record) const;
-  void take_commit(const ResumePoint& point, DeadLetterReader& place, Now now);
-  void end_batch(DeadLetterReader& place, Now now);
-  std::chrono::milliseconds next_delay(const StoredLetter& letter, bool uses_attempt, Now now);
-  void end_job(Now now);
-  bool end_automatic_run();
+  bool end_automatic_run() { return (!run_ || run_->automatic) && end_run(); }
+  /// False while a page or a batch is under way.
   bool end_run();
-  void put_down(Now now);
-  std::uint64_t layout_of(const Relation& relation);
+  std::optional<MonoTime> run_deadline() const;
+  Record record_to_send(const StoredLetter& letter) const;
+  std::optional<Destination> absent_destination(const StoredLetter& letter) const;
+
+  // What becomes of a letter, in dead_letter_outcomes.cc.
+  bool is_trusted(const StoredLetter& letter) const;
+  std::uint64_t topic_of(const StoredLetter& letter) const;
+  std::uint64_t fault_of(const StoredLetter& letter) const;
+  RetryOutcome batch_name() const;
+  void answer(std::uint64_t sequence, LetterBatch::Fate fate, Now now);
+  void end_batch(Now now);
+  void rejected(const RetriedLetter& letter, const Rejection& error, Now now,
+                Blame blame = Blame::record);
+  /// `asked` is the pause that the receiver wants, or zero.
+  void count_refusal(const RetriedLetter& letter, const Error& error, bool uses_attempt, Now now,
+                     std::chrono::milliseconds asked = {});
+  /// The letter's topic or route is away, so it is left for another run.
+  void give_up(const RetriedLetter& letter, const Error& error, FaultScope scope, Now now);
+  void leave_for_absence(const RetriedLetter& letter, Destination absent, Now now);
+  std::chrono::milliseconds next_delay(const StoredLetter& letter, bool uses_attempt, Now now);
 
   const RelayPorts ports_;
   Transactional* const transactions_;
   Refusals* const answers_;
   const DeadLetterConfig config_;
-  const bool automatic_;
   const AckTracker& tracker_;
   const StreamHandshake& handshake_;
   const RelayCounters& counters_;
@@ -199,25 +175,20 @@ class DeadLetterRetry {
   bool is_next_ = false;  ///< It gets its turn when the open PostgreSQL transaction ends.
   /// With a sink that has Refusals, letters that failed together do not come back together.
   std::optional<std::minstd_rand> jitter_;
-  std::optional<Job> job_;
-  std::deque<RetryRequest> waiting_;  ///< Keys to release, in this run.
-  std::set<Destination> away_;        ///< In this run; bounded, see the .cc.
+  RetryTimer timer_;
+  std::optional<Run> run_;
   bool held_ = false;
+  bool command_waits_ = false;
   /// Since the last drive(): no answer will wake us for the next letter or page.
   bool needs_timer_ = false;
   RetryProgress progress_;
-  std::deque<StoredLetter> letters_;
   bool fetching_ = false;
-  bool key_grew_ = false;
-  std::optional<Record> record_;
+  std::list<RetriedLetter> page_;  ///< The letters that the sink does not have.
+  bool is_prepared_ = false;       ///< The first of them can begin a batch.
   MonoTime prepared_at_{};
-  LetterBatch batch_;      ///< The first of `letters_`.
-  bool in_doubt_ = false;  ///< The first letters were with a producer that is lost.
+  LetterBatch batch_;
+  std::optional<RetryOutcome> in_doubt_;  ///< The batch that a lost producer had.
   MonoTime rest_until_{};
-  MonoTime next_automatic_{};
-  std::deque<std::string> released_;
-  std::map<std::string, std::uint64_t> layouts_;  ///< By columns; bounded, see the .cc.
-  std::uint64_t next_layout_ = 1;                 ///< An id is never used for other columns.
 };
 
 }  // namespace outrider

@@ -1,13 +1,28 @@
 // When DeadLetterRetry has its turn between the rows, and how it sends a batch.
 #include <algorithm>
+#include <functional>
+#include <unordered_map>
 #include <utility>
 
 #include "core/relay/dead_letter_retry.h"
-#include "core/relay/letter_reasons.h"
 #include "core/relay/origins.h"
 #include "core/relay/recent_events.h"
 
 namespace outrider {
+namespace {
+
+/// So many letters that the sink rejects unsent may follow each other before the rows get a turn.
+constexpr int kRejectionsInATurnMax = 100;
+/// A batch looks only so far for letters that may join it, so that it stays cheap.
+constexpr int kLettersPassedMax = 64;
+
+/// Letters with the same result keep their order.
+std::size_t order_group_of(const StoredLetter& letter) {
+  const std::string& key = letter.parked_key ? *letter.parked_key : letter.aggregate_id;
+  return key.empty() ? static_cast<std::size_t>(letter.number) : std::hash<std::string>()(key);
+}
+
+}  // namespace
 
 /// True if dead letters may be retried now. The flushed LSN must be past the rows of all dead
 /// letters, or a replay would resend a row after its dead letter is removed. Retries also must not
@@ -15,7 +30,8 @@ namespace outrider {
 bool DeadLetterRetry::may_begin() const {
   const bool rewound = tracker_.lost_records() > 0 && !outlet_.holdup().row_waits();
   return handshake_.ready() && ports_.checkpoints.is_signed() && !rewound &&
-         handshake_.vouches_for_flushed() && book_.known.passed(tracker_.flushed_lsn());
+         handshake_.vouches_for_flushed() && !book_.loader.is_loading() &&
+         book_.known.passed(tracker_.flushed_lsn());
 }
 
 /// True if a dead-letter retry must wait for the open PostgreSQL transaction to end, as
@@ -33,7 +49,7 @@ bool DeadLetterRetry::unresolved() const {
 }
 
 bool DeadLetterRetry::blocks_rows() const {
-  return transactions_ != nullptr && (batch_size() > 0 || unresolved());
+  return transactions_ != nullptr && (!batch_.empty() || unresolved());
 }
 
 bool DeadLetterRetry::rows_wait() const {
@@ -52,13 +68,11 @@ bool DeadLetterRetry::serve(bool stopping, bool row_is_held, Now now) {
     return false;
   }
   const bool is_allowed = !stopping && may_begin();
-  let_rows_catch_up(row_is_held || ports_.source.has_buffered(), now);
-  drive(*ports_.letter_reader, is_allowed, now);
-  // Unblock the parked keys whose dead letters the retry has cleared, before more rows with those
-  // keys are dead-lettered.
-  while (auto key = take_released_key()) {
-    book_.policy.release(*key);
+  const bool rows_are_behind = row_is_held || ports_.source.has_buffered();
+  if (run_ && now.mono >= rest_until_ && run_->pace.lets_rows_catch_up(rows_are_behind, now.mono)) {
+    rest_until_ = now.mono + ReleasePace::kRest;
   }
+  drive(is_allowed, now);
   if (unresolved()) {
     has_turn_ = true;
     return false;
@@ -66,11 +80,12 @@ bool DeadLetterRetry::serve(bool stopping, bool row_is_held, Now now) {
   if (!is_allowed || !wants_turn(now) || outlet_.isolator().isolating()) {
     return false;
   }
-  if (follows_lost_row(letter())) {
-    give_up({ErrorKind::transient,
-             "earlier rows are still waiting: " + describe(outlet_.holdup().trouble()),
-             "run the command again when they are published", ""},
-            now);
+  if (follows_lost_row(page_.front().stored)) {
+    give_up(page_.front(),
+            transient("earlier rows are still waiting: " + describe(outlet_.holdup().trouble()),
+                      "run the command again when they are published"),
+            FaultScope::topic, now);
+    pass_over_first(now);
     return false;
   }
   // A dead-letter retry gets its own Kafka transaction, so that it never commits or aborts with
@@ -80,7 +95,7 @@ bool DeadLetterRetry::serve(bool stopping, bool row_is_held, Now now) {
   has_turn_ = !awaits_commit() || (row_is_held && idle);
   is_next_ = !has_turn_;
   // A sink that names the record that it refuses needs no pause in the rows for that.
-  const bool alone = answers_ == nullptr && goes_alone();
+  const bool alone = answers_ == nullptr && !is_trusted(page_.front().stored);
   if (transactions_ != nullptr) {
     return has_turn_ && idle && outlet_.isolator().quiet() && send_batch(alone, now);
   }
@@ -89,29 +104,74 @@ bool DeadLetterRetry::serve(bool stopping, bool row_is_held, Now now) {
   return false;
 }
 
-/// Sends the letter at hand and those that may go with it. Returns false if none was taken.
+void DeadLetterRetry::pass_over_first(Now now) {
+  page_.pop_front();
+  is_prepared_ = false;
+  rest_until_ = now.mono + ReleasePace::kRest;
+  needs_timer_ = true;
+}
+
+/// Sends the page's first letter and those that may go with it. Returns false if none was taken.
 bool DeadLetterRetry::send_batch(bool alone, Now now) {
-  const Record& first = *record_;
-  const ProduceResult produced =
-      send_letter(first, alone ? PoisonIsolator::Sent::alone : PoisonIsolator::Sent::in_batch, now);
-  if (!produced) rejected(produced.error(), now);
-  if (produced != ProduceStatus::accepted) return false;
-  // A letter that is not taken here begins the next batch, where its rejection is handled.
-  while (const std::optional<Record> next = next_record()) {
-    // Other sinks than Kafka get one send's worth, so that a stop need not wait for more.
-    const bool fits = answers_ == nullptr || answers_->shares_send(first, *next, batch_size() + 1);
-    if (!fits || follows_lost_row(next_letter()) ||
-        send_letter(*next, PoisonIsolator::Sent::in_batch, now) != ProduceStatus::accepted) {
-      break;
-    }
+  const auto how = alone ? PoisonIsolator::Sent::alone : PoisonIsolator::Sent::in_batch;
+  for (int rejections = 1;; ++rejections) {
+    const ProduceResult produced = send_letter(page_.begin(), how, now);
+    if (produced == ProduceStatus::busy) return false;
+    if (produced) break;
+    rejected(page_.front(), produced.error(), now);
+    pass_over_first(now);
+    // The rows have been stopped for this letter, so the next one uses the same pause.
+    if (!alone || rejections == kRejectionsInATurnMax) return false;
+    prepare(now);
+    if (!is_prepared_ || follows_lost_row(page_.front().stored)) return false;
   }
+  is_prepared_ = false;
+  if (!alone) fill_batch(now);
   return true;
 }
 
-ProduceResult DeadLetterRetry::send_letter(const Record& record, PoisonIsolator::Sent how,
-                                           Now now) {
-  const StoredLetter& letter = next_letter();
-  const std::uint64_t sequence = next_sequence();
+/// A letter that is not taken here begins a later batch, where its rejection is handled.
+void DeadLetterRetry::fill_batch(Now now) {
+  struct Group {
+    const StoredLetter* first = nullptr;
+    std::size_t letters = 0;
+    bool is_closed = false;  ///< One of its letters was passed over.
+  };
+  const StoredLetter& front = batch_.entries().front().letter.stored;
+  std::unordered_map<std::size_t, Group> groups = {{order_group_of(front), {&front, 1}}};
+  // Other sinks than Kafka get one send's worth of a key, so that a stop need not wait for more.
+  const auto fits = [&](const Group& group, const StoredLetter& letter) {
+    if (answers_ == nullptr) return is_trusted(letter);
+    if (group.first == nullptr) return groups.size() <= run_->keys_max;
+    return is_trusted(*group.first) && is_trusted(letter) &&
+           answers_->shares_send(record_to_send(*group.first), record_to_send(letter),
+                                 group.letters + 1);
+  };
+  int passed = 0;
+  for (auto next = page_.begin(); next != page_.end() && passed < kLettersPassedMax &&
+                                  batch_.size() < run_->pace.batch_max();) {
+    const auto letter = next++;
+    StoredLetter& stored = letter->stored;
+    Group& group = groups[order_group_of(stored)];
+    group.is_closed = group.is_closed || (letter->lane && !run_->pages.wants(*letter->lane)) ||
+                      !book_.records.complete(stored) || !fits(group, stored) ||
+                      absent_destination(stored) || follows_lost_row(stored) ||
+                      send_letter(letter, PoisonIsolator::Sent::in_batch, now) !=
+                          ProduceStatus::accepted;
+    if (group.is_closed) {
+      ++passed;
+    } else if (group.letters++ == 0) {
+      group.first = &batch_.entries().back().letter.stored;
+    }
+  }
+}
+
+/// Moves the letter from the page into the batch, if the sink takes it.
+ProduceResult DeadLetterRetry::send_letter(std::list<RetriedLetter>::iterator in_page,
+                                           PoisonIsolator::Sent how, Now now) {
+  const StoredLetter& letter = in_page->stored;
+  const Record record = record_to_send(letter);
+  const std::uint64_t sequence = batch_.next_sequence();
   // A topic that the operator has named instead is not one of the route's.
   if (record.topic == letter.topic) {
     if (Result<> counted = ports_.mapper.count_topic(record.topic); !counted) {
@@ -129,69 +189,22 @@ ProduceResult DeadLetterRetry::send_letter(const Record& record, PoisonIsolator:
       {.stamp_expired = true, .origin = &origin, .row = &details, .refused_before = true}, now);
   if (produced != ProduceStatus::accepted) return produced;
   outlet_.isolator().sent(sequence, how);
-  batch_.add();
   outlet_.trail().retry_taken(sequence, letter.event_id, record, now);
   if (ports_.journal != nullptr) {
     ports_.journal->note(sequence, EventStage::sent, details.event, record.topic, now.wall);
   }
+  batch_.add(std::move(*in_page));
+  page_.erase(in_page);
   return produced;
-}
-
-void DeadLetterRetry::delivered(std::uint64_t sequence, Now now) {
-  const StoredLetter& letter = letter_of(sequence);
-  ports_.observer.on_retried(letter.number, letter.event_id, nullptr);
-  book_.policy.destination_works(record_of(letter));
-  book_.streak.end();
-  count_delivery(sequence, *ports_.letter_reader, now);
-}
-
-void DeadLetterRetry::refused(const Refused& report, PoisonIsolator::Sent how, Now now) {
-  if (how == PoisonIsolator::Sent::in_batch) {
-    // Kafka does not say which record of a batch it has refused, so this one is next sent alone.
-    job_->suspects.insert(letter_of(report.sequence).number);
-    return;
-  }
-  outlet_.trail().retry_failed(report.sequence, reason_of_refusal(report.error), now);
-  stop_at(report.sequence, *ports_.letter_reader, now);
-  rejected(report.error, now);
-}
-
-void DeadLetterRetry::turned_down(const TurnedDown& report, Now now) {
-  std::vector<TurnedDown> unsent = answers_->take_followers(report.sequence);
-  answers_->drop(report.sequence, now);
-  unsent.push_back(report);
-  outlet_.trail().retry_failed(report.sequence, reason_of_refusal(report.error), now);
-  for (const TurnedDown& each : unsent) {
-    outlet_.isolator().accepted(each.sequence);
-    outlet_.trail().forget(each.sequence);
-    // The journal forgets the attempt, so that the event shows as a dead letter again.
-    EventJournal* const journal = ports_.journal;
-    if (journal != nullptr) journal->note(each.sequence, EventStage::none, {}, {}, now.wall);
-  }
-  stop_at(report.sequence, *ports_.letter_reader, now);
-  rejected(report.error, now, report.blame);
-}
-
-void DeadLetterRetry::rejected(const Rejection& error, Now now, Blame blame) {
-  const StoredLetter& letter = letters_.front();
-  if (error.kind == ErrorKind::poison) {
-    ports_.observer.on_retried(letter.number, letter.event_id, &error);
-    Error stored = error;
-    stored.message = with_answer(error);
-    count_refusal(*ports_.letter_reader, stored, blame != Blame::unproven, now);
-    return;
-  }
-  if (error.kind == ErrorKind::configuration) {
-    ports_.mapper.discount_topic(record_->topic);
-    book_.streak.blame(error, letter.event_id, counters_.acknowledged);
-  }
-  give_up(error, now, error.scope);
 }
 
 void DeadLetterRetry::mark(Now now) {
   ResumePoint point = outlet_.marked();
   point.lsn = std::max(point.lsn, tracker_.flushed_lsn());
-  name_batch(point);
+  RetryOutcome name = batch_name();
+  point.retried_letter = name.number;
+  point.retried_row = name.row;
+  point.retried_numbers = std::move(name.numbers);
   point.history = handshake_.mark_of(point);
   transactions_->mark(handshake_.written(point), true, now);
 }
@@ -203,7 +216,8 @@ std::optional<MonoTime> DeadLetterRetry::deadline(Now now) const {
   // A due retry that waits for a delivery report or a commit needs no timer: both wake the loop.
   const bool waits =
       wants_turn(now) && (has_turn_ || outlet_.isolator().isolating() || awaits_commit());
-  return earliest(waits ? std::nullopt : run_deadline(), hold_deadline());
+  return earliest(waits ? std::nullopt : run_deadline(),
+                  run_ ? run_->pace.deadline() : std::nullopt);
 }
 
 }  // namespace outrider

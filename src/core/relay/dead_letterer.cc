@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "core/relay/letter_reasons.h"
 #include "core/relay/recent_events.h"
+#include "core/route/raw_row.h"
 
 namespace outrider {
 namespace {
@@ -40,7 +41,7 @@ DeadLetterer::DeadLetterer(const RelayOptions& options, const RelayPorts& ports,
                            DeadLetterRetry& retry)
     : ports_(ports),
       answers_(ports.sink.refusals()),
-      letter_topic_(options.dead_letters.topic),
+      config_(options.dead_letters),
       sink_kind_(options.slot.sink),
       tracker_(tracker),
       handshake_(handshake),
@@ -54,25 +55,19 @@ void DeadLetterer::stream_joined(const StreamHandshake::Joined& joined) {
     return;
   }
   const StreamStart& start = handshake_.start();
-  const Lsn end = start.server_wal_end;
+  const Lsn end = start.server_wal_end.is_valid() ? start.server_wal_end : Lsn::max();
   // After a start, a takeover or a reconnect that rereads rows as new, some rows may already have a
   // dead letter. Load the stored dead letters so that those rows can be skipped.
-  if (ports_.letter_reader != nullptr && ports_.letter_reader->names_rows() &&
-      (joined.first || ports_.source.traits().begins_anew)) {
-    book_.known.read(start.slot_confirmed_lsn, end.is_valid() ? end : Lsn::max());
+  if (book_.has_table && (joined.first || ports_.source.traits().begins_anew)) {
+    book_.known.read(start.slot_confirmed_lsn, end);
   }
   if (!joined.first) {
     return;
   }
-  for (const ParkedKey& parked : ports_.letter_writer->parked_keys()) {
-    // A key parked at an LSN beyond the WAL's end comes from another WAL history, as after a
-    // restore. Treat its dead letter as older than all current rows, so that the key stays parked.
-    const bool ahead = end.is_valid() && parked.first.commit_lsn >= end;
-    // Recovered rows are later than the letters before the gap, although their LSNs may be lower.
-    const bool before_gap =
-        handshake_.recovers_rows() && parked.first.commit_lsn < handshake_.position();
-    book_.policy.restore_parked(parked.key, ahead || before_gap ? RowPlace{} : parked.first);
-  }
+  // A letter beyond the WAL's end comes from another WAL history, as after a restore. And recovered
+  // rows are later than the letters before the gap, although their LSNs may be lower.
+  book_.loader.load(ports_.letter_writer->parked_keys(),
+                    handshake_.recovers_rows() ? handshake_.position() : Lsn(), end);
 }
 
 void DeadLetterer::poll_store(Now now) {
@@ -91,14 +86,16 @@ void DeadLetterer::poll_store(Now now) {
   });
   read_known_letters(now);
   if (ports_.letter_writer->takes_over_keys()) {
-    book_.policy.release_all();
+    book_.lanes.free_all();
   }
 }
 
 /// Continues loading stored dead letters. The reader runs one fetch at a time, so loading pauses
 /// while a dead-letter retry is using it.
 void DeadLetterer::read_known_letters(Now now) {
-  if (ports_.letter_reader != nullptr && !retry_.reading()) {
+  if (ports_.letter_reader == nullptr || retry_.reading()) return;
+  if (book_.loader.is_loading()) book_.loader.drive(*ports_.letter_reader, now);
+  if (!book_.loader.is_loading()) {
     book_.known.drive(*ports_.letter_reader, tracker_.flushed_lsn(), now);
   }
 }
@@ -136,6 +133,10 @@ Result<bool> DeadLetterer::skipped(const OutgoingRow& row, Now now) {
 }
 
 Result<bool> DeadLetterer::behind_parked_key(const OutgoingRow& row, Now now) {
+  // A row with a fault of its own does not just wait. A polled one is looked at in its turn.
+  if (row.fault != nullptr && book_.has_table) {
+    return dead_letter(row, reason_of_fault(row), *row.fault, now);
+  }
   return dead_letter(row, DeadLetterReason::key_parked, follows_parked_key(), now);
 }
 
@@ -195,9 +196,11 @@ Result<bool> DeadLetterer::follow(const FailurePolicy::Decision& decision, const
 }
 
 /// Returns a dead letter that lacks only its record or raw row.
-DeadLetter DeadLetterer::letter_of(const RowDetails& details, const RowPlace& place,
-                                   DeadLetterReason reason, const Error& error) const {
-  DeadLetter letter;
+DeadLetterer::Draft DeadLetterer::draft_of(const RowDetails& details, const RowPlace& place,
+                                           std::string_view topic, DeadLetterReason reason,
+                                           const Error& error) const {
+  Draft draft;
+  DeadLetter& letter = draft.letter;
   letter.row = place;
   letter.xid = details.xid;
   letter.commit_time = details.commit_time;
@@ -205,23 +208,25 @@ DeadLetter DeadLetterer::letter_of(const RowDetails& details, const RowPlace& pl
   letter.reason = reason;
   letter.code = error.code;
   letter.message = error.message;
-  const bool follower = reason == DeadLetterReason::key_parked;
-  letter.attempts = follower || is_topic_fault(reason) ? 0 : 1;
-  // If the row's key is already parked (blocked by an earlier dead letter), store this dead letter
-  // under that key too, even if key parking has since been turned off.
-  if ((book_.policy.parks_keys() || follower) && !letter.event.aggregate_id.empty()) {
-    letter.parked_key = letter.event.aggregate_id;
-  }
-  return letter;
+  letter.attempts = only_waits(reason) || is_topic_fault(reason) ? 0 : 1;
+  const std::string_view key = letter.event.aggregate_id;
+  draft.topic = topic;
+  draft.follows =
+      reason == DeadLetterReason::key_parked || book_.lanes.holds_back(key, topic, place);
+  // A follower stays in its lane, even if parking has since been turned off.
+  if ((book_.policy.parks_keys() || draft.follows) && !key.empty()) letter.parked_key = key;
+  // The lane of a follower is new only if it was freed a moment ago.
+  if (!draft.follows && !is_topic_fault(reason)) draft.wait = parked_retry_delay(config_, 1);
+  return draft;
 }
 
 Result<bool> DeadLetterer::dead_letter(const OutgoingRow& row, DeadLetterReason reason,
                                        const Error& error, Now now) {
-  DeadLetter letter = letter_of(details_of(row), row.place, reason, error);
+  Draft draft = draft_of(details_of(row), row.place, row.mapped.record.topic, reason, error);
+  DeadLetter& letter = draft.letter;
   // Before parking (blocking) the key, wait for the rows in flight. If the broker rejects an
   // earlier row of this key, that row must become the key's first dead letter.
-  if (letter.parked_key && reason != DeadLetterReason::key_parked &&
-      may_yet_refuse(*letter.parked_key)) {
+  if (letter.parked_key && !draft.follows && may_yet_refuse(*letter.parked_key)) {
     return false;
   }
   const std::string raw_row = row.fault != nullptr ? raw_row_of(row) : std::string();
@@ -234,7 +239,7 @@ Result<bool> DeadLetterer::dead_letter(const OutgoingRow& row, DeadLetterReason 
   if (taken) {
     outlet_.holdup().release();
     outlet_.trail().row_taken(row, now);
-    count_letter(letter, row.sequence, error, now);
+    count_letter(draft, row.sequence, error, now);
   }
   return taken;
 }
@@ -246,23 +251,25 @@ bool DeadLetterer::may_yet_refuse(std::string_view aggregate_id) const {
 }
 
 /// Notes a dead letter that the store or the sink has taken.
-void DeadLetterer::count_letter(const DeadLetter& letter, std::uint64_t sequence,
-                                const Error& error, Now now) {
-  const bool follower = letter.reason == DeadLetterReason::key_parked;
+void DeadLetterer::count_letter(const Draft& draft, std::uint64_t sequence, const Error& error,
+                                Now now) {
+  const DeadLetter& letter = draft.letter;
+  std::optional<Lane> lane;
   if (letter.parked_key) {
-    book_.policy.park(*letter.parked_key, letter.row);
-    retry_.parked(*letter.parked_key);
+    lane = book_.lanes.lane_of(*letter.parked_key, draft.topic);
+    book_.lanes.park(*lane, letter.row, letter.record != nullptr, now.mono + draft.wait);
   }
+  retry_.letter_stored(lane, now);
   if (skip_ && skips(sequence)) {
     skip_->has_letter = true;
-  } else if (!follower) {
+  } else if (!draft.follows && !only_waits(letter.reason)) {
     book_.policy.dead_lettered();
   }
   if (is_topic_fault(letter.reason)) {
     book_.streak.blame(error, letter.event.event_id, counters_.acknowledged);
   }
   book_.streak.add_letter(counters_.acknowledged);
-  ++(follower ? counters_.followers : counters_.refused);
+  ++(only_waits(letter.reason) ? counters_.followers : counters_.refused);
   ++counters_.dead_letters;
   if (ports_.journal != nullptr) {
     ports_.journal->note(sequence, EventStage::refused, letter.event,
@@ -309,7 +316,7 @@ Result<bool> DeadLetterer::send_letter(const OutgoingRow& row, const DeadLetter&
     return outlet_.hold(row, now.mono + kLetterTopicPause, prefixed("dead-letter topic: ", *why),
                         now);
   }
-  const Record& record = letter_record_.make(letter, letter_topic_, now.wall);
+  const Record& record = letter_record_.make(letter, config_.topic, now.wall);
   auto produced = outlet_.produce(record, row, details_of(row), true, now);
   if (!produced && produced.error().kind == ErrorKind::configuration) {
     return outlet_.hold(row, now.mono + kLetterTopicPause,
@@ -341,7 +348,7 @@ Error DeadLetterer::letter_topic_failed(Error error) const {
   const char* setting = words_of(sink_kind_).size_setting;
   error.kind = ErrorKind::fatal;
   error.message = "a dead letter cannot be kept, and nothing is dropped: " + error.message;
-  error.hint = "make room in topic \"" + letter_topic_ + "\"" +
+  error.hint = "make room in topic \"" + config_.topic + "\"" +
                (setting != nullptr ? std::string(" (") + setting + ")" : "") +
                ", or keep dead letters in the table (empty dead_letters.topic)";
   return error;
@@ -381,6 +388,13 @@ Result<bool> DeadLetterer::answer(const TurnedDown& report, Now now) {
     return dead_letter(TurnedDown{report.sequence, {skip_->why}, report.message},
                        DeadLetterReason::refused, skip_->why, now);
   }
+  if (report.blame == Blame::postponed) {
+    if (book_.policy.parking_room() > 0) {
+      return dead_letter(report, DeadLetterReason::postponed, error, now);
+    }
+    answers_->try_again(report.sequence, error, now);
+    return true;
+  }
   const bool poison = error.kind == ErrorKind::poison;
   if (!book_.policy.dead_letters(error.kind) || letter_topic_refusal_) {
     answers_->halt(report.sequence);
@@ -406,7 +420,16 @@ Result<bool> DeadLetterer::dead_letter(const TurnedDown& report, DeadLetterReaso
   const std::uint64_t sequence = report.sequence;
   const bool follower = reason == DeadLetterReason::key_parked;
   const std::string message = follower ? error.message : with_answer(report.error);
-  DeadLetter letter = letter_of(report.message->row, tracker_.place_of(sequence), reason, error);
+  Draft draft = draft_of(report.message->row, tracker_.place_of(sequence),
+                         report.message->record.topic, reason, error);
+  DeadLetter& letter = draft.letter;
+  // An event that only waits has to come again, so without a key it gets a lane of its own.
+  std::string own_lane;
+  if (reason == DeadLetterReason::postponed) {
+    own_lane = "(event " + std::string(letter.event.event_id) + ")";
+    letter.parked_key = letter.parked_key.value_or(own_lane);
+    if (report.delay.count() > 0) draft.wait = report.delay;
+  }
   letter.record = &report.message->record;
   letter.message = message;
   letter.skipped = skips(sequence);
@@ -415,19 +438,19 @@ Result<bool> DeadLetterer::dead_letter(const TurnedDown& report, DeadLetterReaso
     const PoisonIsolator& isolator = outlet_.isolator();
     if (isolator.one_alone() && !isolator.is_alone(sequence)) return false;
     const ProduceResult replaced =
-        answers_->replace(sequence, letter_record_.make(letter, letter_topic_, now.wall), now);
+        answers_->replace(sequence, letter_record_.make(letter, config_.topic, now.wall), now);
     if (!replaced) answers_->halt(sequence);
     if (replaced != ProduceStatus::accepted) return !replaced;
     outlet_.isolator().accepted(sequence);
     outlet_.isolator().sent(sequence, PoisonIsolator::Sent::as_dead_letter);
-    count_letter(letter, sequence, error, now);
+    count_letter(draft, sequence, error, now);
     return true;
   }
   OUTRIDER_TRY(const ProduceStatus stored, write_letter(letter, sequence, now));
   if (stored == ProduceStatus::busy) return false;
   outlet_.isolator().accepted(sequence);
   tracker_.move_to_dead_letters(sequence);
-  count_letter(letter, sequence, error, now);
+  count_letter(draft, sequence, error, now);
   if (follower) return true;
   if (letter.parked_key) {
     const std::vector<TurnedDown> followers = answers_->take_followers(sequence);
@@ -442,6 +465,13 @@ Result<bool> DeadLetterer::dead_letter(const TurnedDown& report, DeadLetterReaso
     given_back_.held_for_letter.push_back(sequence);
   }
   return true;
+}
+
+void DeadLetterer::relieve_window(bool is_full, Now now) {
+  if (answers_ == nullptr || !book_.has_table || !parks_waiting_keys(config_) || owes_answers()) {
+    return;
+  }
+  answers_->postpone_waiting(is_full, book_.policy.parking_room(), now);
 }
 
 std::optional<StuckEvent> DeadLetterer::stuck_event() const {
@@ -469,11 +499,11 @@ Result<StuckEvent> DeadLetterer::skip(std::string_view event_id) {
         "the event that is stuck is " + quote_escaping(stuck->id, '"') + ", so none was skipped",
         "only the oldest failing event can be skipped; see outrider status");
   }
-  if (ports_.letter_writer == nullptr && letter_topic_.empty()) {
+  if (ports_.letter_writer == nullptr && config_.topic.empty()) {
     return fail(ErrorKind::configuration, "this pipeline keeps no dead letters, so the event stays",
                 "set dead_letters.on_poison to dead_letter or park_key, and run outrider reload");
   }
-  if (book_.policy.parks_keys() && !book_.policy.may_park_another()) {
+  if (book_.policy.parks_keys() && book_.policy.parking_room() == 0) {
     return fail(ErrorKind::configuration, "no further key can be parked, so the event stays",
                 "raise dead_letters.parked_keys_max, and run outrider reload");
   }

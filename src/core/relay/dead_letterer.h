@@ -6,6 +6,7 @@
 // Thread: loop. Pure. Rules: docs/reference/dead-letters.md.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -60,6 +61,8 @@ class DeadLetterer {
   void turned_down(TurnedDown report) { given_back_.queue.push_back(std::move(report)); }
   bool owes_answers() const { return !given_back_.queue.empty(); }
   Result<> answer_refusals(Now now);
+  /// Parks the keys that wait in the sink while others could pass, because the window is half full.
+  void relieve_window(bool is_full, Now now);
   void producer_lost() { given_back_ = GivenBack{}; }
 
   /// Returns the oldest row that keeps failing. Only a sink with Refusals has one.
@@ -87,6 +90,14 @@ class DeadLetterer {
     bool has_letter = false;
   };
 
+  /// A letter that is about to be written.
+  struct Draft {
+    DeadLetter letter;
+    std::string_view topic;             ///< A row may have one without having a record.
+    bool follows = false;               ///< Its lane is parked already.
+    std::chrono::milliseconds wait{0};  ///< Until the first retry of a new lane.
+  };
+
   bool can_release_keys() const;
   Result<bool> follow(const FailurePolicy::Decision& decision, const OutgoingRow& row,
                       DeadLetterReason reason, const Error& error, Now now);
@@ -95,9 +106,9 @@ class DeadLetterer {
   Result<bool> answer(const TurnedDown& report, Now now);
   Result<bool> dead_letter(const TurnedDown& report, DeadLetterReason reason, const Error& error,
                            Now now);
-  DeadLetter letter_of(const RowDetails& details, const RowPlace& place, DeadLetterReason reason,
-                       const Error& error) const;
-  void count_letter(const DeadLetter& letter, std::uint64_t sequence, const Error& error, Now now);
+  Draft draft_of(const RowDetails& details, const RowPlace& place, std::string_view topic,
+                 DeadLetterReason reason, const Error& error) const;
+  void count_letter(const Draft& draft, std::uint64_t sequence, const Error& error, Now now);
   Result<ProduceStatus> write_letter(DeadLetter letter, std::uint64_t sequence, Now now);
   Result<bool> store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now);
   Result<bool> send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now);
@@ -106,7 +117,7 @@ class DeadLetterer {
 
   const RelayPorts ports_;
   Refusals* const answers_;
-  const std::string letter_topic_;
+  const DeadLetterConfig config_;
   const SinkKind sink_kind_;
   AckTracker& tracker_;
   const StreamHandshake& handshake_;

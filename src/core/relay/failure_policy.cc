@@ -19,8 +19,10 @@ constexpr std::chrono::milliseconds kParkedPoll{100};
 
 }  // namespace
 
-FailurePolicy::FailurePolicy(const DeadLetterConfig& config, std::uint64_t random_seed)
+FailurePolicy::FailurePolicy(const DeadLetterConfig& config, const ParkedLanes& lanes,
+                             std::uint64_t random_seed)
     : config_(config),
+      lanes_(lanes),
       breaker_(config.burst, config.per_minute),
       backoff_(kTopicFirst, kTopicMax, random_seed) {}
 
@@ -37,7 +39,7 @@ FailurePolicy::Decision FailurePolicy::to_dead_letters(std::string_view key, con
   if (!breaker_.allows(now)) {
     return rate_limited(error, now);
   }
-  if (parks_keys() && !key.empty() && !may_park_another()) {
+  if (parks_keys() && !key.empty() && parking_room() == 0) {
     const char* way_out = can_release
                               ? "release some (outrider dead-letters release KEY), or raise it "
                                 "and run outrider reload"
@@ -45,7 +47,7 @@ FailurePolicy::Decision FailurePolicy::to_dead_letters(std::string_view key, con
                                 "this row";
     return {
         Decision::Action::wait, now + kParkedPoll,
-        transient(std::to_string(parked_.size()) +
+        transient(std::to_string(lanes_.size()) +
                   " keys are parked, the limit set by dead_letters.parked_keys_max: " + way_out)};
   }
   return {Decision::Action::dead_letter};
@@ -106,21 +108,6 @@ FailurePolicy::DestinationFault* FailurePolicy::find_fault(const Record& record,
 void FailurePolicy::destination_works(const Record& record) {
   faults_.erase(destination_of(record, FaultScope::topic));
   faults_.erase(destination_of(record, FaultScope::route));
-}
-
-void FailurePolicy::park(std::string_view key, const RowPlace& row) {
-  // Rows of this key after position `first` become dead letters. Keep the lowest failed position,
-  // because a resumed snapshot may deliver the same row again at a lower one.
-  RowPlace& first = parked_.try_emplace(std::string(key), row).first->second;
-  first = std::min(first, row);
-}
-
-bool FailurePolicy::follows_parked(std::string_view key, const RowPlace& row) const {
-  if (parked_.empty() || key.empty()) {
-    return false;
-  }
-  const auto parked = parked_.find(key);
-  return parked != parked_.end() && parked->second < row;
 }
 
 }  // namespace outrider

@@ -1,15 +1,13 @@
 // FailurePolicy decides whether a row that cannot be published waits, becomes a dead letter or
 // stops the relay.
 //
-// Owns the dead-letter rate limit, the recent errors of topics and routes, and the parked keys. A
-// parked key has a dead letter, and its later rows are dead-lettered too, to keep their order.
+// Owns the dead-letter rate limit, and the recent errors of topics and routes.
 // Thread: loop. Pure. Rules: docs/reference/dead-letters.md.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
-#include <string>
 #include <string_view>
 #include <unordered_map>
 
@@ -17,6 +15,7 @@
 #include "config/config.h"
 #include "core/ports/sink.h"
 #include "core/relay/destination.h"
+#include "core/relay/parked_lanes.h"
 #include "core/relay/refusals.h"
 
 namespace outrider {
@@ -36,7 +35,8 @@ class FailurePolicy {
     MonoTime retry_at{};
   };
 
-  FailurePolicy(const DeadLetterConfig& config, std::uint64_t random_seed);
+  FailurePolicy(const DeadLetterConfig& config, const ParkedLanes& lanes,
+                std::uint64_t random_seed);
 
   /// Decides what happens to a row that can never be published. `can_release` is true if an
   /// operator can unblock parked keys now; it only affects the advice in the message.
@@ -75,26 +75,18 @@ class FailurePolicy {
   void reset_backoff() { backoff_.reset(); }
 
   bool parks_keys() const { return config_.on_poison == OnPoison::park_key; }
-  bool may_park_another() const {
-    return parked_.size() < static_cast<std::size_t>(config_.parked_keys_max);
+  /// How many further lanes may be parked.
+  std::size_t parking_room() const {
+    const auto most = static_cast<std::size_t>(config_.parked_keys_max);
+    return most - std::min(most, lanes_.size());
   }
-  void park(std::string_view key, const RowPlace& row);
-  /// Parks (blocks) a key that the dead-letter store lists as parked, unless it already is.
-  void restore_parked(const std::string& key, const RowPlace& first) {
-    parked_.emplace(key, first);
-  }
-  void release(const std::string& key) { parked_.erase(key); }
-  void release_all() { parked_.clear(); }
-  /// Whether an earlier dead letter has parked (blocked) the key, so this row must be dead-lettered
-  /// too.
-  bool follows_parked(std::string_view key, const RowPlace& row) const;
-  std::size_t parked_keys() const { return parked_.size(); }
 
  private:
   Decision rate_limited(const Error& error, MonoTime now);
   DestinationFault* find_fault(const Record& record, FaultScope scope, MonoTime now);
 
   const DeadLetterConfig config_;
+  const ParkedLanes& lanes_;
   Breaker breaker_;
   /// The cached errors of topics and routes; at most kDestinationFaultsMax entries.
   std::unordered_map<Destination, DestinationFault> faults_;
@@ -103,8 +95,6 @@ class FailurePolicy {
   MonoTime route_faults_end_{};
   Destination last_failed_ = 0;
   Backoff backoff_;  ///< The retry delay of the topic or route that failed last.
-  /// Maps each parked (blocked) key to the position of its first dead letter.
-  std::map<std::string, RowPlace, std::less<>> parked_;
 };
 
 }  // namespace outrider

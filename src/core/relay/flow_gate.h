@@ -21,6 +21,7 @@ class FlowGate {
     } else if (!open_ && records <= records_max_ / 2 && bytes <= bytes_max_ / 2) {
       open_ = true;
     }
+    is_crowded_ = records > records_max_ / 2 || bytes > bytes_max_ / 2;
     return open_;
   }
 
@@ -31,11 +32,13 @@ class FlowGate {
   }
 
   bool open() const { return open_; }
+  bool is_crowded() const { return is_crowded_; }
 
  private:
   std::uint64_t records_max_;
   std::uint64_t bytes_max_;
   bool open_ = true;
+  bool is_crowded_ = false;
 };
 
 }  // namespace outrider

@@ -7,6 +7,7 @@
 
 #include "core/ports/dead_letter_store.h"
 #include "core/ports/sink.h"
+#include "core/relay/outlet.h"
 
 namespace outrider {
 
@@ -14,6 +15,11 @@ inline DeadLetterReason reason_of(const Rejection& error, DeadLetterReason other
   if (error.reason == RejectReason::too_large) return DeadLetterReason::too_large;
   if (error.reason == RejectReason::bad_timestamp) return DeadLetterReason::bad_timestamp;
   return otherwise;
+}
+
+/// Of a row that has no record.
+inline DeadLetterReason reason_of_fault(const OutgoingRow& row) {
+  return row.source.undecodable ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
 }
 
 inline DeadLetterReason reason_of_destination(const Rejection& error) {
@@ -24,6 +30,11 @@ inline DeadLetterReason reason_of_destination(const Rejection& error) {
 inline DeadLetterReason reason_of_refusal(const Rejection& error) {
   return error.kind == ErrorKind::poison ? reason_of(error, DeadLetterReason::refused)
                                          : reason_of_destination(error);
+}
+
+inline DeadLetterReason reason_of_refusal(const TurnedDown& report) {
+  return report.blame == Blame::postponed ? DeadLetterReason::postponed
+                                          : reason_of_refusal(report.error);
 }
 
 inline bool is_topic_fault(DeadLetterReason reason) {

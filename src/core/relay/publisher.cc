@@ -28,7 +28,7 @@ Publisher::Publisher(const RelayOptions& options, const RelayPorts& ports, AckTr
       handshake_(handshake),
       counters_(counters),
       outlet_(ports, handshake, traffic),
-      book_(options),
+      book_(options, ports),
       retry_(options, ports, tracker, handshake, counters, outlet_, book_),
       letters_(options, ports, tracker, handshake, counters, outlet_, book_, retry_) {
   if (ports_.journal != nullptr) ports_.journal->begin_run();
@@ -41,7 +41,8 @@ Result<bool> Publisher::publish(const OutgoingRow& row, Now now) {
 }
 
 Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
-  if (outlet_.isolator().one_alone() || retry_.blocks_rows() || letters_.owes_answers()) {
+  if (outlet_.isolator().one_alone() || retry_.blocks_rows() || letters_.owes_answers() ||
+      book_.loader.is_loading()) {
     return false;
   }
   if (!book_.known.reached(row.place)) {
@@ -63,7 +64,7 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
     // The row waits for a schema registry look-up. No timer is needed: the result wakes the loop.
     return row.fault->message.empty() ? false : outlet_.hold(row, now.mono, *row.fault, now);
   }
-  if (book_.policy.follows_parked(row.mapped.event.aggregate_id, row.place)) {
+  if (book_.lanes.holds_back(row.mapped.event.aggregate_id, row.mapped.record.topic, row.place)) {
     return letters_.behind_parked_key(row, now);
   }
   if (row.fault != nullptr) {
@@ -71,9 +72,7 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
     if (row.fault->code == kTooManyTopics && !outlet_.isolator().quiet()) {
       return false;
     }
-    const DeadLetterReason reason =
-        row.source.undecodable ? DeadLetterReason::undecodable : DeadLetterReason::unroutable;
-    return letters_.poisoned(row, reason, *row.fault, now);
+    return letters_.poisoned(row, reason_of_fault(row), *row.fault, now);
   }
   if (const RefusalBook::Verdict* verdict = outlet_.refusals().verdict(row.place)) {
     return letters_.condemned(row, *verdict, now);

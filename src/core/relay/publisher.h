@@ -46,7 +46,8 @@ class Publisher {
 
   const PoisonIsolator& isolator() const { return outlet_.isolator(); }
   std::size_t suspects() const { return outlet_.refusals().suspects() + retry_.suspects(); }
-  std::size_t parked_keys() const { return book_.policy.parked_keys(); }
+  std::size_t parked_keys() const { return book_.lanes.size(); }
+  ParkedLanes& lanes() { return book_.lanes; }
   DeadLetterer& letters() { return letters_; }
   const DeadLetterer& letters() const { return letters_; }
   DeadLetterRetry& retry() { return retry_; }

@@ -114,6 +114,9 @@ void Relay::turn(Now now) {
   note_what_works(now);
   serve_retry(now);
   pull_changes(now);
+  if (gate_.is_crowded() && !stopping()) {
+    tenure_->publisher.letters().relieve_window(!gate_.open(), now);
+  }
   tenure_->handshake.save_receipts(SaveMode::lazy);
   serve_recovery(now);
   serve_replacement(now);
@@ -131,12 +134,17 @@ void Relay::request_stop(Now now) {
   }
 }
 
-bool Relay::start_retry(RetryRequest request) {
-  if (reader_ == nullptr || !tenure_->publisher.retry().start(std::move(request))) {
+bool Relay::start_retry(const RetryRequest& request) {
+  if (reader_ == nullptr || !tenure_->publisher.retry().start(request)) {
     return false;
   }
   sink_.forget_faults();
   return true;
+}
+
+void Relay::retry_parked_keys() {
+  tenure_->publisher.lanes().make_all_due();
+  sink_.forget_faults();
 }
 
 std::uint64_t Relay::pending_records() const {
@@ -358,7 +366,7 @@ void Relay::advance_session(Now now) {
     settle(now);
   }
   if (reader_ != nullptr) {
-    tenure_->publisher.retry().session_opened(checkpoints_.loaded(), *reader_, now);
+    tenure_->publisher.retry().session_opened(checkpoints_.loaded(), now);
   }
   tenure_->handshake.resume(now);
   if (phase_ == Phase::starting) {

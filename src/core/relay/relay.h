@@ -65,11 +65,14 @@ class Relay {
   }
 
   /// Send dead letters again; false when a retry asked for by a command is under way.
-  bool start_retry(RetryRequest request);
+  bool start_retry(const RetryRequest& request);
   const RetryProgress& retry_progress() const { return tenure_->publisher.retry().progress(); }
   void cancel_retry() { tenure_->publisher.retry().cancel(); }
   /// See DeadLetterRetry::hold().
   bool hold_retries(bool on) { return tenure_->publisher.retry().hold(on); }
+  /// The cause may be mended, so the automatic retries of all parked keys, or of one, are due.
+  void retry_parked_keys();
+  void retry_parked_key(std::string_view key) { tenure_->publisher.lanes().make_due(key); }
 
   /// See DeadLetterer.
   std::optional<StuckEvent> stuck_event() const {

@@ -87,7 +87,7 @@ struct RelayCounters {
   std::uint64_t letters_acknowledged = 0;  ///< Acknowledged records of the dead-letter topic.
   std::uint64_t refused = 0;               ///< Rows that could not be decoded, routed or sent.
   std::uint64_t dead_letters = 0;          ///< All rows that became dead letters, for any reason.
-  std::uint64_t followers = 0;             ///< Rows dead-lettered because their key is parked.
+  std::uint64_t followers = 0;             ///< Rows that only wait in the dead-letter table.
   std::uint64_t isolations = 0;    ///< Refused batches whose rows were sent again one by one.
   std::uint64_t topic_faults = 0;  ///< Sends that failed with a topic or route error.
   std::uint64_t bytes = 0;         ///< Key, value and header bytes handed to the sink.

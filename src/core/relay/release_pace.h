@@ -1,4 +1,4 @@
-// ReleasePace decides how the release of one parked key shares the relay's time with the stream.
+// ReleasePace decides how the release of parked keys shares the relay's time with the stream.
 //
 // A release reads a page of letters, sends it in batches, and reads again until a page is empty.
 // While the key's events keep coming no page would be, so the stream is held for the last short
@@ -12,13 +12,16 @@
 #include <optional>
 
 #include "base/clock.h"
+#include "core/ports/position.h"
 
 namespace outrider {
 
 class ReleasePace {
  public:
   /// The most letters in a page, and so in a batch.
-  static constexpr std::uint32_t kLettersMax = 1'000;
+  static constexpr std::uint32_t kLettersMax = kRetriedLettersMax;
+  /// Rows get at least so long after a retry that has failed.
+  static constexpr std::chrono::milliseconds kRest{5};
 
   /// `batches_stop_rows`: each batch is a Kafka transaction, beside which no row can be sent.
   explicit ReleasePace(bool batches_stop_rows) : batches_stop_rows_(batches_stop_rows) {}

@@ -365,7 +365,7 @@ Result<std::optional<StoredPosition>> StreamHandshake::checkpoint_in_this_histor
     ResumePoint& point = stored->point;
     const HistoryMark mark = point.history;
     if (point.lsn > fork) {
-      point = ResumePoint{fork, Lsn{}, 0, point.retried_letter, point.snapshot, point.retried_row};
+      point = ResumePoint{fork, Lsn{}, 0, 0, point.snapshot}.with_retried_of(point);
     } else if (point.partial_commit_lsn >= fork) {
       point.partial_commit_lsn = Lsn{};
       point.partial_rows = 0;
@@ -596,11 +596,8 @@ void StreamHandshake::remove_retried(Now now) {
       !history_.vouches_for(resumed_.lsn)) {
     return;
   }
-  RetryOutcome sent;
-  sent.number = resumed_.retried_letter;
-  sent.row = std::exchange(resumed_.retried_row, RowPlace{});
-  sent.delivered = true;
-  ports_.letter_reader->resolve(sent, now);
+  ports_.letter_reader->resolve(retried_batch(resumed_), now);
+  resumed_.retried_row = {};
 }
 
 void StreamHandshake::save(SaveMode mode, Now now) {

@@ -103,6 +103,7 @@ Outcome TransactionHandler::on_begin(const Begin& begin, const Begin& in_wal, No
 /// A row that cannot be mapped must show nothing of the row before it.
 void TransactionHandler::begin_row(std::uint64_t bytes) {
   row_.event = OutboxEvent{};
+  row_.record.topic = {};
   row_.record.headers.clear();
   row_bytes_ = bytes;
 }

@@ -210,7 +210,7 @@ Result<> OutboxRecordMapper::fill_record(const ColumnPlan& plan, const Insert& i
   };
   // The headers come first, so that a row with another fault still shows its trace context.
   Result<> has_headers = fill_headers(plan, insert, record);
-  OUTRIDER_TRY(record.topic, topic_of(plan, insert));
+  OUTRIDER_TRY(router_.topics().assign(topic_of(plan, insert), record.topic));
   record.key.reset();
   if (layout.aggregate_id) {
     OUTRIDER_TRY(record.key, field_bytes(field(*layout.aggregate_id), key_scratch_));
@@ -376,7 +376,7 @@ Result<> OutboxRecordMapper::fill_from_message(const EventSource& source, const 
           std::string("has no \"") + (parts.payload.present ? "aggregate_id" : "payload") + "\"",
           "write null if there is none");
     }
-    OUTRIDER_TRY(record.topic, topic_of_message(source));
+    OUTRIDER_TRY(router_.topics().assign(topic_of_message(source), record.topic));
     record.key = keyed ? parts.aggregate_id.text : std::nullopt;
     record.value = parts.payload.text;
     record.value_movable = record.value && message_.owns(*record.value);

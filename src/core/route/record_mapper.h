@@ -42,7 +42,8 @@ class RecordMapper {
  public:
   virtual ~RecordMapper() = default;
 
-  /// After an error, only the record's headers are valid, and they may be incomplete.
+  /// After an error, only the record's headers are valid, and they may be incomplete. Its topic is
+  /// set too if the row has one, and is otherwise left as it was.
   virtual Result<MapOutcome> map(const Insert& insert, const RowContext& context,
                                  MappedRow& row) = 0;
 

@@ -110,6 +110,7 @@ Result<> TopicSet::check(std::string_view topic) {
                     words_of(sink_).name + " allows, or insert the event again with another value");
   }
   if (topics_.size() >= topics_max_) {
+    over_limit_ = topic;
     return fail(ErrorKind::poison,
                 "topic \"" + shown(topic) + "\" would be one more than route.topics_max allows (" +
                     std::to_string(topics_max_) + ")",
@@ -117,6 +118,12 @@ Result<> TopicSet::check(std::string_view topic) {
                 "column's values",
                 kTooManyTopics);
   }
+  return {};
+}
+
+Result<> TopicSet::assign(Result<std::string_view> routed, std::string_view& topic) const {
+  if (!routed && routed.error().code == kTooManyTopics) topic = over_limit_;
+  OUTRIDER_TRY(topic, std::move(routed));
   return {};
 }
 

@@ -44,6 +44,9 @@ class TopicSet {
 
   /// Fails if the name is new, and is invalid or would be one too many.
   Result<> check(std::string_view topic);
+  /// Stores a topic that has just been checked, or returns its error. A topic that was only one too
+  /// many is stored too, since it is still where its row belongs.
+  Result<> assign(Result<std::string_view> routed, std::string_view& topic) const;
   /// Counts the topic, unless check() fails.
   Result<> add(std::string_view topic);
   void remove(std::string_view topic);
@@ -55,6 +58,7 @@ class TopicSet {
   SinkKind sink_;
   std::unordered_set<std::string, TextHash, std::equal_to<>> topics_;
   const std::string* last_found_ = nullptr;  ///< Spares add() the look-up that check() has made.
+  std::string over_limit_;                   ///< The last topic that was one too many.
 };
 
 }  // namespace outrider

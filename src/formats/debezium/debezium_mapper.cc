@@ -337,10 +337,12 @@ Result<bool> DebeziumMapper::try_to_send(OutboxChange change, const RowContext& 
       std::chrono::floor<std::chrono::milliseconds>(context.commit_time).time_since_epoch().count();
   change.after = &row_;
   change.ts_ms = record.committed_ms;
-  OUTRIDER_TRY(const bool routed, parts_.transforms.apply(change, routed_));
-  if (!routed) return false;
-  OUTRIDER_TRY(topics_.check(routed_.topic));
-  record.topic = routed_.topic;
+  Result<bool> routed = parts_.transforms.apply(change, routed_);
+  if (routed == false) return false;
+  Result<> allowed = topics_.check(routed_.topic);
+  if (allowed || allowed.error().code == kTooManyTopics) record.topic = routed_.topic;
+  if (!routed) return routed;
+  OUTRIDER_TRY(std::move(allowed));
   constexpr std::int64_t kNoTimestamp = -1;
   record.timestamp_ms = routed_.timestamp_ms.value_or(kNoTimestamp);
   if (record.timestamp_ms == kNoTimestamp) record.timestamp_ms = record.committed_ms;

@@ -85,6 +85,7 @@ OutboxRouter::OutboxRouter(RouterOptions options, TopicPattern pattern, NameAdju
     : options_(std::move(options)), pattern_(std::move(pattern)), fields_(fields) {}
 
 Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& record) {
+  record.topic = {};
   if (change.operation == 'd') return false;
   if (change.operation == 'u') {
     if (options_.updates != RouterOptions::Updates::fatal) return false;
@@ -97,6 +98,9 @@ Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& recor
   }
   const ConnectStruct& row = *change.after;
   find_columns(row.schema);
+  // A row with another fault still has its topic, but that fault is the one that Debezium reports.
+  Result<std::string_view> topic = topic_of(row);
+  record.topic = topic.value_or("");
   OUTRIDER_TRY(ConnectDatum payload, column(row, columns_.payload, options_.payload));
   OUTRIDER_TRY(record.timestamp_ms, timestamp_of(change));
   OUTRIDER_TRY(ConnectDatum id, column(row, columns_.id, options_.id));
@@ -119,6 +123,11 @@ Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& recor
     record.value = std::move(payload);
   }
   OUTRIDER_TRY(record.key, column(row, columns_.key, options_.key));
+  if (!topic) return fail(std::move(topic).error());
+  return true;
+}
+
+Result<std::string_view> OutboxRouter::topic_of(const ConnectStruct& row) {
   OUTRIDER_TRY(const std::string* routed, route_value(row));
   if (routed == nullptr) {
     return refuse(options_.route, "is NULL, and the topic is made from it",
@@ -126,8 +135,7 @@ Result<bool> OutboxRouter::route(const OutboxChange& change, RoutedRecord& recor
   }
   Result<std::string_view> topic = pattern_.apply(*routed);
   if (!topic) return fail(renamed(std::move(topic).error()));
-  record.topic = *topic;
-  return true;
+  return topic;
 }
 
 void OutboxRouter::forget_schemas() {

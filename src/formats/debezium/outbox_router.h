@@ -86,6 +86,7 @@ class OutboxRouter {
   void find_columns(const ConnectSchemaPtr& schema);
   Result<std::optional<std::int64_t>> timestamp_of(const OutboxChange& change) const;
   Result<ConnectDatum> column(const ConnectStruct& row, Place place, const std::string& name) const;
+  Result<std::string_view> topic_of(const ConnectStruct& row);
   Result<const std::string*> route_value(const ConnectStruct& row) const;
   Result<> expand_payload(ConnectDatum& payload);
   Result<> place_columns(const ConnectStruct& row, RoutedRecord& record);

@@ -113,15 +113,18 @@ Result<TransformChain> TransformChain::create(const DebeziumProperties& properti
 }
 
 Result<bool> TransformChain::apply(const OutboxChange& change, RoutedRecord& record) {
-  OUTRIDER_TRY(const bool routed, router_.route(change, record));
-  if (!routed) return false;
+  Result<bool> routed = router_.route(change, record);
+  if (routed == false || (!routed && record.topic.empty())) return routed;
+  for (TopicPattern& rename : renames_) {
+    Result<std::string_view> topic = rename.apply(std::exchange(record.topic, {}));
+    if (!topic) return fail(routed ? std::move(topic).error() : std::move(routed).error());
+    record.topic = *topic;
+  }
+  if (!routed) return routed;
   auto early = std::ssize(change.headers);
   for (const auto& [name, literal, before_router] : inserted_) {
     record.headers.insert(before_router ? record.headers.begin() + early++ : record.headers.end(),
                           ConnectHeader{name, {literal.schema, &literal.value}});
-  }
-  for (TopicPattern& rename : renames_) {
-    OUTRIDER_TRY(record.topic, rename.apply(record.topic));
   }
   return true;
 }

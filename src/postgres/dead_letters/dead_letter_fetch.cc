@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "core/model/change.h"
 #include "postgres/client/binary_values.h"
 #include "postgres/dead_letters/dead_letter_sql.h"
@@ -22,18 +23,33 @@ constexpr char kEmptyContentColumns[] =
 constexpr char kBytesWithoutContent[] =
     "d.bytes - coalesce(octet_length(d.payload), 0) - octet_length(d.raw_row)";
 
-// A parked key is found by its first letter, since reading the others would never end while they
-// keep coming. As a join, the subquery could run once per letter while the table lacks statistics.
-constexpr std::string_view kIsFirstOfKey = R"sql(
-(d.parked_key IS NULL OR d.number IN (
-  SELECT pg_catalog.min(number)
-  FROM outrider.dead_letters
-  WHERE {own} AND parked_key IS NOT NULL
-  GROUP BY parked_key)))sql";
-
 std::string bytea_list(Statement& statement, const std::vector<std::string>& items) {
   const std::vector<std::optional<std::string_view>> views(items.begin(), items.end());
   return statement.own(kByteaArrayOid, binary_bytea_array(views));
+}
+
+/// The list of lanes is a constant of the statement, which the server looks up by a hash. So a page
+/// costs at most one pass over the letters, where a join could cost one for each lane.
+std::string lane_conditions(Statement& statement, const DeadLetterFilter& filter) {
+  constexpr std::size_t kLanesByIndexMax = 64;
+  std::vector<std::string> keys;
+  std::vector<std::string> names;
+  for (const Lane& lane : filter.lanes) {
+    keys.push_back(lane.key);
+    names.push_back(lane.topic + '\0' + lane.key);
+  }
+  const std::string all_keys = bytea_list(statement, keys);
+  std::string sql = " AND d.parked_key = ANY (" + all_keys + ")";
+  if (keys.size() <= kLanesByIndexMax) {
+    std::vector<std::string> digests;
+    for (std::size_t i = 1; i <= keys.size(); ++i) {
+      digests.push_back(fmt::format("sha256({}[{}])", all_keys, i));
+    }
+    sql += " AND sha256(d.parked_key) IN (" + join(digests, ", ") + ")";
+  }
+  if (!filter.lanes_by_topic) return sql;
+  return sql + " AND (d.topic || decode('00', 'hex') || d.parked_key = ANY (" +
+         bytea_list(statement, names) + ")) IS TRUE";
 }
 
 std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
@@ -55,6 +71,12 @@ std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
     sql +=
         " AND sha256(d.parked_key) = sha256(" + statement.own(kByteaOid, filter.parked_key) + ")";
   }
+  if (!filter.lanes.empty()) sql += lane_conditions(statement, filter);
+  if (filter.parks) {
+    sql += *filter.parks ? " AND d.parked_key IS NOT NULL" : " AND d.parked_key IS NULL";
+  }
+  if (filter.unmapped_only) sql += " AND NOT d.mapped";
+  if (filter.refused_only) sql += " AND NOT " + only_waits_sql();
   if (!filter.numbers.empty()) {
     sql += " AND d.number = ANY (" +
            statement.own(kInt8ArrayOid, binary_int8_array(filter.numbers)) + ")";
@@ -168,10 +190,8 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
     where = "d.examined = " + most + " OR true" + wanted;
     columns += ", true" + wanted + " AS matches";
   } else if (filter.due_only) {
-    const std::string due =
-        "(coalesce(d.retry_after <= statement_timestamp(), true) AND d.attempts < " +
-        statement.own(kInt8Oid, binary_int8(fetch.attempts_max)) + ")";
-    where += " AND " + due + " AND " + fmt::format(kIsFirstOfKey, fmt::arg("own", own));
+    where += " AND coalesce(d.retry_after <= statement_timestamp(), true) AND d.attempts < " +
+             statement.own(kInt8Oid, binary_int8(fetch.attempts_max));
   }
   // Sizes are added up before any payload is read. Dead letters of one row position tie in rank
   // and running total, so neither limit separates them.
@@ -245,7 +265,7 @@ Result<std::vector<ParkedKey>> read_parked_keys(const QueryResult& rows) {
       return fail(ErrorKind::configuration, "outrider.dead_letters has columns of other types",
                   "make it as sql/dead_letters.sql does");
     }
-    keys.push_back({rows.text(row, "parked_key"), *first});
+    keys.push_back({rows.text(row, "parked_key"), *first, rows.text(row, "topic")});
   }
   return keys;
 }

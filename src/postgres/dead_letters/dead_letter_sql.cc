@@ -1,6 +1,7 @@
 #include "postgres/dead_letters/dead_letter_sql.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -57,24 +58,41 @@ constexpr std::size_t letter_column(std::string_view name) {
                                   kLetterColumns.begin());
 }
 
-// A batch of one letter reads only the primary key. The other conditions invite a scan of all
-// letters while the table lacks statistics, as it does when a key has just been parked.
-constexpr std::string_view kDeliveredLetters = R"sql(
+// The letters are read by the primary key alone. The other conditions invite a scan of all letters
+// while the table lacks statistics, as it does when a key has just been parked.
+constexpr std::string_view kListedLetters = R"sql(
+WITH numbered AS MATERIALIZED (
+  SELECT number, system_id, slot, commit_lsn, index_in_transaction
+  FROM outrider.dead_letters
+  WHERE number = ANY ('{{{numbers}}}'::bigint[])
+), listed AS (
+  SELECT number, commit_lsn, index_in_transaction
+  FROM numbered
+  WHERE {scope} AND (commit_lsn, index_in_transaction) <= ({lsn}, {index})
+)
+SELECT number
+FROM listed
+WHERE EXISTS (
+  SELECT FROM listed
+  WHERE number = {number} AND commit_lsn = {lsn} AND index_in_transaction = {index}))sql";
+
+// For a stored checkpoint that names a batch by its two ends.
+constexpr std::string_view kLettersBetween = R"sql(
 WITH numbered AS MATERIALIZED (
   SELECT number, system_id, slot, parked_key, commit_lsn, index_in_transaction
   FROM outrider.dead_letters
-  WHERE number = {first_number}
+  WHERE number = {number}
 ), head AS (
   SELECT number, parked_key, commit_lsn, index_in_transaction
   FROM numbered
   WHERE {scope}
 ), tail AS (
-  SELECT CASE WHEN (commit_lsn, index_in_transaction) = ({last_lsn}, {last_index}) THEN number
+  SELECT CASE WHEN (commit_lsn, index_in_transaction) = ({lsn}, {index}) THEN number
     ELSE (
       SELECT pg_catalog.min(d.number)
       FROM outrider.dead_letters d
       WHERE {scope} AND d.parked_key = head.parked_key AND d.number > head.number
-        AND d.commit_lsn = {last_lsn} AND d.index_in_transaction = {last_index})
+        AND d.commit_lsn = {lsn} AND d.index_in_transaction = {index})
     END AS number
   FROM head
 )
@@ -84,10 +102,10 @@ WHERE (TABLE tail) IS NOT NULL
 UNION ALL
 SELECT d.number
 FROM outrider.dead_letters d, head
-WHERE (TABLE tail) > {first_number} AND {scope} AND d.parked_key = head.parked_key
-  AND d.number > {first_number} AND d.number <= (TABLE tail)
+WHERE (TABLE tail) > {number} AND {scope} AND d.parked_key = head.parked_key
+  AND d.number > {number} AND d.number <= (TABLE tail)
   AND (d.commit_lsn, d.index_in_transaction) > (head.commit_lsn, head.index_in_transaction)
-  AND (d.commit_lsn, d.index_in_transaction) <= ({last_lsn}, {last_index}))sql";
+  AND (d.commit_lsn, d.index_in_transaction) <= ({lsn}, {index}))sql";
 
 /// The first of them, which name a row.
 constexpr std::size_t kRowColumns = 3;
@@ -114,6 +132,10 @@ std::string shortened(std::string_view message) {
 
 std::string interval_text(std::chrono::milliseconds time) {
   return std::to_string(time.count()) + " milliseconds";
+}
+
+void keep_earlier(std::optional<WallTime>& kept, const std::optional<WallTime>& other) {
+  if (other && (!kept || *other < *kept)) kept = other;
 }
 
 /// Begins a WITH clause with the one row of `fence`.
@@ -350,25 +372,18 @@ Statement delete_statement(const SlotIdentity& identity, const std::vector<std::
   return statement;
 }
 
-std::string delivered_letters_sql(std::string_view scope, std::string_view first_number,
-                                  std::string_view last_lsn, std::string_view last_index) {
-  return fmt::format(kDeliveredLetters, fmt::arg("scope", scope),
-                     fmt::arg("first_number", first_number), fmt::arg("last_lsn", last_lsn),
-                     fmt::arg("last_index", last_index));
+std::string delivered_letters_sql(std::string_view scope, const RetryOutcome& batch) {
+  return fmt::format(fmt::runtime(batch.numbers.empty() ? kLettersBetween : kListedLetters),
+                     fmt::arg("scope", scope), fmt::arg("number", batch.number),
+                     fmt::arg("numbers", fmt::to_string(fmt::join(batch.numbers, ","))),
+                     fmt::arg("lsn", "'" + batch.row.commit_lsn.to_string() + "'::pg_lsn"),
+                     fmt::arg("index", static_cast<std::int64_t>(batch.row.index)));
 }
 
-Statement delivered_statement(const SlotIdentity& identity, std::int64_t first_number,
-                              const RowPlace& last_row) {
+Statement delivered_statement(const SlotIdentity& identity, const RetryOutcome& batch) {
   Statement statement;
-  const auto bind = [&statement](std::uint32_t type_oid, auto value) {
-    return statement.own(type_oid, binary_int8(static_cast<std::int64_t>(value)));
-  };
-  const std::string own = own_letters(statement, identity);
-  const std::string number = bind(kInt8Oid, first_number);
-  const std::string lsn = bind(kPgLsnOid, last_row.commit_lsn.to_wire());
-  const std::string index = bind(kInt8Oid, last_row.index);
   statement.sql = "DELETE FROM outrider.dead_letters WHERE number = ANY (ARRAY(" +
-                  delivered_letters_sql(own, number, lsn, index) + "))";
+                  delivered_letters_sql(own_letters(statement, identity), batch) + "))";
   return statement;
 }
 
@@ -393,43 +408,72 @@ Statement discard_statement(const SlotIdentity& identity, const std::vector<std:
   return statement;
 }
 
-Statement refusal_statement(const SlotIdentity& identity, const RetryOutcome& outcome,
-                            std::int64_t token) {
+Statement refusal_statement(const SlotIdentity& identity,
+                            const std::vector<LetterRefusal>& refusals) {
   Statement statement;
   const std::string own = own_letters(statement, identity);
-  const std::string mark = statement.own(kInt8Oid, binary_int8(token));
-  statement.sql =
-      std::string("UPDATE outrider.dead_letters SET ") +
-      (outcome.uses_attempt ? "attempts = attempts + 1, " : "") +
-      "last_failure = statement_timestamp(), code = " +
-      statement.own(kTextOid, plain_code(outcome.code)) +
-      ", message = " + statement.own(kByteaOid, shortened(outcome.message)) +
-      ", retry_after = statement_timestamp() + " +
-      statement.own(kTextOid, interval_text(outcome.retry_after)) +
-      "::interval, last_outcome = " + mark + " WHERE " + own +
-      " AND number = " + statement.own(kInt8Oid, binary_int8(outcome.number)) +
-      " AND last_outcome IS DISTINCT FROM " + mark;
+  const auto array = [&](std::uint32_t type_oid, auto value_of) {
+    std::vector<std::string> values;
+    for (const LetterRefusal& each : refusals) values.push_back(value_of(each));
+    return statement.own(array_type_of(type_oid),
+                         binary_array(type_oid, ColumnValues(values.begin(), values.end())));
+  };
+  using Each = const LetterRefusal&;
+  const std::string numbers = array(kInt8Oid, [](Each r) { return binary_int8(r.outcome.number); });
+  const std::string tokens = array(kInt8Oid, [](Each r) { return binary_int8(r.token); });
+  const std::string attempts =
+      array(kInt4Oid, [](Each r) { return binary_int4(r.outcome.uses_attempt ? 1 : 0); });
+  const std::string codes = array(kTextOid, [](Each r) { return plain_code(r.outcome.code); });
+  const std::string messages =
+      array(kByteaOid, [](Each r) { return shortened(r.outcome.message); });
+  const std::string delays =
+      array(kTextOid, [](Each r) { return interval_text(r.outcome.retry_after); });
+  statement.sql = fmt::format(
+      R"(UPDATE outrider.dead_letters
+SET attempts = attempts + {attempts}{at}, last_failure = statement_timestamp(),
+  code = {codes}{at}, message = {messages}{at},
+  retry_after = statement_timestamp() + {delays}{at}::interval, last_outcome = {tokens}{at}
+WHERE number = ANY ({numbers}) AND ({own}) IS TRUE AND last_outcome IS DISTINCT FROM {tokens}{at})",
+      fmt::arg("at", "[pg_catalog.array_position(" + numbers + ", number)]"),
+      fmt::arg("numbers", numbers), fmt::arg("tokens", tokens), fmt::arg("attempts", attempts),
+      fmt::arg("codes", codes), fmt::arg("messages", messages), fmt::arg("delays", delays),
+      fmt::arg("own", own));
   return statement;
 }
 
-Statement parked_keys_statement(const SlotIdentity& identity, std::uint64_t limit) {
+Statement parked_keys_statement(const SlotIdentity& identity, bool by_topic, std::uint64_t limit) {
   Statement statement;
-  const std::string own = own_letters(statement, identity);
-  statement.sql =
-      "SELECT DISTINCT ON (parked_key) parked_key, commit_lsn, index_in_transaction "
-      "FROM outrider.dead_letters WHERE " +
-      own +
-      " AND parked_key IS NOT NULL ORDER BY parked_key, commit_lsn, index_in_transaction LIMIT " +
-      std::to_string(limit);
+  statement.sql = fmt::format(
+      R"(SELECT DISTINCT ON (parked_key, topic) parked_key, {topic} AS topic,
+  commit_lsn, index_in_transaction
+FROM outrider.dead_letters d
+WHERE {own} AND parked_key IS NOT NULL
+ORDER BY 1, 2, 3, 4
+LIMIT {limit})",
+      fmt::arg("topic", by_topic ? "d.topic" : "''::bytea"),
+      fmt::arg("own", own_letters(statement, identity)), fmt::arg("limit", limit));
   return statement;
+}
+
+std::string only_waits_sql() {
+  std::vector<std::string> reasons;
+  for (const auto& [reason, word] : kDeadLetterReasons) {
+    if (only_waits(reason)) reasons.push_back(fmt::format("'{}'", word));
+  }
+  return "(d.attempts = 0 AND d.reason IN (" + join(reasons, ", ") + "))";
 }
 
 Statement summary_statement(const SlotIdentity& identity) {
   Statement statement;
-  statement.sql =
-      "SELECT reason, pg_catalog.count(*) AS letters, pg_catalog.min(first_failure) AS oldest "
-      "FROM outrider.dead_letters WHERE " +
-      own_letters(statement, identity) + " GROUP BY reason ORDER BY reason";
+  statement.sql = fmt::format(
+      R"(SELECT reason, pg_catalog.count(*) AS letters, pg_catalog.min(first_failure) AS oldest,
+  pg_catalog.count(*) FILTER (WHERE {waits}) AS waiting,
+  pg_catalog.min(first_failure) FILTER (WHERE {waits}) AS waiting_since
+FROM outrider.dead_letters d
+WHERE {own}
+GROUP BY reason
+ORDER BY reason)",
+      fmt::arg("waits", only_waits_sql()), fmt::arg("own", own_letters(statement, identity)));
   return statement;
 }
 
@@ -444,9 +488,9 @@ std::optional<LetterSummary> read_summary(const QueryResult& rows) {
     }
     summary.letters += static_cast<std::uint64_t>(count);
     summary.by_reason.emplace_back(*reason, static_cast<std::uint64_t>(count));
-    if (since && (!summary.oldest || *since < *summary.oldest)) {
-      summary.oldest = since;
-    }
+    keep_earlier(summary.oldest, since);
+    summary.waiting += static_cast<std::uint64_t>(read_int8(rows.text(i, "waiting")).value_or(0));
+    keep_earlier(summary.waiting_since, read_timestamptz(rows.text(i, "waiting_since")));
   }
   return summary;
 }

@@ -89,7 +89,6 @@ struct LetterFetch {
   std::uint32_t attempts_max = 0;  ///< Only for due_only.
 };
 
-/// With due_only a letter of a parked key counts only if it is the first of its key.
 Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch);
 
 Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows);
@@ -105,20 +104,22 @@ Statement discard_statement(const SlotIdentity& identity, const std::vector<std:
 
 Statement delete_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers);
 
-/// A query for the numbers of the letters that were delivered together (see RetryOutcome). `scope`
-/// is a condition on their system_id and slot, and the other arguments are SQL expressions.
-std::string delivered_letters_sql(std::string_view scope, std::string_view first_number,
-                                  std::string_view last_lsn, std::string_view last_index);
+/// A query for the numbers of the letters that were delivered together. `scope` is a condition on
+/// their system_id and slot.
+std::string delivered_letters_sql(std::string_view scope, const RetryOutcome& batch);
 /// Removes those letters, all or none.
-Statement delivered_statement(const SlotIdentity& identity, std::int64_t first_number,
-                              const RowPlace& last_row);
+Statement delivered_statement(const SlotIdentity& identity, const RetryOutcome& batch);
 
-/// `token` is kept with the letter: the same outcome sent twice counts as one attempt.
-Statement refusal_statement(const SlotIdentity& identity, const RetryOutcome& outcome,
-                            std::int64_t token);
+struct LetterRefusal {
+  RetryOutcome outcome;
+  std::int64_t token = 0;  ///< Is kept with the letter, so that a repeat counts no second attempt.
+};
+/// Each refusal has to be of another letter.
+Statement refusal_statement(const SlotIdentity& identity,
+                            const std::vector<LetterRefusal>& refusals);
 
-/// Each parked key once with the first row of it; at most `limit`.
-Statement parked_keys_statement(const SlotIdentity& identity, std::uint64_t limit);
+/// Each parked key once with its first row, or `by_topic` once for each topic; at most `limit`.
+Statement parked_keys_statement(const SlotIdentity& identity, bool by_topic, std::uint64_t limit);
 
 Result<std::vector<ParkedKey>> read_parked_keys(const QueryResult& rows);
 
@@ -127,7 +128,12 @@ struct LetterSummary {
   std::uint64_t letters = 0;
   std::optional<WallTime> oldest;  ///< first_failure of the oldest one.
   std::vector<std::pair<std::string, std::uint64_t>> by_reason;  ///< Sorted by reason.
+  std::uint64_t waiting = 0;                   ///< Those of the letters that were never refused.
+  std::optional<WallTime> waiting_since = {};  ///< Of the oldest of those.
 };
+
+/// The condition on a letter `d` that its event only waits, and was never refused.
+std::string only_waits_sql();
 
 Statement summary_statement(const SlotIdentity& identity);
 

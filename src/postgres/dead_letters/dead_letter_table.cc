@@ -12,6 +12,7 @@ namespace {
 constexpr std::size_t kStatementLettersMax = 64;
 constexpr std::uint64_t kStatementBytesMax = 4 * 1024 * 1024;
 constexpr std::size_t kStatementRemovalsMax = 1000;
+constexpr std::size_t kStatementRefusalsMax = 200;
 constexpr int kMissingMax = 3;
 /// Above this a connection is not worth its buffers once the work is done.
 constexpr std::uint64_t kHeavyBytes = 2 * kStatementBytesMax;
@@ -21,6 +22,9 @@ constexpr std::uint64_t kSlowestBytesPerSecond = 256 * 1024;
 /// Counting the letters may take one part of so many of the session's time.
 constexpr int kSummaryCost = 50;
 constexpr std::chrono::seconds kSummaryRest{1};
+/// Unless this relay changes them, each so many letters add an interval until the next count.
+constexpr std::uint64_t kLettersPerSummaryInterval = 1'000;
+constexpr std::uint64_t kSummaryIntervalsMax = 60;
 /// Later than this it goes before the work.
 constexpr std::chrono::seconds kSummaryOverdue{30};
 
@@ -62,9 +66,10 @@ DeadLetterTableOptions dead_letter_table_options(const PipelineConfig& config, D
   options.dsn = std::move(dsn);
   options.own_dsn = !config.dead_letters.dsn.empty();
   options.source = config.source;
-  options.retry_first = std::chrono::milliseconds(config.dead_letters.retry_first_ms);
+  options.retry_first = retry_delay(config.dead_letters, 1);
   options.attempts_max = static_cast<std::uint32_t>(config.dead_letters.max_attempts);
   options.parked_keys_max = static_cast<std::uint64_t>(config.dead_letters.parked_keys_max);
+  options.parks_by_topic = config.sink() == SinkKind::kafka;
   return options;
 }
 
@@ -157,10 +162,10 @@ std::optional<std::vector<StoredLetter>> DeadLetterTable::take_fetched() {
 void DeadLetterTable::resolve(const RetryOutcome& outcome, Now /*now*/) {
   ++unresolved_;
   if (outcome.delivered) {
-    work_.emplace_back(Remove{outcome.number, outcome.row});
+    work_.emplace_back(Remove{outcome});
     return;
   }
-  work_.emplace_back(Refuse{outcome, static_cast<std::int64_t>(tokens_())});
+  work_.emplace_back(LetterRefusal{outcome, static_cast<std::int64_t>(tokens_())});
 }
 
 void DeadLetterTable::discard(std::int64_t number, Now /*now*/) {
@@ -169,7 +174,9 @@ void DeadLetterTable::discard(std::int64_t number, Now /*now*/) {
   if (!has_discards_ && work_.empty() && request_ == &DeadLetterTable::serve) {
     request_ = &DeadLetterTable::read_facts;
   }
-  work_.emplace_back(Remove{number, {}, true});
+  Remove remove{{}, true};
+  remove.batch.number = number;
+  work_.emplace_back(std::move(remove));
 }
 
 void DeadLetterTable::forget_stores() {
@@ -265,7 +272,8 @@ Result<> DeadLetterTable::read_version(Now now) {
 }
 
 Result<> DeadLetterTable::load_parked_keys(Now now) {
-  return send(parked_keys_statement(*identity_, options_.parked_keys_max + 1),
+  return send(parked_keys_statement(*identity_, options_.parks_by_topic,
+                                    options_.parked_keys_max + 1),
               &DeadLetterTable::on_parked_keys, now);
 }
 
@@ -300,10 +308,10 @@ Result<> DeadLetterTable::send_work(Now now) {
   if (std::holds_alternative<Remove>(first)) {
     return run(removals());
   }
-  under_way_ = 1;
-  if (const auto* refuse = std::get_if<Refuse>(&first)) {
-    return run(refusal_statement(*identity_, refuse->outcome, refuse->token));
+  if (std::holds_alternative<LetterRefusal>(first)) {
+    return run(refusals());
   }
+  under_way_ = 1;
   const auto& fetch = std::get<LetterFetch>(first);
   return run(reads_discards(fetch) ? settled_rows_statement(*identity_, fetch)
                                    : fetch_statement(*identity_, fetch));
@@ -348,22 +356,34 @@ Result<bool> DeadLetterTable::judge_stored(const QueryResult& rows) {
 
 Statement DeadLetterTable::removals() {
   const Remove& first = std::get<Remove>(work_.front());
-  if (first.row.commit_lsn.is_valid()) {
+  if (first.batch.row.commit_lsn.is_valid()) {
     under_way_ = 1;
-    return delivered_statement(*identity_, first.number, first.row);
+    return delivered_statement(*identity_, first.batch);
   }
   std::vector<std::int64_t> numbers;
   for (const Work& each : work_) {
     const auto* remove = std::get_if<Remove>(&each);
     if (remove == nullptr || remove->discards != first.discards ||
-        remove->row.commit_lsn.is_valid() || numbers.size() == kStatementRemovalsMax) {
+        remove->batch.row.commit_lsn.is_valid() || numbers.size() == kStatementRemovalsMax) {
       break;
     }
-    numbers.push_back(remove->number);
+    numbers.push_back(remove->batch.number);
   }
   under_way_ = numbers.size();
   return first.discards ? discard_statement(*identity_, numbers, has_discards_, options_.holder())
                         : delete_statement(*identity_, numbers);
+}
+
+// A letter is fetched before it is refused again, so no two of these name the same.
+Statement DeadLetterTable::refusals() {
+  std::vector<LetterRefusal> first;
+  for (const Work& each : work_) {
+    const auto* refusal = std::get_if<LetterRefusal>(&each);
+    if (refusal == nullptr || first.size() == kStatementRefusalsMax) break;
+    first.push_back(*refusal);
+  }
+  under_way_ = first.size();
+  return refusal_statement(*identity_, first);
 }
 
 Result<> DeadLetterTable::on_facts(const QueryResult& rows, Now /*now*/) {
@@ -400,7 +420,10 @@ Result<> DeadLetterTable::on_summary(const QueryResult& rows, Now now) {
   summary_ = read_summary(rows);
   summary_at_ = asked_at_;
   summary_affordable_at_ = now.mono + kSummaryRest + kSummaryCost * (now.mono - asked_at_);
-  next_summary_ = std::max(next_summary_, summary_affordable_at_);
+  const std::uint64_t intervals = std::min(
+      1 + (summary_ ? summary_->letters : 0) / kLettersPerSummaryInterval, kSummaryIntervalsMax);
+  next_summary_ =
+      std::max(asked_at_ + kSummaryInterval * static_cast<int>(intervals), summary_affordable_at_);
   // A read says nothing about the writes that are waiting.
   return has_work() ? Result<>() : recovered(now);
 }
@@ -441,6 +464,8 @@ void DeadLetterTable::finish(Work& work) {
     stored_.push_back(store->sequence);
     --waiting_letters_;
     waiting_bytes_ -= store->letter.bytes;
+    next_summary_ =
+        std::min(next_summary_, std::max(summary_at_ + kSummaryInterval, summary_affordable_at_));
   } else if (!std::holds_alternative<LetterFetch>(work)) {
     --unresolved_;
     // The operator who removed a letter should see the count follow.

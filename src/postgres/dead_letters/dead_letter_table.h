@@ -4,7 +4,7 @@
 // durable when its statement has succeeded. Work is done in the order it came; letters that wait
 // share a statement. What was under way when a connection broke is done again, which changes
 // nothing: a row has one name, an outcome one token. Owns the connection; the loop outlives it.
-// Counts the letters every kSummaryInterval, between the work.
+// Counts the letters between the work, and many of them seldom unless it has changed some.
 // Thread: loop; nothing blocks but name look-up in libpq. Errors of drive(): what somebody has to
 // put right (no table, no grant, another version, a standby). These and all others, a full disk or
 // a read-only server included, are retried with backoff and named by trouble().
@@ -37,6 +37,7 @@ struct DeadLetterTableOptions {
   std::chrono::milliseconds retry_first{5'000};  ///< A new letter is due after so long.
   std::uint32_t attempts_max = 5;
   std::uint64_t parked_keys_max = 10'000;
+  bool parks_by_topic = false;  ///< A key counts once for each topic.
   std::size_t waiting_letters_max = 1'000;
   std::uint64_t waiting_bytes_max = 8 * 1024 * 1024;
   /// Gives this relay's WAL sender, or 0 while it has none; nothing if the slot is on another
@@ -98,15 +99,10 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
     MonoTime since{};
   };
   struct Remove {
-    std::int64_t number = 0;
-    RowPlace row = {};  ///< As RetryOutcome's; if it is empty, the number alone counts.
+    RetryOutcome batch;  ///< If its row is empty, the number alone counts.
     bool discards = false;
   };
-  struct Refuse {
-    RetryOutcome outcome;
-    std::int64_t token = 0;
-  };
-  using Work = std::variant<Store, Remove, Refuse, LetterFetch>;
+  using Work = std::variant<Store, Remove, LetterRefusal, LetterFetch>;
 
   using Request = Result<> (DeadLetterTable::*)(Now);
   using OnRows = Result<> (DeadLetterTable::*)(const QueryResult&, Now);
@@ -121,6 +117,7 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   std::vector<LetterToInsert> first_stores(Now now) const;
   Result<bool> judge_stored(const QueryResult& rows);
   Statement removals();
+  Statement refusals();
   Result<> on_facts(const QueryResult& rows, Now now);
   Result<> on_version(const QueryResult& rows, Now now);
   Result<> on_parked_keys(const QueryResult& rows, Now now);

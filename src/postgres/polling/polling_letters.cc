@@ -64,10 +64,6 @@ bool PollingLetters::takes_over_keys() {
 void PollingLetters::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
                            Now) {
   fetched_.reset();
-  if (filter.due_only) {
-    fetched_.emplace();  // Rows that are due come by themselves.
-    return;
-  }
   found_.clear();
   newest_first_ = filter.newest_first;
   for (const auto& entry : source_.tables().all()) {

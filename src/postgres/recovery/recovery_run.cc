@@ -66,11 +66,9 @@ void RecoveryRun::join(std::optional<StoredPosition>& stored, StreamStart& start
   is_joined_ = true;
   given_until_ = start.confirmed_flush_lsn = start.slot_confirmed_lsn = rows_.next_position();
   if (!stored) return;
-  ResumePoint point = carried_.point_of(RecoveryProgress::of(stored).value_or(RecoveryProgress()))
-                          .value_or(ResumePoint{given_until_, Lsn(), 0, 0});
-  point.retried_letter = stored->point.retried_letter;
-  point.retried_row = stored->point.retried_row;
-  stored->point = point;
+  stored->point = carried_.point_of(RecoveryProgress::of(stored).value_or(RecoveryProgress()))
+                      .value_or(ResumePoint{given_until_, Lsn(), 0, 0})
+                      .with_retried_of(stored->point);
 }
 
 // Kafka finds a refused record by sending its batch again, so the snapshot outlives a stream.
@@ -219,7 +217,7 @@ ResumePoint RecoveryRun::written(const ResumePoint& point) const {
   if (point.lsn >= until_) return point;
   RecoveryProgress progress = progress_;
   carried_.add_to(progress, point);
-  return {until_, Lsn(), 0, point.retried_letter, progress.encode(), point.retried_row};
+  return ResumePoint{until_, Lsn(), 0, 0, progress.encode()}.with_retried_of(point);
 }
 
 }  // namespace outrider

@@ -287,13 +287,10 @@ void SnapshotSource::begin(SnapshotProgress from, const StreamStart& start) {
 void SnapshotSource::give_from_here(std::optional<StoredPosition>& stored, StreamStart& start) {
   start.confirmed_flush_lsn = start.slot_confirmed_lsn = rows_.next_position();
   if (stored) {
-    const std::int64_t letter = stored->point.retried_letter;
-    const RowPlace row = stored->point.retried_row;
     const Result<SnapshotProgress> last = decode_snapshot(joined_text_);
     const std::optional<ResumePoint> known = last ? rows_.point_of(*last) : std::nullopt;
-    stored->point = known.value_or(ResumePoint{rows_.next_position(), Lsn{}, 0, 0});
-    stored->point.retried_letter = letter;
-    stored->point.retried_row = row;
+    stored->point = known.value_or(ResumePoint{rows_.next_position(), Lsn{}, 0, 0})
+                        .with_retried_of(stored->point);
   }
   apply_reading();
 }
@@ -446,12 +443,9 @@ ResumePoint SnapshotSource::written(const ResumePoint& point) const {
     return point;
   }
   const SnapshotProgress progress = rows_.progress_at(point);
-  return ResumePoint{joint_,
-                     Lsn{},
-                     0,
-                     point.retried_letter,
-                     progress.has_begun() ? encode_snapshot(progress) : kSnapshotPending,
-                     point.retried_row};
+  return ResumePoint{joint_, Lsn{}, 0, 0,
+                     progress.has_begun() ? encode_snapshot(progress) : kSnapshotPending}
+      .with_retried_of(point);
 }
 
 const char* to_string(SnapshotStatus::State state) {

@@ -95,6 +95,18 @@ Result<> take_filter(DeadLetterFilter& filter, const std::string& name,
   return {};
 }
 
+/// An event that only waits is sound, so a discard takes it only if it is named.
+Result<> spare_waiting(DeadLetterFilter& filter, bool accepts_loss) {
+  filter.refused_only = filter.numbers.empty() && !accepts_loss;
+  const bool names_key = !filter.parked_key.empty() || !filter.aggregate_id.empty();
+  const bool means_waiting = filter.reason && only_waits(*filter.reason);
+  if (!filter.numbers.empty() || (accepts_loss ? names_key : !means_waiting)) return {};
+  return fail(ErrorKind::configuration,
+              "nothing was discarded, because events that only wait have to be named",
+              "discard the refused event, and they are sent; to give them up, name their numbers, "
+              "or their key with --key and --accept-loss");
+}
+
 }  // namespace
 
 std::optional<LetterCommand> letter_command_of(std::string_view name) {
@@ -120,6 +132,7 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
   const bool lists = command == LetterCommand::list;
   bool all = false;
   bool filtered = false;
+  bool accepts_loss = false;
   for (const auto& [name, values] : arguments) {
     if (values.empty() || values.size() > kValuesMax) {
       return refused("argument \"" + name + "\" needs 1 to " + std::to_string(kValuesMax) +
@@ -129,6 +142,8 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
       OUTRIDER_TRY(take_flag(name == "all" ? all : order.dry_run, name, values));
     } else if (command == LetterCommand::retry && name == "ahead") {
       OUTRIDER_TRY(take_flag(order.ahead, name, values));
+    } else if (command == LetterCommand::discard && name == "accept_loss") {
+      OUTRIDER_TRY(take_flag(accepts_loss, name, values));
     } else if (name == "topic") {
       OUTRIDER_TRY(take_text(order.topic, name, values));
     } else if (lists && name == "newest_first") {
@@ -166,6 +181,7 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
   if (!order.topic.empty() && command != LetterCommand::retry) {
     return refused("only retry takes a topic");
   }
+  if (command == LetterCommand::discard) OUTRIDER_TRY(spare_waiting(order.filter, accepts_loss));
   return order;
 }
 

@@ -282,6 +282,10 @@ bool PipelineTarget::start_retry(const RetryRequest& request) {
 
 bool PipelineTarget::hold_retries(bool on) { return current().relay().hold_retries(on); }
 
+void PipelineTarget::retry_parked_key(const std::string& key) {
+  current().relay().retry_parked_key(key);
+}
+
 RetryProgress PipelineTarget::retry_progress() const {
   if (const PollingLetters* letters = current().polled_letters()) {
     RetryProgress progress;

@@ -52,6 +52,7 @@ class PipelineTarget final : public ControlTarget {
   bool start_retry(const RetryRequest& request) override;
   void cancel_retry() override { current().relay().cancel_retry(); }
   bool hold_retries(bool on) override;
+  void retry_parked_key(const std::string& key) override;
   RetryProgress retry_progress() const override;
 
  private:

@@ -82,6 +82,8 @@ class ControlTarget {
   virtual void cancel_retry() {}
   /// While on, no letter is sent again. True as soon as none is on its way.
   virtual bool hold_retries(bool on) = 0;
+  /// A letter of this key is gone, so those behind it may be sent.
+  virtual void retry_parked_key(const std::string& /*key*/) {}
   virtual RetryProgress retry_progress() const = 0;
 };
 

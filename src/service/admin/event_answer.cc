@@ -54,6 +54,10 @@ void EventAnswer::set_dead_letter(const std::string& why, const std::string& err
                "An earlier event of its key was refused. This one is kept " + kept +
                    ", and is sent when the key is released.");
   }
+  if (why == "postponed") {
+    return set(event_state::kWaiting, why,
+               "Its receiver does not take it yet. It is kept " + kept + ", and is tried again.");
+  }
   set(event_state::kDeadLetter, why,
       "It could not be sent (" + why + "), and is kept " + kept + ".");
   cause = error;

@@ -50,7 +50,9 @@ struct EventAnswer {
   /// Says what is known of an event from its outbox row alone. No reason means that it is filtered.
   void set_row(const std::string& why);
   bool is_same(const EventAnswer& other) const;
-  bool was_set_aside() const { return state == event_state::kDeadLetter || reason == "key_parked"; }
+  bool was_set_aside() const {
+    return state == event_state::kDeadLetter || reason == "key_parked" || reason == "postponed";
+  }
   void append_to(JsonWriter& json) const;
   static EventAnswer from(const JsonDom& json);
 };

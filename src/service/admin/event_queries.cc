@@ -27,8 +27,7 @@ const char* state_of(const RecentEvent& event) {
     case EventStage::delivered:
       return event_state::kDelivered;
     case EventStage::dead_letter:
-      return event.reason == DeadLetterReason::key_parked ? event_state::kWaiting
-                                                          : event_state::kDeadLetter;
+      return only_waits(event.reason) ? event_state::kWaiting : event_state::kDeadLetter;
     case EventStage::filtered:
       return event_state::kFiltered;
     case EventStage::sent:
@@ -75,8 +74,8 @@ void explain_stage(const RecentEvent& event, const std::string& broker, EventAns
       return answer.set(answer.state, "refused",
                         "It cannot be sent, and is about to be stored as a dead letter.");
     case EventStage::dead_letter:
-      answer.message = event.reason == DeadLetterReason::key_parked
-                           ? "It was set aside behind a dead letter of the same key."
+      answer.message = only_waits(event.reason)
+                           ? "It was set aside, because its key is parked."
                            : "It could not be sent to " + broker + " and became a dead letter.";
       return;
     case EventStage::filtered:

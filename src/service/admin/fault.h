@@ -50,6 +50,7 @@ struct FaultFacts {
     std::string topic;  ///< The dead-letter topic; empty if dead letters go to a table.
     std::string last_event;
     std::string last_error;
+    std::uint64_t waiting = 0;  ///< Further events, which were never refused.
   };
   std::optional<DeadLetters> dead_letters;
 

@@ -132,7 +132,10 @@ class LetterCursor {
   LetterCursor(DeadLetterReader& place, const LetterOrder& order)
       : place_(place), filter_(order.filter), after_(order.after) {
     filter_.without_content = order.command != LetterCommand::show;
-    if (!only_lists(order)) filter_.newest_first = true;
+    if (!only_lists(order)) {
+      filter_.newest_first = true;
+      count_ = kRetriedLettersMax;
+    }
     if (order.limit > 0) {
       filter_.examined_max = kPageExaminedMax;
       // One more than a page tells whether another page follows.
@@ -292,6 +295,7 @@ class DiscardJob final : public BaseJob {
       const StoredLetter* letter = cursor_.next(now);
       if (letter == nullptr) break;
       place.discard(letter->number, now);
+      if (letter->parked_key) target_.retry_parked_key(*letter->parked_key);
       ++discarded_;
     }
     if ((cancelled_ || cursor_.ended()) && place.unresolved() == 0) finish();
@@ -356,8 +360,7 @@ class RetryJob final : public BaseJob {
     }
     give_up_at_ = give_up_at_.value_or(now.mono + kStartPatience);
     RetryRequest request{order_.filter, order_.topic, releases(), order_.ahead};
-    // A key is free only when none of its letters is left, so a release takes later ones too.
-    if (!releases()) request.filter.number_max = newest_;
+    request.filter.number_max = newest_;
     started_ = target_.start_retry(request);
     // One letter that an automatic retry has on its way is soon done; a whole run is not.
     if (!started_ && now.mono >= *give_up_at_) {

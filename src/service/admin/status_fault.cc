@@ -26,7 +26,8 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
   FaultFacts::DeadLetters letters;
   letters.topic = pipeline.config().dead_letters.topic;
   letters.since = counted ? summary->oldest : recent.front().when;
-  if (!uncounted) letters.count = summary->letters;
+  if (!uncounted) letters.count = summary->letters - summary->waiting;
+  if (counted) letters.waiting = summary->waiting;
   // Find the newest dead letter that may still be stored. The relay is not told when an operator
   // discards one, but infers it if the dead-letter table has no row left with that failure reason.
   const auto last = std::ranges::find_if(recent, [&](const RecentTroubles::Letter& each) {

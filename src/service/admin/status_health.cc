@@ -294,6 +294,12 @@ void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) 
   number_or_null(json, "in_table",
                  summary != nullptr ? std::optional(summary->letters) : std::nullopt);
   whole_or_null(json, "oldest_age_s", age);
+  const bool waits = summary != nullptr && summary->waiting_since;
+  number_or_null(json, "waiting",
+                 summary != nullptr ? std::optional(summary->waiting) : std::nullopt);
+  whole_or_null(json, "waiting_age_s",
+                waits ? std::optional(std::max(0.0, to_seconds(now.wall - *summary->waiting_since)))
+                      : std::nullopt);
   json.name("seen_age_s");
   summary != nullptr ? json.number(milliseconds_since(pipeline.letter_summary_at(), now) / 1'000)
                      : json.null();

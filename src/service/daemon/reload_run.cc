@@ -53,7 +53,10 @@ ReloadRun::ReloadRun(PipelineSet& set, Log& log, Config wanted, ReloadReport& re
 void ReloadRun::begin(Step& step, Now now) {
   const PipelineChange& change = step.outcome->change;
   if (step.member != nullptr && step.wanted != nullptr) {
-    step.member->pipeline.current().follow_file(*step.wanted);
+    Pipeline& pipeline = step.member->pipeline.current();
+    pipeline.follow_file(*step.wanted);
+    // People also reload after they have mended something outside the file.
+    if (!pipeline.released()) pipeline.relay().retry_parked_keys();
   }
   if (change.kind == ChangeKind::added) {
     step.stage = Stage::waiting;

@@ -143,7 +143,7 @@ const Metrics kRelayMetrics = {
      "Rows that became dead letters, including later rows of parked keys",
      core_counter<&RelayCounters::dead_letters>},
     {counter, "outbox_followers_total",
-     "Rows that became dead letters only because their key was parked",
+     "Rows that became dead letters only to wait: behind a refused one, or for their receiver",
      core_counter<&RelayCounters::followers>},
     {counter, "outbox_isolations_total", "Refused batches whose rows were sent again one by one",
      core_counter<&RelayCounters::isolations>},
@@ -331,7 +331,7 @@ const Metrics kRelayMetrics = {
     {gauge, "outbox_dead_letters_seen_age_seconds", "Time since the dead letters were last counted",
      [](S s) { s.put_age(s.pipeline.letter_summary_at()); }},
     {gauge, "outbox_parked_keys",
-     "Keys whose later rows become dead letters too, to keep their order (on_poison: park_key)",
+     "Keys whose later rows wait behind a dead letter; with Kafka a key counts once for each topic",
      [](S s) { s.put(s.relay().parked_keys()); }},
     {counter,
      "outbox_dead_letters_retried_total",
@@ -544,7 +544,7 @@ bool has_client_statistics(S s) {
 
 const Metrics kDeadLetterMetrics = {
     {gauge, "outbox_dead_letters_stored",
-     "Dead letters of this slot in the table, as counted every 10 s by the active relay; absent "
+     "Dead letters of this slot in the table, as last counted; absent "
      "with dead_letters.topic, or with on_poison: stop",
      [](S s) { s.put(s.pipeline.letter_summary()->letters); }},
     {gauge, "outbox_dead_letter_oldest_age_seconds",
@@ -555,6 +555,25 @@ const Metrics kDeadLetterMetrics = {
        }
      }},
 };
+
+const Metrics kParkedEventMetrics = {
+    {gauge, "outbox_parked_events",
+     "Events that were never refused, and wait in the dead-letter table because their key is "
+     "parked; absent on a standby",
+     [](S s) { s.put(s.pipeline.letter_summary()->waiting); }},
+    {gauge, "outbox_parked_event_oldest_age_seconds",
+     "Time for which the oldest of those events has waited; absent when there is none",
+     [](S s) {
+       if (const auto& since = s.pipeline.letter_summary()->waiting_since) {
+         s.put(std::max(0.0, to_seconds(s.now.wall - *since)));
+       }
+     }},
+};
+
+/// A standby does not hear of a release, so its count may be minutes old.
+bool counts_parked_events(S s) {
+  return s.pipeline.letter_summary() != nullptr && s.pipeline.active_relay().empty();
+}
 
 const Metrics kCleanupMetrics = {
     {counter, "outbox_cleanup_removed_rows_total",
@@ -610,6 +629,7 @@ const std::vector<MetricGroup>& pipeline_metric_groups() {
       {[](S s) { return s.pipeline.kafka() != nullptr; }, kKafkaMetrics},
       {has_client_statistics, kClientMetrics},
       {[](S s) { return s.pipeline.letter_summary() != nullptr; }, kDeadLetterMetrics},
+      {counts_parked_events, kParkedEventMetrics},
       {[](S s) { return s.pipeline.cleaner() != nullptr; }, kCleanupMetrics},
   };
   return groups;

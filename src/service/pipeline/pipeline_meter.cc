@@ -51,7 +51,7 @@ void PipelineMeter::on_row_refused(const OutboxEvent& event, Lsn commit_lsn, con
 
 void PipelineMeter::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
                                    DeadLetterReason reason, const Error& error) {
-  if (reason != DeadLetterReason::key_parked) {  // A follower has not failed itself.
+  if (!only_waits(reason)) {
     count(failed_by_type_, event.event_type, kEventTypesMax);
     count(row_errors_, error.code.empty() ? to_string(reason) : error_class(error), kErrorsMax);
   }

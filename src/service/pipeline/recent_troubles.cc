@@ -32,7 +32,7 @@ void RecentTroubles::add(std::string_view side, const Error& error, WallTime now
 
 void RecentTroubles::add_letter(const OutboxEvent& event, DeadLetterReason reason,
                                 const Error& error, WallTime now) {
-  if (reason == DeadLetterReason::key_parked) {
+  if (only_waits(reason)) {
     return;
   }
   letters_.push_front({now, reason, cut(event.table), cut(event.event_id), cut(event.event_type),

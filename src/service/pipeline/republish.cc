@@ -158,9 +158,7 @@ struct Republish::Parts {
     config.delivery.guarantee = Delivery::at_least_once;
     config.delivery.witness = false;
     // A keyed sink reports a row's fault only if the policy has a use for it.
-    if (config.dead_letters.on_poison == OnPoison::stop) {
-      config.dead_letters.on_poison = OnPoison::dead_letter;
-    }
+    config.dead_letters.on_poison = OnPoison::dead_letter;
   }
 
   /// Grows whenever a read of the tables has returned.

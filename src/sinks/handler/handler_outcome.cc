@@ -28,6 +28,7 @@ SendOutcome handler_outcome(std::uint64_t ticket, const HandlerAnswer& answer) {
       outcome.kind = SendOutcome::Kind::again;
       outcome.error = {transient("the handler asks for the event again later",
                                  "events are safe; see the service's own log", "RETRY_LATER")};
+      outcome.is_asked_for = true;
       outcome.delay = std::clamp(answer.delay, std::chrono::milliseconds(0), kDelayMax);
       break;
     case HandlerAnswer::Kind::failed:

@@ -156,7 +156,7 @@ bool FailureJudge::is_at_fault(const QueuedMessage& queued, bool has_successor,
     return (failure.follows_delivery && lately) ||
            (destination.new_failures == 0 && (lately || !reading_));
   }
-  const bool overtaken = newest_sequence_ >= queued.sequence + kOvertakenMax;
+  const bool overtaken = cuts_patience_ && newest_sequence_ >= queued.sequence + kOvertakenMax;
   const auto patience = overtaken ? std::min(patience_, kShortPatience) : patience_;
   if (failure.strikes < kStrikes || now - failure.since < patience) return false;
   if (failure.follows_delivery || destination.new_failures == 0) return true;
@@ -178,8 +178,7 @@ bool FailureJudge::believes_invalid(const QueuedMessage& queued) {
   Destination& own = destination_of(queued.message->record);
   if (own.invalid_run >= kInvalidRunMax || calls_all_invalid()) return false;
   if (counted_invalid_.size() >= kKeysKept) counted_invalid_.clear();
-  // A dead letter's retry always counts: once all keys are parked, nothing else can show an outage.
-  if (!queued.refused_before && !counted_invalid_.insert(content_of(queued)).second) return true;
+  if (queued.refused_before || !counted_invalid_.insert(content_of(queued)).second) return true;
   const auto count = [this](Destination& destination) {
     if (destination.invalid_run++ == 0) destination.run_ticket = last_ticket_;
   };

@@ -23,8 +23,8 @@ class FailureJudge {
  public:
   /// One strike proves nothing, since requests overtake each other as an outage begins.
   static constexpr std::uint32_t kStrikes = 2;
-  /// Patience is cut to kShortPatience once records this much newer are delivered, since the relay
-  /// reads only a limited distance past its oldest open record.
+  /// Where waiting keys are not parked, patience is cut to kShortPatience once records this much
+  /// newer are delivered, since the relay reads only a limited distance past its oldest open record.
   static constexpr std::uint64_t kOvertakenMax = 20'000;
   static constexpr std::chrono::milliseconds kShortPatience{1'000};
   /// If a larger share of the recent messages fails, the few deliveries count against none.
@@ -41,8 +41,10 @@ class FailureJudge {
     repeated,  ///< As at_fault, and so was the previous message of its key.
   };
 
-  FailureJudge(std::chrono::milliseconds patience, Grouping grouping, bool destination_per_topic)
+  FailureJudge(std::chrono::milliseconds patience, Grouping grouping, bool destination_per_topic,
+               bool parks_waiting_keys = false)
       : patience_(patience),
+        cuts_patience_(!parks_waiting_keys),
         groups_by_topic_(grouping == Grouping::by_topic_and_key),
         destination_per_topic_(destination_per_topic) {}
 
@@ -58,13 +60,21 @@ class FailureJudge {
   Verdict failed(const QueuedMessage& queued, bool has_successor, const SendOutcome& outcome,
                  MonoTime now);
 
-  /// Counts a message that was called invalid, but not a poller's retries of it, which say nothing
-  /// new about the destination. Returns false during an outage.
+  /// Counts a message that was called invalid, but no retry of it, which says nothing new
+  /// about the destination. Returns false during an outage.
   bool believes_invalid(const QueuedMessage& queued);
   /// True if the last kInvalidRunMax messages were all called invalid.
   bool calls_all_invalid() const { return whole_.invalid_run >= kInvalidRunMax; }
   /// True if the record's destination keeps failing while other destinations work.
   bool destination_fails_alone(const Record& record, MonoTime now);
+
+  /// True if the message's destination has taken a send that began after this message had to wait.
+  bool others_pass(const QueuedMessage& queued) {
+    return destination_of(queued.message->record).newest_ticket > queued.waits_since_ticket;
+  }
+  bool is_overtaken(const QueuedMessage& queued) const {
+    return newest_sequence_ > queued.sequence;
+  }
 
   std::optional<MonoTime> last_delivery() const { return whole_.delivered_at; }
 
@@ -120,6 +130,7 @@ class FailureJudge {
   void forget_old(MonoTime now);
 
   const std::chrono::milliseconds patience_;
+  const bool cuts_patience_;
   const bool groups_by_topic_;
   const bool destination_per_topic_;
   bool reading_ = true;

@@ -39,6 +39,9 @@ struct QueuedMessage {
   bool suspect = false;         ///< It is next sent with nothing else in flight.
   bool follows = false;         ///< It is in a batch, behind the first message of its group.
   bool has_failed = false;      ///< Its last attempt had the outcome `failed`.
+  /// The last send that had begun when the receiver first failed on this message, or put it off.
+  std::uint64_t waits_since_ticket = 0;
+  bool is_passed = false;  ///< It has failed again since a later send was delivered.
 };
 
 class GroupQueues {

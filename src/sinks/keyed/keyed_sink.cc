@@ -43,7 +43,8 @@ KeyedSink::KeyedSink(std::unique_ptr<Transport> transport,
       batch_limits_(transport_->batch_limits()),
       destination_per_topic_(transport_->has_destination_per_topic()),
       letters_(letters),
-      judge_(transport_->patience(), grouping_, destination_per_topic_),
+      judge_(transport_->patience(), grouping_, destination_per_topic_,
+             parks_waiting_keys(letters)),
       run_(grouping_) {
   if (transport_->deduplicates()) identities_.emplace();
 }
@@ -117,6 +118,7 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
     outcome.kind = SendOutcome::Kind::refused;
   }
   if (outcome.kind == SendOutcome::Kind::delivered) {
+    postponed_blindly_ = false;
     run_.retries.destination_works(destination_of(flight.messages.front()), run_.groups, now.mono);
     for (QueuedMessage& each : flight.messages) take_delivery(std::move(each), outcome.ticket, now);
     return;
@@ -155,7 +157,7 @@ void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now)
   for (auto each = flight.messages.rbegin(); each != flight.messages.rend(); ++each) {
     if (!blameless) each->batch_max = half;
     if (blameless && !each->follows) {
-      run_.retries.put_off(std::move(*each), outcome.error, now.mono, outcome.pause, outcome.delay);
+      put_off(std::move(*each), outcome, now);
     } else {
       run_.groups.put_back(std::move(*each));
     }
@@ -177,7 +179,7 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
   }
   if (outcome.failure == FailureClass::invalid) {
     const bool believed = judge_.believes_invalid(queued);
-    if (judge_.calls_all_invalid()) {
+    if (judge_.calls_all_invalid() && !queued.refused_before) {
       all_invalid_ = prefixed("every event is refused: ", error);
       all_invalid_until_ = now.mono + kInvalidRunMemory;
     }
@@ -186,9 +188,9 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
   const Finding finding =
       judge_.failed(queued, run_.groups.has_successor(queued), outcome, now.mono);
   const bool at_fault = finding == Finding::at_fault || finding == Finding::repeated;
-  // Dead letters are retried one send at a time, so one that waited here would hold up all others.
+  // Dead letters are retried a batch at a time, so one that waited here would hold up all others.
   if (queued.refused_before) return refuse(at_fault ? Blame::record : Blame::unproven);
-  if (at_fault && may_give_up(outcome.failure)) {
+  if (at_fault && may_give_up(queued, outcome.failure)) {
     error.hint = "other events were delivered, so look for this one in the receiver's log";
     return refuse(finding == Finding::repeated ? Blame::key : Blame::record);
   }
@@ -199,6 +201,7 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
   }
   const std::string_view destination = destination_of(queued);
   queued.batch_max = 1;
+  note_wait(queued);
   run_.retries.put_off_failed(std::move(queued), outcome, destination, transport_->patience(),
                               now.mono);
   if (finding == Finding::suspect)
@@ -206,10 +209,12 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
 }
 
 /// Whether the relay's policy has a use for a message that is at fault in this way.
-bool KeyedSink::may_give_up(FailureClass failure) const {
+bool KeyedSink::may_give_up(const QueuedMessage& queued, FailureClass failure) const {
   if (failure == FailureClass::error || failure == FailureClass::invalid) return true;
   if (letters_.on_poison == OnPoison::stop) return false;
-  return failure == FailureClass::denied || retries_automatically(letters_);
+  const bool parks =
+      letters_.on_poison == OnPoison::park_key && !queued.message->row.event.aggregate_id.empty();
+  return failure == FailureClass::denied || is_retried(letters_, parks);
 }
 
 std::string_view KeyedSink::destination_of(const QueuedMessage& queued) const {

@@ -112,6 +112,7 @@ class KeyedSink final : public EventSink, private Refusals {
   bool shares_send(const Record& first, const Record& next, std::size_t count) override;
   std::optional<StuckEvent> stuck_event() const override { return run_.retries.oldest(); }
   void recall(std::uint64_t sequence) override;
+  void postpone_waiting(bool is_full, std::size_t most, Now now) override;
 
   ProduceResult admit_parts(MessageParts& parts, Now now);
   std::string identity_of(const Record& record, const RecordOrigin* origin);
@@ -120,7 +121,10 @@ class KeyedSink final : public EventSink, private Refusals {
   void take_delivery(QueuedMessage queued, std::uint64_t ticket, Now now);
   void take_failure(QueuedMessage queued, SendOutcome& outcome, Now now);
   void take_refusal(QueuedMessage queued, const Rejection& error, Blame blame, Now now);
-  bool may_give_up(FailureClass failure) const;
+  bool may_give_up(const QueuedMessage& queued, FailureClass failure) const;
+  void note_wait(QueuedMessage& queued);
+  void put_off(QueuedMessage queued, const SendOutcome& outcome, Now now);
+  void postpone(QueuedMessage queued, const Rejection& why, std::chrono::milliseconds delay);
   std::string_view destination_of(const QueuedMessage& queued) const;
   void give_back_recalled();
   void retry_batch(Flight& flight, const SendOutcome& outcome, Now now);
@@ -149,6 +153,9 @@ class KeyedSink final : public EventSink, private Refusals {
   Trouble all_invalid_;
   MonoTime all_invalid_until_{};
   MonoTime paused_until_{};  ///< The receiver's request to pause also outlasts a restart.
+  MonoTime next_postponing_at_{};
+  /// A key was postponed without proof that others would pass, and none has passed since.
+  bool postponed_blindly_ = false;
   std::uint64_t next_ticket_ = 1;
   DeliveryCounts counts_;
   /// Interned topic names, whose addresses identify the topics in the delivery counters.

@@ -149,6 +149,17 @@ std::optional<MonoTime> RetrySchedule::deadline() const {
   return due;
 }
 
+std::vector<RetrySchedule::Pause> RetrySchedule::paused_rows() const {
+  std::vector<Pause> rows;
+  for (const auto& [sequence, each] : undelivered_) {
+    const auto& paused = each.cause->second.paused;
+    const auto found = each.is_row ? paused.find(each.due) : paused.end();
+    if (found == paused.end()) continue;
+    rows.push_back({&found->second, each.error.get(), each.since, each.due.first});
+  }
+  return rows;
+}
+
 /// The transport's advice is about the destination, and would mislead if that works.
 Error RetrySchedule::explain(const Undelivered& undelivered) {
   const Cause& cause = undelivered.cause->second;

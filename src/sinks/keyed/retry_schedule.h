@@ -19,6 +19,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "sinks/keyed/group_queues.h"
 
@@ -59,6 +60,17 @@ class RetrySchedule {
   /// Moves the messages whose retry is due back into the send queues.
   void release_due(GroupQueues& groups, MonoTime now);
   std::optional<MonoTime> deadline() const;
+
+  struct Pause {
+    const QueuedMessage* queued = nullptr;
+    const Error* error = nullptr;
+    MonoTime since;  ///< Of its first failure.
+    MonoTime until;
+  };
+  /// Returns the rows that wait for their retry, the oldest first. Each is valid until it leaves.
+  std::vector<Pause> paused_rows() const;
+  /// The number of messages that have failed and are not delivered yet.
+  std::size_t size() const { return undelivered_.size(); }
 
   /// Describes for the operator why messages are being retried; empty if there are no retries.
   Trouble reason() const;

@@ -63,6 +63,7 @@ struct SendOutcome {
   FailureClass failure = FailureClass::error;  ///< Of `failed`.
   /// Of `again`: only these messages and their keys wait so long.
   std::chrono::milliseconds delay{0};
+  bool is_asked_for = false;  ///< Of `again`: the receiver wants these very messages later.
 };
 
 /// The most that send_batch() takes.

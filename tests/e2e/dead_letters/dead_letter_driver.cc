@@ -139,6 +139,9 @@ class Driver {
       batch.delivered = true;
       batch.number = std::stoll(fields["first"]);
       batch.row = {Lsn::from_wire(std::stoull(fields["lsn"])), std::stoull(fields["index"])};
+      for (const std::string& number : split(fields["numbers"], ',')) {
+        batch.numbers.push_back(std::stoll(number));
+      }
       table_.resolve(batch, now);
     } else if (words[0] == "discard") {
       table_.discard(std::stoll(fields["number"]), now);

@@ -546,6 +546,17 @@ def test_a_delivered_batch_takes_no_other_letter_with_it(table):
         assert ids(table.fetch()) == ["before", "other key", "beyond", "stored late", "twin"]
 
 
+def test_a_listed_batch_is_removed_only_while_its_numbers_mean_the_same_rows(table):
+    for number, index in enumerate((1, 2, 9, 4, 3), 1):
+        table.store(number, lsn=100, index=index, topic="t", event_id=str(number),
+                    parked_key=str(number))
+    table.stored(5)
+    table.send("delivered", numbers="1,3,4,5", first=4, lsn=100, index=5)
+    assert len(table.fetch()) == 5
+    table.send("delivered", numbers="1,3,4,5", first=4, lsn=100, index=4)
+    assert ids(table.fetch()) == ["2", "3"]
+
+
 def test_an_outcome_in_doubt_counts_as_one_attempt(postgres, prepared, make):
     with TcpProxy(postgres.port) as proxy:
         table = make(f"host=127.0.0.1 port={proxy.port} dbname={prepared} user={ROLE}")
@@ -570,18 +581,12 @@ def test_an_outcome_in_doubt_counts_as_one_attempt(postgres, prepared, make):
         assert table.fetch()[0]["attempts"] == b"2"
 
 
-def test_due_letters_keep_the_order_of_a_parked_key(postgres, prepared, make):
+def test_a_letter_is_due_at_its_time_until_its_attempts_are_used(postgres, prepared, make):
     table = make(postgres.dsn(prepared, user=ROLE), retry_first_ms=0)
     letters(table)
-    for sequence in (10, 11):
-        table.store(sequence, topic="t", event_id=f"f{sequence}", reason="key_parked", attempts=0,
-                    parked_key="a")
-    table.stored(11)
-    assert ids(table.fetch(due_only=1)) == ["e0", "e1", "e3"]
+    assert ids(table.fetch(due_only=1)) == ["e0", "e1", "e2", "e3"]
     first = table.fetch()[0]["number"].decode()
     table.send("resolve", number=first, delivered=0, code="C", message="m", after=3600000)
-    assert ids(table.fetch(due_only=1)) == ["e1", "e3"]
-    table.send("resolve", number=first, delivered=1, after=0)
     assert ids(table.fetch(due_only=1)) == ["e1", "e2", "e3"]
     postgres.query("UPDATE outrider.dead_letters SET attempts = 5 WHERE event_id = 'e2'",
                    dbname=prepared)

@@ -1,4 +1,4 @@
-"""on_poison: park_key where two things go wrong at once: the key's order holds all the same."""
+"""Parked keys where two things go wrong at once: the key's order holds all the same."""
 
 import contextlib
 import threading
@@ -12,7 +12,7 @@ from support.rigs.rig import first_appearances, merged
 
 PARKING = {"kafka": {"properties": {"compression.codec": "none"}, "topics": {"create": False}},
            "route": {"topic": "", "replacement": "${routedByValue}"},
-           "dead_letters": {"on_poison": "park_key", "automatic_retry": "off"}}
+           "dead_letters": {"automatic_retry": "off"}}
 TOO_LARGE = " " + "x" * 9_000
 
 
@@ -126,13 +126,14 @@ def test_a_letter_is_sent_by_itself_or_discarded_and_never_both(parking):
     r.insert("0" + TOO_LARGE, key="k0")
     r.numbers(999)
     r.wait_confirmed(60)
-    # A letter that was refused before goes alone, so the batches are small and the retry lasts.
-    r.sql("UPDATE outrider.dead_letters SET attempts = 1 WHERE number % 4 = 0")
+    # A letter with a fault of its own goes alone, so the batches are small and the retry lasts.
+    r.sql("UPDATE outrider.dead_letters SET attempts = 1, code = number WHERE number % 4 = 0")
     r.pipeline["dead_letters"].update(AUTOMATIC)
     r.relay.write_config()
     repair(r)
     wait_until(lambda: len(r.sql(LETTERS)) < 1_000, 60, "the retry to begin")
-    discarded = obeyed(r.relay, "dead-letters", "discard", "--all")["discarded"]
+    everything = ("--key", "k0", "--accept-loss")
+    discarded = obeyed(r.relay, "dead-letters", "discard", *everything)["discarded"]
     assert discarded > 0
     # It follows whatever the retry still has in hand, and shows that retries go on.
     r.insert("1000", key="k0")

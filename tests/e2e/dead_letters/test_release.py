@@ -22,7 +22,7 @@ from support.servers import successors
 
 PARKING = {
     "route": {"topic": "", "replacement": "${routedByValue}"},
-    "dead_letters": {"on_poison": "park_key", "automatic_retry": "off"},
+    "dead_letters": {"automatic_retry": "off"},
 }
 AUTOMATIC = {"dead_letters": {"automatic_retry": "on", "retry_first_ms": 300_000}}
 #: Hexadecimal digits, which still take about so many bytes under lz4.
@@ -41,7 +41,7 @@ def parked(victim_postgres, victim_kafka, proxy):
     """Makes a running rig with the events 0 to `count` - 1 of BUSY parked.
 
     The topic takes the first once allow_first() was called. `too_large` is an event that it never
-    takes. With `two_topics`, the odd events go to a second one.
+    takes. With `two_topics`, the odd events go to a second one, which treats its first alike.
     """
 
     def make(over, count, too_large=None, two_topics=False):
@@ -56,9 +56,9 @@ def parked(victim_postgres, victim_kafka, proxy):
         r.start()
         r.sql(
             "INSERT INTO outbox (aggregate_id, event_type, payload)"
-            " SELECT %(key)s, (%(topics)s)[1 + n %% cardinality(%(topics)s)], n || CASE n"
-            f" WHEN 0 THEN ' ' || {NOISE.format(200_000)}"
-            f" WHEN %(too_large)s THEN ' ' || {NOISE.format(600_000)} ELSE '' END"
+            " SELECT %(key)s, (%(topics)s)[1 + n %% cardinality(%(topics)s)], n || CASE"
+            f" WHEN n < cardinality(%(topics)s) THEN ' ' || {NOISE.format(200_000)}"
+            f" WHEN n = %(too_large)s THEN ' ' || {NOISE.format(600_000)} ELSE '' END"
             " FROM generate_series(0, %(count)s - 1) AS n",
             {"key": BUSY, "topics": r.topics, "too_large": too_large, "count": count},
         )
@@ -71,7 +71,8 @@ def parked(victim_postgres, victim_kafka, proxy):
 
 
 def allow_first(r, size=400_000):
-    r.kafka.admin.alter_topic(r.topic, {"max.message.bytes": size})
+    for topic in r.topics:
+        r.kafka.admin.alter_topic(topic, {"max.message.bytes": size})
 
 
 def restart(r):
@@ -104,7 +105,7 @@ def by_command(r):
 
 
 def by_itself(r):
-    r.sql("UPDATE outrider.dead_letters SET retry_after = now() WHERE attempts > 0")
+    obeyed(r.relay, "reload")
     wait_until(lambda: r.relay.metric("outbox_parked_keys") == 0, 120, "the key to be free", 0.2)
 
 
@@ -212,7 +213,7 @@ def test_adopt_leaves_out_a_batch_that_was_committed_before_a_crash(init_rig):
     r.configure({}).init().start()
     r.sql(
         "INSERT INTO outbox (aggregate_id, event_type, payload)"
-        " SELECT %s, CASE WHEN n IN (0, 7) THEN 'no topic' ELSE %s END, n"
+        " SELECT %s, %s, n || repeat(' ', CASE WHEN n IN (0, 7) THEN 2000000 ELSE 0 END)"
         " FROM generate_series(0, 9) AS n",
         (BUSY, r.topic),
     )

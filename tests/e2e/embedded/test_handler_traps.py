@@ -126,3 +126,20 @@ def test_a_stop_waits_for_a_slow_worker(make_site, handler):
     site.call_with(1)
     assert site.relay.stop() == 0
     assert sorted(site.arrived()) == [1, 2, 3]
+
+
+@pytest.mark.parametrize("first", [["anna"], ["anna"] * 100, [None]], ids=["one", "busy", "keyless"])
+def test_a_delayed_key_is_parked_before_it_fills_the_window(make_site, handler, first):
+    def script(call):
+        return "later 4000" if call.has(1) and len(site.attempts_at(1)) <= 2 else None
+
+    over = {"limits": {"in_flight_records_max": 20}}
+    site = make_site(over=over | ({"outbox": {"key": "none"}} if first == [None] else {})).start()
+    handler.script = script
+    site.write(*first)
+    others = site.write(*range(300))
+    until(lambda: set(others) <= set(site.arrived()), "the other keys")
+    site.assert_all_arrive_in_order()
+    assert site.arrived().index(1) > site.arrived().index(others[100])
+    attempts = [call.arrived for call in site.attempts_at(1)]
+    assert attempts[1] - attempts[0] >= 4 and attempts[2] - attempts[1] >= 4

@@ -1,4 +1,4 @@
-// MemoryLetters is a dead-letter table in memory, with the real table's rule for what is due.
+// MemoryLetters is a dead-letter table in memory.
 #pragma once
 
 #include <deque>
@@ -14,14 +14,13 @@ namespace outrider::sim {
 
 class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
  public:
-  explicit MemoryLetters(DeadLetterConfig config) : config_(std::move(config)) {}
-
   /// The ids of the events that became dead letters for a failure of their own.
   const std::vector<std::string>& blamed() const { return blamed_; }
   std::size_t size() const { return letters_.size(); }
 
   void open(const SlotIdentity& /*identity*/, Now /*now*/) override {}
   bool ready() const override { return true; }
+  bool names_rows() const override { return true; }
   const std::vector<ParkedKey>& parked_keys() const override { return none_parked_; }
   Trouble trouble() const override { return {}; }
   Result<> drive(Now /*now*/) override {
@@ -33,7 +32,8 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
     return MonoTime{};
   }
 
-  Result<ProduceStatus> store(const DeadLetter& given, std::uint64_t sequence, Now now) override {
+  Result<ProduceStatus> store(const DeadLetter& given, std::uint64_t sequence,
+                              Now /*now*/) override {
     StoredLetter& letter = letters_[++last_number_];
     letter.number = last_number_;
     letter.row = given.row;
@@ -46,10 +46,7 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
     letter.value = given.record->value;
     letter.parked_key = given.parked_key;
     letter.attempts = given.attempts;
-    if (given.reason != DeadLetterReason::key_parked) {
-      letter.retry_after = now.wall + retry_delay(config_, 1);
-      blamed_.push_back(letter.event_id);
-    }
+    if (given.reason != DeadLetterReason::key_parked) blamed_.push_back(letter.event_id);
     by_key_[letter.aggregate_id].push_back(letter.number);
     stored_.push_back(sequence);
     return ProduceStatus::accepted;
@@ -62,17 +59,14 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
     return true;
   }
 
-  /// Serves only the automatic retry of parked keys, and gives one letter at a time.
-  void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t /*count*/,
-             Now now) override {
-    const StoredLetter* oldest = nullptr;
-    for (const auto& [key, numbers] : by_key_) {
-      const StoredLetter& first = letters_.at(numbers.front());
-      const bool due = first.retry_after <= now.wall && first.attempts < config_.max_attempts;
-      if (first.number <= after || !(filter.due_only ? due : key == filter.parked_key)) continue;
-      if (oldest == nullptr || first.number < oldest->number) oldest = &first;
+  /// Serves only the automatic retry of parked keys, and gives the first letter of each.
+  void fetch(const DeadLetterFilter& filter, std::int64_t /*after*/, std::uint32_t /*count*/,
+             Now /*now*/) override {
+    fetched_.emplace();
+    for (const Lane& lane : filter.lanes) {
+      const auto key = by_key_.find(lane.key);
+      if (key != by_key_.end()) fetched_->push_back(letters_.at(key->second.front()));
     }
-    fetched_ = oldest == nullptr ? std::vector<StoredLetter>() : std::vector{*oldest};
   }
 
   std::optional<std::vector<StoredLetter>> take_fetched() override {
@@ -81,10 +75,10 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
 
   void resolve(const RetryOutcome& outcome, Now now) override {
     ++unresolved_;
-    if (outcome.delivered) return discard(outcome.number, now);
+    for (const std::int64_t number : outcome.numbers) discard(number, now);
+    if (outcome.delivered) return;
     StoredLetter& letter = letters_.at(outcome.number);
     letter.attempts += outcome.uses_attempt ? 1 : 0;
-    letter.retry_after = now.wall + outcome.retry_after;
   }
 
   void discard(std::int64_t number, Now /*now*/) override {
@@ -97,7 +91,6 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::size_t unresolved() const override { return unresolved_; }
 
  private:
-  const DeadLetterConfig config_;
   const std::vector<ParkedKey> none_parked_;
   std::map<std::int64_t, StoredLetter> letters_;
   std::map<std::string, std::deque<std::int64_t>> by_key_;

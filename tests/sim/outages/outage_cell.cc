@@ -60,11 +60,7 @@ RelayOptions options_of(const Cell& cell) {
   options.slot.sink = SinkKind::webhook;
   options.random_seed = cell.seed;
   if (cell.policy == Policy::stop) options.dead_letters.on_poison = OnPoison::stop;
-  if (cell.policy == Policy::retrying) {
-    options.dead_letters.on_poison = OnPoison::park_key;
-    options.dead_letters.max_attempts = 36;
-    options.dead_letters.retry_max_ms = 3'600'000;
-  }
+  if (cell.policy == Policy::overtaking) options.dead_letters.on_poison = OnPoison::dead_letter;
   return options;
 }
 
@@ -188,16 +184,16 @@ class CellRun {
   void judge_failure() {
     const FailureKind& failure = *cell_.failure;
     if (relay_.stop_error()) return;
-    // Only the dead letters show it if all keys of one path are parked, while another path works.
-    const bool may_be_parked =
-        failure.listed && cell_.reach == Reach::path && cell_.policy == Policy::retrying;
+    // Only the waiting events show it if all keys are parked, or all of one path.
+    const bool parks_all = cell_.reach == Reach::path || cell_.keys <= FailureJudge::kInvalidRunMax;
+    const bool may_be_parked = failure.listed && parks_all && cell_.policy == Policy::defaults;
     if (cell_.is_outage()) return require(sink_.trouble() || may_be_parked, "ready in an outage");
     if (cell_.keys == 1 || !failure.may_blame) return;
     if (cell_.reach == Reach::event) {
       const std::size_t late = arrived_.size() - 5;
       require(arrived_[late] || arrived_[late - 1], "one bad event holds up other keys");
     }
-    if (cell_.policy == Policy::stop || (failure.needs_retry && cell_.policy != Policy::retrying))
+    if (cell_.policy == Policy::stop || (failure.needs_retry && cell_.policy != Policy::defaults))
       return;
     require(released_.has_value(), "a bad event holds the slot for an hour");
     if (!released_ || cell_.load == Load::each_minute) return;
@@ -209,7 +205,7 @@ class CellRun {
 
   bool is_done() const {
     return relay_.confirmed_lsn() >= end_of(arrived_.size() - 1) &&
-           (cell_.policy != Policy::retrying || letters_.size() == 0);
+           (cell_.policy != Policy::defaults || letters_.size() == 0);
   }
 
   void judge_end() {
@@ -226,7 +222,7 @@ class CellRun {
     require(!cell_.is_outage() || letters <= (failure.listed ? 5U : 0U),
             "an outage has made dead letters");
     const bool may_make_letters =
-        failure.may_blame && (!failure.needs_retry || cell_.policy == Policy::retrying);
+        failure.may_blame && (!failure.needs_retry || cell_.policy == Policy::defaults);
     require(letters == 0 || may_make_letters, "this failure must make no dead letter");
     require(is_done(), "events still wait after the repair");
     require(std::cmp_equal(std::count(arrived_.begin(), arrived_.end(), false), letters_.size()),
@@ -254,7 +250,7 @@ class CellRun {
   testing::QuietObserver observer_{trace_};
   testing::ScriptedSource source_{trace_, no_failures_};
   RotatingMapper mapper_{cell_.keys};
-  MemoryLetters letters_{options_.dead_letters};
+  MemoryLetters letters_;
   KeyedSink sink_{std::make_unique<SimulatedWebhook>(
                       access_, [this](const auto& messages) { return receive(messages); },
                       work_of(cell_), cell_.seed),

@@ -25,8 +25,7 @@ struct FailureKind {
 enum class Reach : std::uint8_t { event, key, path, everything };
 /// A backlog begins with 3,000 events at once, and then is steady: two events a second.
 enum class Load : std::uint8_t { each_minute, steady, backlog };
-/// `retrying` is what init writes.
-enum class Policy : std::uint8_t { defaults, retrying, stop };
+enum class Policy : std::uint8_t { overtaking, defaults, stop };
 
 struct Cell {
   const FailureKind* failure = nullptr;

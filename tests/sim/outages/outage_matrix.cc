@@ -39,7 +39,7 @@ std::vector<FailureKind> failure_kinds() {
 constexpr std::array kReachNames = {"one event", "one key", "one path", "everything"};
 constexpr std::array<std::size_t, 3> kKeyCounts = {1, 3, 1'000};
 constexpr std::array kLoadNames = {"an event a minute", "steady", "a backlog"};
-constexpr std::array kPolicyNames = {"defaults", "automatic retry", "on_poison: stop"};
+constexpr std::array kPolicyNames = {"on_poison: dead_letter", "defaults", "on_poison: stop"};
 constexpr std::size_t kCellsOfAKind =
     kReachNames.size() * kKeyCounts.size() * kLoadNames.size() * 2 * kPolicyNames.size();
 

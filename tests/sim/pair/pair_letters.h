@@ -36,7 +36,7 @@ class PairLetters final : public DeadLetterWriter, public DeadLetterReader {
 
   Result<> drive(Now /*now*/) override {
     if (!is_open_ || !servers_.happens(0.5)) return {};
-    if (!std::exchange(is_ready_, true)) read_parked_keys();
+    if (!std::exchange(is_ready_, true)) parked_ = testing::parked_keys_in(database_.letters);
     for (; !work_.empty(); work_.pop_front()) {
       const Work& work = work_.front();
       if (work.needs_slot() && database_.slot.holder != source_.pid()) break;
@@ -103,16 +103,6 @@ class PairLetters final : public DeadLetterWriter, public DeadLetterReader {
     bool needs_slot() const { return kind == Kind::store || kind == Kind::discard; }
   };
 
-  void read_parked_keys() {
-    parked_.clear();
-    for (const auto& [number, letter] : database_.letters) {
-      const std::string key = letter.parked_key.value_or("");
-      if (std::ranges::count(parked_, key, &ParkedKey::key) == 0) {
-        parked_.push_back({key, letter.row});
-      }
-    }
-  }
-
   void insert(StoredLetter letter, std::uint64_t sequence) {
     stored_.push_back(sequence);
     const auto is_same = [&](const auto& each) { return each.second.row == letter.row; };
@@ -138,8 +128,7 @@ class PairLetters final : public DeadLetterWriter, public DeadLetterReader {
     std::vector<StoredLetter> found;
     if (filter.with_discarded) found = database_.discards;
     for (const auto& [number, letter] : database_.letters) {
-      const bool is_of_key = filter.parked_key.empty() || letter.parked_key == filter.parked_key;
-      if (number > after && is_of_key) found.push_back(letter);
+      if (number > after && testing::is_of_keys(filter, letter)) found.push_back(letter);
     }
     if (!filter.rows_from) return found;
     std::erase_if(found, [&](const StoredLetter& letter) {

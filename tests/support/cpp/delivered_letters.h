@@ -1,6 +1,7 @@
-// The letters that a RetryOutcome names as delivered, for dead-letter stores in memory.
+// The dead-letter table's rules for parked keys and batches, for the stores in memory.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <vector>
@@ -9,21 +10,41 @@
 
 namespace outrider::testing {
 
+/// The letters that the outcome names as delivered.
 inline std::vector<std::int64_t> delivered_letters(
     const std::map<std::int64_t, StoredLetter>& letters, const RetryOutcome& outcome) {
-  std::vector<std::int64_t> numbers;
-  const StoredLetter* first = nullptr;
+  const auto latest = letters.find(outcome.number);
+  if (latest == letters.end() || latest->second.row != outcome.row) return {};
+  std::vector<std::int64_t> numbers = outcome.numbers;
+  std::erase_if(numbers, [&](std::int64_t number) {
+    return !letters.contains(number) || letters.at(number).row > outcome.row;
+  });
+  return numbers;
+}
+
+/// Judges the filter's conditions on parked keys.
+inline bool is_of_keys(const DeadLetterFilter& filter, const StoredLetter& letter) {
+  const auto is_its_lane = [&](const Lane& lane) {
+    return letter.parked_key == lane.key && (!filter.lanes_by_topic || letter.topic == lane.topic);
+  };
+  return (filter.parked_key.empty() || letter.parked_key == filter.parked_key) &&
+         filter.parks.value_or(letter.parked_key.has_value()) == letter.parked_key.has_value() &&
+         (filter.lanes.empty() || std::ranges::any_of(filter.lanes, is_its_lane)) &&
+         !(filter.unmapped_only && letter.mapped);
+}
+
+inline std::vector<ParkedKey> parked_keys_in(const std::map<std::int64_t, StoredLetter>& letters) {
+  std::map<Lane, RowPlace> firsts;
   for (const auto& [number, letter] : letters) {
-    if (number == outcome.number) {
-      first = &letter;
-    } else if (first == nullptr || !letter.parked_key || letter.parked_key != first->parked_key ||
-               letter.row <= first->row || letter.row > outcome.row) {
-      continue;
-    }
-    numbers.push_back(number);
-    if (letter.row == outcome.row) return numbers;
+    if (!letter.parked_key) continue;
+    RowPlace& first =
+        firsts.try_emplace({*letter.parked_key, letter.topic}, letter.row).first->second;
+    first = std::min(first, letter.row);
   }
-  return {};
+  std::vector<ParkedKey> keys;
+  keys.reserve(firsts.size());
+  for (const auto& [lane, first] : firsts) keys.push_back({lane.key, first, lane.topic});
+  return keys;
 }
 
 }  // namespace outrider::testing

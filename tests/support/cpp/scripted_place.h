@@ -18,6 +18,7 @@ class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
 
   bool is_ready = true;
   int readings = 0;  ///< Of the parked keys.
+  int fetches = 0;
   bool durable_at_once = true;
   std::size_t removals = 0;  ///< That are not durable yet.
   std::vector<ParkedKey> parked;
@@ -47,13 +48,13 @@ class ScriptedPlace final : public DeadLetterWriter, public DeadLetterReader {
     return true;
   }
   void fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t, Now) override {
+    ++fetches;
     fetched_.emplace();
     for (const StoredLetter& letter : letters) {
       const bool in_range = !filter.rows_from || (letter.row >= *filter.rows_from &&
                                                   letter.row.commit_lsn < filter.rows_before);
       const bool of_type = filter.event_type.empty() || letter.event_type == filter.event_type;
-      if (letter.number > after && in_range && of_type &&
-          (filter.parked_key.empty() || letter.parked_key == filter.parked_key)) {
+      if (letter.number > after && in_range && of_type && is_of_keys(filter, letter)) {
         fetched_->push_back(letter);
       }
     }

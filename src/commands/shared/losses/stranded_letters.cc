@@ -40,10 +40,7 @@ WHERE {condition})",
 // The role may not update these columns. The new place is before every row of this server's WAL.
 Result<> StrandedLetters::move(const ResumePoint& committed) const {
   if (letters_ == 0) return {};
-  const std::string delivered = delivered_letters_sql(
-      condition_, std::to_string(committed.retried_letter),
-      quote_literal(committed.retried_row.commit_lsn.to_string()) + "::pg_lsn",
-      std::to_string(committed.retried_row.index));
+  const std::string delivered = delivered_letters_sql(condition_, retried_batch(committed));
   OUTRIDER_TRY(session_->query(fmt::format(
       R"(WITH former AS (
   DELETE FROM outrider.dead_letters d

@@ -34,6 +34,7 @@ struct LetterFlags {
   bool all = false;
   bool dry_run = false;
   bool ahead = false;
+  bool accept_loss = false;
   bool yes = false;   ///< Of `discard`: do not ask.
   bool full = false;  ///< Of `show`: long values are not shortened.
 };

@@ -40,7 +40,8 @@ let search = null;          // The text, what was found by id and by key, and wh
 function letterButton(e) {
   const p = lastStatus.pipelines.find((each) => each.name === e.pipeline);
   // Under polling, a row that waits behind a refused one has no dead letter of its own.
-  const stored = e.state === "dead_letter" || (e.reason === "key_parked" && p?.mode !== "polling");
+  const stored = e.state === "dead_letter" || e.reason === "postponed" ||
+    (e.reason === "key_parked" && p?.mode !== "polling");
   return !stored || p?.dead_letters.place !== "table" ? ""
     : button("Open", () => openLetter(e.pipeline, e.number ? { number: e.number } : { id: e.id }),
              { "aria-label": "Open the dead letter of event " + e.id });

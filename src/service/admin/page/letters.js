@@ -12,6 +12,7 @@ const REASONS = {
   topic_missing: "Its topic does not exist.",
   not_authorised: "The relay may not write to its topic.",
   key_parked: "It waits behind a dead letter of the same key.",
+  postponed: "Its receiver does not take it yet, and it is tried again.",
 };
 const reasonWords = ({ reason, code }) =>
   REASONS[reason] && REASONS[reason] + (code ? ` (${code})` : "");

@@ -81,7 +81,8 @@ function letterProblems(p, run) {
               text: `Read them from the topic ${l.topic}.${newest}` }];
   }
   const parked = l.parked_keys === 0 ? ""
-    : ` Later events of ${counted(l.parked_keys, "key")} wait behind them.`;
+    : ` Later events of ${counted(l.parked_keys, "key")} wait behind them` +
+      (l.waiting > 0 ? `, ${whole(l.waiting)} so far.` : ".");
   return [{ level: "act", title: counted(letters, "dead letter"),
     text: `${letters === 1 ? "This event was" : "These events were"} not delivered.` +
       `${parked}${newest}`,

@@ -152,8 +152,7 @@ bool Transactions::position_moved() const {
 
 // Rows of a split transaction that are in stay known until its end is passed.
 ResumePoint Transactions::reserve_point() const {
-  ResumePoint point{
-      wanted_, Lsn{}, 0, committed_.retried_letter, snapshot_, committed_.retried_row};
+  ResumePoint point = ResumePoint{wanted_, Lsn{}, 0, 0, snapshot_}.with_retried_of(committed_);
   point.history = history_;
   if (committed_.partial_rows > 0 && wanted_ <= committed_.partial_commit_lsn) {
     point.partial_commit_lsn = committed_.partial_commit_lsn;

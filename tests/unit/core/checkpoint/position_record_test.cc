@@ -22,6 +22,7 @@ StoredPosition split_position() {
   position.point.partial_commit_lsn = Lsn::from_wire(0x16B374E000);
   position.point.partial_rows = 100'001;
   position.point.retried_letter = 42;
+  position.point.retried_numbers = {7, 8, 9, 42};
   position.point.snapshot = R"({"after":["17"]})";
   position.catalog = "5 of 2 tables";
   position.flushed = Lsn::from_wire(0x16B374D000);
@@ -170,7 +171,9 @@ TEST(PositionRecord, AnythingElseIsRefused) {
         kind + R"("system_id":"1","timeline":-1,)" + lsns + "}",
         named + R"("lsn":"zero","flushed_lsn":"0/1"})", named + R"("lsn":"0/1"})",
         named + lsns + R"(,"tenure":"1"})", named + lsns + R"(,"partial_rows":3})",
-        named + lsns + "} x"}) {
+        named + lsns + "} x",
+        named + lsns + R"(,"retried_letter":3,"retried_numbers":[[3,2]]})",
+        named + lsns + R"(,"retried_letter":3,"retried_numbers":[[1,600],[701,1200]]})"}) {
     EXPECT_EQ(refused(value).kind, ErrorKind::configuration) << value;
     EXPECT_THAT(refused(value).hint, HasSubstr("delivery.position_topic")) << value;
   }

@@ -56,6 +56,7 @@ class RelayRefusalsTest : public testing::RelayFixture {
 TEST_F(RelayRefusalsTest, ADeadLetterLostWithItsProducerIsNotBlamedForTheNextRefusal) {
   RelayOptions options;
   options.dead_letters.topic = "dead";
+  options.dead_letters.on_poison = OnPoison::dead_letter;
   options.dead_letters.on_topic_error = OnTopicError::dead_letter;
   with_place_ = false;
   remake(options);
@@ -141,7 +142,6 @@ TEST_F(RelayRefusalsTest, ARowThatCannotBeDecodedIsNotStoredAsTheRowBeforeIt) {
 
 TEST_F(RelayRefusalsTest, LaterRowsOfAParkedKeyFollowItAndOthersDoNot) {
   RelayOptions options;
-  options.dead_letters.on_poison = OnPoison::park_key;
   options.dead_letters.automatic_retry = AutomaticRetry::off;
   remake(options);
   sink_.acknowledge_at_once = true;
@@ -158,9 +158,8 @@ TEST_F(RelayRefusalsTest, LaterRowsOfAParkedKeyFollowItAndOthersDoNot) {
 
 TEST_F(RelayRefusalsTest, KeysThatWereParkedBeforeTheStartFollowFromTheirFirstRowOn) {
   RelayOptions options;
-  options.dead_letters.on_poison = OnPoison::park_key;
   options.dead_letters.automatic_retry = AutomaticRetry::off;
-  place_.parked = {{"a", RowPlace{at(200), 1}}};
+  place_.parked = {{"a", RowPlace{at(200), 1}, "t"}};
   remake(options);
   sink_.acknowledge_at_once = true;
   queue_transaction(200, {"a", "a", "a"});
@@ -182,6 +181,7 @@ TEST_F(RelayRefusalsTest, NoRowIsPulledBeforeTheParkedKeysAreKnown) {
 
 TEST_F(RelayRefusalsTest, TheBreakerHoldsRowsWhenTooManyLeave) {
   RelayOptions options;
+  options.dead_letters.on_poison = OnPoison::dead_letter;
   options.dead_letters.burst = 2;
   options.dead_letters.per_minute = 60;
   remake(options);
@@ -236,6 +236,7 @@ class UnroutableKeyTest : public RelayRefusalsTest {
                      RejectReason::other,
                      FaultScope::route};
     sink_.names_refusals = true;
+    options_.dead_letters.on_poison = OnPoison::dead_letter;
     options_.dead_letters.on_topic_error = OnTopicError::dead_letter;
     options_.dead_letters.automatic_retry = AutomaticRetry::off;
   }
@@ -310,7 +311,6 @@ class MissingTopicParksKeysTest : public RelayRefusalsTest {
  protected:
   MissingTopicParksKeysTest() {
     RelayOptions options;
-    options.dead_letters.on_poison = OnPoison::park_key;
     options.dead_letters.on_topic_error = OnTopicError::dead_letter;
     options.dead_letters.automatic_retry = AutomaticRetry::off;
     options.dead_letters.parked_keys_max = 2;
@@ -419,7 +419,10 @@ TEST_F(LetterUnderWayTest, IsGivenUpWhenAnotherRelayMayHaveSentIt) {
 }
 
 TEST_F(RelayRefusalsTest, AKeyIsReleasedWhileALetterOfAnotherOneIsOnItsWay) {
-  place_.parked = {{"x", RowPlace{at(50), 0}}, {"y", RowPlace{at(60), 0}}};
+  RelayOptions options;
+  options.dead_letters.automatic_retry = AutomaticRetry::off;
+  remake(options);
+  place_.parked = {{"x", RowPlace{at(50), 0}, "t"}, {"y", RowPlace{at(60), 0}, "t"}};
   place_.durable_at_once = false;
   queue_transaction(200, {"y"});
   settle();
@@ -434,9 +437,8 @@ TEST_F(RelayRefusalsTest, AKeyIsReleasedWhileALetterOfAnotherOneIsOnItsWay) {
 
 TEST_F(RelayRefusalsTest, AReleaseStopsAtTheFirstLetterThatIsRefusedAgain) {
   RelayOptions options;
-  options.dead_letters.on_poison = OnPoison::park_key;
   options.dead_letters.automatic_retry = AutomaticRetry::off;
-  place_.parked = {{"x", RowPlace{at(50), 0}}};
+  place_.parked = {{"x", RowPlace{at(50), 0}, "t"}};
   remake(options);
   sink_.acknowledge_at_once = true;
   settle();
@@ -467,9 +469,8 @@ class ReleaseTest : public RelayRefusalsTest {
   /// Begins to release the letters 1 to 4 of "x", and acknowledges the first, which goes alone.
   ReleaseTest() {
     RelayOptions options;
-    options.dead_letters.on_poison = OnPoison::park_key;
     options.dead_letters.automatic_retry = AutomaticRetry::off;
-    place_.parked = {{"x", RowPlace{at(50), 1}}};
+    place_.parked = {{"x", RowPlace{at(50), 1}, "t"}};
     remake(options);
     settle();
     for (std::uint64_t number = 1; number <= 4; ++number) {
@@ -511,8 +512,7 @@ TEST_F(ReleaseTest, ALostProducerRepeatsOnlyTheLettersThatWereNotAcknowledged) {
   EXPECT_EQ(relay_->parked_keys(), 0U);
 }
 
-TEST_F(ReleaseTest, ALetterThatWasStoredOutOfOrderBeginsABatch) {
-  // Its number is not between those of its neighbours, so two ends could not name it.
+TEST_F(ReleaseTest, ALetterThatWasStoredOutOfOrderIsRemovedWithItsBatch) {
   sink_.acknowledge_at_once = true;
   settle();
   place_.letters = {letter(5, "x", true), letter(6, "x", true), letter(8, "x", true),
@@ -544,15 +544,71 @@ TEST_F(ReleaseTest, NoFurtherConditionMakesItSkipALetter) {
   EXPECT_EQ(letters_sent(), 8);
 }
 
+class ParkedKeysTest : public RelayRefusalsTest {
+ protected:
+  /// Each key has one letter that was refused before.
+  void park(int keys) {
+    for (int number = 1; number <= keys; ++number) {
+      place_.letters.push_back(letter(number, std::to_string(number), true));
+      StoredLetter& added = place_.letters.back();
+      added.row = {at(50), static_cast<std::uint64_t>(number)};
+      added.attempts = 40;
+      place_.parked.push_back({added.event_id, added.row, "t"});
+    }
+  }
+
+  long sent() const {
+    return std::ranges::count_if(trace_, [](auto& line) { return line.starts_with("produce"); });
+  }
+
+  void run_for(std::chrono::seconds time) {
+    for (; time.count() > 0; --time) turn(milliseconds(1'000));
+    settle();
+  }
+};
+
+TEST_F(ParkedKeysTest, AreRetriedAtAStartAndThenEveryTenMinutesWithoutAStatementInBetween) {
+  RelayOptions options;
+  options.dead_letters.retry_max_ms = 3'600'000;
+  remake(options);
+  park(1);
+  sink_.produce_error = Error{ErrorKind::poison, "too large", "", ""};
+  settle();
+  EXPECT_EQ(count("again 1"), 1);
+  const int fetches = place_.fetches;
+  run_for(std::chrono::seconds(590));
+  EXPECT_EQ(place_.fetches, fetches);
+  run_for(std::chrono::seconds(15));
+  EXPECT_EQ(count("again 1"), 2);
+  relay_->retry_parked_keys();
+  run_for(std::chrono::seconds(2));
+  EXPECT_EQ(count("again 1"), 3);
+}
+
+TEST_F(ParkedKeysTest, GoInOneBatchOnceOneOfThemIsDelivered) {
+  park(10);
+  settle();
+  EXPECT_EQ(sent(), 1);
+  sink_.reports = {Delivered{DeadLetterRetry::kSequenceBit + 1}};
+  settle();
+  EXPECT_EQ(sent(), 10);
+}
+
+TEST_F(ParkedKeysTest, LeaveALetterThatParksNoKeyToAPerson) {
+  sink_.acknowledge_at_once = true;
+  place_.letters = {letter(7, "x", false)};
+  run_for(std::chrono::seconds(30));
+  EXPECT_EQ(sent(), 0);
+}
+
 TEST_F(RelayRefusalsTest, WhatAnotherRelayParkedMeanwhileIsReadAtATakeOver) {
   RelayOptions options;
-  options.dead_letters.on_poison = OnPoison::park_key;
   options.dead_letters.automatic_retry = AutomaticRetry::off;
-  place_.parked = {{"old", RowPlace{at(50), 0}}};
+  place_.parked = {{"old", RowPlace{at(50), 0}, "t"}};
   remake(options);
   sink_.acknowledge_at_once = true;
   settle();
-  place_.parked = {{"a", RowPlace{at(950), 0}}};
+  place_.parked = {{"a", RowPlace{at(950), 0}, "t"}};
   source_.next_error = Error{ErrorKind::transient, "cut", "", ""};
   source_.connects = false;
   for (int i = 0; i < 100; ++i) {
@@ -572,9 +628,8 @@ TEST_F(RelayRefusalsTest, WhatAnotherRelayParkedMeanwhileIsReadAtATakeOver) {
 
 TEST_F(RelayRefusalsTest, AKeyParkedInAnotherHistoryOfTheServerStaysParkedAtATakeOver) {
   RelayOptions options;
-  options.dead_letters.on_poison = OnPoison::park_key;
   options.dead_letters.automatic_retry = AutomaticRetry::off;
-  place_.parked = {{"a", RowPlace{at(9'000), 0}}};
+  place_.parked = {{"a", RowPlace{at(9'000), 0}, "t"}};
   place_.letters = {letter(7, "a", true)};
   place_.letters[0].row = {at(9'000), 0};
   source_.after_standby = true;

@@ -113,10 +113,10 @@ TEST(DeadLetterSql, EveryFieldOfTheFilterIsACondition) {
 
 TEST(DeadLetterSql, ARefusalIsCountedOnceByItsToken) {
   const Statement statement =
-      refusal_statement(kIdentity, {9, false, "C", "m", std::chrono::milliseconds(1500)}, 77);
-  EXPECT_THAT(statement.sql, HasSubstr("attempts = attempts + 1"));
-  EXPECT_THAT(statement.sql, HasSubstr("last_outcome IS DISTINCT FROM $3"));
-  EXPECT_EQ(*statement.parameters[2].bytes, binary_int8(77));
+      refusal_statement(kIdentity, {{{9, false, "C", "m", std::chrono::milliseconds(1500)}, 77}});
+  EXPECT_THAT(statement.sql, HasSubstr("attempts = attempts + $5["));
+  EXPECT_THAT(statement.sql, HasSubstr("last_outcome IS DISTINCT FROM $4["));
+  EXPECT_EQ(*statement.parameters[3].bytes, binary_int8_array({77}));
 }
 
 QueryResult one_row(std::size_t header_values) {
@@ -186,18 +186,23 @@ TEST(DeadLetterSql, ARowChangedByHandIsNamed) {
 
 TEST(DeadLetterSql, SumsUpLettersByReason) {
   QueryResult rows;
-  rows.columns = {"reason", "letters", "oldest"};
+  rows.columns = {"reason", "letters", "oldest", "waiting", "waiting_since"};
   ASSERT_TRUE(read_summary(rows).has_value());
   EXPECT_EQ(read_summary(rows)->letters, 0U);
   EXPECT_FALSE(read_summary(rows)->oldest);
   const WallTime older = WallTime{} + std::chrono::seconds(5);
-  rows.rows.push_back({"refused", binary_int8(2), binary_timestamptz(older)});
   rows.rows.push_back(
-      {"too_large", binary_int8(40), binary_timestamptz(older + std::chrono::hours(1))});
+      {"key_parked", binary_int8(2), binary_timestamptz(older), binary_int8(1),
+       binary_timestamptz(older + std::chrono::minutes(1))});
+  rows.rows.push_back(
+      {"too_large", binary_int8(40), binary_timestamptz(older + std::chrono::hours(1)),
+       binary_int8(0), std::nullopt});
   const std::optional<LetterSummary> summary = read_summary(rows);
   ASSERT_TRUE(summary.has_value());
   EXPECT_EQ(summary->letters, 42U);
   EXPECT_EQ(summary->oldest, older);
+  EXPECT_EQ(summary->waiting, 1U);
+  EXPECT_EQ(summary->waiting_since, older + std::chrono::minutes(1));
   EXPECT_EQ(summary->by_reason.size(), 2U);
   EXPECT_EQ(summary->by_reason[1].first, "too_large");
   EXPECT_EQ(summary->by_reason[1].second, 40U);
@@ -207,11 +212,12 @@ TEST(DeadLetterSql, SumsUpLettersByReason) {
 
 TEST(DeadLetterSql, ReadsAParkedKeyWithItsFirstRow) {
   QueryResult rows;
-  rows.columns = {"parked_key", "commit_lsn", "index_in_transaction"};
-  rows.rows.push_back({"k", binary_int8(0x16B3748), binary_int8(2)});
+  rows.columns = {"parked_key", "commit_lsn", "index_in_transaction", "topic"};
+  rows.rows.push_back({"k", binary_int8(0x16B3748), binary_int8(2), "t"});
   const auto keys = read_parked_keys(rows);
   ASSERT_TRUE(keys.has_value());
   EXPECT_EQ(keys->at(0).key, "k");
+  EXPECT_EQ(keys->at(0).topic, "t");
   EXPECT_EQ(keys->at(0).first, (RowPlace{Lsn::from_wire(0x16B3748), 2}));
   rows.rows[0][1] = "4 bytes";
   EXPECT_FALSE(read_parked_keys(rows).has_value());

@@ -45,23 +45,20 @@ class TableModel {
     if (statement.has("AS wanted")) return count_missing(statement);
     if (statement.has("DELETE FROM")) return remove(statement);
     if (statement.sql.starts_with("UPDATE")) return refuse(statement);
-    if (statement.has("DISTINCT ON (parked_key)")) {
-      return rows_answer({"parked_key", "commit_lsn", "index_in_transaction"},
-                         {{"parked", binary_int8(1), binary_int8(0)}});
+    if (statement.has("DISTINCT ON (parked_key")) {
+      return rows_answer({"parked_key", "commit_lsn", "index_in_transaction", "topic"},
+                         {{"parked", binary_int8(1), binary_int8(0), "t"}});
     }
     if (statement.has("GROUP BY reason")) {
-      return rows_answer({"reason", "letters", "oldest"},
-                         {{"refused", binary_int8(std::ssize(rows)), std::nullopt}});
+      return rows_answer({"reason", "letters", "oldest", "waiting", "waiting_since"},
+                         {{"refused", binary_int8(std::ssize(rows)), std::nullopt, binary_int8(0),
+                           std::nullopt}});
     }
     EXPECT_TRUE(statement.has("AS fitting")) << statement.sql;
     return fetch();
   }
 
  private:
-  static std::int64_t number_at(const FakeStatement& statement, std::size_t parameter) {
-    return read_int8(statement.parameters.at(parameter).value()).value();
-  }
-
   /// The parameter is one number, or an array with a length before each.
   static std::vector<std::int64_t> numbers_at(const FakeStatement& statement,
                                               std::size_t parameter) {
@@ -95,7 +92,8 @@ class TableModel {
 
   Answer remove(const FakeStatement& statement) {
     if (statement.has("WITH numbered")) {
-      rows.erase(number_at(statement, 2));
+      constexpr std::string_view kNumber = "WHERE number = ANY ('{";
+      rows.erase(std::stoll(statement.sql.substr(statement.sql.find(kNumber) + kNumber.size())));
       return {};
     }
     constexpr std::size_t kArrayHeader = 20;
@@ -107,11 +105,8 @@ class TableModel {
   }
 
   Answer refuse(const FakeStatement& statement) {
-    // The order of these parameters is the compiler's choice.
-    constexpr std::string_view kNumber = " AND number = $";
-    const std::string rest = statement.sql.substr(statement.sql.find(kNumber) + kNumber.size());
-    Row& row = rows.at(number_at(statement, std::stoul(rest) - 1));
-    const std::string token = statement.parameters.at(2).value();
+    Row& row = rows.at(numbers_at(statement, 2).at(0));
+    const std::string token = statement.parameters.at(3).value();
     if (row.last_outcome != token || !statement.has("last_outcome IS DISTINCT FROM")) {
       row = {row.attempts + 1, token};
     }
@@ -211,7 +206,7 @@ TEST(DeadLetterTableCutConnection, OutcomesCountOnceAndPrecedeALaterFetch) {
     rig.model.rows = {{1, {}}, {2, {}}, {3, {}}, {4, {}}, {5, {}}};
     ASSERT_TRUE(rig.ready());
     rig.table.resolve({1, false, "CODE", "refused again", 1s}, rig.loop.now);
-    rig.table.resolve({2, true, "", "", 0s, {Lsn::from_wire(2), 0}}, rig.loop.now);
+    rig.table.resolve({2, true, "", "", 0s, {Lsn::from_wire(2), 0}, true, {2}}, rig.loop.now);
     rig.table.discard(3, rig.loop.now);
     rig.table.discard(4, rig.loop.now);
     rig.table.fetch({}, 0, 10, rig.loop.now);

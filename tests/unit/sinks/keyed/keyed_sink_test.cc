@@ -22,7 +22,10 @@ class KeyedSinkTest : public ::testing::Test {
  protected:
   using Fate = FakeBroker::Fate;
 
-  KeyedSink& sink() { return sink_ ? *sink_ : sink_.emplace(broker_.connect()); }
+  KeyedSink& sink() {
+    const DeadLetterConfig overtaking{.on_poison = OnPoison::dead_letter, .dsn = {}, .topic = {}};
+    return sink_ ? *sink_ : sink_.emplace(broker_.connect(), nullptr, overtaking);
+  }
 
   ProduceResult offer(std::optional<std::string_view> key, std::string_view topic = "t") {
     const std::string value = std::to_string(next_);
