@@ -39,6 +39,7 @@ void Invariants::snapshot_resumed_at(Lsn slot) {
 void Invariants::bad_row(const std::string& id, bool poison) {
   events_[id].bad = true;
   events_[id].poison = poison;
+  events_[id].unroutable = !poison;
 }
 
 bool Invariants::is_poison(const std::string& id) const {
@@ -78,8 +79,7 @@ void Invariants::reported_gap(Lsn from, Lsn to) {
 }
 
 std::string Invariants::lane_of(const Event& event) const {
-  const bool has_topic = !event.bad || event.poison;
-  return (across_topics_ || !has_topic ? "" : event.topic) + "/" + event.key;
+  return (across_topics_ || event.unroutable ? "" : event.topic) + "/" + event.key;
 }
 
 void Invariants::left(const std::string& id, bool follower, Now now) {
@@ -88,7 +88,7 @@ void Invariants::left(const std::string& id, bool follower, Now now) {
   // A row that cannot be routed keeps its own reason when it follows a letter.
   const bool may_follow =
       !lanes_left_.insert(lane_of(event)).second && policy_.on_poison == OnPoison::park_key;
-  follower = follower || (may_follow && event.bad && !event.poison);
+  follower = follower || (may_follow && event.unroutable);
   left_since_start_ += follower ? 0 : 1;
   const std::int64_t earned =
       (now.mono - started_at_) * policy_.per_minute / std::chrono::minutes(1);

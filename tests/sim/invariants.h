@@ -92,7 +92,7 @@ class Invariants {
     std::uint64_t appends = 0;
     std::uint64_t excuses_at_first = 0;
     bool excused = false;
-    bool bad = false, poison = false, dead = false;
+    bool bad = false, poison = false, unroutable = false, dead = false;
     bool left = false;
     bool may_come_from_table = false;
     bool older = false;  ///< Than the slot.

@@ -91,7 +91,7 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::size_t unresolved() const override { return unresolved_; }
 
  private:
-  const std::vector<ParkedKey> none_parked_;
+  std::vector<ParkedKey> none_parked_;
   std::map<std::int64_t, StoredLetter> letters_;
   std::map<std::string, std::deque<std::int64_t>> by_key_;
   std::int64_t last_number_ = 0;
