@@ -95,7 +95,8 @@ TEST(ImportSink, WhatIsNotDoneIsWarnedOf) {
     EXPECT_TRUE(warns_of(rabbit("~" + line), line.substr(0, line.find('=')))) << line;
   }
   EXPECT_FALSE(warns_of(rabbit("~deliveryMode=2"), "deliveryMode"));
-  EXPECT_THAT(rabbit("~connection.uri=amqps://h").notices, Contains(HasSubstr("not verified")));
+  EXPECT_THAT(rabbit("~connection.uri=amqps://h").notices,
+              Contains(HasSubstr("has to be trusted")));
   EXPECT_THAT(rabbit("~ackTimeout=0").yaml, Not(HasSubstr("timeout_ms")));
 }
 
