@@ -130,7 +130,7 @@ class Forgetting {
     if (session_) {
       OUTRIDER_TRY(damage_, examine_damage(*session_, pipeline_, checkpoint));
       OUTRIDER_TRY(add_stranded_letters(unkept));
-      add_unfinished_snapshot(unkept, damage_);
+      add_unfinished_snapshot(unkept, damage_, AdvisedCommands(flags_.given, {}, pipeline_));
       gaps_ = damage_.contents.gaps;
     } else if (checkpoint && !is_torn_down(checkpoint)) {
       unkept.push_back(transient(

@@ -14,6 +14,7 @@ struct ForgetFlags {
   std::string database;  ///< Empty: the one that source.dsn names.
   bool force = false;    ///< Do not ask whether the position is in use.
   bool accept_loss = false;
+  GivenFlags given;  ///< For the commands that it advises.
 };
 
 /// Prints what was done.

@@ -21,8 +21,10 @@ void add_forget(CLI::App& app, CommandLine& line) {
   forget->footer(
       "Stop the relay first. Its next start accepts the slot's position unchecked. Events that\n"
       "may be unsent stay in an open gap; where no gap can keep them, the command refuses.\n");
-  forget->callback(
-      [&line, &flags] { line.code = reported(forget_command(request_of(line.flags), flags)); });
+  forget->callback([&line, &flags] {
+    flags.given = given_flags_of(line.flags);
+    line.code = reported(forget_command(request_of(line.flags), flags));
+  });
 }
 
 }  // namespace outrider

@@ -404,11 +404,12 @@ std::optional<StoredPosition> checkpoint_if_readable(const PipelineConfig& pipel
 }
 
 Result<> check_unsent_events(SqlSession& session, const PipelineConfig& pipeline,
-                             const Found& found, bool accepts_loss) {
+                             const Found& found, bool accepts_loss, const AdvisedCommands& advice) {
   Losses losses;
   if (polls(pipeline)) {
     OUTRIDER_TRY(add_unmarked_rows(losses, session, pipeline,
-                                   found.released.empty() ? found.tables : found.released));
+                                   found.released.empty() ? found.tables : found.released,
+                                   advice));
     return refuse_losses(losses, accepts_loss);
   }
   const SlotIdentity identity{system_identifier_of(session), found.server.database,
@@ -421,13 +422,13 @@ Result<> check_unsent_events(SqlSession& session, const PipelineConfig& pipeline
   add_open_gaps(losses, damage.contents.gaps);
   if (losses.empty()) OUTRIDER_TRY(add_departed_rows(losses, session, damage));
   if (losses.empty()) add_untold_events(losses, damage, pipeline);
-  add_unfinished_snapshot(losses, damage);
+  add_unfinished_snapshot(losses, damage, advice);
   const std::optional<SlotFacts>& slot = found.server.slot;
   // A pipeline that only takes a snapshot owes nothing that its slot has.
   if (slot && !slot->is_invalidated() && !slot->synced &&
       pipeline.source.snapshot != SnapshotMode::only) {
     const Lsn delivered = damage.receipts_fit_slot ? damage.receipts_position : Lsn();
-    OUTRIDER_TRY(add_waiting_events(losses, session, pipeline, *slot, delivered));
+    OUTRIDER_TRY(add_waiting_events(losses, session, pipeline, *slot, delivered, advice));
   }
   return refuse_losses(losses, accepts_loss);
 }
@@ -482,7 +483,8 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
     const bool has_file = !loaded.config_name.empty();
     OUTRIDER_TRY(check_may_give_up_slot(*session, pipeline, has_file));
   }
-  OUTRIDER_TRY(check_unsent_events(*session, pipeline, found, flags.accept_loss));
+  const AdvisedCommands advice(flags.given, loaded.config, pipeline);
+  OUTRIDER_TRY(check_unsent_events(*session, pipeline, found, flags.accept_loss, advice));
   tell(found, steps, pipeline.sink(), flags.tables);
   if (flags.yes) return run_and_note(*session, steps, found, pipeline);
   OUTRIDER_TRY(confirm(pipeline));
@@ -492,7 +494,7 @@ Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags
     return left_behind(pipeline, "nothing was dropped: the database has changed meanwhile",
                        "run the command again");
   }
-  if (!flags.accept_loss) OUTRIDER_TRY(check_unsent_events(*session, pipeline, now, false));
+  if (!flags.accept_loss) OUTRIDER_TRY(check_unsent_events(*session, pipeline, now, false, advice));
   return run_and_note(*session, steps, found, pipeline);
 }
 

@@ -23,6 +23,7 @@ struct TeardownFlags {
   bool yes = false;
   bool tables = false;
   bool accept_loss = false;
+  GivenFlags given;  ///< For the commands that teardown advises.
 };
 
 Result<> teardown_command(const LoadRequest& request, const TeardownFlags& flags);

@@ -26,10 +26,11 @@ void add_teardown(CLI::App& app, CommandLine& line) {
                    "teardown -c outrider.yaml --dsn 'host=db.internal dbname=shop user=postgres'");
   teardown->footer(
       "Run this when you stop using Outrider: an unused slot retains WAL until the disk is full.\n"
-      "It refuses while events are unsent, so drain the pipeline first: outrider run "
-      "--until-idle.\n");
+      "It refuses while events are unsent, so drain the pipeline first:\n"
+      "outrider run -c FILE --until-idle\n");
   teardown->callback([&line, &flags] {
     line.flags.connector.needs_kafka = false;
+    flags.given = given_flags_of(line.flags);
     line.code = reported(teardown_command(request_of(line.flags), flags));
   });
 }

@@ -16,7 +16,6 @@
 namespace outrider {
 namespace {
 
-constexpr char kDrainAdvice[] = "send them first with \"outrider run --until-idle\"";
 /// The server stores all that it decodes for a query, so a first look stops after so many changes.
 constexpr int kFirstLookChanges = 100'000;
 constexpr std::chrono::minutes kLookAheadPatience{2};
@@ -96,17 +95,21 @@ FROM (
   return std::move(answer.rows);
 }
 
+std::string drain_hint(const AdvisedCommands& advice) {
+  return "send them first with \"" + advice.drain() + "\"";
+}
+
 }  // namespace
 
 Result<> add_waiting_events(Losses& losses, SqlSession& session, const PipelineConfig& pipeline,
-                            const SlotFacts& slot, Lsn delivered) {
+                            const SlotFacts& slot, Lsn delivered, const AdvisedCommands& advice) {
   const std::string name = "slot \"" + pipeline.source.slot + "\"";
   for (const std::string& limit : {std::to_string(kFirstLookChanges), std::string("NULL")}) {
     const Result<QueryResult> rows = look_ahead_in_slot(session, pipeline, slot, delivered, limit);
     if (!rows) {
       losses.push_back(transient(fmt::format("events may wait in {}, which cannot be read: {}",
                                              name, rows.error().message),
-                                 kDrainAdvice));
+                                 drain_hint(advice)));
       break;
     }
     const bool is_all = rows->number(0, "changes").value_or(0) < kFirstLookChanges;
@@ -114,7 +117,7 @@ Result<> add_waiting_events(Losses& losses, SqlSession& session, const PipelineC
     if (events > 0) {
       losses.push_back(transient(
           fmt::format("{}{} event(s) wait in {}", is_all ? "" : "at least ", events, name),
-          kDrainAdvice));
+          drain_hint(advice)));
     }
     if (events > 0 || is_all) break;
   }
@@ -123,7 +126,8 @@ Result<> add_waiting_events(Losses& losses, SqlSession& session, const PipelineC
 
 // No relay can poll a table that does not fit its settings, so none of its rows is an event.
 Result<> add_unmarked_rows(Losses& losses, SqlSession& session, const PipelineConfig& pipeline,
-                           const std::vector<QualifiedName>& tables) {
+                           const std::vector<QualifiedName>& tables,
+                           const AdvisedCommands& advice) {
   for (const QualifiedName& name : tables) {
     OUTRIDER_TRY(QueryResult rows, session.query(polled_table_sql(name)));
     const Result<PolledTable> polled = take_polled_table(rows, name, with_native_columns(pipeline));
@@ -134,7 +138,7 @@ Result<> add_unmarked_rows(Losses& losses, SqlSession& session, const PipelineCo
                                                polled->book.waits())));
     if (const std::int64_t count = rows.number(0, "count").value_or(0); count > 0) {
       losses.push_back(
-          transient(fmt::format("{} row(s) of {} are unsent", count, table), kDrainAdvice));
+          transient(fmt::format("{} row(s) of {} are unsent", count, table), drain_hint(advice)));
     }
   }
   return {};

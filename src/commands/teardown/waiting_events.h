@@ -13,10 +13,10 @@ namespace outrider {
 
 /// Adds the events of the slot that were committed after `delivered`.
 Result<> add_waiting_events(Losses& losses, SqlSession& session, const PipelineConfig& pipeline,
-                            const SlotFacts& slot, Lsn delivered);
+                            const SlotFacts& slot, Lsn delivered, const AdvisedCommands& advice);
 
 /// Adds the rows of these tables that polling has not marked as sent.
 Result<> add_unmarked_rows(Losses& losses, SqlSession& session, const PipelineConfig& pipeline,
-                           const std::vector<QualifiedName>& tables);
+                           const std::vector<QualifiedName>& tables, const AdvisedCommands& advice);
 
 }  // namespace outrider

@@ -33,7 +33,9 @@ def test_teardown_leaves_a_slot_with_waiting_events(bare, plugin, sql, statement
     r = bare(sql=f"{sql}; CREATE TABLE other (n int)", plugin=plugin)
     r.stop()
     r.sql(statement)
-    assert "5 event(s) wait" in tear_down(r, code=EXIT_CONFIGURATION)
+    told = tear_down(r, code=EXIT_CONFIGURATION)
+    assert "5 event(s) wait" in told
+    assert f"outrider run -c {r.relay.config_path} --until-idle" in told
     run(r, "run", "--until-idle", "1")
     assert r.read() == payloads(5, "waiting")
     r.sql("INSERT INTO other VALUES (1)")

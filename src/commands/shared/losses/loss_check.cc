@@ -64,10 +64,10 @@ void add_untold_events(Losses& losses, const Damage& damage, const PipelineConfi
 }
 
 // Without a slot, the next start takes a new snapshot.
-void add_unfinished_snapshot(Losses& losses, const Damage& damage) {
+void add_unfinished_snapshot(Losses& losses, const Damage& damage, const AdvisedCommands& advice) {
   if (damage.contents.stage != CheckpointContents::Stage::snapshot || !damage.has_slot) return;
   losses.push_back(
-      transient("the snapshot is not finished", "finish it with \"outrider run --until-idle\""));
+      transient("the snapshot is not finished", "finish it with \"" + advice.drain() + "\""));
 }
 
 Result<> refuse_losses(const Losses& losses, bool are_accepted) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "commands/shared/losses/damage.h"
+#include "commands/shared/terminal/advised_commands.h"
 
 namespace outrider {
 
@@ -23,7 +24,7 @@ Result<> add_skipped_rows(Losses& losses, SqlSession& session, const Damage& dam
 Result<> add_departed_rows(Losses& losses, SqlSession& session, const Damage& damage);
 /// Adds the events of a lost slot that no receipt could tell of, so that any number may be unsent.
 void add_untold_events(Losses& losses, const Damage& damage, const PipelineConfig& pipeline);
-void add_unfinished_snapshot(Losses& losses, const Damage& damage);
+void add_unfinished_snapshot(Losses& losses, const Damage& damage, const AdvisedCommands& advice);
 
 /// Fails if there is a loss, or prints each one if they are accepted.
 Result<> refuse_losses(const Losses& losses, bool are_accepted);

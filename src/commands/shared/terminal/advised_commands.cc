@@ -61,6 +61,14 @@ std::string AdvisedCommands::run_with(const std::string& setting) const {
   return line_of(words);
 }
 
+std::string AdvisedCommands::drain() const {
+  Words words = {"run"};
+  if (given_.path.empty() && given_.sets.empty()) words.insert(words.end(), {"-c", "FILE"});
+  add_source(words);
+  words.emplace_back("--until-idle");
+  return line_of(words);
+}
+
 void AdvisedCommands::add_file(Words& words) const {
   if (given_.path.empty()) return;
   words.insert(words.end(), {given_.is_connector ? "--debezium" : "-c", given_.path});

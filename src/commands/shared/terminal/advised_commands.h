@@ -38,6 +38,8 @@ class AdvisedCommands {
   std::string repair(const Words& flags) const;
   /// `run` with one option of the pipeline overridden, such as "source.snapshot=never".
   std::string run_with(const std::string& setting) const;
+  /// `run` until no event is left.
+  std::string drain() const;
 
  private:
   void add_file(Words& words) const;
