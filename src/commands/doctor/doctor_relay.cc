@@ -46,7 +46,7 @@ bool may_settle(const RelayFacts& facts) {
 
 Outcome running_relay(const DoctorInput& in) {
   const RelayFacts& relay = in.relay;
-  if (in.control_socket.empty()) return skipped("not asked: control.socket is not set (check 2)");
+  if (in.control_socket.empty()) return skipped("not asked: control.socket is empty (check 2)");
   if (relay.error) {
     // A relay that refuses doctor's control connection may still be healthy, so that is only a
     // warning. A relay that never replies fails the check.

@@ -57,9 +57,9 @@ Outcome commands(const DoctorInput& in) {
     return {Verdict::fail, found + ", whose folder does not exist: the relay would not start", fix};
   }
   return {Verdict::warn,
-          "control.socket is not set: status, pause and dead-letters cannot reach the relay, and "
+          "control.socket is empty: status, pause and dead-letters cannot reach the relay, and "
           "doctor cannot check it",
-          fix};
+          {FixKind::config, "control.socket: auto", {}}};
 }
 
 Outcome endpoint(const DoctorInput& in) {

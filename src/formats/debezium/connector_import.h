@@ -24,7 +24,7 @@
 namespace outrider {
 
 /// How every imported configuration begins.
-inline constexpr char kImportedHead[] = "version: 1\ncontrol:\n  socket: auto\n";
+inline constexpr char kImportedHead[] = "version: 1\n";
 
 enum class KeyBin : std::uint8_t {
   honoured,  ///< Means the same here.

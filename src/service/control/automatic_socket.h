@@ -1,9 +1,9 @@
-// Chooses the path of the control socket for `control.socket: auto`.
+// Chooses the path of the control socket for `control.socket: auto`, the default.
 //
 // The socket's name is a hash of the configuration file's path, so a command finds it without
 // reading the file. Relays that share a file get numbered sockets. Only directories in which no
 // other user can create a socket are used: the /run directory of the systemd unit or container
-// image, or a private temporary directory.
+// image, or a private temporary directory. Root also looks in those of other users.
 #pragma once
 
 #include <memory>
@@ -23,7 +23,7 @@ struct AutomaticSocket {
   std::string path;
 };
 
-/// Opens the control socket in the first usable folder, or returns the last folder's error.
+/// Opens the control socket in the first usable folder, or returns why none is.
 /// `config_file` is empty if the relay has no configuration file.
 Result<AutomaticSocket> open_automatic_socket(EventLoop& loop, const std::string& config_file);
 

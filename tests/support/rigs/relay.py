@@ -4,6 +4,7 @@ The binary is build/release/src/app/outrider or what OUTRIDER_BIN names. The con
 written as JSON, which is YAML too. Standard error goes to a file that the tests may search.
 """
 
+import contextlib
 import copy
 import json
 import os
@@ -288,6 +289,12 @@ class Relay(OwnedProcess):
         if self._process is not None and self._process.poll() is None:
             self._process.kill()
             self._process.wait(20)
+        # A relay that is killed leaves its socket, and one that fails a note, outside its folder.
+        with contextlib.suppress(OSError), open(self.log_path, errors="replace") as log:
+            for socket in set(re.findall(r"/[\w./-]+/outrider-\d+/\d+-\d\.sock", log.read())):
+                for path in (socket, f"{socket}.exit"):
+                    with contextlib.suppress(FileNotFoundError):
+                        os.unlink(path)
         shutil.rmtree(self.directory, ignore_errors=True)
 
 

@@ -31,13 +31,17 @@ Result<std::string> control_socket_path(const LoadRequest& request, const Comman
   }
   if (loaded.config.control.socket.empty()) {
     return fail(ErrorKind::configuration, "no control socket is configured",
-                "name the relay's file with -c or --debezium, or its socket with --socket; if the "
-                "file has no control.socket, set it to auto and restart the relay");
+                "remove the empty control.socket and restart the relay, or name its socket with "
+                "--socket");
   }
-  if (automatic) {
-    return find_automatic_socket(config_file_of(request).value_or(""), has_exit_note);
+  if (!automatic) return loaded.config.control.socket;
+  Result<std::string> found =
+      find_automatic_socket(config_file_of(request).value_or(""), has_exit_note);
+  // The part of the file that could not be read may name another socket.
+  if (!found && found.error().kind == ErrorKind::fatal && report.problem_count > 0) {
+    return fail(problems_error(report.problems, report.problem_count));
   }
-  return loaded.config.control.socket;
+  return found;
 }
 
 Result<RelayReply> query_relay(const std::string& socket, std::string_view command,

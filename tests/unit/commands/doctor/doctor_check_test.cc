@@ -98,7 +98,7 @@ struct Fault {
 const Fault kFaults[] = {
     {1, Verdict::fail, FixKind::none, "",
      [](DoctorInput& in) { in.config_problems = {error_of("")}; }},
-    {2, Verdict::warn, FixKind::config, "control.socket: /run/outrider-shop/control.sock",
+    {2, Verdict::warn, FixKind::config, "control.socket: auto",
      [](DoctorInput& in) { in.control_socket.clear(); }},
     {2, Verdict::fail, FixKind::config, "control.socket: /run/outrider-orders/control.sock",
      [](DoctorInput& in) {
