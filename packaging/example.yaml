@@ -7,14 +7,9 @@ version: 1
 # A pipeline that fails leaves the others running; outrider restart starts it again.
 on_pipeline_failure: isolate
 
-http:
-  # /metrics, /livez and /readyz. Another port for each relay of this machine.
-  listen: 127.0.0.1:9640
-
-control:
-  # For outrider status, pause, resume, restart, reload and dead-letters. ${config_name} is this
-  # file's NAME, and the unit makes /run/outrider-NAME.
-  socket: /run/outrider-${config_name}/control.sock
+# The status page, /metrics and the probes are at 127.0.0.1:9640. A second relay of this machine
+# needs another port:
+# http: {listen: "127.0.0.1:9641"}
 
 pipelines:
   - name: example
@@ -23,3 +18,4 @@ pipelines:
       dsn: postgresql://outrider_relay:${env:RELAY_PASSWORD}@db.internal/shop?sslmode=verify-full&sslrootcert=/etc/ssl/certs/ca-certificates.crt
     kafka:
       bootstrap_servers: kafka-1.internal:9092,kafka-2.internal:9092
+      topics: {create: true}

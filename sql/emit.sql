@@ -6,6 +6,8 @@
 --        Columns with other names: -v id_column=NAME, and likewise event_type_column,
 --        aggregate_id_column, aggregate_type_column and payload_column.
 --        -v headers_column=NAME names the JSON column that the relay has as outbox.columns.headers.
+--        Without it, that is the column "headers" of Outrider's own table, unless you say
+--        -v own_headers=off because the relay does not send it.
 --        -v reserved_columns='{a,b}' names columns that no header may fill. ALWAYS name the column
 --        that marks the sent rows of a polled table, unless it is processed_at.
 --        -v waiting_marks='{"status": ["new"]}' lets a header fill such a column with these values.
@@ -44,6 +46,7 @@ SELECT :'app' AS emit_app \gset
 \if :{?aggregate_type_column} \else \set aggregate_type_column \endif
 \if :{?payload_column} \else \set payload_column \endif
 \if :{?headers_column} \else \set headers_column \endif
+\if :{?own_headers} \else \set own_headers on \endif
 \if :{?redirect} \else \set redirect on \endif
 \if :{?reserved_columns} \else \set reserved_columns {} \endif
 \if :{?order_columns} \else \set order_columns {created_at} \endif
@@ -61,7 +64,8 @@ SELECT pg_catalog.concat('DO ', pg_catalog.quote_literal(pg_catalog.concat(
     'aggregate_type', :'aggregate_type_column', 'payload', :'payload_column',
     'headers', :'headers_column', 'redirect', :'redirect', 'reserved_columns', :'reserved_columns',
     'order_columns', :'order_columns', 'waiting_marks', :'waiting_marks', 'base64', :'base64',
-    'delete_at_once', :'delete_at_once', 'needs_rows', :'needs_rows')), ';', $install$
+    'own_headers', :'own_headers', 'delete_at_once', :'delete_at_once',
+    'needs_rows', :'needs_rows')), ';', $install$
   -- Each function has this whole body, because a call from one to another would slow each event.
   -- A name in double brackets stands for a member of the variable parts.
   template CONSTANT text := $body$
@@ -237,8 +241,8 @@ BEGIN
     ARRAY(SELECT unnest((given ->> 'order_columns')::text[])
           UNION SELECT jsonb_array_elements_text(settings -> 'order_columns') ORDER BY 1));
 
-  -- The column for the headers is never guessed, because a relay that does not map it would drop
-  -- them. A function that already has one keeps it.
+  -- A function that already has a column for the headers keeps it. Otherwise only the one counts
+  -- that the relay sends by default, because it would drop the headers of any other.
   WITH RECURSIVE target AS (
     SELECT DISTINCT ON (attname) place, argument, a.*
     FROM (VALUES (1, 'id', '{id}'::name[]),
@@ -250,8 +254,14 @@ BEGIN
     JOIN pg_attribute a ON attrelid = outbox::regclass AND attnum > 0
     WHERE CASE
       WHEN given ->> argument <> '' THEN attname = given ->> argument
-      WHEN argument = 'headers'
+      WHEN argument = 'headers' AND strpos(installed, 'json_column CONSTANT text := NULL;') = 0
+          AND strpos(installed, 'json_column CONSTANT text := ') > 0
         THEN strpos(installed, 'json_column CONSTANT text := ' || quote_literal(attname) || ';') > 0
+      WHEN argument = 'headers'
+        THEN (given ->> 'own_headers')::boolean AND attname = 'headers'
+          AND atttypid = 'jsonb'::regtype AND 3 = (
+            SELECT count(*) FROM pg_attribute own WHERE own.attrelid = a.attrelid
+              AND own.attname IN ('created_at', 'attempts', 'processed_at'))
       -- As in the relay, a name with capitals counts only if no column has the exact name.
       ELSE attname = ANY (usual_names) OR lower(attname) = ANY (usual_names) AND NOT EXISTS (
         SELECT FROM pg_attribute exact

@@ -9,7 +9,7 @@
 --        and a partial index of the rows not yet processed in place of that on the time.
 -- A row is published when its transaction commits; it may be deleted at once, even in the same
 -- transaction. A NULL payload becomes a record with a null value (a tombstone).
--- With outbox.columns.headers: headers, each member of that JSON object becomes a record header.
+-- Each member of the JSON object in the column headers becomes a record header.
 \set ON_ERROR_STOP on
 \if :{?schema} \else \set schema public \endif
 \if :{?table} \else \set table outbox \endif

@@ -10,6 +10,7 @@ config:
         dsn: postgresql://outrider_relay:${file:/run/secrets/outrider-db/password}@postgres.shop.svc/shop?sslmode=verify-full&sslrootcert=/etc/ssl/certs/ca-certificates.crt
       kafka:
         bootstrap_servers: kafka-bootstrap.kafka.svc:9092
+        topics: {create: true}
       # Or, in place of kafka, and with outrider-webhook in existingSecrets:
       # webhook:
       #   url: https://orders.example.com/events

@@ -83,8 +83,9 @@ const std::vector<Option> kOptions = {
      {.written = WRITTEN_FLAG(source.names_failover_slot)}},
     {PIPELINE_OPTION(source.snapshot),
      "Whether rows older than the slot are published. initial: create the slot, publish them, "
-     "then stream. only: exit after them. An existing slot gets no snapshot.",
-     {.words = {"never", "initial", "only"}}},
+     "then stream. only: exit after them. An existing slot gets no snapshot. If a new "
+     "pipeline's table has rows, `init` asks you to write this option.",
+     {.words = {"never", "initial", "only"}, .written = WRITTEN_FLAG(source.names_snapshot)}},
     {PIPELINE_OPTION(source.plugin),
      "Output plugin of the slot. With auto an existing slot keeps its own; a new one takes "
      "wal2json where the server has and allows it, else pgoutput.",
@@ -239,7 +240,8 @@ const std::vector<Option> kOptions = {
      "logical messages (`messages.prefixes`).",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(outbox.exclude_tables),
-     "Names and patterns to exclude from the patterns in `tables`.",
+     "Names and patterns to exclude from the patterns in `tables`. `init` and doctor do not take "
+     "such a table for an overlooked outbox.",
      {.may_be_empty = true}},
     {PIPELINE_OPTION(outbox.columns.id),
      "Column with the event's id, sent as header `id`.",
@@ -270,23 +272,32 @@ const std::vector<Option> kOptions = {
      "libraries write into `tracingspancontext`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.columns.headers),
-     "Column with a JSON object, each member of which is sent as a header.",
-     {.may_be_empty = true, .native_router = true}},
+     "Column with a JSON object, each member of which is sent as a header. If it is not written: "
+     "the column `headers` of a table as `init` makes it. Written empty: none.",
+     {.may_be_empty = true,
+      .native_router = true,
+      .written = WRITTEN_FLAG(outbox.columns.names_headers)}},
     {PIPELINE_OPTION(outbox.key),
      "What the record's key is made from. none: records have no key and therefore no order, and "
      "the table needs no such column.",
      {.words = {"aggregate_id", "none"}, .native_router = true}},
     {PIPELINE_OPTION(outbox.payload_encoding),
      "How the payload is stored. base64: it is decoded, and its bytes are sent. That cannot be "
-     "combined with an envelope.",
-     {.words = {"none", "base64"}, .native_router = true}},
+     "combined with an envelope. Write `none` if a payload of type `oid` is meant to be sent as "
+     "its number.",
+     {.words = {"none", "base64"},
+      .native_router = true,
+      .written = WRITTEN_FLAG(outbox.names_payload_encoding)}},
     {PIPELINE_OPTION(outbox.headers),
      "Further columns sent as record headers, each `column` or `column:name`.",
      {.may_be_empty = true, .native_router = true}},
     {PIPELINE_OPTION(outbox.messages.prefixes),
      "Prefixes of the messages that are events, from a-z, A-Z, 0-9 and `_-.:/`. "
-     "`outrider.emit_message()` uses `outrider`.",
-     {.may_be_empty = true, .native_router = true}},
+     "`outrider.emit_message()` uses `outrider`. Write `[]` if this pipeline is meant to skip "
+     "them.",
+     {.may_be_empty = true,
+      .native_router = true,
+      .written = WRITTEN_FLAG(outbox.messages.names_prefixes)}},
     {PIPELINE_OPTION(outbox.messages.non_transactional),
      "Also send non-transactional messages, even if their transaction rolls back.",
      {.native_router = true}},

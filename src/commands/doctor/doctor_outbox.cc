@@ -7,6 +7,7 @@
 #include "commands/doctor/doctor_input.h"
 #include "config/suggest.h"
 #include "core/model/remedy.h"
+#include "core/route/default_headers.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
@@ -266,6 +267,21 @@ Outcome ddl_recorded(const DoctorInput& in) {
           install_trigger()};
 }
 
+/// The relay recognises init's table by the columns that it gets, which a publication may limit.
+bool sends_headers_by_default(const DoctorInput& in, const OutboxFacts& table) {
+  std::vector<Column> columns = table.columns;
+  const auto published = in.server.published.find(table.oid);
+  const bool uses_publication = in.server.slot && in.server.slot->plugin == "pgoutput";
+  if (uses_publication && published != in.server.published.end() &&
+      published->second.columns_known) {
+    std::erase_if(columns, [&](const Column& column) {
+      return std::ranges::count(published->second.columns, column.name) == 0;
+    });
+  }
+  return leaves_headers_to_default(in.pipeline.outbox, in.pipeline.route) &&
+         find_own_headers_column(columns);
+}
+
 /// The first column that evidently holds headers, and that the pipeline does not send. Every new
 /// table has a column "headers", so that one counts only if it has values.
 std::optional<Error> unsent_header_column(const DoctorInput& in) {
@@ -274,7 +290,11 @@ std::optional<Error> unsent_header_column(const DoctorInput& in) {
     const Result<OutboxTable> table = check_table(in.known(), use.name);
     if (!table) continue;
     for (const std::string name : {"traceparent", "tracestate", "headers"}) {
-      if (name == "headers" && !use.fills_headers) continue;
+      if (name == kHeadersColumn &&
+          (!use.fills_headers || in.pipeline.outbox.columns.names_headers ||
+           sends_headers_by_default(in, *table->facts))) {
+        continue;
+      }
       if (!find_column(table->facts->columns, name)) continue;
       if (find_column(table->used_columns, name)) continue;
       return Error{ErrorKind::configuration,

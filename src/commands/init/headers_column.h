@@ -1,17 +1,15 @@
-// Decides whether a pipeline should send the column `headers`, which `init` gives a new table.
+// Decides whether a pipeline needs outbox.columns.headers to send a column `headers`.
 //
-// A file that `init` writes then names the column, and for any other file `init` advises that. The
-// column is made either way, since applications write it. Pure.
+// That concerns a table of the user's own, since the column of init's table is sent by default. A
+// file that `init` writes then names the column, and for any other file `init` advises that. Pure.
 #pragma once
 
+#include "core/route/default_headers.h"
 #include "postgres/preflight/server_facts.h"
-#include "postgres/schema/init_sql.h"
 
 namespace outrider {
 
-/// True if the configuration should take record headers from the column `headers`: every
-/// outbox table has that jsonb column or will be created with it, and no other option uses it.
-bool can_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts,
-                     const HelperNames& helpers);
+/// True if every outbox table has that jsonb column, no option uses it, and one is not sent.
+bool should_map_headers(const PipelineConfig& pipeline, const ServerFacts& facts);
 
 }  // namespace outrider

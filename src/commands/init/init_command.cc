@@ -10,12 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include "commands/init/first_setup.h"
 #include "commands/init/headers_column.h"
 #include "commands/init/init_failover.h"
 #include "commands/init/init_migration.h"
 #include "commands/init/init_notice.h"
 #include "commands/init/init_targets.h"
 #include "commands/init/next_steps.h"
+#include "commands/init/setup_questions.h"
 #include "commands/init/starter_config.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/existing_outbox.h"
@@ -28,6 +30,7 @@
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
+#include "postgres/preflight/event_warnings.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
@@ -530,6 +533,16 @@ void print_wal_level_advice(const PipelineConfig& pipeline, const ServerFacts& f
   }
 }
 
+/// Returns advice to print after all the rest.
+Result<std::string> print_whole_script(SqlSession& session, const PipelineConfig& pipeline,
+                                       InitOptions options, const ServerFacts& facts) {
+  print_wal_level_advice(pipeline, facts);
+  options.plugin = plugin_for_script(pipeline, facts);
+  OUTRIDER_TRY(print_script(pipeline, options, &session, facts));
+  return failover_advice("-- ", session, pipeline, options, facts) +
+         slot_advice("-- ", pipeline, facts, options.plugin, options.create_slot);
+}
+
 /// Not even a script is printed, since it would change what the owner reads.
 Result<> check_is_owner(SqlSession& session, const PipelineConfig& pipeline,
                         const ServerFacts& facts, const InitFlags& flags) {
@@ -590,21 +603,18 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   } else {
+    if (is_first_setup(*session, pipeline, facts, options)) {
+      OUTRIDER_TRY(ask_setup_questions(*session, pipeline, facts, options, run_of(flags)));
+    }
     warn_of_other_outboxes(*session, pipeline, facts, run_of(flags), warnings);
     if (flags.apply && !facts.slot && pipeline.source.mode == SourceMode::wal) {
       return apply_and_count_older_rows(*session, pipeline, options, facts, flags, warnings);
     }
     warn_of_older_rows(*session, pipeline, facts, run_of(flags), warnings);
   }
-  if (flags.apply) {
-    OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));
-    return polled && !facts.slot ? advice + kChangeOverFirst : advice;
-  }
-  print_wal_level_advice(pipeline, facts);
-  options.plugin = plugin_for_script(pipeline, facts);
-  OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
-  return failover_advice("-- ", *session, pipeline, options, facts) +
-         slot_advice("-- ", pipeline, facts, options.plugin, options.create_slot);
+  if (!flags.apply) return print_whole_script(*session, pipeline, options, facts);
+  OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));
+  return polled && !facts.slot ? advice + kChangeOverFirst : advice;
 }
 
 Error naming_pipeline(Error error, const InitTarget& target, std::size_t targets) {
@@ -680,20 +690,17 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
     std::fputs(next_steps_text(targets, flags, options).c_str(), stdout);
   }
   std::fputs(advice.c_str(), stdout);
-  if (options.helpers.contains("messages") &&
-      !std::ranges::all_of(targets, needs_message_functions, &InitTarget::pipeline)) {
-    std::fflush(stdout);
-    std::fputs(
-        "outrider: warning: the events of outrider.emit_message() are skipped for good by a "
-        "pipeline without outbox.messages.prefixes: [outrider]\n",
-        stderr);
+  if (std::ranges::any_of(targets, needs_message_functions, &InitTarget::pipeline)) return {};
+  const PipelineConfig& first = targets.front().pipeline;
+  if (const auto skipped = skipped_messages_warning(options.helpers.contains("messages"),
+                                                    first.source, first.outbox, first.route)) {
+    warnings.push_back(*skipped);
   }
   return {};
 }
 
 /// Returns whether the file is new. The target gets the column mapping that the file has.
-Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOptions& options,
-                           const InitFlags& flags) {
+Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitFlags& flags) {
   if (flags.write_config == "-" || loaded.config.pipelines.size() > 1) {
     return fail(ErrorKind::configuration, "--write-config writes one pipeline to a file",
                 "give it a file's name, and set options of one pipeline only");
@@ -708,7 +715,7 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitOp
   if (file_has_text(flags.write_config, text)) return false;
   ServerFacts facts;
   OUTRIDER_TRY(read_catalogue(*session, pipeline, facts));
-  if (can_map_headers(pipeline, facts, options.helpers) &&
+  if (should_map_headers(pipeline, facts) &&
       loaded.origins.try_emplace("pipelines[0].outbox.columns.headers").second) {
     loaded.config.pipelines.resize(1);
     loaded.config.pipelines.front().outbox.columns.headers = kHeadersColumn;
@@ -772,7 +779,7 @@ Result<> init_command(LoadRequest request, InitFlags flags) {
   // First, so that a file which cannot be written leaves no slot behind.
   bool created = false;
   if (!flags.write_config.empty()) {
-    OUTRIDER_TRY(created, write_starter(loaded, targets.front(), options, flags));
+    OUTRIDER_TRY(created, write_starter(loaded, targets.front(), flags));
   }
   std::vector<Error> warnings;
   Result<> done = flags.migration ? print_migration(targets, options, flags, warnings)

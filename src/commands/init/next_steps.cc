@@ -85,12 +85,12 @@ SetupProgress read_progress(const InitTarget& target, const InitOptions& options
           server && server->slot && server->slot->active};
 }
 
-bool has_unsent_headers_column(const InitTarget& target, const InitOptions& options) {
-  if (!target.pipeline.outbox.columns.headers.empty()) return false;
+bool has_unsent_headers_column(const InitTarget& target) {
+  if (!leaves_headers_to_default(target.pipeline.outbox, target.pipeline.route)) return false;
   const auto session = open_admin_session(target.conninfo, "outrider_init", "--dsn");
   ServerFacts facts;
   return session && read_catalogue(**session, target.pipeline, facts) &&
-         can_map_headers(target.pipeline, facts, options.helpers);
+         should_map_headers(target.pipeline, facts);
 }
 
 /// The settings that init was given, or has assumed, and that no file holds yet.
@@ -117,6 +117,9 @@ std::string missing_settings(const PipelineConfig& pipeline, const InitFlags& fl
     const auto as_yaml = [](const std::string& table) { return quote_doubling(table, '\''); };
     settings.push_back("outbox.tables: [" + join(pipeline.outbox.tables, ", ", as_yaml) + "]");
   }
+  if (!flags.has_file && source.snapshot == SnapshotMode::initial) {
+    settings.emplace_back("source.snapshot: initial");
+  }
   if (has_headers_to_send) {
     settings.push_back(fmt::format("outbox.columns.headers: {}", kHeadersColumn));
   }
@@ -124,11 +127,11 @@ std::string missing_settings(const PipelineConfig& pipeline, const InitFlags& fl
 }
 
 void add_configuration_steps(const std::vector<InitTarget>& targets, const InitFlags& flags,
-                             const InitOptions& options, std::vector<std::string>& steps) {
+                             std::vector<std::string>& steps) {
   const PipelineConfig& first = targets.front().pipeline;
   if (flags.write_config.empty()) {
     const std::string settings = missing_settings(
-        first, flags, !flags.has_file && has_unsent_headers_column(targets.front(), options));
+        first, flags, !flags.has_file && has_unsent_headers_column(targets.front()));
     if (!settings.empty()) steps.push_back("in the configuration: " + settings);
   } else if (first.source.dsn.empty() && std::getenv(kRelayPasswordVariable) == nullptr) {
     steps.push_back(
@@ -150,10 +153,9 @@ void add_configuration_steps(const std::vector<InitTarget>& targets, const InitF
   }
 }
 
-void add_headers_steps(const std::vector<InitTarget>& targets, const InitOptions& options,
-                       std::vector<std::string>& steps) {
+void add_headers_steps(const std::vector<InitTarget>& targets, std::vector<std::string>& steps) {
   for (const InitTarget& target : targets) {
-    if (!has_unsent_headers_column(target, options)) continue;
+    if (!has_unsent_headers_column(target)) continue;
     steps.push_back(fmt::format(
         "in pipeline {0}: outbox.columns.headers: {1}, or that column's values are not sent",
         target.pipeline.name, kHeadersColumn));
@@ -199,9 +201,9 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
                                 lacks_password ? "" : " if it has none yet,",
                                 quote_identifier(flags.role)));
   }
-  add_configuration_steps(targets, flags, options, steps);
+  add_configuration_steps(targets, flags, steps);
   // A relay that runs without the option may be meant to, and doctor warns if a row has headers.
-  if (flags.has_file && lacks_relay) add_headers_steps(targets, options, steps);
+  if (flags.has_file && lacks_relay) add_headers_steps(targets, steps);
   if (lacks_writer) {
     steps.emplace_back(
         "let the application write events: run init again with --app-role ROLE added");

@@ -7,20 +7,17 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
-#include <filesystem>
 #include <utility>
 #include <vector>
 
 #include "base/text.h"
 #include "base/unique_fd.h"
-#include "base/utf8.h"
 #include "commands/init/init_targets.h"
 #include "config/layers.h"
 #include "config/secrets.h"
 #include "config/values.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/conninfo.h"
-#include "service/control/control_server.h"
 
 namespace outrider {
 namespace {
@@ -34,7 +31,6 @@ constexpr std::int64_t kAttemptsOfADay = 36;
 /// Returns the YAML comment to write above an option; empty if the option needs none.
 std::string_view starter_comment(std::string_view path) {
   if (path == "on_pipeline_failure") return "A pipeline that fails leaves the others running.";
-  if (path == "control.socket") return "For outrider status, dead-letters, pause and resume.";
   if (path == "pipelines[].outbox.columns.headers") return "Each JSON member becomes a header.";
   if (path == "pipelines[].kafka.topics.create") return "Create the topics that are missing.";
   if (path == "pipelines[].dead_letters.on_poison")
@@ -70,31 +66,6 @@ std::string pipeline_name_for(const std::string& database) {
   const auto unfit = [](char c) { return !is_alnum(c) && c != '-'; };
   std::ranges::replace_if(name, unfit, '_');
   return std::ranges::any_of(name, is_letter) ? name : "outbox";
-}
-
-/// Chooses the control socket's path: usually beside the configuration file, or in $HOME or /tmp if
-/// that path is unusable.
-std::string control_socket_for(const std::string& config_path) {
-  namespace fs = std::filesystem;
-  std::error_code ignored;
-  const fs::path file = fs::weakly_canonical(fs::absolute(config_path, ignored), ignored);
-  std::vector<std::string> candidates;
-  // The systemd unit outrider@NAME creates /run/outrider-NAME.
-  if (file.parent_path() == "/etc/outrider") {
-    candidates.push_back("/run/outrider-" + file.stem().string() + "/control.sock");
-  }
-  candidates.push_back(fs::path(file).replace_extension("sock").string());
-  const std::string unique =
-      "/.outrider-" + std::to_string(std::hash<std::string>()(file.string())) + ".sock";
-  const char* home = std::getenv("HOME");
-  if (home != nullptr && access(home, W_OK) == 0) candidates.push_back(home + unique);
-  for (const std::string& path : candidates) {
-    if (path.starts_with('/') && path.size() <= kControlPathBytesMax && path != file.string() &&
-        path.find("${") == std::string::npos && is_utf8(path)) {
-      return path;
-    }
-  }
-  return "/tmp" + unique;
 }
 
 tl::unexpected<Error> secret_in_starter(std::string_view option) {
@@ -182,7 +153,6 @@ Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& fl
     if (loaded.origins.try_emplace(path).second) field = value;
   };
   fill("on_pipeline_failure", config.on_pipeline_failure, OnPipelineFailure::isolate);
-  fill("control.socket", config.control.socket, control_socket_for(flags.write_config));
   fill("pipelines[0].name", pipeline.name, pipeline_name_for(admin.database));
   fill("pipelines[0].source.dsn", pipeline.source.dsn.raw,
        relay_dsn(parameters, admin, flags.role.empty() ? admin.user : flags.role));
@@ -200,12 +170,14 @@ Result<std::string> starter_config_text(LoadedConfig loaded, const InitFlags& fl
       }
     }
   }
-  // Users of webhooks expect a failed event to be retried for about a day.
-  if (DeadLetterConfig& letters = pipeline.dead_letters; pipeline.sink() == SinkKind::webhook &&
-                                                         letters.topic.empty() &&
-                                                         letters.on_poison != OnPoison::stop) {
-    if (pipeline.source.mode != SourceMode::polling) {
-      fill("pipelines[0].dead_letters.on_poison", letters.on_poison, OnPoison::park_key);
+  // Users of webhooks expect a failed event to be retried for about a day. One that parks its key
+  // is retried without end anyway.
+  DeadLetterConfig& letters = pipeline.dead_letters;
+  const bool is_polled = pipeline.source.mode == SourceMode::polling;
+  if (pipeline.sink() == SinkKind::webhook && letters.topic.empty() &&
+      (is_polled ? letters.on_poison != OnPoison::stop
+                 : letters.on_poison == OnPoison::dead_letter)) {
+    if (!is_polled) {
       fill("pipelines[0].dead_letters.automatic_retry", letters.automatic_retry,
            AutomaticRetry::on);
     }

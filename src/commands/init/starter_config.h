@@ -1,7 +1,7 @@
 // The configuration file that `outrider init --write-config` writes.
 //
 // It holds the options that init was given, and what a first run needs besides: the relay's
-// connection, the brokers and a control socket. It never holds a password, and never replaces a
+// connection and the brokers. It never holds a password, and never replaces a
 // file. Errors are `configuration`.
 #pragma once
 

@@ -42,6 +42,7 @@ std::uint64_t fnv_of(std::string_view bytes) {
 
 Fingerprint Fingerprinter::of_row(const KafkaRecord& expected) {
   for (const RecordHeader& header : expected.headers) {
+    if (header.yields) continue;  // The record may rightly lack it.
     if (!compared_headers_.contains(header.name) && !depends_on_stream(header.name)) {
       compared_headers_.emplace(header.name);
     }

@@ -22,6 +22,8 @@ struct OutboxEvent {
 struct RecordHeader {
   std::string_view name;
   std::optional<std::string_view> value;  ///< Nothing is a null header, "" a zero-length one.
+  /// It is from a column that no option names, so it may be left out where it does not fit.
+  bool yields = false;
 };
 
 /// What any sink takes.

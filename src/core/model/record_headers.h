@@ -23,8 +23,16 @@ inline void remove_header(std::vector<RecordHeader>& headers, std::string_view n
   std::erase_if(headers, [name](const RecordHeader& each) { return each.name == name; });
 }
 
-/// Shortens an oversized record by the headers that yield. Returns nothing if all have to stay.
+inline bool has_yielding_members(const Record& record) {
+  return std::ranges::any_of(record.headers, &RecordHeader::yields);
+}
+
+/// Shortens an oversized record by the members that yield, or if it has none, by the other headers
+/// that do. Returns nothing if all have to stay.
 inline std::optional<Record> without_yielding_headers(Record record) {
+  if (std::erase_if(record.headers, [](const RecordHeader& each) { return each.yields; }) > 0) {
+    return record;
+  }
   if (!record.type_header_yields && !record.baggage_yields) return std::nullopt;
   if (std::exchange(record.type_header_yields, false)) {
     remove_header(record.headers, kEventTypeHeader);

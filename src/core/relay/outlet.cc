@@ -35,9 +35,13 @@ ProduceResult Outlet::produce(const Record& record, const OutgoingRow& row,
   options.divisible = divisible;
   options.row = &details;
   ProduceResult produced = ports_.sink.produce(record, row.sequence, options, now);
-  if (produced || produced.error().reason != RejectReason::too_large) return produced;
-  const std::optional<Record> smaller = without_yielding_headers(record);
-  return smaller ? ports_.sink.produce(*smaller, row.sequence, options, now) : produced;
+  std::optional<Record> smaller;
+  while (!produced && produced.error().reason == RejectReason::too_large) {
+    smaller = without_yielding_headers(smaller ? *smaller : record);
+    if (!smaller) break;
+    produced = ports_.sink.produce(*smaller, row.sequence, options, now);
+  }
+  return produced;
 }
 
 AckTracker::HandOver Outlet::hand_over(const Record& record, Now now) {

@@ -1,5 +1,8 @@
 #include "core/route/json_headers.h"
 
+#include <algorithm>
+#include <span>
+
 namespace outrider {
 
 Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers) {
@@ -22,6 +25,20 @@ Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers
     }
   }
   return {};
+}
+
+void JsonHeaders::add_yielding(const Field& field, std::vector<RecordHeader>& headers) {
+  constexpr std::size_t kNameBytesMax = 255;  // The limit of AMQP.
+  members_.clear();
+  if (!scratch_.read(field, *this)) return;
+  const std::size_t named = headers.size();
+  for (const RecordHeader& member : members_) {
+    if (member.name.size() > kNameBytesMax || member.name.find('\0') != std::string_view::npos ||
+        std::ranges::count(std::span(headers).first(named), member.name, &RecordHeader::name) > 0) {
+      continue;
+    }
+    headers.push_back({member.name, member.value, /*yields=*/true});
+  }
 }
 
 bool JsonHeaders::value(std::string_view key, const JsonValue& value) {

@@ -16,6 +16,9 @@ class JsonHeaders final : private JsonHandler {
  public:
   /// Appends the JSON column's members to `headers`, whose first entry must be the event id.
   Result<> add(const Field& field, std::vector<RecordHeader>& headers);
+  /// The same for a column that no option names. It must never hold an event up, so a value that
+  /// is no object is ignored, and so is a member that replaces a header or that a sink refuses.
+  void add_yielding(const Field& field, std::vector<RecordHeader>& headers);
   void release() { scratch_.release(); }
 
  private:

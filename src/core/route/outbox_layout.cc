@@ -8,6 +8,7 @@
 #include "base/identifier_limit.h"
 #include "base/text.h"
 #include "core/route/column_plan.h"
+#include "core/route/default_headers.h"
 #include "core/route/role_names.h"
 #include "core/route/field_number.h"
 
@@ -276,6 +277,9 @@ Result<OutboxLayout> find_outbox_layout(std::span<const Column> columns, const O
   layout.partition = finder.mapped("outbox.columns.partition", mapping.partition);
   layout.trace_context = finder.mapped("outbox.columns.trace_context", mapping.trace_context);
   layout.header_object = finder.mapped("outbox.columns.headers", mapping.headers);
+  if (leaves_headers_to_default(outbox, route)) {
+    layout.default_header_object = find_own_headers_column(columns);
+  }
   if (!finder.missing.empty()) {
     std::string hint =
         "give these options the names of columns that the table has, or add the columns";

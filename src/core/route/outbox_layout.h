@@ -50,6 +50,8 @@ struct OutboxLayout {
   std::optional<std::size_t> partition;
   std::optional<std::size_t> trace_context;
   std::optional<std::size_t> header_object;
+  /// The column `headers` of init's own table. The relay runs without it, so used() lacks it.
+  std::optional<std::size_t> default_header_object;
   /// As many as OutboxConfig::headers and ::envelope; nothing where a missing column is ignored.
   std::vector<std::optional<std::size_t>> headers;
   std::vector<std::optional<std::size_t>> envelope;

@@ -293,6 +293,8 @@ Result<> OutboxRecordMapper::fill_headers(const ColumnPlan& plan, const Insert& 
   }
   if (plan.layout->header_object) {
     OUTRIDER_TRY(json_headers_.add(field(*plan.layout->header_object), record.headers));
+  } else if (plan.layout->default_header_object) {
+    json_headers_.add_yielding(field(*plan.layout->default_header_object), record.headers);
   }
   if (const std::string_view trace = insert.text_or_empty(plan.layout->trace_context);
       !trace.empty()) {

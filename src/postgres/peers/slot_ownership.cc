@@ -116,6 +116,7 @@ void SlotOwnership::joined(int walsender_pid, std::string_view stored, WallTime 
   JsonWriter json;
   json.open_object().name("profile").raw(inquiry_->profile().encode());
   history.write(json.name("former"));
+  if (source_.snapshot != SnapshotMode::never) json.name("snapshot").boolean(true);
   text_ = json.close_object().json();
 }
 

@@ -1,7 +1,6 @@
 #include "postgres/preflight/event_warnings.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -13,7 +12,8 @@ std::optional<Error> skipped_messages_warning(bool installed, const SourceConfig
                                               const OutboxConfig& outbox,
                                               const RouteConfig& route) {
   const std::vector<std::string>& prefixes = outbox.messages.prefixes;
-  if (!installed || route.router != RouterKind::native ||
+  const bool is_meant = prefixes.empty() && outbox.messages.names_prefixes;
+  if (!installed || is_meant || route.router != RouterKind::native ||
       std::ranges::find(prefixes, std::string(kHelperPrefix)) != prefixes.end()) {
     return std::nullopt;
   }
@@ -22,16 +22,15 @@ std::optional<Error> skipped_messages_warning(bool installed, const SourceConfig
                                  : "add \"outrider\" to outbox.messages.prefixes";
   return Error{ErrorKind::configuration,
                "outrider.emit_message() is installed, and this pipeline skips its events for good",
-               "unless another pipeline takes them, " + remedy + ", or drop the function",
+               remedy + "; if it is meant to skip them, set outbox.messages.prefixes: []",
                {}};
 }
 
 std::optional<Error> large_object_warning(const QualifiedName& table,
                                           std::span<const Column> columns,
                                           const OutboxConfig& outbox, const RouteConfig& route) {
-  constexpr std::uint32_t kOidOid = 26;
   const Result<OutboxLayout> layout = find_outbox_layout(columns, outbox, route);
-  if (!layout) {
+  if (!layout || outbox.names_payload_encoding) {
     return std::nullopt;
   }
   const Column& payload = columns[layout->column_of(layout->payload)];
@@ -41,7 +40,8 @@ std::optional<Error> large_object_warning(const QualifiedName& table,
   return Error{ErrorKind::configuration,
                "payload column \"" + payload.name + "\" of " + quote_table_name(table) +
                    " is of type oid: records carry the number of a large object, not its content",
-               "store the payload as text, jsonb or bytea (with Hibernate, without @Lob)",
+               "store the payload as text, jsonb or bytea (with Hibernate, without @Lob); if "
+               "consumers expect that number, set outbox.payload_encoding: none",
                {}};
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/route/default_headers.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/embedded_sql.h"
 #include "postgres/client/sql_text.h"
@@ -78,6 +79,7 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
                 "install it separately: outrider init --only emit --table NAME");
   }
   const ColumnMapping columns = emit_columns(pipeline.outbox);
+  const bool sends_own_headers = leaves_headers_to_default(pipeline.outbox, pipeline.route);
   ScriptSettings variables = table_variables(tables.front());
   variables.insert({{"id", columns.id},
                     {"event_type", columns.event_type},
@@ -85,6 +87,7 @@ Result<InitStatement> emit_statement(const PipelineConfig& pipeline, const Table
                     {"aggregate_type", columns.aggregate_type},
                     {"payload", columns.payload},
                     {"headers", columns.headers},
+                    {"own_headers", sends_own_headers ? "on" : "off"},
                     {"redirect", "off"}});
   variables.merge(emit_setting_variables(pipeline, options));
   InitStatement statement = script_statement(

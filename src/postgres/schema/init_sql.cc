@@ -7,6 +7,7 @@
 #include <set>
 #include <string_view>
 
+#include "core/route/default_headers.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/catalog/event_trigger.h"
 #include "postgres/checkpoints/checkpoint_sql.h"

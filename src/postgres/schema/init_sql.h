@@ -27,9 +27,6 @@ namespace outrider {
 
 using HelperNames = std::set<std::string, std::less<>>;
 
-/// The JSON column of a new outbox table whose members become record headers.
-inline constexpr char kHeadersColumn[] = "headers";
-
 /// What `init` does about receipts (init_receipts.h).
 struct ReceiptPlan {
   bool registers = false;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/json.h"
 #include "base/spill_directory.h"
 #include "base/text.h"
 #include "core/checkpoint/recovery_progress.h"
@@ -206,7 +207,7 @@ Result<> SnapshotSource::join(std::optional<StoredPosition>& stored, StreamStart
     return go_on(stored, start, news);
   }
   if (!made_ && text.empty()) {
-    return no_snapshot(stored.has_value());
+    return no_snapshot(stored);
   }
   SnapshotProgress from;
   if (!made_ && text != kSnapshotPending) {
@@ -295,7 +296,8 @@ void SnapshotSource::give_from_here(std::optional<StoredPosition>& stored, Strea
   apply_reading();
 }
 
-Result<> SnapshotSource::no_snapshot(bool anything_stored) {
+Result<> SnapshotSource::no_snapshot(const std::optional<StoredPosition>& stored) {
+  const bool anything_stored = stored.has_value();
   stage_ = Stage::over;
   if (anything_stored && mode_ == SnapshotMode::only) {
     note(LogLevel::info,
@@ -303,7 +305,10 @@ Result<> SnapshotSource::no_snapshot(bool anything_stored) {
          "one");
     return {};
   }
-  // A checkpoint does not say whether its slot began with a snapshot.
+  // If the last relay had the option too, it has finished the snapshot or given this warning.
+  if (stored && JsonDom::parse(stored->catalog).value_or(JsonDom())["owner"].has("snapshot")) {
+    return {};
+  }
   const std::string message = fmt::format(
       R"(slot "{}" {})", slot_,
       anything_stored ? "was read before, so no snapshot is taken now; if it began with one, that "
@@ -320,7 +325,6 @@ Result<> SnapshotSource::no_snapshot(bool anything_stored) {
   }
   // Debezium takes a snapshot by default, and keeps that setting for good.
   const bool usual = anything_stored && route_.router == RouterKind::debezium;
-  if (!usual) hint += "; source.snapshot: never ends this warning";
   note(usual ? LogLevel::info : LogLevel::warn, message, {{"hint", hint}});
   return {};
 }

@@ -139,7 +139,7 @@ class SnapshotSource final : public ChangeSource, public SlotHandshake {
   Result<> go_on(std::optional<StoredPosition>& stored, StreamStart& start, bool news);
   void begin(SnapshotProgress from, const StreamStart& start);
   void give_from_here(std::optional<StoredPosition>& stored, StreamStart& start);
-  Result<> no_snapshot(bool anything_stored);
+  Result<> no_snapshot(const std::optional<StoredPosition>& stored);
   bool looks_ahead() const {
     return stage_ == Stage::rows && sees_newer_ && rows_.reader().ready();
   }

@@ -166,8 +166,13 @@ bool ProducerSink::awaits_answers() const {
 Result<> ProducerSink::check_size(const KafkaRecord& record, const TopicLimits& limits) const {
   if (!limits.message_bytes_max) return {};
   const std::int64_t most = *limits.message_bytes_max;
-  // Compressed it may still fit: then only the broker can tell.
-  if (!client_.compresses() && lone_batch_bytes(record) > most) {
+  // Compressed it may still fit, and then only the broker can tell. Its refusal would be final, so
+  // that is not risked for headers that yield.
+  const auto fits_without_members = [&] {
+    return has_yielding_members(record) &&
+           lone_batch_bytes(without_yielding_headers(record).value_or(record)) <= most;
+  };
+  if (lone_batch_bytes(record) > most && (!client_.compresses() || fits_without_members())) {
     return fail(ErrorKind::poison,
                 "the record takes " + std::to_string(lone_batch_bytes(record)) + " bytes, " +
                     quoted_topic(record.topic) + " takes at most " + std::to_string(most),

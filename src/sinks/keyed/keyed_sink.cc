@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/model/record_headers.h"
 #include "core/ports/dead_letter_store.h"
 
 namespace outrider {
@@ -127,6 +128,13 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
   QueuedMessage& first = flight.messages.front();
   if (flight.messages.size() > 1 || outcome.kind == SendOutcome::Kind::again) {
     retry_batch(flight, outcome, now);
+  } else if (!first.parts && is_too_large(outcome.error) &&
+             has_yielding_members(first.message->record)) {
+    const Message& whole = *first.message;
+    const Record smaller = without_yielding_headers(whole.record).value_or(whole.record);
+    first.message = make_message(smaller, whole.identity, whole.row);
+    run_.retries.finished(first, now.mono);
+    run_.groups.put_back(std::move(first));
   } else if (outcome.kind == SendOutcome::Kind::failed) {
     take_failure(std::move(first), outcome, now);
   } else if (outcome.kind == SendOutcome::Kind::suspected) {

@@ -98,7 +98,7 @@ SendOutcome judge_webhook_reply(const HttpReply& reply, const WebhookAccess& acc
   error.hint = "see the receiver's log; outrider doctor --test-event shows an answer";
   error.answer = start_of_answer(reply.body);
   const bool invalid = is_listed(config.dead_letter_statuses, status);
-  if (invalid && status == 413) error.reason = RejectReason::too_large;
+  if ((invalid && status == 413) || status == 431) error.reason = RejectReason::too_large;
   if ((invalid && config.has_own_dead_letter_statuses) || (known && !reply.has_retry_after)) {
     outcome.kind = Kind::refused;
     error.kind = ErrorKind::poison;

@@ -70,7 +70,7 @@ std::string_view add_event_headers(std::string& out, const Message& message,
   if (record.key) add_value(out.append("outrider-key"), *record.key);
   add_value(out.append("outrider-topic"), record.topic);
   if (!record.value) out += "outrider-tombstone: true\n";
-  for (const auto& [name, value] : record.headers) {
+  for (const auto& [name, value, yields] : record.headers) {
     if (!value || (name == "id" && *value == id_of(message))) continue;
     const bool plain = is_header_text(*value) && !trim(*value, " ").empty();
     if (name.starts_with("ce_") && to_lower(name) == "ce_datacontenttype") {
@@ -106,7 +106,7 @@ void add_to_batch(JsonWriter& json, const Message& message) {
   add("topic", record.topic);
   add("key", record.key);
   json.name("headers").open_object();
-  for (const auto& [name, value] : record.headers) {
+  for (const auto& [name, value, yields] : record.headers) {
     if (name != "id" || value != id_of(message)) add(name, value);
   }
   json.close_object();
@@ -202,7 +202,7 @@ WebhookRequest WebhookComposer::compose(std::span<const MessagePtr> messages,
   // Without "Expect:", libcurl holds a large body back for a second unless the server asks for it.
   if (request.body.size() >= kLargeBodyBytes) out += "Expect:\n";
   if (!native) {
-    for (const auto& [name, value] : (*first)->record.headers) {
+    for (const auto& [name, value, yields] : (*first)->record.headers) {
       if (value) add_prefixed(out, name, *value, config);
     }
   } else if (config.batch_events_max > 1) {

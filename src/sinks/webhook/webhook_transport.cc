@@ -144,7 +144,8 @@ class WebhookTransport final : public PacedTransport {
       outcomes_.push_back({ticket,
                            SendOutcome::Kind::refused,
                            {{ErrorKind::poison, "the event's key and headers exceed 64 KiB",
-                             "put large values into the payload", "HEADERS_TOO_LARGE"}}});
+                             "put large values into the payload", "HEADERS_TOO_LARGE"},
+                            RejectReason::too_large}});
       return;
     }
     if (spare_.empty()) spare_.emplace_back(access_.event_call())->hold_until(paused_until_);

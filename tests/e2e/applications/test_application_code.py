@@ -148,11 +148,12 @@ def test_emit_keeps_its_json_column_and_prefers_a_column_with_the_name_of_a_head
 
 def test_doctor_names_a_header_column_that_is_not_sent(starter):
     starter.init()
-    unmapped = ("--set", "pipelines.0.outbox.columns.headers=")
+    starter.sql("ALTER TABLE outbox DROP attempts")  # It is now a table of the user's own.
     starter.sql(f"{INSERT}; ANALYZE outbox")
-    assert starter.doctor(45, *unmapped)["verdict"] == "pass"
+    assert starter.doctor(45)["verdict"] == "pass"
     starter.sql("""UPDATE outbox SET headers = '{"a": 1}'; ANALYZE outbox""")
-    assert "outbox.columns.headers" in starter.doctor(45, *unmapped)["fix"]["note"]
+    assert "outbox.columns.headers" in starter.doctor(45)["fix"]["note"]
+    starter.sql("ALTER TABLE outbox ADD attempts integer")
     starter.sql("ALTER TABLE outbox ADD traceparent text")
     check = starter.doctor(45)
     assert check["verdict"] == "warn" and "traceparent" in check["found"]

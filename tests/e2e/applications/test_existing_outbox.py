@@ -12,7 +12,7 @@ from e2e.records.test_frameworks import recipes
 from support.cleanup import wait_until
 from support.clients.consumer import Consumer
 from support.downloads import shipped_librdkafka
-from support.rigs.relay import binary, environment
+from support.rigs.relay import EXIT_CONFIGURATION, binary, environment
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.secure_kafka import PASSWORD, USER, SecureKafka
 
@@ -21,6 +21,7 @@ TABLE = """CREATE TABLE {0} (id bigserial PRIMARY KEY, aggregatetype text, aggre
 ROWS = """INSERT INTO {0} (aggregatetype, aggregateid, type, payload, published_at)
   SELECT 'order', '17', 'Placed', to_jsonb(n), {3} FROM generate_series({1}, {2}) n"""
 SNAPSHOT = "pipelines.0.source.snapshot=initial"
+NO_SNAPSHOT = "pipelines.0.source.snapshot=never"
 
 
 def offered_flags(text):
@@ -44,18 +45,27 @@ def test_an_outbox_of_another_name_is_offered_and_its_waiting_rows_are_sent(star
     starter.sql(f"CREATE SCHEMA shop; {TABLE.format(table)}")
     starter.sql(f"{ROWS.format(table, 1, 3, 'now()')}; {ROWS.format(table, 4, 5, 'NULL')}")
     starter.sql("CREATE TABLE jobs (id uuid PRIMARY KEY, type text, payload jsonb)")
-    told = starter.init("--with", "emit").stderr
+    told = starter.init("--with", "emit", code=EXIT_CONFIGURATION).stderr
     assert list(offered_flags(told)) == [table]
-    assert f"{table} looks like an outbox" in starter.doctor(45)["found"]
 
-    starter.sql(re.search(r"DROP FUNCTION .*?\)", told)[0])
-    subprocess.run("rm " + re.search(r"remove (.*?), and", told)[1], shell=True, check=True)
-    told = starter.init(*offered_flags(told)[table]).stderr
-    assert "has 2 row(s) from before the slot" in told and "looks like" not in told
+    flags = offered_flags(told)[table]
+    told = starter.init(*flags, code=EXIT_CONFIGURATION).stderr
+    assert "has rows from before the slot" in told and "looks like" not in told
+    starter.init(*flags, "--set", NO_SNAPSHOT)
     starter.start()
     republish(starter, told)
     starter.sql(ROWS.format(table, 6, 6, "NULL"))
     assert values(consumer, starter.name, 3) == [4, 5, 6]
+
+
+def test_an_outbox_that_appears_later_is_warned_of(starter):
+    starter.init("--with", "emit")
+    starter.sql(TABLE.format("outbox_events"))
+    assert "outbox_events looks like an outbox" in starter.doctor(45)["found"]
+    told = starter.init("--with", "emit").stderr
+    starter.sql(re.search(r"DROP FUNCTION .*?\)", told)[0])
+    subprocess.run("rm " + re.search(r"remove (.*?), and", told)[1], shell=True, check=True)
+    assert "looks like" not in starter.init(*offered_flags(told)["public.outbox_events"]).stderr
 
 
 def test_rows_that_commit_while_init_creates_the_slot_are_warned_of(starter, consumer):
@@ -78,7 +88,8 @@ def test_rows_that_commit_while_init_creates_the_slot_are_warned_of(starter, con
 
 def test_doctor_names_waiting_rows_until_the_relay_has_run(starter, consumer):
     starter.sql(f"{TABLE.format('outbox')}; {ROWS.format('outbox', 1, 5, 'NULL')}")
-    starter.init()
+    starter.init("--set", NO_SNAPSHOT)
+    starter.file.write_text(re.sub(r" +snapshot: .*\n", "", starter.file.read_text()))
     starter.sql(ROWS.format("outbox", 6, 6, "now()"))
     assert "only a new slot gets a snapshot" in starter.doctor(45, "--set", SNAPSHOT)["found"]
     check = starter.doctor(45)
@@ -92,7 +103,7 @@ def test_doctor_names_waiting_rows_until_the_relay_has_run(starter, consumer):
 
 def test_a_snapshot_that_is_asked_for_too_late_is_warned_of(starter, consumer):
     starter.sql(f"{TABLE.format('outbox')}; {ROWS.format('outbox', 1, 2, 'NULL')}")
-    starter.init()
+    starter.init("--set", NO_SNAPSHOT)
     starter.sql(ROWS.format("outbox", 3, 3, "NULL"))
     starter.command("run", "--until-idle", "1")
     done = starter.command("run", "--until-idle", "1", "--set", SNAPSHOT)
@@ -107,11 +118,11 @@ def test_a_large_or_locked_table_holds_nothing_up(starter):
     starter.sql(f"{TABLE.format('outbox')}; {ROWS.format('outbox', 1, 5000, 'now()')}")
     starter.sql(ROWS.format("outbox", 0, 0, "NULL"))
     printing = ("init", "--dsn", starter.cluster.dsn(starter.database), "--slot", starter.name)
-    assert "--where 'published_at IS NULL'" in starter.run(*printing).stderr
-    assert "marked as sent" in starter.run(*printing, "--set", SNAPSHOT).stderr
+    told = starter.run(*printing, code=EXIT_CONFIGURATION).stderr
+    assert "--where 'published_at IS NULL'" in told and "also those that were sent" in told
     with contextlib.closing(starter.cluster.connect(starter.database, autocommit=False)) as other:
         other.cursor().execute("LOCK outbox")
-        assert "CREATE PUBLICATION" in starter.run(*printing).stdout
+        assert "CREATE PUBLICATION" in starter.run(*printing, "--set", NO_SNAPSHOT).stdout
 
 
 def test_the_flags_for_the_table_of_each_framework_relay_its_event(starter):
@@ -127,7 +138,8 @@ def test_the_flags_for_the_table_of_each_framework_relay_its_event(starter):
         starter.sql(table.partition("CREATE PUBLICATION")[0])
         file = starter.file.with_name(f"{number}.yaml")
         init = ("init", "--dsn", dsn, "--role", starter.name, "--slot", f"{starter.name}_{number}")
-        ((name, flags),) = offered_flags(starter.run(*init).stderr).items()
+        told = starter.run(*init, code=EXIT_CONFIGURATION).stderr
+        ((name, flags),) = offered_flags(told).items()
         starter.run(*init, "--apply", "--write-config", file, "--set", "http.listen=", *flags)
         starter.sql(event)
         done = starter.run("run", "-c", file, "--dry-run", "--until-idle", "1")

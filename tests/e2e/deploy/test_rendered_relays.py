@@ -198,7 +198,8 @@ def test_the_unit_relays_with_the_example_under_any_name(shop):
 
 def test_doctor_fails_on_a_socket_folder_that_nobody_makes(shop):
     shop.prepare(password="between us")
-    container = shop.container(host_with(EXAMPLE.replace("${config_name}", "example")))
+    text = EXAMPLE + "control: {socket: /run/outrider-example/control.sock}\n"
+    container = shop.container(host_with(text))
     assert "control socket" in container.run(expect=EXIT_CONFIGURATION)
     check = doctor_on_the_socket(container, expect=1)
     assert check["verdict"] == "fail"

@@ -21,7 +21,7 @@ class InitFollower:
             self._starter.file.unlink(missing_ok=True)
             done = self._starter.init(*self._flags, code=None)
             print(f"$ outrider init {shlex.join(self._flags)}\n{done.stderr}")
-            hints = re.findall(r"^  hint: (.*)", done.stderr, re.M)
+            hints = re.findall(r"^  (?:hint:|or use these flags) (.*)", done.stderr, re.M)
             if rows_wait:
                 hints = [hint for hint in hints if "no row waits" not in hint]
             if not self._take_flags(hints) and not self._run_statement(hints):

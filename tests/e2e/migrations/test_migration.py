@@ -97,12 +97,12 @@ def test_printing_needs_no_secret_and_is_for_one_database():
     assert outrider("init", "--migration", "--only", "event_trigger", code=78).stdout == ""
 
 
-def test_the_second_step_warns_of_events_that_came_before_it(team):
+def test_the_second_step_asks_about_events_that_came_before_it(team):
     t = team()
     t.migrate(t.migration())
     t.write(1)
-    told = t.run("init", "--apply", "--dsn", t.dsn()).stderr
-    assert "from before the slot" in told and "republish" in told
+    told = t.run("init", "--apply", "--dsn", t.dsn(), code=78).stderr
+    assert "from before the slot" in told and "snapshot: initial" in told
 
 
 def test_a_migration_indexes_a_teams_table_only_while_it_is_empty(team):

@@ -152,13 +152,11 @@ def _configure(root, postgres, kafka, port):
     with open(os.path.join(root, "etc/outrider/example.yaml"), encoding="utf-8") as file:
         text = file.read()
     for old, new in (
-            ("127.0.0.1:9640", f"127.0.0.1:{port}"),
+            ('# http: {listen: "127.0.0.1:9641"}', f'http: {{listen: "127.0.0.1:{port}"}}'),
             ("name: example", "name: shop"),
             ("@db.internal/shop?sslmode=verify-full&sslrootcert="
              "/etc/ssl/certs/ca-certificates.crt", f"@127.0.0.1:{postgres.port}/shop"),
-            ("kafka-1.internal:9092,kafka-2.internal:9092",
-             f"{kafka.bootstrap_servers}\n      topics:\n        create: true\n"
-             "        replication_factor: 1")):
+            ("kafka-1.internal:9092,kafka-2.internal:9092", kafka.bootstrap_servers)):
         assert old in text, f"the example has no {old!r}"
         text = text.replace(old, new)
     for name, content in (("shop.yaml", text), ("shop.env", "RELAY_PASSWORD=between us\n")):

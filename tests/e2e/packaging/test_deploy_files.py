@@ -12,6 +12,8 @@ import yaml
 
 from support.downloads import promtool
 from support.packaging import deploy_files
+from support.paths import CHECKOUT
+from support.rigs.quickstart import quickstart_blocks
 from support.rigs.relay import ROOT, binary, environment
 
 SCRIPTS = (["dev", ".ci/run"] + sorted(
@@ -74,7 +76,7 @@ def test_the_image_finds_its_configuration():
             env={**environment(), **values, "OUTRIDER_CONFIG": os.path.join(ROOT, path)})
         assert done.returncode == 0, done.stderr
         assert "0.0.0.0:9640" in done.stdout
-        assert re.search(r"socket.*/run/outrider/control\.sock", done.stdout), path
+        assert re.search(r"socket: \"?auto", done.stdout), path
 
 
 def test_the_user_of_the_image_is_the_one_of_the_manifests():
@@ -169,10 +171,24 @@ def test_the_overlay_brings_what_the_pod_mounts():
     folders = [mount["mountPath"] for mount in mounts]
     (secret,) = re.findall(r"\$\{file:([^}]+)\}", dsn)
     assert os.path.dirname(secret) in folders
-    assert os.path.dirname(config["control"]["socket"]) in folders
+    assert "/run/outrider" in folders
     (made,) = overlay()["secretGenerator"][0]["files"]
     assert made.split("=")[0] == os.path.basename(secret)
     assert "sslmode=verify-full" in dsn
+
+
+def test_every_example_teaches_the_pipeline_of_the_readme():
+    def keys(section):
+        return {key: keys(value) if isinstance(value, dict) else value is True
+                for key, value in section.items()}
+
+    (wanted,) = yaml.safe_load(quickstart_blocks(language="yaml")[0])["pipelines"]
+    for path in ("docker/relay.yaml", "deploy/kubernetes/example/outrider.yaml",
+                 "deploy/helm/example-values.yaml", "packaging/example.yaml"):
+        config = yaml.safe_load((CHECKOUT / path).read_text())
+        config = config.get("config", config)
+        assert [keys(each) for each in config["pipelines"]] == [keys(wanted)], path
+        assert "control" not in config, path
 
 
 def test_no_file_holds_a_real_secret():

@@ -125,6 +125,8 @@ def test_rows_without_their_named_time_are_warned_of_and_leave_a_gap(by_init, ea
 @pytest.mark.parametrize("over", [{}, WAL], ids=["polling", "wal"])
 def test_a_headers_column_that_the_file_does_not_send_is_named_until_it_does(by_init, over):
     r = by_init(init=None, over=over)
+    assert "outbox.columns.headers" not in r.init().stdout
+    r.sql("ALTER TABLE outbox RENAME created_at TO made_at")  # It is now a table of the user's own.
     assert "outbox.columns.headers: headers" in r.init().stdout
     # An application that was written for an earlier release fills the column in either case.
     r.sql(

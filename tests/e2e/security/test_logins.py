@@ -125,8 +125,7 @@ def test_the_guide_sends_the_rows_of_an_existing_outbox(reader, broker, tmp_path
     config = yaml.safe_load(blocks(guide, "Write the configuration", "yaml")[0])
     (pipeline,) = config["pipelines"]
     pipeline |= yaml.safe_load(blocks(guide, "An existing outbox", "yaml")[0])
-    if snapshot:
-        pipeline["source"]["snapshot"] = "initial"
+    pipeline["source"]["snapshot"] = "initial" if snapshot else "never"
     terminal.save_configuration(yaml.safe_dump(config, width=200))
     manual = Reader(terminal, guide)
     manual.run("Prepare PostgreSQL")

@@ -110,7 +110,7 @@ def test_the_file_takes_the_messages_whose_function_is_installed(
     postgres, database, run_init, tmp_path
 ):
     flags = ["--dsn", postgres.dsn(database), "--with", "messages"]
-    assert "skipped for good" in run_init(*flags).stderr
+    assert "skipped for good" in run_init(*flags, code=78).stderr
     assert run_init(*flags, *WRITE).stderr == ""
     assert "prefixes: [outrider]" in (tmp_path / "outrider.yaml").read_text().replace('"', "")
 

@@ -33,7 +33,7 @@ def run_its_tests(programs, cluster, database):
     cluster.psql(SCHEMA, database)
     run(
         *(binary(), "init", "--dsn", cluster.dsn(database), "--only", "outbox_table,emit,inbox"),
-        *("--payload-type", "bytea", "--set", "pipelines.0.outbox.columns.headers=headers"),
+        *("--payload-type", "bytea"),
         "--apply",
         env=environment(),
     )

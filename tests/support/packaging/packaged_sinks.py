@@ -36,8 +36,8 @@ def _look_at_an_existing_outbox(program):
         )
         words = [program, "init", "--dsn", postgres.dsn(), "--apply"]
         done = subprocess.run(words, capture_output=True, text=True, env=environment(), check=False)
-    assert done.returncode == 0 and "1 row(s) from before the slot" in done.stderr, done.stderr
-    say("init names the row that waits in an existing outbox")
+    assert done.returncode == 78 and "rows from before the slot" in done.stderr, done.stderr
+    say("init asks about the row that waits in an existing outbox")
 
 
 def check_root(root, program, uid, gid):

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "commands/shared/database/pipeline_traces.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/mark_proposal.h"
@@ -36,19 +37,16 @@ std::string way_to_other_table(const InitRun& init) {
   return way + ", and run init again with these flags in place of any --table:";
 }
 
-/// Whether the table begins with the columns that `init` gives it, of which a stream marks none.
-bool has_own_layout(const OutboxFacts& table) {
-  return join(table.columns, " ", &Column::name)
-      .starts_with(
-          "id aggregate_type aggregate_id event_type payload created_at attempts "
-          "processed_at");
-}
-
 bool has_relayed(SqlSession& session, const std::string& slot) {
-  const auto finds = [&](const std::string& sql) { return !brief_look(session, sql).rows.empty(); };
-  return finds("SELECT 1 WHERE " + receipts_installed_sql(true)) &&
-         finds("SELECT 1 FROM outrider.receipt_pipelines WHERE system_id IS NOT NULL AND slot = " +
-               quote_literal(slot));
+  const auto finds = [&](const std::string& sql, const char* table) {
+    return !look_if_readable(session, table, sql).rows.empty();
+  };
+  const std::string name = quote_literal(slot);
+  return finds("SELECT 1 FROM outrider.receipt_pipelines WHERE system_id IS NOT NULL AND slot = " +
+                   name,
+               "receipt_pipelines") ||
+         finds("SELECT 1 FROM outrider.owners WHERE kind = 'slot' AND name = " + name,
+               "owners");
 }
 
 Error maybe_sent_warning(const std::string& table) {
@@ -75,25 +73,77 @@ void warn(std::vector<Error>& warnings, const std::string& message, const std::s
 }
 
 QueryResult find_lookalikes(SqlSession& session, const std::vector<OutboxFacts>& configured,
-                            bool are_unfit) {
+                            const std::string& slot, bool are_unfit) {
   const std::string oids = "ARRAY[" + join(configured, ", ", &OutboxFacts::oid) + "]::oid[]";
   return brief_look(session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids),
+                                         fmt::arg("slot", quote_literal(slot)),
                                          fmt::arg("unfit", are_unfit)));
 }
 
 /// Turns the settings of a lookalike into flags, each with a blank before it.
 std::string settings_as_flags(const std::string& settings, const PipelineConfig& pipeline,
                               const InitRun& init) {
-  const std::string name = pipeline_flag_of(pipeline, init).empty() ? "0" : pipeline.name;
   std::string words;
   for (const std::string_view setting : split_at(settings, ' ')) {
-    if (!setting.empty())
-      words += " --set " + shell_word(fmt::format("pipelines.{}.{}", name, setting));
+    if (!setting.empty()) words += " " + set_flag(std::string(setting), pipeline, init);
   }
   return words;
 }
 
+TableRule excluded_tables(const OutboxConfig& outbox) {
+  OutboxConfig excluded;
+  excluded.tables = outbox.exclude_tables;
+  return TableRule::create(excluded).value_or(TableRule());
+}
+
 }  // namespace
+
+bool has_own_layout(const OutboxFacts& table) {
+  return join(table.columns, " ", &Column::name)
+      .starts_with(
+          "id aggregate_type aggregate_id event_type payload created_at attempts "
+          "processed_at");
+}
+
+std::string set_flag(const std::string& setting, const PipelineConfig& pipeline,
+                     const InitRun& init) {
+  const std::string name = pipeline_flag_of(pipeline, init).empty() ? "0" : pipeline.name;
+  return "--set " + shell_word(fmt::format("pipelines.{}.{}", name, setting));
+}
+
+std::string republish_command(const QualifiedName& table, const std::string& waits,
+                              const PipelineConfig& pipeline, const InitRun& init) {
+  return fmt::format("outrider republish -c {}{} --table {} --where {}",
+                     init.write_config.empty() ? "FILE" : shell_word(init.write_config),
+                     pipeline_flag_of(pipeline, init), shell_word(quote_table_name(table)),
+                     shell_word(waits));
+}
+
+std::vector<UnreadOutbox> find_unread_outboxes(SqlSession& session, const PipelineConfig& pipeline,
+                                               const ServerFacts& facts, const InitRun& init) {
+  if (!may_overlook_events(pipeline, facts)) return {};
+  const QueryResult others =
+      find_lookalikes(session, facts.tables, pipeline.source.slot, /*are_unfit=*/false);
+  if (others.rows.empty()) return {};
+  const OtherPipelines neighbours = other_pipelines_of(pipeline);
+  std::vector<TableRule> known = {excluded_tables(pipeline.outbox)};
+  for (const Selection& each : selections_of_other_owners(session, pipeline)) {
+    known.push_back(each.rule());
+  }
+  std::vector<UnreadOutbox> unread;
+  for (std::size_t row = 0; row < others.rows.size(); ++row) {
+    const QualifiedName table{others.text(row, "nspname"), others.text(row, "relname")};
+    const auto has_table = [&table](const TableRule& rule) { return rule.matches(table); };
+    if (neighbours.own(table) || std::ranges::any_of(known, has_table) ||
+        !brief_look(session, polled_present_sql(table)).rows.empty()) {
+      continue;
+    }
+    unread.push_back({table, pipeline_flag_of(pipeline, init) + " --table " +
+                                 shell_word(quote_table_name(table)) +
+                                 settings_as_flags(others.text(row, "settings"), pipeline, init)});
+  }
+  return unread;
+}
 
 void propose_columns(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
                      const InitRun& init, std::vector<Error>& warnings) {
@@ -103,7 +153,8 @@ void propose_columns(SqlSession& session, const PipelineConfig& pipeline, const 
            !find_outbox_layout(table.columns, pipeline.outbox, pipeline.route);
   });
   if (unfit == facts.tables.end()) return;
-  const QueryResult found = find_lookalikes(session, {*unfit}, /*are_unfit=*/true);
+  const QueryResult found =
+      find_lookalikes(session, {*unfit}, pipeline.source.slot, /*are_unfit=*/true);
   if (found.rows.empty() || found.text(0, "settings").empty()) return;
   warn(warnings,
        fmt::format("outbox table {} has other columns than the configuration expects",
@@ -116,26 +167,21 @@ void warn_of_other_outboxes(SqlSession& session, const PipelineConfig& pipeline,
                             const ServerFacts& facts, const InitRun& init,
                             std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
-  const std::string which = pipeline_flag_of(pipeline, init);
-  const QueryResult others = find_lookalikes(session, facts.tables, /*are_unfit=*/false);
-  const OtherPipelines neighbours = other_pipelines_of(pipeline);
   // This table need not look like an outbox, or have rows yet: it is known to get events.
   const std::optional<QualifiedName> emitted = emit_table(session);
-  bool misses_emit = emitted && !facts.rule.matches(*emitted) && !neighbours.own(*emitted);
-  std::size_t named = 0;
-  for (std::size_t row = 0; row < others.rows.size() && named < kNamedLookalikesMax; ++row) {
-    const QualifiedName table{others.text(row, "nspname"), others.text(row, "relname")};
-    if (neighbours.own(table)) continue;
-    ++named;
-    misses_emit = misses_emit && table != *emitted;
-    const std::string name = quote_table_name(table);
-    const std::string hint = way_to_other_table(init) + which + " --table " + shell_word(name) +
-                             settings_as_flags(others.text(row, "settings"), pipeline, init);
+  bool misses_emit = emitted && !facts.rule.matches(*emitted) &&
+                     !other_pipelines_of(pipeline).own(*emitted) &&
+                     !excluded_tables(pipeline.outbox).matches(*emitted);
+  std::vector<UnreadOutbox> unread = find_unread_outboxes(session, pipeline, facts, init);
+  unread.resize(std::min(unread.size(), kNamedLookalikesMax));
+  for (const UnreadOutbox& each : unread) {
+    misses_emit = misses_emit && each.table != *emitted;
     warn(warnings,
          fmt::format("table {} looks like an outbox, but its events are NOT relayed: outbox.tables "
                      "has {}, which is new or empty",
-                     name, join(pipeline.outbox.tables, ", ")),
-         hint);
+                     quote_table_name(each.table), join(pipeline.outbox.tables, ", ")),
+         "if that is meant, add it to outbox.exclude_tables; " + way_to_other_table(init) +
+             each.flags);
   }
   if (!misses_emit) return;
   warn(warnings,
@@ -149,7 +195,6 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
                         const ServerFacts& facts, const InitRun& init,
                         std::vector<Error>& warnings) {
   if (!may_overlook_events(pipeline, facts)) return;
-  const std::string which = pipeline_flag_of(pipeline, init);
   const SourceConfig& source = pipeline.source;
   const bool snapshots = source.snapshot != SnapshotMode::never;
   const std::size_t sampled = source.mode == SourceMode::wal ? kSampledTablesMax : 0;
@@ -168,6 +213,8 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
     const TimeProposal times(session, facts.tables[i].name, {found.columns}, pipeline);
     tell_once(told_of_due_time, [&] { return times.advice_on_due_time(found.waits); });
     tell_once(told_of_time, [&] { return times.advice_on_insertion_time(); });
+    // Only a snapshot that comes too late, beside a slot that was never read, is worth a word.
+    if (source.names_snapshot && (!snapshots || !facts.slot || was_relayed)) continue;
     const std::string& waits = found.waits;
     const QueryResult rows = brief_look(
         session, fmt::format(fmt::runtime(kOlderRowsSql), fmt::arg("waits", waits),
@@ -184,23 +231,16 @@ void warn_of_older_rows(SqlSession& session, const PipelineConfig& pipeline,
       continue;
     }
     const bool has_more = rows.is_true(0, "has_more");
-    if (snapshots && !facts.slot) {
-      if (!marked) continue;
-      warn(warnings,
-           "the snapshot sends every row of " + name + ", also those that are marked as sent",
-           "to send only the others, set source.snapshot: never, and run init again");
-    } else if (rows.text(0, "waiting") != "0" ||
-               (marked && (has_more || !found.other_values.empty()))) {
+    if (rows.text(0, "waiting") != "0" || (marked && (has_more || !found.other_values.empty()))) {
       const std::string count = has_more ? "rows" : rows.text(0, "waiting") + " row(s)";
       warn(warnings,
            fmt::format("{} has {} from before the slot that may still wait, and the relay does NOT "
                        "send those{}{}",
                        name, count, snapshots ? ": only a new slot gets a snapshot" : "",
                        found.note_on_others()),
-           fmt::format("if nobody else sends them, start the relay and run this, which may deliver "
-                       "them after newer events: outrider republish -c {}{} --table {} --where {}",
-                       init.write_config.empty() ? "FILE" : shell_word(init.write_config), which,
-                       shell_word(name), shell_word(waits)));
+           "if nobody else sends them, start the relay and run this, which may deliver them after "
+           "newer events: " +
+               republish_command(facts.tables[i].name, waits, pipeline, init));
     }
   }
 }

@@ -7,6 +7,7 @@
 #include "commands/shared/database/dsn_parts.h"
 #include "core/route/table_rule.h"
 #include "postgres/catalog/event_trigger.h"
+#include "postgres/client/brief_look.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_slot.h"
 #include "postgres/preflight/outbox_tables.h"
@@ -65,6 +66,31 @@ Result<std::vector<SlotRegistration>> read_registrations(SqlSession& session) {
     }
   }
   return all;
+}
+
+QueryResult look_if_readable(SqlSession& session, const char* table, const std::string& sql) {
+  const std::string readable = fmt::format(
+      "SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace "
+      "WHERE nspname = 'outrider' AND relname = {} AND has_schema_privilege(n.oid, 'USAGE') "
+      "AND has_table_privilege(c.oid, 'SELECT')",
+      quote_literal(table));
+  return brief_look(session, readable).rows.empty() ? QueryResult() : brief_look(session, sql);
+}
+
+std::vector<Selection> selections_of_other_owners(SqlSession& session,
+                                                  const PipelineConfig& pipeline) {
+  const bool has_slot = pipeline.source.mode == SourceMode::wal;
+  const QueryResult rows = look_if_readable(
+      session, "owners",
+      "SELECT profile FROM outrider.owners WHERE profile IS NOT NULL "
+      "AND (kind, name) <> ('slot', " +
+          quote_literal(has_slot ? pipeline.source.slot : "") + ")");
+  std::vector<Selection> selections;
+  for (std::size_t row = 0; row < rows.rows.size(); ++row) {
+    const JsonDom profile = JsonDom::parse(rows.text(row, "profile")).value_or(JsonDom());
+    selections.push_back(Selection::read(profile["selection"]));
+  }
+  return selections;
 }
 
 bool may_lead_to(const SecretText& dsn, const PipelineConfig& own, const std::string& database) {

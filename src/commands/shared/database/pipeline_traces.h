@@ -12,6 +12,7 @@
 #include "config/config.h"
 #include "core/model/change.h"
 #include "postgres/client/sql_session.h"
+#include "postgres/peers/selection.h"
 
 namespace outrider {
 
@@ -24,6 +25,14 @@ struct SlotRegistration {
 };
 
 Result<std::vector<SlotRegistration>> read_registrations(SqlSession& session);
+
+/// Runs a query on a table of schema outrider. It gives no rows, and leaves no error in the
+/// server's log, if the table is missing or the role may not read it.
+QueryResult look_if_readable(SqlSession& session, const char* table, const std::string& sql);
+
+/// What the other pipelines take whose relays have run in this database, whatever their file.
+std::vector<Selection> selections_of_other_owners(SqlSession& session,
+                                                  const PipelineConfig& pipeline);
 
 /// False if `dsn` names a database other than `database` and that of `own`. The server is not
 /// compared, because it has many names and may be behind a pooler.

@@ -1,0 +1,204 @@
+#include "commands/init/setup_questions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/text.h"
+#include "commands/shared/database/pipeline_traces.h"
+#include "core/route/outbox_layout.h"
+#include "postgres/client/brief_look.h"
+#include "postgres/client/message_schema.h"
+#include "postgres/client/sql_text.h"
+#include "postgres/polling/mark_proposal.h"
+#include "postgres/preflight/event_warnings.h"
+#include "service/pipeline/file_neighbours.h"
+
+namespace outrider {
+namespace {
+
+constexpr std::size_t kOfferedTablesMax = 3;
+
+std::string yaml_list(const std::vector<std::string>& entries) {
+  const auto as_yaml = [](const std::string& entry) {
+    return is_alnum_or(entry, "._") ? entry : quote_doubling(entry, '\'');
+  };
+  return "[" + join(entries, ", ", as_yaml) + "]";
+}
+
+tl::unexpected<Error> open_question(const std::string& danger, const std::string& answers) {
+  return fail(ErrorKind::configuration, danger + "; nothing was changed",
+              "choose, and run init again; the line can stay in the configuration" + answers);
+}
+
+class SetupQuestions {
+ public:
+  SetupQuestions(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
+                 const InitRun& init)
+      : session_(session), pipeline_(pipeline), facts_(facts), init_(init) {}
+
+  Result<> about_other_outbox() {
+    // A table of init's layout may be from a migration, which could not look at the database.
+    const auto is_new = [this](const QualifiedName& name) {
+      const OutboxFacts* table = facts_.find_table(name);
+      return table == nullptr || has_own_layout(*table);
+    };
+    if (std::ranges::none_of(facts_.rule.names(), is_new)) return {};
+    const auto unread = find_unread_outboxes(session_, pipeline_, facts_, init_);
+    if (unread.empty()) return {};
+    std::vector<std::string> excluded = pipeline_.outbox.exclude_tables;
+    std::string offers;
+    for (std::size_t i = 0; i < unread.size(); ++i) {
+      excluded.push_back(quote_table_name(unread[i].table));
+      if (i >= kOfferedTablesMax) continue;
+      offers += fmt::format(
+          "\n  To relay {} (see also docs/guides/frameworks.md), name it in outbox.tables,\n"
+          "  or use these flags in place of any --table:{}",
+          excluded.back(), unread[i].flags);
+    }
+    return open_question(
+        fmt::format("table {} looks like an outbox that nobody reads, and its events would never "
+                    "be sent: outbox.tables has {}, which is new",
+                    quote_table_name(unread.front().table), join(pipeline_.outbox.tables, ", ")),
+        offers +
+            answer("To go on with the new table", "outbox.exclude_tables", yaml_list(excluded)));
+  }
+
+  Result<> about_large_objects() {
+    const QueryResult domains = brief_look(
+        session_, fmt::format("SELECT oid FROM pg_type WHERE typbasetype = {}", kOidOid));
+    for (const OutboxFacts& table : facts_.tables) {
+      std::vector<Column> columns = table.columns;
+      for (Column& column : columns) {
+        for (std::size_t row = 0; row < domains.rows.size(); ++row) {
+          if (domains.number(row, "oid") == column.type_oid) column.type_oid = kOidOid;
+        }
+      }
+      const auto fault =
+          large_object_warning(table.name, columns, pipeline_.outbox, pipeline_.route);
+      if (!fault) continue;
+      return open_question(
+          fault->message,
+          "\n  To send the content, store it as text, jsonb or bytea (with Hibernate, without "
+          "@Lob)." +
+              answer("To send the number", "outbox.payload_encoding", "none"));
+    }
+    return {};
+  }
+
+  Result<> about_messages(bool installs) {
+    if (!skipped_messages_warning(installs || facts_.has_emit_message, pipeline_.source,
+                                  pipeline_.outbox, pipeline_.route) ||
+        has_other_listener()) {
+      return {};
+    }
+    std::vector<std::string> prefixes = pipeline_.outbox.messages.prefixes;
+    std::string answers;
+    if (pipeline_.source.mode == SourceMode::wal) {
+      prefixes.emplace_back(kHelperPrefix);
+      answers = answer("To send them, and so to let any role that may connect write an event",
+                       "outbox.messages.prefixes", yaml_list(prefixes));
+    }
+    if (pipeline_.outbox.messages.prefixes.empty()) {
+      answers += answer("To skip them", "outbox.messages.prefixes", "[]");
+    }
+    return open_question(
+        "no pipeline takes the events of outrider.emit_message(), so each would be skipped for "
+        "good",
+        answers);
+  }
+
+  Result<> about_older_rows() {
+    const SourceConfig& source = pipeline_.source;
+    if (source.mode != SourceMode::wal || source.names_snapshot) return {};
+    const auto table = std::ranges::find_if(
+        facts_.tables, [this](const OutboxFacts& each) { return may_have_rows(each); });
+    if (table == facts_.tables.end()) return {};
+    const std::string name = quote_table_name(table->name);
+    const MarkProposal marks = propose_marks(session_, table->name, source.polling);
+    std::string answers =
+        answer("To send every row first, also those that were sent before", "source.snapshot",
+               "initial") +
+        answer("To send only the rows that are written from now on", "source.snapshot", "never");
+    if (!marks.column().empty()) {
+      answers += fmt::format(
+          "\n  To send the rows that still wait, perhaps after newer events{}, choose never, start "
+          "the relay and run:\n    {}",
+          marks.note_on_others(), republish_command(table->name, marks.waits, pipeline_, init_));
+    }
+    return open_question(
+        name +
+            " has rows from before the slot, and source.snapshot does not say whether to send "
+            "them",
+        answers);
+  }
+
+ private:
+  /// `option` has two parts or three. Its section is named apart, since a file may have it already.
+  std::string answer(std::string_view purpose, const std::string& option,
+                     const std::string& value) const {
+    const std::vector<std::string_view> path = split_at(option, '.');
+    const std::string line = path.size() == 2
+                                 ? fmt::format("{}: {}", path[1], value)
+                                 : fmt::format("{}: {{{}: {}}}", path[1], path[2], value);
+    return fmt::format("\n  {}, write under \"{}:\"\n    {}\n    (as a flag: {})", purpose, path[0],
+                       line, set_flag(option + "=" + value, pipeline_, init_));
+  }
+
+  bool has_other_listener() const {
+    const auto hears = [](const std::vector<std::string>& prefixes) {
+      return std::ranges::count(prefixes, std::string_view(kHelperPrefix)) > 0;
+    };
+    if (const auto& file = pipeline_.cleanup.file_pipelines) {
+      const std::set<std::string> elsewhere = pipelines_elsewhere(pipeline_);
+      for (const PipelineConfig& each : *file) {
+        if (hears(each.outbox.messages.prefixes) && !elsewhere.contains(each.name)) return true;
+      }
+    }
+    return std::ranges::any_of(selections_of_other_owners(session_, pipeline_), hears,
+                               &Selection::prefixes);
+  }
+
+  /// If the role cannot see the rows, the size decides, and for a locked table the statistics.
+  bool may_have_rows(const OutboxFacts& table) const {
+    const QueryResult known =
+        brief_look(session_, fmt::format(R"(SELECT
+  has_table_privilege({0}::oid, 'SELECT') AND NOT row_security_active({0}::oid) AS is_readable,
+  EXISTS (SELECT FROM pg_class WHERE oid = ANY ({1})
+          AND (reltuples > 0 OR pg_stat_get_live_tuples(oid) > 0)) AS was_written)",
+                                         table.oid, table_tree_sql(table.oid + "::oid")));
+    if (known.rows.empty()) return true;
+    const std::string look =
+        known.is_true(0, "is_readable")
+            ? "SELECT EXISTS (SELECT FROM " + quote_table_name(table.name) + ") AS has_rows"
+            : "SELECT sum(pg_relation_size(t)) > 0 AS has_rows FROM unnest(" +
+                  table_tree_sql(table.oid + "::oid") + ") t";
+    const QueryResult seen = brief_look(session_, look);
+    return seen.rows.empty() ? known.is_true(0, "was_written") : seen.is_true(0, "has_rows");
+  }
+
+  SqlSession& session_;
+  const PipelineConfig& pipeline_;
+  const ServerFacts& facts_;
+  const InitRun& init_;
+};
+
+}  // namespace
+
+Result<> ask_setup_questions(SqlSession& session, const PipelineConfig& pipeline,
+                             const ServerFacts& facts, const InitOptions& options,
+                             const InitRun& init) {
+  // A connector's file has made these choices already.
+  if (pipeline.route.router == RouterKind::debezium) return {};
+  SetupQuestions ask(session, pipeline, facts, init);
+  OUTRIDER_TRY(ask.about_other_outbox());
+  OUTRIDER_TRY(ask.about_large_objects());
+  OUTRIDER_TRY(ask.about_messages(options.helpers.contains("messages")));
+  return ask.about_older_rows();
+}
+
+}  // namespace outrider

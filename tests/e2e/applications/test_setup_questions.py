@@ -1,0 +1,175 @@
+"""`init` refuses a first set-up that would lose events. The tests paste the line that it prints."""
+
+import contextlib
+import re
+import subprocess
+
+import pytest
+import yaml
+
+from support.rigs.relay import EXIT_CONFIGURATION
+
+COLUMNS = """id bigserial PRIMARY KEY, aggregate_type text, aggregate_id text, event_type text,
+  payload {}"""
+DATED = f"{COLUMNS}, created_at timestamptz NOT NULL DEFAULT now()"
+ROW = (
+    "INSERT INTO {} (aggregate_type, aggregate_id, event_type, payload) VALUES ('a', 'k', 'e', %s)"
+)
+OBJECTS = """SELECT (SELECT count(*) FROM pg_class), (SELECT count(*) FROM pg_proc),
+  (SELECT count(*) FROM pg_replication_slots WHERE database = current_database())"""
+LOOKALIKE = f"CREATE TABLE outbox_events ({DATED.format('jsonb')})"
+WITH_ROWS = f"CREATE TABLE outbox ({DATED.format('jsonb')}); {ROW.format('outbox') % repr('1')}"
+LARGE_OBJECT = f"CREATE TABLE outbox ({DATED.format('oid')})"
+MESSAGES = ("--with", "messages")
+
+
+class Owner:
+    """Has a file with only what the shared servers need."""
+
+    def __init__(self, starter):
+        self.starter, name = starter, starter.name
+        self.pipeline = {
+            "name": "shop",
+            "source": {"dsn": starter.cluster.dsn(starter.database, name), "slot": name},
+            "route": {"topic": name},
+            "kafka": {
+                "bootstrap_servers": starter.kafka.bootstrap_servers,
+                "topics": {"create": True},
+            },
+        }
+
+    def init(self, *flags, code=0):
+        starter = self.starter
+        config = {"version": 1, "http": {"listen": ""}, "pipelines": [self.pipeline]}
+        starter.file.write_text(yaml.safe_dump(config))
+        admin = ("--dsn", starter.cluster.dsn(starter.database), "--role", starter.name)
+        return starter.command("init", *admin, *flags, code=code)
+
+    def is_asked(self, *flags):
+        before = self.starter.sql(OBJECTS)
+        assert self.init(*flags, code=EXIT_CONFIGURATION).stdout == ""
+        told = self.init("--apply", *flags, code=EXIT_CONFIGURATION).stderr
+        assert self.starter.sql(OBJECTS) == before
+        return told
+
+    def paste(self, told, choice):
+        section, line = re.findall(r'write under "(\w+):"\n +(.*)', told)[choice]
+        self.pipeline.setdefault(section, {}).update(yaml.safe_load(line))
+
+    def drain(self):
+        done = self.starter.command("run", "--until-idle", "1")
+        return done.stdout + done.stderr
+
+    def hears_no_warning(self, *flags):
+        """Twice, as a deployment runs init before each start."""
+        for _ in range(2):
+            assert self.init("--apply", *flags).stderr == ""
+            assert self.starter.doctor(45)["verdict"] == "pass"
+            assert not re.findall(r"(?i).*warn.*(?:snapshot|emit_message|oid).*", self.drain())
+
+    def lose_slot(self):
+        self.starter.sql("SELECT pg_drop_replication_slot(%s)", self.starter.name)
+
+
+@pytest.fixture
+def owner(starter):
+    return Owner(starter)
+
+
+@pytest.mark.parametrize("tables", [None, ["outbox_event"]], ids=["unnamed", "mistyped"])
+def test_a_new_outbox_beside_an_unread_one(owner, starter, tables):
+    starter.sql(f'{LOOKALIKE}; CREATE TABLE "Other\'s outbox" (LIKE outbox_events)')
+    if tables:
+        owner.pipeline["outbox"] = {"tables": tables}
+    told = owner.is_asked()
+    assert "--table public.outbox_events" in told
+    owner.paste(told, 0)
+    owner.hears_no_warning()
+
+
+def test_a_polled_outbox_is_asked_about_too(owner, starter):
+    starter.sql(LOOKALIKE)
+    owner.pipeline["source"]["mode"] = "polling"
+    owner.paste(owner.is_asked(), 0)
+    owner.init("--apply")
+    del owner.pipeline["outbox"]
+    assert "looks like an outbox" in owner.init("--apply").stderr
+
+
+def test_an_archive_and_outboxes_with_a_reader_raise_no_question(owner, starter):
+    polled = ("--set", "source.mode=polling", "--table", "polled_outbox", "--role", "")
+    starter.run("init", "--apply", "--dsn", starter.cluster.dsn(starter.database), *polled)
+    starter.sql(f"{LOOKALIKE}; CREATE TABLE outbox_archive (LIKE outbox_events)")
+    starter.sql("CREATE PUBLICATION dbz_publication FOR TABLE outbox_events")
+    assert "outbox_events" in owner.is_asked()
+    starter.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", f"{starter.name}_dbz")
+    assert "looks like" not in owner.init("--apply").stderr
+
+
+@pytest.mark.parametrize("choice, sent", [(0, [b"1", b"2"]), (1, [b"2"])], ids=["initial", "never"])
+def test_rows_from_before_the_slot(owner, starter, consumer, choice, sent):
+    starter.sql(WITH_ROWS)
+    owner.paste(owner.is_asked(), choice)
+    owner.hears_no_warning()
+    starter.sql(ROW.format("outbox"), "2")
+    owner.drain()
+    assert [record.value for record in consumer.read(starter.name)] == sent
+
+
+def test_rows_of_a_locked_table_or_of_one_tenant_among_many(owner, starter):
+    for number in range(110):
+        starter.sql(f"CREATE TABLE t{number:03} ({DATED.format('jsonb')})")
+    starter.sql(f"{ROW.format('t109')}; ANALYZE t109", "1")
+    owner.pipeline["outbox"] = {"tables": ["public.t*"]}
+    assert "public.t109 has rows" in owner.is_asked()
+    with contextlib.closing(starter.cluster.connect(starter.database, autocommit=False)) as other:
+        other.cursor().execute("LOCK t109")
+        assert "public.t109 has rows" in owner.init(code=EXIT_CONFIGURATION).stderr
+
+
+@pytest.mark.parametrize("choice, sent", [(0, [b"1"]), (1, [])], ids=["sent", "skipped"])
+def test_messages_that_no_pipeline_takes(owner, starter, consumer, choice, sent):
+    owner.paste(owner.is_asked(*MESSAGES), choice)
+    owner.hears_no_warning(*MESSAGES)
+    starter.sql("SELECT outrider.emit_message('e', 'k', '1')")
+    starter.sql(ROW.format("outbox"), "2")
+    owner.drain()
+    assert [record.value for record in consumer.read(starter.name)] == [*sent, b"2"]
+
+
+@pytest.mark.parametrize("kind", ["oid", "lo"])
+def test_a_large_object_as_payload(owner, starter, kind):
+    starter.sql(f"CREATE DOMAIN lo AS oid; CREATE TABLE outbox ({DATED.format(kind)})")
+    owner.paste(owner.is_asked(), 0)
+    owner.hears_no_warning()
+
+
+def test_a_second_pipeline_of_a_table_is_asked_for_itself(owner, starter):
+    owner.init("--apply")
+    starter.sql(ROW.format("outbox"), "1")
+    owner.pipeline["source"]["slot"] += "_second"
+    assert "source.snapshot" in owner.is_asked()
+
+
+@pytest.mark.parametrize(
+    "columns, flags",
+    [(DATED, ()), (COLUMNS, ()), (COLUMNS, ("--no-event-trigger",))],
+    ids=["receipts", "trigger", "publication"],
+)
+def test_nothing_is_asked_after_a_lost_slot_or_a_restore(owner, starter, columns, flags):
+    cluster, database = starter.cluster, starter.database
+    starter.sql(f"CREATE TABLE outbox ({columns.format('jsonb')})")
+    owner.init("--apply", *flags)
+    starter.sql(f"{ROW.format('outbox')}; {LOOKALIKE}", "1")
+    owner.init("--apply", *flags, *MESSAGES)
+    owner.lose_slot()
+    owner.init("--apply", *flags, *MESSAGES)
+    owner.lose_slot()
+
+    dump = subprocess.check_output([cluster._tool("pg_dump"), cluster.dsn(database)], text=True)
+    cluster.drop_database(database)
+    cluster.create_database(database)
+    starter.sql("DROP SCHEMA IF EXISTS outrider CASCADE")
+    cluster.psql(dump, database)
+    owner.init("--apply", *flags, *MESSAGES)
+    assert cluster.slot(starter.name)
