@@ -13,6 +13,7 @@ _TABLES = ("outrider.receipt_pipelines", "outrider.receipt_tables", "outrider.re
 
 def init(outrider, dsn, slot, plugin, *flags):
     words = ["init", "--apply", "--dsn", dsn, "--slot", slot, "--set", f"source.plugin={plugin}"]
+    words += ["--set", "source.snapshot=never"]
     done = subprocess.run(
         [outrider, *words, *flags], capture_output=True, text=True, env=environment(), check=False
     )

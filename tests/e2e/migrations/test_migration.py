@@ -14,8 +14,9 @@ from support.servers import postgres_majors
 
 ODD_TABLE = {"outbox": {"tables": ['"Sa les"."it\'s :a $sql$ 5%"']}}
 BY_DAY = {"cleanup": {"method": "drop_partitions", "retention_ms": 86_400_000}}
+MESSAGES = {"outbox": {"messages": {"prefixes": ["outrider"]}}}
 SETUPS = {
-    "helpers": ({}, "emit,uuidv7,inbox,messages,checkpoints"),
+    "helpers": (MESSAGES, "emit,uuidv7,inbox,messages,checkpoints"),
     "odd names": ({**POLLING, **ODD_TABLE}, "emit,outbox_notify,polling_refusals"),
     "partitions": (BY_DAY, "emit"),
     "polled partitions": (POLLING, "outbox_table_partitioned"),

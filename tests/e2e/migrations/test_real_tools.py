@@ -128,7 +128,7 @@ def busy(t, statement):
 
 @TOOLS
 def test_the_second_migration_runs_beside_a_consumer_and_a_writer(team, tmp_path, tool):
-    t = team()
+    t = team({"outbox": {"messages": {"prefixes": []}}})
     sql = t.migration("--with", "emit,messages,inbox,uuidv7", "--app-role", OWNER)
     tool(t, tmp_path, sql, 1)
     t.complete()
@@ -150,7 +150,7 @@ def test_one_file_installs_two_databases_that_deliver_and_recover(team, tmp_path
     sql = first.migration(*flags)
     for t in (first, team(SENDING, role=first.role)):
         tool(t, tmp_path_factory.mktemp("project"), sql, 1)
-        t.complete()
+        t.complete("--set", "outbox.messages.prefixes=[]")
         t.assert_recovers_a_lost_slot()
         t.migrate("SELECT outrider.emit('made', 'k', '4')")
         t.expect([1, 2, 3, 4])

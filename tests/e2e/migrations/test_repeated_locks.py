@@ -28,7 +28,7 @@ TENANT = f"CREATE SCHEMA tenant_1; {NUMBERED.replace('outbox', 'tenant_1.outbox'
 TAKEN_NAME = "CREATE TABLE old (n int); CREATE INDEX outbox_pending ON old (n)"
 #: The configuration, the helpers, and what the team had before.
 SETUPS = {
-    "helpers": ({}, EVERY_HELPER, ""),
+    "helpers": ({"outbox": {"messages": {"prefixes": ["outrider"]}}}, EVERY_HELPER, ""),
     "partitions": (BY_DAY, "emit", ""),
     "simple layout": ({}, "outbox_table_simple,emit", ""),
     "debezium's layout": ({}, "outbox_table_debezium,uuidv7", ""),

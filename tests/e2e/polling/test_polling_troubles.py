@@ -150,7 +150,8 @@ def streaming_relay(r, table, plugin="pgoutput"):
 
 @pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
 def test_another_tables_slot_stops_no_poller_silently(by_init, plugin):
-    r = by_init(f"{NUMBERED}; CREATE TABLE other ({UUID_EVENT})")
+    r = by_init(NUMBERED)
+    r.sql(f"CREATE TABLE other ({UUID_EVENT})")
     with streaming_relay(r, "public.other", plugin) as streaming:
         streaming.start()
         r.insert("row")
@@ -260,7 +261,7 @@ def test_marks_reach_the_rows_that_were_read_when_schemas_swap_names(by_init):
     r = by_init(
         table.format("blue") + table.format("green"),
         over={
-            "outbox": {"tables": ["blue.outbox"]},
+            "outbox": {"tables": ["blue.outbox"], "exclude_tables": ["green.outbox"]},
             "source": {"polling": {"hold_max_ms": 600_000}},
         },
     )

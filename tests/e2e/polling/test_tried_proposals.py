@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from support.rigs.installation import leaving_older_rows
 from support.rigs.polled_by_init import UUID_EVENT
 
 EXIT_DECISION = 3
@@ -48,7 +49,8 @@ def make_table(r, columns, filled=None, values=None):
 
 
 def proposal(r, option):
-    said = r.outrider("init", "--dsn", r.cluster.dsn(r.dbname)).stderr
+    admin = ("--dsn", r.cluster.dsn(r.dbname))
+    said = r.outrider("init", *admin, *leaving_older_rows(r.pipeline)).stderr
     found = re.search(rf"--set '?pipelines\.test\.[\w.]+\.{option}=(\w+)", said)
     return found[1] if found else None
 

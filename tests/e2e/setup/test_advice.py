@@ -75,7 +75,7 @@ def test_a_misspelt_slot_leads_to_the_existing_one_and_its_backlog(shop):
         verdicts(shop, "fail")[30]["fix"]["note"],
         verdicts(shop, "warn", *creates)[30]["fix"]["note"],
         shop.command("check-config", "--connect", code=EXIT_CONFIGURATION).stderr,
-        shop.command("init", *admin).stderr,
+        shop.command("init", *admin, code=EXIT_CONFIGURATION).stderr,
     ):
         assert advised_set(told) == advice
     shop.command(*DRAIN, *advice)
@@ -108,7 +108,8 @@ def test_doctor_and_run_agree_after_teardown_and_init(shop):
     wait_until(lambda: not shop.cluster.slot(shop.name)["active"], 30, "the slot to be free")
     admin = ("--dsn", shop.cluster.dsn(shop.database))
     shop.command("teardown", "--yes", *admin)
-    shop.command("init", "--apply", "--role", shop.name, *admin)
+    sent_before = ("--set", "pipelines.0.source.snapshot=never")
+    shop.command("init", "--apply", "--role", shop.name, *admin, *sent_before)
     emit(shop, 2)
     failing = verdicts(shop, "fail")
     assert list(failing) == [69]

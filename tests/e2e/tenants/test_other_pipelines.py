@@ -106,7 +106,9 @@ def test_init_and_doctor_do_not_offer_one_pipeline_the_table_of_another(make):
     # The same name in another database is another table.
     elsewhere = r.relay.config["pipelines"][1]["source"]
     elsewhere["dsn"] = r.cluster.dsn("postgres", r.role)
-    assert OVERLOOKED in init(r, "--pipeline", "test")
+    r.sql("CREATE TABLE their_events (LIKE scheduled_events)")
+    r.relay.config["pipelines"][1]["outbox"]["tables"] = ["their_events"]
+    assert "their_events looks like an outbox" in init(r, "--pipeline", "test")
 
 
 def test_a_mistyped_table_that_init_creates_does_not_hide_where_emit_writes(make):

@@ -20,6 +20,13 @@ CREATE TRIGGER delete_at_once AFTER INSERT ON {table} FOR EACH ROW EXECUTE FUNCT
 ASK_FOR_RECEIPTS = "INSERT INTO outrider.receipt_pipelines (slot) VALUES (%s)"
 
 
+def leaving_older_rows(pipeline):
+    """The flags that answer `init`'s question about rows which a test has written beforehand."""
+    source = pipeline["source"]
+    is_asked = "snapshot" not in source and source.get("mode") != "polling"
+    return ["--set", "pipelines.0.source.snapshot=never"] if is_asked else []
+
+
 def create_outbox(cluster, database, table="public.outbox", setup=INIT):
     schema, name = table.split(".")
     run_file(cluster, database, "outbox_table.sql", schema=schema, table=name)

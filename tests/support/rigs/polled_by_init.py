@@ -5,6 +5,7 @@ import json
 import subprocess
 
 from support.cleanup import wait_until
+from support.rigs.installation import leaving_older_rows
 from support.rigs.control import socket_in
 from support.rigs.relay import binary, environment
 from support.rigs.rig import Rig, merged
@@ -57,6 +58,7 @@ class _ByInit:
 
     def init(self, *words):
         admin = self.cluster.dsn(self.dbname)
+        words = (*leaving_older_rows(self.pipeline), *words)
         return self.outrider("init", "--dsn", admin, "--role", ROLE, "--apply", *words)
 
     def doctor_failures(self, name="test"):

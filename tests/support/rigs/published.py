@@ -3,6 +3,7 @@
 import re
 
 from support.cleanup import wait_until
+from support.rigs.installation import leaving_older_rows
 from support.rigs.control import obeyed, socket_in
 from support.rigs.neighbours import outrider
 from support.rigs.relay import EXIT_OK
@@ -53,7 +54,7 @@ class InitRig(Rig):
     def init(self, *more):
         flags = ["--apply", "--role", self.slot, "--dsn", self.cluster.dsn(self.dbname), *more]
         flags += [] if self._trigger else ["--no-event-trigger"]
-        outrider("init", "-c", self.relay.config_path, *flags)
+        outrider("init", "-c", self.relay.config_path, *leaving_older_rows(self.pipeline), *flags)
         if not self._receipts:  # As after the `init` of a release that knew none.
             tables = "outrider.receipts, outrider.receipt_tables, outrider.receipt_pipelines"
             self.sql(f"DROP TABLE IF EXISTS {tables}")

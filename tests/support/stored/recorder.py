@@ -60,6 +60,8 @@ class Recorder:
     def _start(self, relay, *extras):
         shop = self._shop
         init = (self._program, "init", "--apply", "--role", shop.name, *shop.as_admin(relay))
+        if "messages" in extras and self._release != _FIRST:
+            init += ("--set", "pipelines.0.outbox.messages.prefixes=[]")
         if self._release == _FIRST:  # Its extras were only scripts.
             run(*init)
             for name in extras:
