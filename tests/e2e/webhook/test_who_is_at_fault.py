@@ -140,8 +140,9 @@ def test_retries_grow_apart_and_go_on_after_a_restart(make_site, receiver):
 
 
 def test_init_writes_retries_for_about_a_day(make_site):
-    letters = make_site().pipeline["dead_letters"]
-    assert (letters["on_poison"], letters["automatic_retry"]) == ("park_key", "on")
+    assert "dead_letters" not in make_site().pipeline  # By default they have no end.
+    letters = make_site(sets=["dead_letters.on_poison=dead_letter"]).pipeline["dead_letters"]
+    assert letters["automatic_retry"] == "on"
     delays_s = (min(5 * 2**n, int(letters["retry_max_ms"]) / 1000) for n in itertools.count())
     assert 24 <= sum(itertools.islice(delays_s, int(letters["max_attempts"]) - 1)) / 3600 <= 28
 

@@ -1,6 +1,6 @@
 """Commands to a running relay over its control socket, as an operator gives them.
 
-The relay needs `control.socket`; socket_in() puts one beside its other files.
+socket_in() puts the relay's socket beside its other files, where a test can name it.
 """
 
 import json

@@ -56,7 +56,7 @@ class EmbeddedSite(WebhookSite):
     def another_pipeline(self, name, sink):
         """Prepares a further slot for the same table, and returns its pipeline."""
         file = Path(self.relay.directory, f"{name}.yaml")
-        sets = [*sink, "route.replacement=${routedByValue}"]
+        sets = [*sink, "route.replacement=${routedByValue}", "source.snapshot=never"]
         self._run(
             *("init", "--apply", "--dsn", self.cluster.dsn(self.name), "--write-config", file),
             *("--slot", f"{self.name}_{name}", "--role", self.name),
