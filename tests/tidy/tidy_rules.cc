@@ -43,6 +43,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
       {"postgres",
        {{"core/model", "core/ports", "core/checkpoint", "base/loop", "base/aws"},
         {"core/decode/decoder.h", "core/decode/streamed_transactions.h",
+         "core/route/default_headers.h",
          "core/route/outbox_layout.h", "core/route/table_rule.h", "core/route/event_filter.h",
          "core/route/impossible_entries.h"}}},
       {"sinks/driver", {{"core/ports", "base/loop", "config"}, {}}},

@@ -35,7 +35,7 @@ def test_teardown_leaves_a_slot_with_waiting_events(bare, plugin, sql, statement
     r.sql(statement)
     told = tear_down(r, code=EXIT_CONFIGURATION)
     assert "5 event(s) wait" in told
-    assert f"outrider run -c {r.relay.config_path} --until-idle" in told
+    assert f"outrider run -c '{r.relay.config_path}' --until-idle" in told
     run(r, "run", "--until-idle", "1")
     assert r.read() == payloads(5, "waiting")
     r.sql("INSERT INTO other VALUES (1)")

@@ -51,6 +51,7 @@ def test_each_row_gets_its_verdict_after_a_restart(hooked):
     earlier = -1
     s.sql(s.layout.insert(s.tables[0], earlier, "earlier", s.topic))
     s.pipeline["source"]["snapshot"] = "never"
+    s.relay.write_config()
     s.install()
     s.start()
     last = s.write(30)
