@@ -170,17 +170,25 @@ SELECT EXISTS (SELECT FROM outrider.inbox_dead_letters) AS keep_letters \gset
 \if :keep_letters
 \echo kept: outrider.inbox_dead_letters holds events that never took effect (drop_inbox=on with drop_dead_letters=on drops them)
 \elif :has_inbox
-SELECT :'drop_inbox'::boolean OR NOT EXISTS (SELECT FROM outrider.processed_events)
+SELECT to_regclass('outrider.inbox_gaps') IS NOT NULL AS has_inbox_gaps \gset
+\if :has_inbox_gaps
+SELECT EXISTS (SELECT FROM outrider.inbox_gaps WHERE accepted_at IS NULL) AS has_inbox_gaps \gset
+\endif
+SELECT :'drop_inbox'::boolean
+       OR NOT (:'has_inbox_gaps'::boolean OR EXISTS (SELECT FROM outrider.processed_events))
   AS drop_inbox \gset
 \if :drop_inbox
 DROP PROCEDURE outrider.prune_processed_events(interval, integer);
 DROP FUNCTION IF EXISTS outrider.list_inbox_letters(), outrider.inbox_text(bytea),
   outrider.note_inbox_events(text[], text, text[], bytea[]),
+  outrider.inbox_server(), outrider.inbox_digest(bytea, bytea), outrider.accept_inbox_gap(bigint),
+  outrider.claim_inbox_events(text, text[], text[], bytea[], bytea[], boolean),
+  outrider.claim_event(text, text, text, bytea, bytea, boolean),
   outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint);
-DROP TABLE IF EXISTS outrider.inbox_dead_letters;
+DROP TABLE IF EXISTS outrider.inbox_dead_letters, outrider.inbox_positions, outrider.inbox_gaps;
 DROP TABLE outrider.processed_events;
 \else
-\echo kept: outrider.processed_events holds ids that consumers need (drop_inbox=on drops them)
+\echo kept: outrider.processed_events holds ids that consumers need, or they have an open gap (drop_inbox=on drops them)
 \endif
 \endif
 

@@ -1,6 +1,6 @@
 """What the C++ client costs: emitting against an INSERT, and the inbox against two other loops.
 
-The inbox also drains backlogs with its table of dead letters and parked keys, beside 0.5.0's.
+The inbox also drains backlogs with its table of dead letters and parked keys, beside the release's.
 
 Each figure is the median of alternating rounds, with fsync on. Exits with 1 if a goal is missed.
 """
@@ -118,11 +118,15 @@ def loop_goals(programs, options):
 
 
 def backlog_goals(options):
-    figures = inbox_backlogs.measure(options)
-    met = [goal("parked keys against 0.5.0", figures[inbox_backlogs.SMALL].ratio, least=0.9)]
+    large = () if options.only == "rates" else inbox_backlogs.LARGE
+    figures = inbox_backlogs.measure(options, (*inbox_backlogs.SMALL, *large))
+    met = [
+        goal(f"events of {backlog.name} against the release", figures[backlog].ratio, least=0.9)
+        for backlog in inbox_backlogs.SMALL
+    ]
     return met + [
         goal(f"MB for a backlog of {backlog.name}", figures[backlog].memory, most=64)
-        for backlog in inbox_backlogs.LARGE
+        for backlog in large
     ]
 
 
@@ -132,11 +136,13 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=5, help="of each round for latency")
     parser.add_argument("--optimise", choices="02", default="2", help="the compiler's level")
-    parser.add_argument("--only", choices=["emit", "backlogs"], help="measure nothing else")
+    parser.add_argument(
+        "--only", choices=["emit", "backlogs", "rates"], help="measure nothing else"
+    )
     options = parser.parse_args()
     if options.events % 100 or min(options.events, options.rounds, options.seconds) < 1:
         parser.error("the numbers must be positive, and --events a multiple of 100")
-    if options.only == "backlogs":
+    if options.only in ("backlogs", "rates"):
         met = backlog_goals(options)
     elif options.only == "emit":
         met = emit_goals(compile_loops(options.optimise)["inbox"], options.events)

@@ -1,4 +1,4 @@
-"""The inbox with its table of dead letters and parked keys, against the inbox of 0.5.0.
+"""The inbox with its table of dead letters and parked keys, against that of the last release.
 
 Both drain the same backlogs in turns. Their records are JSON, in the full and compressed batches
 that a relay sends while it catches up, because those cost a consumer the most memory.
@@ -9,18 +9,17 @@ import statistics
 import subprocess
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import NamedTuple
 
 from support import cleanup
+from support.downloads import released
 from support.packaging.client_project import run
 from support.process import memory_kb
 from support.rigs.relay import ROOT
-from support.rigs.shipped_sql import run_file
 from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 
-#: The commit of 0.5.0, whose headers are the baseline.
-BASELINE = "e99f0e9d"
 CONSUMER = "bench"
 KEYS = 5_000
 LETTERS = 1_000
@@ -41,9 +40,16 @@ class Backlog(NamedTuple):
     payload_bytes: int
     partitions: int
     share: float  #: Of the events that the command line asks for.
+    batch: int = 100
+    has_serial_ids: bool = False
 
 
-SMALL = Backlog("300 bytes", 300, 6, 2)
+SMALL = (
+    Backlog("300 bytes", 300, 6, 2),
+    Backlog("300 bytes, singly,", 300, 6, 0.25, 1),
+    Backlog("300 bytes with serial ids", 300, 6, 2, 100, True),
+    Backlog("300 bytes with serial ids, singly,", 300, 6, 0.25, 1, True),
+)
 LARGE = (Backlog("3 KB", 3_000, 48, 2), Backlog("30 KB", 30_000, 48, 0.4))
 
 
@@ -57,16 +63,19 @@ class Figures(NamedTuple):
     released_memory: float
 
 
-def compile_drains(level):
-    """Returns the program on today's headers, and the one on the release's."""
+def prepare_drains(level, cluster):
+    """Returns today's program and the release's. Each has a database of its name, with its tables."""
     folder = cleanup.temporary_directory("outrider-drains-")
-    run("git", "archive", "-o", f"{folder}/old.tar", BASELINE, "include/outrider/client", cwd=ROOT)
-    run("tar", "xf", "old.tar", cwd=folder)
+    released.extract(released.LATEST, folder)
+    for name, root in (("today", ROOT), ("released", folder)):
+        cluster.create_database(name)
+        cluster.psql(Path(root, "sql", "inbox.sql").read_text(encoding="utf-8"), name)
+        cluster.query("CREATE TABLE effects (event_id text)", dbname=name)
     libraries = run("pkg-config", "--cflags", "--libs", "libpq", "rdkafka").split()
     command = ["g++", "-std=c++17", f"-O{level}", f"{ROOT}/tests/bench/inbox_drain.cc", *libraries]
     flags = {
-        f"{folder}/new": [f"-I{ROOT}/include"],
-        f"{folder}/old": [f"-I{folder}/include", "-DRELEASED"],
+        f"{folder}/today": [f"-I{ROOT}/include"],
+        f"{folder}/released": [f"-I{folder}/include"],
     }
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda program: run(*command, *flags[program], "-o", program), flags))
@@ -93,7 +102,8 @@ def fill(kafka, topic, backlog, events):
     producer = Producer({"bootstrap.servers": kafka.bootstrap_servers, **PRODUCER})
     for number in range(events):
         payload = f'{{"n": {number}, "lines": [{", ".join(dice.choices(lines, k=lines_each))}]}}'
-        headers = {"id": str(uuid.uuid4()), "outrider.event_type": "OrderPlaced"}
+        event = number if backlog.has_serial_ids else uuid.uuid4()
+        headers = {"id": str(event), "outrider.event_type": "OrderPlaced"}
         producer.produce(topic, payload, f"order-{number % KEYS}", headers=headers)
         if len(producer) > 50_000:
             producer.flush()
@@ -101,29 +111,33 @@ def fill(kafka, topic, backlog, events):
     assert kafka.count(topic) == events
 
 
-def drain(program, cluster, kafka, topic, events):
+def drain(program, cluster, kafka, topic, events, batch):
     """Returns events a second, and the peak memory in MB."""
-    cluster.query("TRUNCATE effects, outrider.processed_events")
-    command = [program, str(events), cluster.dsn(), kafka.bootstrap_servers, topic, CONSUMER]
-    command = cleanup.with_death_signal([*command, uuid.uuid4().hex])
+    database = Path(program).name
+    cluster.query("TRUNCATE effects, outrider.processed_events", dbname=database)
+    command = [program, str(events), cluster.dsn(database), kafka.bootstrap_servers, topic]
+    command = cleanup.with_death_signal([*command, CONSUMER, uuid.uuid4().hex, str(batch)])
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         rate = float(process.stdout.readline())
         peak = memory_kb(process.pid)[1] * 1024 / 1e6
         process.stdin.close()
-    counted = cluster.query("SELECT count(*), count(DISTINCT event_id) FROM effects")
+    counted = cluster.query(
+        "SELECT count(*), count(DISTINCT event_id) FROM effects", None, database
+    )
     assert counted == [(events, events)]
     return rate, peak
 
 
 def compare(programs, cluster, kafka, backlog, options):
-    topic, events = f"backlog-{backlog.payload_bytes}", int(options.events * backlog.share)
+    topic, events = f"backlog-{uuid.uuid4().hex[:8]}", int(options.events * backlog.share)
     fill(kafka, topic, backlog, events)
-    cluster.query(STORE_LETTERS, (CONSUMER, topic, LETTERS))
+    for program in programs:
+        cluster.query(STORE_LETTERS, (CONSUMER, topic, LETTERS), Path(program).name)
     rates, peaks = {each: [] for each in programs}, {each: [] for each in programs}
     for number in range(options.rounds):
         # The first of a round may meet a colder broker, so the programs take turns at that.
         for program in reversed(programs) if number % 2 == 0 else programs:
-            rate, peak = drain(program, cluster, kafka, topic, events)
+            rate, peak = drain(program, cluster, kafka, topic, events, backlog.batch)
             rates[program].append(rate)
             peaks[program].append(peak)
     ratios = [new / old for new, old in zip(*rates.values(), strict=True)]
@@ -137,15 +151,13 @@ def compare(programs, cluster, kafka, backlog, options):
     return found
 
 
-def measure(options):
+def measure(options, backlogs):
     """Prints the table of the manual, and returns {backlog: its figures}."""
-    programs = compile_drains(options.optimise)
     with (
         PostgresCluster(fsync=True, dead_letters=False) as cluster,
         KafkaBroker(measured=True) as kafka,
     ):
-        run_file(cluster, "postgres", "inbox.sql")
-        cluster.query("CREATE TABLE effects (event_id text)")
+        programs = prepare_drains(options.optimise, cluster)
         print("| Backlog | Events a second | Last release | Ratio | Peak memory | Last release |")
         print("|---|---:|---:|---:|---:|---:|")
-        return {each: compare(programs, cluster, kafka, each, options) for each in (SMALL, *LARGE)}
+        return {each: compare(programs, cluster, kafka, each, options) for each in backlogs}

@@ -1,7 +1,7 @@
-// Drains a backlog in batches for bench/inbox_backlogs.py, with a handler of one statement.
+// Drains a backlog for bench/inbox_backlogs.py, with a handler of one statement.
 //
-// Usage: inbox_drain COUNT DSN KAFKA TOPIC CONSUMER GROUP prints events a second, and ends with its
-// input, so that its peak memory can be read. With RELEASED it builds against the headers of 0.5.0.
+// Usage: inbox_drain COUNT DSN KAFKA TOPIC CONSUMER GROUP BATCH prints events a second, and ends
+// with its input, so that its peak memory can be read. It also builds against the last release.
 #include <chrono>
 #include <cstdint>
 #include <iostream>
@@ -20,11 +20,9 @@ int main(int count, char** arguments) {
   options.kafka = {{"bootstrap.servers", words.at(3)}, {"group.id", words.at(6)}};
   options.topics = {words.at(4)};
   options.consumer = words.at(5);
-  options.batch_events_max = 100;
-#ifndef RELEASED
+  options.batch_events_max = std::stoul(words.at(7));
   options.dead_letter_table = true;
   options.park_keys = true;
-#endif
 
   std::optional<Clock::time_point> began;
   std::uint64_t handled = 0;

@@ -21,18 +21,21 @@ public class Consumer {
         "isolation.level", "read_committed");
     try (var kafka = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         var database = DriverManager.getConnection("jdbc:" + System.getenv("DATABASE_URL"));
-        var remember = database.prepareStatement("""
-            INSERT INTO outrider.processed_events (event_id, consumer) VALUES (?, ?)
-            ON CONFLICT DO NOTHING""");
+        var claim = database.prepareStatement(
+            "SELECT outrider.claim_event(?, ?, ?, convert_to(?, 'UTF8'), convert_to(?, 'UTF8'))");
         var invoice = database.prepareStatement(
             "INSERT INTO invoices VALUES (?, (?::jsonb ->> 'total')::integer, ?)")) {
       database.setAutoCommit(false);
       kafka.subscribe(List.of(topic));
       while (true) {
         for (var record : kafka.poll(Duration.ofSeconds(1))) {
-          remember.setString(1, header(record, "id"));
-          remember.setString(2, group);
-          if (remember.executeUpdate() == 1) {
+          claim.setString(1, group);
+          claim.setString(2, header(record, "id"));
+          claim.setString(3, record.topic());
+          claim.setString(4, record.key());
+          claim.setString(5, record.value());
+          var answer = claim.executeQuery();
+          if (answer.next() && answer.getBoolean(1)) {
             invoice.setLong(1, Long.parseLong(record.key()));
             invoice.setString(2, record.value());
             invoice.setString(3, header(record, "traceparent"));

@@ -19,12 +19,12 @@ const records = await kafka.consume({
 });
 for await (const record of records) {
   await database.query("BEGIN");
-  const inserted = await database.query(
-    `INSERT INTO outrider.processed_events (event_id, consumer) VALUES ($1, $2)
-     ON CONFLICT DO NOTHING`,
-    [record.headers.get("id"), group],
+  const claim = await database.query(
+    `SELECT outrider.claim_event($1, $2, $3, convert_to($4, 'UTF8'), convert_to($5, 'UTF8'))
+     AS is_new`,
+    [group, record.headers.get("id"), record.topic, record.key, record.value],
   );
-  if (inserted.rowCount === 1) {
+  if (claim.rows[0].is_new) {
     await database.query("INSERT INTO invoices VALUES ($1, $2, $3)", [
       record.key,
       JSON.parse(record.value).total,

@@ -12,6 +12,9 @@ endif()
 find_package(Protobuf REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(PQXX REQUIRED IMPORTED_TARGET libpqxx)
+if(PQXX_VERSION VERSION_GREATER_EQUAL 8)
+  set(CMAKE_CXX_STANDARD 20)
+endif()
 # libpqxx 7.10 deprecates exec_params(), which is all that 6.4 has.
 add_compile_options(-Wno-deprecated-declarations)
 

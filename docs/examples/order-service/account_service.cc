@@ -25,15 +25,9 @@ outrider::InboxOptions inbox_options(const char* dsn, const char* brokers) {
   outrider::InboxOptions options;
   options.dsn = dsn;
   options.consumer = kConsumer;
-  options.topics = {"outbox.event.account"};
-  // The partitions of a process that is killed go to another after the session's timeout.
-  options.kafka = {{"bootstrap.servers", brokers},
-                   {"session.timeout.ms", "6000"},
-                   {"heartbeat.interval.ms", "1000"}};
-  options.batch_events_max = 100;
-  options.attempts_max = 3;
-  options.dead_letter_table = true;
-  options.park_keys = true;  // An account's later events wait behind its dead letter.
+  // Other services may send their bookings to topics such as outbox.event.account.cards.
+  options.topics = {R"(^outbox\.event\.account(\..+)?$)"};
+  options.kafka = {{"bootstrap.servers", brokers}};
   return options;
 }
 

@@ -26,18 +26,15 @@ inline std::int64_t cents_of(const outrider::InboxEvent& event) {
 /// The table's constraint refuses a debit that the account does not cover.
 inline void book(pqxx::work& transaction, const outrider::InboxEvent& event, std::int64_t cents) {
   const std::string account(event.key.value_or(""));
-  const pqxx::result changed = transaction.exec_prepared("change_balance", account, cents);
+  const pqxx::result changed = transaction.exec_params(
+      "UPDATE accounts SET balance = balance + $2 WHERE id = $1", account, cents);
   if (changed.affected_rows() == 0) throw std::runtime_error("the account does not exist");
-  transaction.exec_prepared("add_entry", event.id, account, cents);
+  transaction.exec_params("INSERT INTO entries (event_id, account, cents) VALUES ($1, $2, $3)",
+                          event.id, account, cents);
 }
 
 inline outrider::PqxxHandlers account_handlers() {
   outrider::PqxxHandlers handlers;
-  handlers.on_connect([](pqxx::connection& database) {
-    database.prepare("change_balance", "UPDATE accounts SET balance = balance + $2 WHERE id = $1");
-    database.prepare("add_entry",
-                     "INSERT INTO entries (event_id, account, cents) VALUES ($1, $2, $3)");
-  });
   handlers.on("Credited", [](pqxx::work& transaction, const outrider::InboxEvent& event) {
     book(transaction, event, cents_of(event));
   });

@@ -27,7 +27,7 @@ void consume(const char* dsn, const char* brokers, std::size_t batch) {
   options.topics = {"outbox.event.order"};
   // The partitions of a process that is killed go to another after the session's timeout.
   options.kafka = {{"bootstrap.servers", brokers}, {"session.timeout.ms", "10000"}};
-  options.dead_letter_table = true;
+  options.park_keys = false;  // A mail is worth sending even if the one before it has failed.
   options.batch_events_max = batch;
   outrider::Inbox inbox(options, shop::mail_handlers());
   while (stopping == 0) inbox.work(kIdle);

@@ -44,6 +44,7 @@ inline outrider::PqxxHandlers mail_handlers() {
     const auto shipped = parse<OrderShipped>(event);
     store_mail(transaction, event, shipped.email(), shipped.order_id(), "It is on its way.");
   });
+  handlers.ignore_others();  // No other event of an order needs a mail.
   return handlers;
 }
 

@@ -102,13 +102,13 @@ int main(int count, char** arguments) try {
   expect(count == 2, "the DSN of a database for tests");
   pqxx::connection database(arguments[1]);
   outrider::TestInbox inbox(arguments[1], "mail-service", shop::mail_handlers());
+  inbox.park_keys(false);
   for (const auto test : {an_order_tells_of_each_change, a_repeated_event_gives_one_mail,
                           a_bad_payload_is_rejected, a_refused_address_holds_up_no_other}) {
     pqxx::nontransaction(database).exec("DELETE FROM mails");
     test(database, inbox);
   }
   outrider::TestInbox accounts(arguments[1], "account-service", shop::account_handlers());
-  accounts.park_keys();
   for (const auto test : {a_credit_waits_until_a_refused_debit_is_retried,
                           an_unknown_type_is_kept_until_it_is_discarded}) {
     pqxx::nontransaction(database).exec(

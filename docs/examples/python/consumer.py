@@ -25,11 +25,10 @@ def process(record: Message) -> None:
     headers = {name: value.decode() for name, value in record.headers() if value is not None}
     with database, database.cursor() as sql:
         sql.execute(
-            "INSERT INTO outrider.processed_events (event_id, consumer) VALUES (%s, %s)"
-            " ON CONFLICT DO NOTHING",
-            (headers["id"], group),
+            "SELECT outrider.claim_event(%s, %s, %s, %s, %s)",
+            (group, headers["id"], record.topic(), record.key(), record.value()),
         )
-        if sql.rowcount == 1:
+        if sql.fetchone()[0]:
             total = int(json.loads(record.value())["total"])
             sql.execute(
                 "INSERT INTO invoices VALUES (%s, %s, %s)",

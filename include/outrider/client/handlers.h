@@ -18,7 +18,10 @@
 namespace outrider {
 namespace client_detail {
 class Dispatcher;
-}
+
+/// What becomes of an event that no handler takes.
+enum class Others { undecided, rejected, ignored };
+}  // namespace client_detail
 
 template <typename LibrarySession>
 class BasicInboxHandlers {
@@ -27,20 +30,34 @@ class BasicInboxHandlers {
   /// exception is a failed attempt: what was done is rolled back.
   using Handler = std::function<void(typename LibrarySession::Transaction, const InboxEvent&)>;
   using ConnectHook = std::function<void(typename LibrarySession::Connection)>;
+  using Identify = std::function<std::string(const InboxEvent&)>;
 
   BasicInboxHandlers& on(const std::string& event_type, Handler handler) {
     if (event_type.empty()) throw std::invalid_argument("an inbox handler needs an event type");
     return add(event_type, std::move(handler));
   }
 
-  /// Handles the events that no other handler takes. Without it, an event of another type is
-  /// ignored, and one whose type is unknown fails.
+  /// Handles the events that no other handler takes. An inbox needs this, reject_others() or
+  /// ignore_others().
   BasicInboxHandlers& otherwise(Handler handler) { return add("", std::move(handler)); }
 
-  /// Makes a dead letter of each event that no handler takes, in place of ignoring it. Such events
-  /// can then be retried once a deployment has brought their handler.
+  /// Makes a dead letter of each event that no handler takes. A process that has its handler takes
+  /// such a letter up by itself.
   BasicInboxHandlers& reject_others() {
-    rejects_others_ = true;
+    others_ = client_detail::Others::rejected;
+    return *this;
+  }
+
+  /// Skips each event that no handler takes, for good. One whose type is unknown fails.
+  BasicInboxHandlers& ignore_others() {
+    others_ = client_detail::Others::ignored;
+    return *this;
+  }
+
+  /// Replaces the inbox's rule for what is a duplicate: two events are the same if the function
+  /// gives the same text. An empty text leaves that event to the usual rule.
+  BasicInboxHandlers& identify_by(Identify identify) {
+    identify_ = std::move(identify);
     return *this;
   }
 
@@ -72,7 +89,8 @@ class BasicInboxHandlers {
   std::map<std::string, Handler> by_type_;  ///< That of otherwise() has the empty name.
   ConnectHook on_connect_;
   std::string type_header_;
-  bool rejects_others_ = false;
+  Identify identify_;
+  client_detail::Others others_ = client_detail::Others::undecided;
 };
 
 using InboxHandlers = BasicInboxHandlers<client_detail::LibpqSession>;

@@ -1,8 +1,10 @@
 // libpqxx for the other headers: emit_event() takes its transactions, and PqxxHandlers get one.
 //
-// Optional, for libpqxx 6.4 and 7; the application links that itself. It needs no Kafka library.
+// Optional, for libpqxx 6.4, 7 and 8; the application links that itself. It needs no Kafka library.
 // Errors are libpqxx's own exceptions.
 #pragma once
+
+#include <sys/socket.h>
 
 #include <memory>
 #include <pqxx/pqxx>
@@ -78,6 +80,8 @@ class PqxxSession final : public Session {
   bool is_connected() const override { return connection_ && connection_->is_open(); }
 
   void disconnect() noexcept override {
+    // Else libpqxx would roll back first, and a pooler would keep its connection to the server.
+    if (transaction_ && is_connected()) ::shutdown(connection_->sock(), SHUT_RDWR);
     transaction_.reset();
     connection_.reset();
   }

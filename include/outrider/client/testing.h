@@ -4,6 +4,7 @@
 // Kafka nor a relay. They suit any test framework. Errors are exceptions.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <ostream>
@@ -99,35 +100,37 @@ class TestInbox {
   template <typename LibrarySession>
   TestInbox(const std::string& dsn, std::string consumer,
             BasicInboxHandlers<LibrarySession> handlers)
-      : consumer_(std::move(consumer)), processor_(dsn, consumer_, std::move(handlers)) {}
+      : consumer_(std::move(consumer)), processor_(dsn, consumer_, std::move(handlers)) {
+    park_keys();
+  }
 
   /// Makes one attempt, and commits it. What the handler throws passes through, after a rollback.
   /// An event without an id gets a new one.
   InboxOutcome deliver(const OutgoingEvent& given) {
     const Arrival arrival(given, prepare(given));
     const InboxDisposition result = processor_.process({arrival.event})[0];
-    if (result == InboxDisposition::parked) {
-      throw std::logic_error("the event was parked, which only receive() can report");
+    if (result == InboxDisposition::parked || result == InboxDisposition::dead_letter) {
+      throw std::logic_error("the event was stored as a letter, which only receive() can report");
     }
     if (result == InboxDisposition::processed) return InboxOutcome::processed;
     return result == InboxDisposition::duplicate ? InboxOutcome::duplicate : InboxOutcome::ignored;
   }
 
-  /// Makes one attempt as an inbox with `dead_letter_table` makes its last, so a failure leaves a
+  /// Makes one attempt as an inbox makes its last, so a failure leaves a
   /// dead letter. Throws if that inbox would wait instead: for RetryLater, a lock or an outage.
   InboxDisposition receive(const OutgoingEvent& given) {
     const Arrival arrival(given, prepare(given));
     InboxDisposition result = InboxDisposition::ignored;
     const auto failure =
-        processor_.attempt([&] { result = processor_.process({arrival.event})[0]; });
+        database().attempt([&] { result = processor_.process({arrival.event})[0]; });
     if (!failure) return result;
     throw_if_it_would_wait(*failure);
-    return processor_.set_aside(arrival.event, *failure, 1) ? InboxDisposition::dead_letter
-                                                            : InboxDisposition::duplicate;
+    const bool is_new = processor_.set_aside(arrival.event, *failure, 1, false).has_value();
+    return is_new ? InboxDisposition::dead_letter : InboxDisposition::duplicate;
   }
 
-  /// Does what InboxOptions::park_keys does.
-  void park_keys() { processor_.park_keys(); }
+  /// Does what InboxOptions::park_keys does, which is on at first.
+  void park_keys(bool parks = true) { processor_.park_keys(parks); }
 
   /// Returns this consumer's letters, the oldest first.
   std::vector<InboxLetter> letters() {
@@ -167,6 +170,8 @@ class TestInbox {
       event.headers.emplace_back("id", event.id);
       for (const auto& [name, value] : given.headers) event.headers.emplace_back(name, value);
       event.headers.emplace_back("outrider.event_type", given.event_type);
+      const auto now = std::chrono::system_clock::now().time_since_epoch();
+      event.timestamp_ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
     }
     Arrival(const Arrival&) = delete;
     Arrival& operator=(const Arrival&) = delete;
@@ -195,27 +200,30 @@ class TestInbox {
     for (int processed = 0;;) {
       std::optional<client_detail::StoredLetter> letter;
       const auto take_and_handle = [&] {
-        letter = processor_.letters().take(std::nullopt);
+        letter = processor_.letters().take_due();
         if (letter) processor_.handle_letter(letter->event(), client_detail::kLockTimeout);
       };
-      const auto failure = processor_.attempt([&] { processor_.transact(take_and_handle); });
+      const auto failure = database().attempt([&] { database().transact(take_and_handle); });
       if (failure) throw_if_it_would_wait(*failure);
       if (!letter) return processed;
       if (!failure) {
         ++processed;
         continue;
       }
-      processor_.transact([&] {
-        processor_.letters().note_failure(letter->number, *failure, letter->attempts + 1, {});
+      database().transact([&] {
+        processor_.letters().note_failure(letter->number, *failure, letter->attempts + 1, {},
+                                          false);
       });
     }
   }
 
   client_detail::Rows run(const char* sql, std::initializer_list<SqlValue> values = {}) {
     client_detail::Rows rows;
-    processor_.transact([&] { rows = processor_.session().query(sql, values); });
+    database().transact([&] { rows = database().session().query(sql, values); });
     return rows;
   }
+
+  client_detail::Database& database() { return *processor_.database(); }
 
   std::string consumer_;
   client_detail::Processor processor_;

@@ -13,6 +13,7 @@
 #include "base/parse_number.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "commands/inbox/inbox_gaps.h"
 #include "commands/inbox/inbox_letters.h"
 #include "commands/inbox/inbox_text.h"
 #include "commands/shared/database/admin_session.h"
@@ -49,13 +50,17 @@ Result<InboxSelection> inbox_selection_of(InboxVerb verb, const InboxFlags& flag
   for (const std::string& word : flags.numbers) {
     const std::optional<std::int64_t> number = parse_number(word);
     // The word is not repeated, because it may be part of a connection string that lost its quotes.
+    if (verb == InboxVerb::accept && (!number || *number < 1)) {
+      return wrong("a gap's number is a whole number from 1 on",
+                   "outrider inbox gaps shows the numbers; put a connection string in quotes");
+    }
     if (!number || *number < 1) {
       return wrong("a dead letter's number is a whole number from 1 on",
                    "outrider inbox list shows the numbers; put a connection string in quotes");
     }
     selection.numbers.insert(*number);
   }
-  if (verb == InboxVerb::list) return selection;
+  if (verb == InboxVerb::list || verb == InboxVerb::gaps) return selection;
   if (!selection.numbers.empty()) {
     if (flags.all) return wrong("--all and a number contradict each other", "give one of the two");
     return selection;
@@ -150,6 +155,7 @@ Result<int> list_inbox(InboxLetters& letters, const InboxSelection& selection,
     say_line(listing.shown == 0 ? "no dead letters found" : inbox_listing_words(listing));
   }
   advise_on_inbox_letters(listing);
+  mention_inbox_gaps(letters, selection);
   return report_unknown_letters(listing.unknown);
 }
 
@@ -230,6 +236,8 @@ Result<int> run_inbox_verb(InboxVerb verb, const InboxSelection& selection,
   // Ctrl-C has to work too while a pager holds up the output.
   unblock_signals();
   InboxLetters letters(*session);
+  if (verb == InboxVerb::gaps) return list_inbox_gaps(letters, selection);
+  if (verb == InboxVerb::accept) return accept_inbox_gaps(letters, selection);
   if (verb == InboxVerb::list || flags.dry_run) return list_inbox(letters, selection, flags);
   if (verb == InboxVerb::retry) return retry_inbox(letters, selection, flags);
   return discard_inbox(letters, selection, flags);

@@ -1,4 +1,4 @@
-// `outrider inbox`: lists, retries and discards the dead letters in a consumer's database.
+// `outrider inbox`: lists and decides on the dead letters and gaps in a consumer's database.
 //
 // It needs neither a configuration nor a relay. A retry only makes a letter due, and the running
 // inbox does the rest. Letters and results go to standard output, questions and errors to standard
@@ -13,7 +13,7 @@
 
 namespace outrider {
 
-enum class InboxVerb : std::uint8_t { list, retry, discard };
+enum class InboxVerb : std::uint8_t { list, retry, discard, gaps, accept };
 
 struct InboxFlags {
   std::string dsn;

@@ -25,6 +25,22 @@ void add_inbox_examples(CLI::App& group, CommandLine& line) {
   add("retry", "Try dead letter 1 again, once you have removed the cause.", " 1");
   add("retry", "Try all failed events of one type again.", " --type OrderPaid");
   add("discard", "Delete dead letter 2, whose event then never takes effect.", " 2");
+  add("gaps", "See which records left Kafka before a consumer had processed them.", "");
+  add("accept", "Close gap 1, once you have sent its events again.", " 1");
+}
+
+void add_inbox_gap_commands(CLI::App& group, CommandLine& line, InboxFlags& flags) {
+  const auto add = [&](InboxVerb verb, const char* name, const char* help) {
+    CLI::App* command = group.add_subcommand(name, help);
+    command->add_option("--dsn", flags.dsn, "the consumer's connection string")->required();
+    command->callback([verb, &line, &flags] { line.code = inbox_command(verb, flags); });
+    return command;
+  };
+  add(InboxVerb::gaps, "gaps", "list the records that Kafka no longer had; exits with 3 if any")
+      ->add_option("--consumer", flags.consumer, "only this consumer");
+  add(InboxVerb::accept, "accept", "close gaps whose events you have sent again, or do without")
+      ->add_option("NUMBER,--number", flags.numbers, "gap numbers, as gaps shows them")
+      ->required();
 }
 
 }  // namespace
@@ -46,7 +62,8 @@ void add_inbox(CLI::App& app, CommandLine& line) {
   list->add_flag("--json", flags.json, "print a line of JSON for each letter, and all of them");
   list->footer(
       "A failed letter waits for you to retry or discard it. A due one waits for the running\n"
-      "inbox, and a parked one for an earlier letter of its key.\n");
+      "inbox, and a parked one for an earlier letter of its key. A letter whose handler is\n"
+      "missing or broken is listed as failed, but follows by itself once that works.\n");
   CLI::App* retry =
       add(InboxVerb::retry, "retry", "have the running inbox hand dead letters to its handlers");
   CLI::App* discard =
@@ -60,6 +77,7 @@ void add_inbox(CLI::App& app, CommandLine& line) {
         "behind them follow by themselves.\n");
   }
   discard->add_flag("--yes", flags.yes, "on a terminal, do not ask before --all or a filter");
+  add_inbox_gap_commands(*group, line, flags);
   add_inbox_examples(*group, line);
 }
 

@@ -46,6 +46,20 @@ SELECT count(*) AS count,
 FROM chosen
 WHERE outrider.{function}(number))";
 
+constexpr std::string_view kInboxTimeFormat = R"(YYYY-MM-DD"T"HH24:MI:SS.MS"Z")";
+
+constexpr std::string_view kInboxGapsSql = R"(
+SELECT number, consumer, topic, partition, first_offset, last_offset,
+  to_char(last_record_at, '{time}') AS last_record_at,
+  to_char(found_at, '{time}') AS found_at
+FROM outrider.inbox_gaps
+WHERE accepted_at IS NULL AND {filters}
+ORDER BY number)";
+
+constexpr std::string_view kInboxAcceptSql = R"(
+WITH chosen AS MATERIALIZED (SELECT number FROM outrider.inbox_gaps WHERE {filters} ORDER BY number)
+SELECT number FROM chosen WHERE outrider.accept_inbox_gap(number))";
+
 std::string inbox_filters_sql(const InboxSelection& selection) {
   std::string sql = fmt::format("number > {} AND number <= {}", selection.after, selection.last);
   if (!selection.numbers.empty()) {
@@ -70,7 +84,7 @@ Error inbox_refusal(const ServerError& refusal) {
   const std::string install =
       "outrider init --only inbox --app-role ROLE --apply --dsn ADMINISTRATOR";
   if (is_in_class(refusal.sqlstate, {"3F000", "42P01", "42883", "42703"})) {
-    return with("this database has no table for an inbox's dead letters",
+    return with("this database has no table for an inbox's dead letters or gaps",
                 "give the consumer's database in --dsn; to make the table there, run " + install);
   }
   if (refusal.sqlstate == "42501") {
@@ -109,13 +123,21 @@ Result<QueryResult> InboxLetters::ask(const std::string& sql) {
 Result<QueryResult> InboxLetters::page(const InboxSelection& selection, std::size_t size) {
   // With a filter that looks rare, the planner would sort the rest of the table for every page.
   OUTRIDER_TRY(ask("BEGIN; SET LOCAL enable_sort = off"));
-  OUTRIDER_TRY(
-      QueryResult rows,
-      ask(fmt::format(kInboxPageSql, fmt::arg("time", R"(YYYY-MM-DD"T"HH24:MI:SS.MS"Z")"),
-                      fmt::arg("filters", inbox_filters_sql(selection)),
-                      fmt::arg("state", inbox_state_sql(selection)), fmt::arg("size", size))));
+  OUTRIDER_TRY(QueryResult rows, ask(fmt::format(kInboxPageSql, fmt::arg("time", kInboxTimeFormat),
+                                                 fmt::arg("filters", inbox_filters_sql(selection)),
+                                                 fmt::arg("state", inbox_state_sql(selection)),
+                                                 fmt::arg("size", size))));
   OUTRIDER_TRY(ask("COMMIT"));
   return rows;
+}
+
+Result<QueryResult> InboxLetters::open_gaps(const InboxSelection& selection) {
+  return ask(fmt::format(kInboxGapsSql, fmt::arg("time", kInboxTimeFormat),
+                         fmt::arg("filters", inbox_filters_sql(selection))));
+}
+
+Result<QueryResult> InboxLetters::accept_gaps(const InboxSelection& selection) {
+  return ask(fmt::format(kInboxAcceptSql, fmt::arg("filters", inbox_filters_sql(selection))));
 }
 
 Result<InboxTally> InboxLetters::tally(const InboxSelection& selection) {

@@ -1,6 +1,6 @@
-// InboxLetters reads and changes the dead letters that a consumer keeps in its own database.
+// InboxLetters reads and changes the dead letters and gaps in a consumer's own database.
 //
-// It only calls the functions of sql/inbox.sql, so it needs no more rights than the consumer has,
+// It only uses what sql/inbox.sql has granted, so it needs no more rights than the consumer has,
 // and never reads a payload. It holds one page of letters at a time, and no snapshot between two
 // pages. Blocks; for the main thread only. Errors come with a remedy that suits an inbox.
 #pragma once
@@ -53,6 +53,10 @@ class InboxLetters {
 
   /// Changes all selected letters in one transaction, or none of them.
   Result<InboxChanged> change(InboxChange what, const InboxSelection& selection);
+
+  /// These two go by the selection's numbers and consumer. The second returns the gaps' numbers.
+  Result<QueryResult> open_gaps(const InboxSelection& selection);
+  Result<QueryResult> accept_gaps(const InboxSelection& selection);
 
  private:
   Result<QueryResult> ask(const std::string& sql);

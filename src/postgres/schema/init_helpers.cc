@@ -243,7 +243,7 @@ Result<> add_helper_statements(const PipelineConfig& pipeline, const TableRule& 
         script_statement("inbox", "inbox table outrider.processed_events, and its dead letters",
                          std::move(variables), "processed_events"));
     if (!options.app_role.empty()) statements.back().ungranted_sql = script_block_sql("inbox", {});
-    statements.back().additions = relation_present("outrider", "inbox_dead_letters");
+    statements.back().additions = relation_present("outrider", "inbox_positions");
   }
   // Pipelines that read the WAL skip outbox_notify and polling_refusals, which serve only polling.
   const bool polls = pipeline.source.mode == SourceMode::polling || options.helpers_only;

@@ -1,6 +1,7 @@
 // A consumer for the tests of outrider/client/inbox.h, as another project would write it.
 //
-// Usage: inbox_driver DSN CONSUMER TOPIC DEAD_LETTER_TOPIC NAME=VALUE… (librdkafka's properties).
+// Usage: inbox_driver DSN CONSUMER TOPIC DEAD_LETTER_TOPIC NAME=VALUE… (librdkafka's properties,
+// or table=on or off).
 // Each event's effect is a row in the table effects, which has no unique column. What else happens
 // is asked for by the payload: {"do": "throw"}, {"do": "ignore an error"}, {"do": "commit"}, or a
 // number of attempts that fail first, {"fail": 2}. Ends cleanly on SIGTERM.
@@ -50,7 +51,11 @@ int main(int count, char** arguments) {
   for (int i = 5; i < count; ++i) {
     const std::string property = arguments[i];
     const auto equals = property.find('=');
-    options.kafka[property.substr(0, equals)] = property.substr(equals + 1);
+    if (property == "table=on" || property == "table=off") {
+      options.dead_letter_table = options.park_keys = property == "table=on";
+    } else {
+      options.kafka[property.substr(0, equals)] = property.substr(equals + 1);
+    }
   }
   try {
     outrider::Inbox inbox(options, have_effect);

@@ -1,8 +1,8 @@
 """The example keeps accounts through 100 seeded faults and 100,000 events, and loses no cent.
 
-Two processes with parked keys stand behind a relay. Poison events become dead letters, which are
-retried or discarded some faults later. At the end the whole topic is read again. The short form has
-each kind of fault once, and no deployment of a new handler, which needs a second build.
+Two processes that set only their DSN, name, topics and broker read from a relay and from two
+producers with serial ids. Poison events become dead letters, which are retried or discarded some
+faults later. At the end all topics are read again. The short form has each kind of fault once.
 """
 
 import collections
@@ -21,14 +21,15 @@ from support import cleanup
 from support.packaging import order_service
 from support.process import freeze
 from support.proofs import say
-from support.rigs.bank import CONSUMERS, GROUP, PARTITIONS, TOPIC, Bank
+from support.rigs.bank import CONSUMERS, GROUP, PARTITIONS, SERIAL_TOPICS, TOPIC, Bank
 from support.servers.kafka_broker import shared_broker
 from support.servers.postgres_cluster import PostgresCluster
+from support.servers.successors import lagging_standby
 
-# These follow from the options in account_service.cc.
-ATTEMPTS = 3
-ALL_ATTEMPTS_S = 3
-SESSION_TIMEOUT_S = 6
+# These are the defaults of the inbox and of librdkafka.
+ATTEMPTS = 5
+ALL_ATTEMPTS_S = 15
+SESSION_TIMEOUT_S = 45
 
 TOO_MUCH = 10**9
 GRANTS = (
@@ -37,10 +38,21 @@ GRANTS = (
     "INSERT ON outrider.processed_events",
     "INSERT, UPDATE, DELETE ON outrider.inbox_dead_letters",
 )
-NEW_HANDLER = """handlers.on("Refunded", [](pqxx::work& work, const outrider::InboxEvent& event) {
+#: The example gets a rare type, and one that only its next release handles.
+MORE_HANDLERS = """handlers.on("Rebated", [](pqxx::work& work, const outrider::InboxEvent& event) {
+    work.exec("SELECT 1 / rate FROM rebates");
     book(work, event, cents_of(event));
   });
+  if (std::getenv("NEXT_RELEASE") != nullptr) {
+    handlers.on("Refunded", [](pqxx::work& work, const outrider::InboxEvent& event) {
+      book(work, event, cents_of(event));
+    });
+  }
   """
+BUGS = (
+    ("UPDATE rebates SET rate = 0", "UPDATE rebates SET rate = 1"),
+    ("ALTER TABLE rebates RENAME rate TO share", "ALTER TABLE rebates RENAME share TO rate"),
+)
 
 
 class Faults:
@@ -58,14 +70,19 @@ class Faults:
         "unknown_type",
         "kill_after_dead_letter",
         "kill_after_retry",
+        "fail_over",
+        "break_rare_handler",
     )
 
     def __init__(self, bank, dice):
         self.bank, self.server, self.dice = bank, bank.server, dice
         self.poison, self.discarded, self.retried = set(), set(), set()
+        self.excused = set()  #: Healthy events that met a broken handler.
         self.unsettled = collections.deque()  #: Poison that awaits a person, oldest first.
         self.unhandled = []  #: Events that await a release with their handler.
         self.new_type = "Refunded"
+        self.bugs = itertools.cycle(BUGS)
+        self.promotions = 0
         self.grants = itertools.cycle(GRANTS)
 
     def kill_consumer(self):
@@ -125,7 +142,34 @@ class Faults:
         return event
 
     def unknown_type(self):
-        self.unhandled.append(self.emit_poison(self.new_type, self.free_account(), "7", 7))
+        account = self.free_account()
+        self.unhandled.append(self.bank.emit((self.new_type, account, "7", 7)))
+        self.bank.emit(("Credited", account, "1", 1))
+
+    def fail_over(self):
+        """The standby lacks at least one booking of each account that has no letter."""
+        bank = self.bank
+        with lagging_standby(self.server):
+            bank.emit(*[("Credited", account, "1", 1) for account in bank.accounts])
+            bank.pay_with_serial_ids()
+            bank.wait_until_all_are_known()
+            bank.news()
+        bank.listen()
+        self.promotions += 1
+
+    def break_rare_handler(self):
+        """All other accounts go on, and nobody retries anything."""
+        bug, mend = next(self.bugs)
+        self.server.query(bug)
+        accounts = self.dice.sample(self.free_accounts(), 6)
+        rare = [self.bank.emit(("Rebated", account, "3", 3)).id for account in accounts]
+        self.bank.emit(*[("Credited", account, "1", 1) for account in self.bank.accounts])
+        self.bank.wait_until_all_are_known()
+        self.excused.update(rare)
+        letters = "SELECT count(*) FROM outrider.inbox_dead_letters WHERE event_id = ANY (%s)"
+        self.bank.wait(lambda: self.server.scalar(f"{letters} AND is_held", (rare,)) == 6, "holds")
+        self.server.query(mend)
+        self.bank.wait(lambda: self.server.scalar(letters, (rare,)) == 0, "their release")
 
     def kill_after_dead_letter(self):
         self.bank.kill_and_start(self.bank.wait_for_news("failed", self.overdraw()))
@@ -139,9 +183,12 @@ class Faults:
         self.mend_and_retry(event)
         self.bank.kill_and_start(self.bank.wait_for_news("removed", event))
 
-    def free_account(self):
+    def free_accounts(self):
         parked = {event.account for event in (*self.unsettled, *self.unhandled)}
-        return self.dice.choice([each for each in self.bank.accounts if each not in parked])
+        return [each for each in self.bank.accounts if each not in parked]
+
+    def free_account(self):
+        return self.dice.choice(self.free_accounts())
 
     def emit_poison(self, event_type, account, payload, cents):
         event = self.bank.emit((event_type, account, payload, cents))
@@ -177,19 +224,19 @@ class Faults:
             assert self.server.scalar("SELECT outrider.discard_inbox_letter(%s)", (number,))
             self.discarded.add(event.id)
 
-    def deploy(self, program):
-        """Replaces one process after the other, and then retries the events of the new type."""
-        self.bank.program = program
+    def deploy(self):
+        """Replaces one process after the other, while events of the new type come."""
+        self.bank.release = {"NEXT_RELEASE": "1"}
         for name in CONSUMERS:
+            self.unknown_type()
+            self.bank.wait_until_all_are_known()
             self.bank.stop(name)
             self.bank.start(name)
-        for event in self.unhandled:
-            self.retry(event)
-            self.retried.add(event.id)
         self.unhandled, self.new_type = [], "Audited"
+        self.unknown_type()
 
 
-def suffer(faults, events, count, next_release):
+def suffer(faults, events, count):
     bank = faults.bank
     kinds = list(itertools.islice(itertools.cycle(Faults.KINDS), count))
     faults.dice.shuffle(kinds)
@@ -198,14 +245,16 @@ def suffer(faults, events, count, next_release):
         for number, kind in enumerate(kinds, 1):
             bank.wait_until_all_are_known()
             check_so_far(faults)
-            if next_release and number == count * 2 // 3:
-                faults.deploy(next_release)
+            if number == count * 2 // 3:
+                faults.deploy()
             # The parked events then follow during the fault.
             while len(faults.unsettled) > 2:
                 faults.settle_oldest()
             trading = pool.submit(bank.trade, events // count)
             time.sleep(faults.dice.uniform(0.1, 0.6))
             getattr(faults, kind)()
+            if count < 20:
+                say(f"… {kind}")
             trading.result()
             if number % 10 == 0:
                 say(f"… {number} faults of {count}, {len(bank.sent):,} events")
@@ -218,7 +267,8 @@ def read_everything_again(bank):
     bank.wait_until_all_are_known()
     for name in CONSUMERS:
         bank.stop(name)
-    starts = [TopicPartition(TOPIC, number, 0) for number in range(PARTITIONS)]
+    topics = (TOPIC, *SERIAL_TOPICS)
+    starts = [TopicPartition(topic, each, 0) for topic in topics for each in range(PARTITIONS)]
     settings = {"bootstrap.servers": bank.kafka.bootstrap_servers, "group.id": GROUP}
     with contextlib.closing(Consumer(settings)) as group:
         group.commit(offsets=starts, asynchronous=False)
@@ -226,6 +276,7 @@ def read_everything_again(bank):
     for name in CONSUMERS:
         bank.start(name)
     bank.pay(bank.accounts)  # These stand behind the repeats, in each partition.
+    bank.pay_with_serial_ids()
     bank.wait_until_all_are_known()
     duplicates = "outrider_inbox_duplicates_total"
     bank.wait(lambda: sum(bank.metric(duplicates)) >= repeats, "the repeats in the metrics")
@@ -233,12 +284,14 @@ def read_everything_again(bank):
 
 def check_so_far(faults):
     faults.bank.news()
-    assert faults.bank.set_aside <= faults.poison, "a healthy event was set aside"
+    assert faults.bank.set_aside <= faults.poison | faults.excused, "a healthy event was set aside"
     both = "SELECT event_id FROM entries JOIN outrider.inbox_dead_letters USING (event_id)"
+    both += " WHERE account::bytea = key"
     assert faults.server.query(both) == [], "an event is booked, and a letter too"
     failed = "SELECT event_id FROM outrider.inbox_dead_letters WHERE retry_at IS NULL"
+    failed += " AND NOT is_held"
     failed_ids = {event for (event,) in faults.server.query(failed)}
-    assert not failed_ids & faults.retried, "a mended event was set aside again"
+    assert not failed_ids & (faults.retried | faults.excused), "a mended event was set aside again"
 
 
 def judge(faults):
@@ -255,17 +308,18 @@ def judge(faults):
             booked.append(event)
     letters = list(itertools.chain(*stored.values()))
 
-    due = "SELECT count(*) FROM outrider.list_inbox_letters() WHERE state = 'due'"
-    bank.wait(lambda: server.scalar(due) == 0, "the parked events to follow", 0.5)
+    stored_count = "SELECT count(*) FROM outrider.inbox_dead_letters"
+    bank.wait(lambda: server.scalar(stored_count) <= len(letters), "the parked events", 0.5)
     check_so_far(faults)
-    assert bank.set_aside == faults.poison
+    assert faults.poison <= bank.set_aside | bank.held
+    assert server.query("SELECT FROM outrider.inbox_gaps") == []
     entries = 'SELECT event_id, account, cents FROM entries ORDER BY account COLLATE "C", number'
     assert server.query(entries) == booked
     listed = (
         'SELECT event_id, state FROM outrider.list_inbox_letters() ORDER BY key COLLATE "C", number'
     )
     assert server.query(listed) == letters
-    balances = dict.fromkeys(bank.accounts, 0)
+    balances = dict.fromkeys(itertools.chain(bank.accounts, *bank.serial_accounts.values()), 0)
     for event in booked:
         balances[event.account] += event.cents
     assert dict(server.query("SELECT id, balance FROM accounts")) == balances
@@ -277,34 +331,35 @@ def judge(faults):
         f"{len(faults.discarded)} discarded, {len(unhandled)} dead letters with "
         f"{len(letters) - len(unhandled):,} parked behind them"
     )
-    say(f"only the {len(faults.poison)} poison events failed; {len(faults.retried)} were retried")
+    say(
+        f"{len(faults.poison)} poison events, of which {len(faults.retried)} were retried; "
+        f"{len(faults.excused)} events of a broken handler followed by themselves; "
+        f"{faults.promotions} promotions of a lagging standby"
+    )
 
 
-def build(headers, source=order_service.SOURCE):
-    target = "account_service"
-    return order_service.build(headers, source=source, targets=[target]) / target
-
-
-def build_next_release(headers):
+def build():
     copy = pathlib.Path(cleanup.temporary_directory("outrider-next-"), "source")
     shutil.copytree(order_service.SOURCE, copy)
-    last = "return handlers;"
+    last, target = "return handlers;", "account_service"
     logic = copy / "accounts.h"
-    logic.write_text(logic.read_text().replace(last, NEW_HANDLER + last))
-    return build(headers, copy)
+    logic.write_text(logic.read_text().replace(last, MORE_HANDLERS + last))
+    headers = order_service.installed_headers()
+    return order_service.build(headers, source=copy, targets=[target]) / target
 
 
 def prove(short):
-    events, count, accounts = (1_100, len(Faults.KINDS), 20) if short else (100_000, 100, 200)
-    headers = order_service.installed_headers()
-    program = build(headers)
-    next_release = None if short else build_next_release(headers)
+    events, count, accounts = (1_300, len(Faults.KINDS), 20) if short else (100_000, 100, 200)
+    program = build()
     with contextlib.ExitStack() as stack:
         kafka = stack.enter_context(shared_broker())
-        server = stack.enter_context(PostgresCluster(fsync=True, dead_letters=False))
-        faults = Faults(Bank(stack, server, kafka, program, accounts), random.Random(count))
+        source, server = (
+            stack.enter_context(PostgresCluster(fsync=True, dead_letters=False)) for _ in range(2)
+        )
+        bank = Bank(stack, source, server, kafka, program, accounts)
+        faults = Faults(bank, random.Random(count))
         began = time.monotonic()
-        suffer(faults, events, count, next_release)
+        suffer(faults, events, count)
         read_everything_again(faults.bank)
         say(f"{count} faults in {time.monotonic() - began:.0f} s")
         judge(faults)

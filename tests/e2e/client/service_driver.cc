@@ -3,8 +3,10 @@
 // Usage: service_driver DSN CONSUMER TOPIC,… DEAD_LETTER_TOPIC NAME=VALUE…, as inbox_driver. Beside
 // librdkafka's properties it takes those in kOwnOptions. A payload is a statement to run, or one of
 // the words in obey(). It prints its statistics whenever they change, and with metrics=FILE another
-// thread keeps them in that file.
+// thread keeps them in that file, and its health beside it.
 // `service_driver emit|record|deliver|receive LIBRARY DSN` checks emit.h and testing.h.
+#include <librdkafka/rdkafka.h>
+
 #include <atomic>
 #include <csignal>
 #include <cstdio>
@@ -13,6 +15,15 @@
 #include <sstream>
 #include <string>
 #include <thread>
+
+// With default.protocol=consumer, the inbox meets a librdkafka that has this default.
+const char* default_protocol = nullptr;
+rd_kafka_conf_t* conf_with_default_protocol() {
+  rd_kafka_conf_t* conf = rd_kafka_conf_new();
+  if (default_protocol) rd_kafka_conf_set(conf, "group.protocol", default_protocol, nullptr, 0);
+  return conf;
+}
+#define rd_kafka_conf_new conf_with_default_protocol
 
 #include "outrider/client/inbox.h"
 #include "outrider/client/pqxx.h"
@@ -25,8 +36,12 @@ using std::chrono::milliseconds;
 volatile std::sig_atomic_t stopping = 0;
 
 const std::map<std::string, std::string> kOwnOptions = {
-    {"library", "libpq"}, {"batch", "1"},       {"retry.max", "100"}, {"table", "off"},
-    {"park", "off"},      {"others", "ignore"}, {"metrics", ""}};
+    {"library", "libpq"}, {"batch", "1"},        {"retry.max", "100"},     {"table", ""},
+    {"park", ""},         {"others", "ignore"},  {"metrics", ""},          {"identity", ""},
+    {"log", "on"},        {"letters.max", ""},   {"bytes.max", ""},        {"keep.hours", ""},
+    {"token.file", ""},   {"password.file", ""}, {"default.protocol", ""}, {"prepares", "on"}};
+
+bool prepares = true;  // A transaction pooler would lose the statement.
 
 void execute(PGconn* connection, const std::string& sql) {
   outrider::run_sql(connection, sql.c_str());
@@ -53,7 +68,9 @@ template <typename Transaction>
 void obey(Transaction& transaction, const outrider::InboxEvent& event) {
   static std::map<std::string, int> tries;
   const std::string order(event.payload.value_or(""));
-  execute(transaction, "EXECUTE effect('" + event.id + "')");
+  const char* effect = prepares ? "EXECUTE effect('" : "INSERT INTO effects (event_id) VALUES ('";
+  execute(transaction, effect + event.id + "')");
+  if (order == "timed" && !event.timestamp_ms) throw std::runtime_error("the event has no time");
   if (order == "reject") throw outrider::RejectEvent("asked to reject");
   if (order.rfind("throw", 0) == 0) throw std::runtime_error("asked to fail");
   if (order == "odd") throw 42;
@@ -75,33 +92,79 @@ void obey(Transaction& transaction, const outrider::InboxEvent& event) {
     } catch (const std::exception&) {
       return;
     }
-  } else if (!order.empty()) {
+  } else if (!order.empty() && order != "timed") {
     execute(transaction, order);
   }
 }
 
 template <typename Handlers>
-Handlers handlers(const std::string& others = "ignore") {
+Handlers handlers(const std::string& others = "ignore", const std::string& identity = "") {
   const auto handler = [](auto&& transaction, const outrider::InboxEvent& event) {
     obey(transaction, event);
   };
   Handlers all;
   if (others == "reject") all.reject_others();
+  if (others == "ignore") all.ignore_others();
+  if (!identity.empty()) {
+    all.identify_by([identity](const outrider::InboxEvent& event) {
+      return std::string(event.header(identity.c_str()).value());
+    });
+  }
   if (others == "handle") all.otherwise(handler);
   return all.on("Placed", handler)
       .on("Paid", handler)
       .type_header("kind")
       .on_connect([](auto&& connection) {
+        if (!prepares) return;
         execute(connection, "PREPARE effect AS INSERT INTO effects (event_id) VALUES ($1)");
       });
+}
+
+void replace_file(const std::string& path, const std::string& text) {
+  std::ofstream(path + ".new") << text;
+  std::rename((path + ".new").c_str(), path.c_str());
+}
+
+std::string first_word_of(const std::string& path) {
+  std::string word;
+  if (!(std::ifstream(path) >> word)) throw std::runtime_error("the secret's file is empty");
+  return word;
+}
+
+void set_own_options(std::map<std::string, std::string>& own, outrider::InboxOptions& options) {
+  options.batch_events_max = std::stoul(own["batch"]);
+  options.retry_max = milliseconds(std::stoi(own["retry.max"]));
+  if (!own["table"].empty()) options.dead_letter_table = own["table"] == "on";
+  if (!own["park"].empty()) options.park_keys = own["park"] == "on";
+  if (!own["letters.max"].empty()) options.stored_letters_max = std::stoi(own["letters.max"]);
+  if (!own["bytes.max"].empty()) options.stored_bytes_max = std::stoi(own["bytes.max"]);
+  if (!own["keep.hours"].empty()) {
+    options.keep_ids_for = std::chrono::hours(std::stoi(own["keep.hours"]));
+  }
+  if (own["log"] == "off") options.log = nullptr;
+  if (const std::string path = own["password.file"]; !path.empty()) {
+    options.database_password = [path] { return first_word_of(path); };
+  }
+  if (const std::string path = own["token.file"]; !path.empty()) {
+    options.kafka_token = [path] {
+      return outrider::KafkaToken{first_word_of(path),
+                                  std::chrono::system_clock::now() + std::chrono::seconds(2)};
+    };
+  }
+  if (own["default.protocol"] == "consumer") default_protocol = "consumer";
+  prepares = own["prepares"] == "on";
 }
 
 void consume(outrider::Inbox inbox, const std::string& metrics_file) {
   std::atomic<bool> is_open{!metrics_file.empty()};
   const auto keep_metrics = [&] {
     for (; is_open; std::this_thread::sleep_for(milliseconds(50))) {
-      std::ofstream(metrics_file + ".new") << outrider::prometheus_text(inbox.stats(), "a\"b\n");
-      std::rename((metrics_file + ".new").c_str(), metrics_file.c_str());
+      std::string problems;
+      for (const std::string& problem : inbox.health().problems) problems += problem + "\n";
+      replace_file(metrics_file + ".health", problems);
+      replace_file(metrics_file + ".two",
+                   outrider::prometheus_text({{"a", inbox.stats()}, {"b", inbox.stats()}}));
+      replace_file(metrics_file, outrider::prometheus_text(inbox.stats(), "a\"b\n"));
     }
   };
   const auto stop_metrics = [&](std::thread* thread) {
@@ -138,14 +201,12 @@ void consume_as_told(int count, char** arguments) {
     const std::string name = word.substr(0, word.find('='));
     (own.count(name) > 0 ? own : options.kafka)[name] = word.substr(name.size() + 1);
   }
-  options.batch_events_max = std::stoul(own["batch"]);
-  options.retry_max = milliseconds(std::stoi(own["retry.max"]));
-  options.dead_letter_table = own["table"] == "on";
-  options.park_keys = own["park"] == "on";
+  set_own_options(own, options);
+  const std::string& others = own["others"];
   if (own["library"] == "libpq") {
-    consume({options, handlers<outrider::InboxHandlers>(own["others"])}, own["metrics"]);
+    consume({options, handlers<outrider::InboxHandlers>(others, own["identity"])}, own["metrics"]);
   } else {
-    consume({options, handlers<outrider::PqxxHandlers>(own["others"])}, own["metrics"]);
+    consume({options, handlers<outrider::PqxxHandlers>(others, own["identity"])}, own["metrics"]);
   }
 }
 
@@ -272,11 +333,11 @@ void deliver_samples(outrider::TestInbox inbox) {
   expect(inbox.emitted().at(0).headers == trace, "the trace goes on");
   expect(inbox.deliver(event) == Outcome::duplicate && inbox.emitted().empty(), "a duplicate");
   expect(inbox.deliver({"Other", "k", ""}) == Outcome::ignored, "no handler");
+  expect(inbox.deliver({"Paid", "k", "timed", {}, {}, "2"}) == Outcome::processed, "a time");
 }
 
 void receive_samples(outrider::TestInbox inbox) {
   using Disposition = outrider::InboxDisposition;
-  inbox.park_keys();
   const outrider::OutgoingEvent bad{"Paid", "k", "SELECT 1 / n FROM divisor", {}, {}, "1"};
   expect(inbox.receive(bad) == Disposition::dead_letter, "a dead letter");
   expect(inbox.receive(bad) == Disposition::duplicate, "its id is known");

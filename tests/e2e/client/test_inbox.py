@@ -128,7 +128,7 @@ def test_a_poison_event_becomes_a_dead_letter_and_can_be_sent_again(stage):
 
 def test_without_a_place_for_dead_letters_it_ends_and_passes_nothing(stage):
     stage.send(1, {"do": "throw"}, 3)
-    with stage.consumer(dead_letters="") as consumer:
+    with stage.consumer(dead_letters="", table="off") as consumer:
         assert consumer.wait() == 1
         assert "there is no dead_letter_topic" in consumer.log_text()
         assert stage.effects() == [1]

@@ -193,7 +193,8 @@ def test_a_test_feeds_its_handlers_without_kafka(postgres, database, library, co
     command = [service_driver(compiler), "deliver", library, postgres.dsn(database)]
     subprocess.run(command, check=True)
     for table in ("effects", "outrider.processed_events"):
-        assert postgres.query(f"SELECT event_id FROM {table}", dbname=database) == [("1",)]
+        stored = postgres.query(f"SELECT event_id FROM {table} ORDER BY 1", dbname=database)
+        assert stored == [("1",), ("2",)]
 
 
 def test_the_log_says_what_to_do_about_a_newcomers_mistakes(service):

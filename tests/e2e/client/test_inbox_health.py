@@ -2,17 +2,19 @@
 
 import contextlib
 import random
+import re
 import subprocess
 import time
 
 import pytest
+import yaml
 
 from support import cleanup
 from support.cleanup import wait_until
 from support.clients.inbox_service import BOTH_LIBRARIES, Service, driver_with_shipped_librdkafka
 from support.downloads import promtool
+from support.paths import CHECKOUT
 from support.process import memory_kb
-from support.proxies import kafka_wire
 from support.servers.kafka_broker import KafkaBroker
 
 #: These cases lie in the Kafka client, which both libraries share.
@@ -44,10 +46,52 @@ def test_another_thread_sees_a_wait_that_the_user_has_not_limited(service, libra
     subprocess.run(check, input=service.metrics_text(), text=True, check=True)
 
 
+def test_the_metrics_of_two_inboxes_fit_on_one_page(service):
+    service.start_with_metrics()
+    page = service.metrics_text(".two")
+    assert page.count("\noutrider_inbox_lag{") == 2
+    subprocess.run([promtool.fetch(), "check", "metrics"], input=page, text=True, check=True)
+
+
+def test_a_misspelt_topic_is_no_health(service):
+    service.start_with_metrics(f"{service.topic},{service.topic}.ordres")
+    service.reach_health(f"{service.topic}.ordres does not exist")
+    assert service.reach(service.metrics, missing_topics=1)["healthy"] == 0
+    service.kafka.create_topics(f"{service.topic}.ordres", partitions=1)
+    service.reach_health()
+    service.reach(service.metrics, healthy=1)
+
+
+def test_a_wrong_login_is_no_health_even_without_an_event(service):
+    role = f"late_{service.database}"
+    service.start_with_metrics(dsn=f"user={role}")
+    service.reach_health(f'role "{role}" does not exist')
+    assert service.reach(service.metrics, database_failing_seconds=0.001)["healthy"] == 0
+    service.sql(f"CREATE ROLE {role} LOGIN SUPERUSER")
+    service.reach_health()
+    service.process.kill()
+    service.sql(f"DROP ROLE {role}")
+
+
+def test_the_alert_rules_pass_their_tests_and_name_only_our_metrics(service):
+    folder = CHECKOUT / "monitoring" / "prometheus"
+    done = promtool.run("test", "rules", str(folder / "outrider-inbox-alerts-test.yaml"))
+    assert done.returncode == 0, done.stdout
+    rules = (folder / "outrider-inbox-alerts.yaml").read_text()
+    tests = yaml.safe_load((folder / "outrider-inbox-alerts-test.yaml").read_text())["tests"]
+    cases = [case for test in tests for case in test["alert_rule_test"]]
+    assert {(case["alertname"], bool(case["exp_alerts"])) for case in cases} == {
+        (name, fires) for name in re.findall(r"alert: (\w+)", rules) for fires in (True, False)
+    }
+    service.start_with_metrics()
+    assert set(re.findall(r"outrider_inbox_(\w+)", rules)) <= set(service.metrics())
+
+
 @MAINLY_LIBPQ
 def test_a_broker_that_cannot_be_reached_is_reported(service, library):
     service.start_with_metrics(library=library, brokers=f"127.0.0.1:{cleanup.free_port()}")
     service.reach(service.metrics, kafka_errors_total=2, kafka_silent_seconds=1)
+    service.reach_health("a broker does not answer")
     log = service.process.log_text()
     assert "inbox: Kafka: " in log and "Connection refused" in log and "%3|" not in log
 
@@ -69,15 +113,13 @@ def test_a_broker_that_hangs_is_reported_until_it_answers(service):
 @MAINLY_LIBPQ
 def test_records_that_are_gone_behind_a_blocked_event_are_reported(service, library):
     service.send("SELECT FROM migrated", *[""] * 7)
-    service.start_with_metrics(library=library)
+    service.start_with_metrics(library=library, log__level=3)
     service.reach(postponed=2)
     service.send("")
-    # This does at once what the retention does at its next check.
-    expired = [{"Name": service.topic, "Partitions": [{"PartitionIndex": 0, "Offset": 8}]}]
-    kafka_wire.call(service.kafka.port, "DeleteRecords", 1, Topics=expired, TimeoutMs=10_000)
+    service.expire(8)
     service.sql("CREATE TABLE migrated ()")
     service.reach(service.metrics, offset_resets_total=1, processed_total=2)
-    assert service.effects() == [0, 8]
+    assert (service.effects(), service.gaps()) == ([0, 8], [(1, 7)])
     assert "inbox: EVENTS MAY BE MISSING" in service.process.log_text()
 
 
@@ -98,31 +140,20 @@ def test_an_idle_inbox_has_no_lag_behind_transaction_markers(service):
         end(30)
         service.reach(service.metrics, processed_total=1)
         wait_until(lambda: service.metrics()["lag"] == 0, 30, "no lag")
-    assert service.effects() == [0]
+    # An autoscaler sees no lag either, and the markers' expiry is no gap.
+    service.reach_position(4)
+    assert service.process.stop() == 0
+    service.expire(4)
+    service.send("", headers={"id": "2", "kind": "Paid"})
+    service.start()
+    assert (service.reach_effects(2), service.gaps()) == ([0, 2], [])
 
 
-@MAINLY_LIBPQ
-def test_a_topic_that_was_made_anew_is_read_from_its_beginning(service, library):
-    service.send(*[""] * 10)
-    service.start_with_metrics(library=library, driver=driver_with_shipped_librdkafka())
-    service.reach(processed=10)
-    # The lag of a blocked partition shows that the inbox has asked the broker about the topic.
-    service.send("SELECT FROM migrated")
-    service.reach(postponed=3)
-    service.send(*[""] * 4)
-    service.reach(lag=5)
-    service.sql("CREATE TABLE migrated ()")
-    service.reach(processed=15)
-
-    service.process.freeze()
-    service.kafka.delete_topics(service.topic)
-    wait_until(lambda: service.topic not in service.kafka.topics(), 30, "the topic to go")
-    service.kafka.create_topics(service.topic, partitions=1)
-    service.send(*[""] * 40)
-    service.process.thaw()
-    service.reach(service.metrics, remade_topics_total=1, processed_total=55)
-    assert sorted(service.effects()) == list(range(55))
-    assert "was deleted and made anew" in service.process.log_text()
+def test_a_librdkafka_whose_default_is_the_new_protocol_takes_a_prefix(service):
+    service.send("")
+    driver = driver_with_shipped_librdkafka()
+    service.start(f"^{service.topic[:-1]}", driver=driver, default_protocol="consumer")
+    service.reach(processed=1)
 
 
 @MAINLY_LIBPQ

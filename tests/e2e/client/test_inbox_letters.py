@@ -27,7 +27,7 @@ def mend(service):
 @BOTH_LIBRARIES
 @pytest.mark.parametrize("place", [{"table": "on"}, {}], ids=["table", "topic"])
 def test_a_dead_letter_does_not_take_effect_after_a_crash(service, library, place):
-    options = {"library": library, "auto_commit_interval_ms": 600_000, **place}
+    options = {"library": library, "auto_commit_interval_ms": 600_000, "park": "off", **place}
     service.send(BAD, "")
     service.start(**options)
     service.reach(processed=1)
@@ -79,7 +79,7 @@ def test_records_without_a_usable_id_are_stored_once(service, library):
     service.send("", headers=[("id", b"\xfe")])  # This one has no type either.
     service.send("")
     for group in ("first", "second"):
-        service.start(library=library, table="on", group_id=f"{service.topic}-{group}")
+        service.start(library=library, table="on", park="off", group_id=f"{service.topic}-{group}")
         service.reach(**({"processed": 1} if group == "first" else {"duplicates": 6}))
         assert service.stored("record_offset") == [(offset,) for offset in range(5)]
         assert service.process.stop() == 0
@@ -176,12 +176,11 @@ def test_a_rolling_deployment_loses_no_event_of_a_new_type(service, library):
     # A process that ignores such events must not drop a stored one.
     service.start(library=library, **PARKING)
     service.decide("retry", 0)
-    service.reach(failures=1)
+    service.reach(postponed=1)
     service.reach_stored([(0, "failed"), (1, "parked")])
     assert service.process.stop() == 0
 
     service.start(library=library, others="handle", **PARKING)
-    service.decide("retry", 0)
     assert service.reach_effects(2) == [0, 1]
 
 
@@ -200,7 +199,7 @@ def test_a_pattern_does_not_feed_the_inbox_its_own_dead_letters(service, library
 def test_an_event_waits_while_its_letter_cannot_be_stored(service):
     service.sql("ALTER TABLE outrider.inbox_dead_letters RENAME TO elsewhere")
     service.send("", "reject", "")
-    service.start(table="on")
+    service.start(table="on", park="off")
     service.reach(failures=3)
     assert service.effects() == [0]
     log = service.process.log_text()
@@ -210,9 +209,19 @@ def test_an_event_waits_while_its_letter_cannot_be_stored(service):
     assert service.stored() == [(1, "failed")]
 
 
-def test_parked_keys_need_the_table(service):
-    assert service.start(park="on").wait() == 1
-    assert "set dead_letter_table too" in service.process.log_text()
+def test_by_default_a_poison_event_is_stored_and_its_key_is_parked(service):
+    service.send("throw", "")
+    service.send("", key="other")
+    service.start(table="", log="off")
+    assert service.reach_effects(1) == [2]
+    assert service.stored() == [(0, "failed"), (1, "parked")]
+    assert "inbox: " not in service.process.log_text()
+
+
+def test_a_consumer_must_say_what_becomes_of_other_types(service):
+    assert service.start(others="undecided").wait() == 1
+    told = service.process.log_text()
+    assert all(f"{name}()" in told for name in ("otherwise", "reject_others", "ignore_others"))
 
 
 @BOTH_LIBRARIES

@@ -141,7 +141,11 @@ def handle_an_inbox(shell, cluster):
     letters = InboxLetters(cluster, "mail")
     for key in (b"1", b"2", b"3"):
         letters.store(key=key)
-    for verb in ("list", "discard", "retry"):
+    letters.sql(
+        "INSERT INTO outrider.inbox_gaps (consumer, topic, partition, first_offset)"
+        " VALUES ('emails', 'orders', 0, 7)"
+    )
+    for verb in ("list", "discard", "retry", "accept", "gaps"):
         shell.examples(f"inbox {verb}")
     assert letters.states() == {1: "due", 3: "due"}
 

@@ -22,7 +22,7 @@ CREATE TABLE effects (number bigint GENERATED ALWAYS AS IDENTITY, event_id text 
 """
 
 
-def program(name="inbox_driver", compiler="g++", flags=(), variant=""):
+def program(name="inbox_driver", compiler="g++", flags=(), variant="", root=ROOT):
     """The driver's path; compiled if it is older than what it is made from."""
     path = os.path.join(ROOT, "build", f"{name}-{compiler}{variant}")
     source = os.path.join(ROOT, "tests", "e2e", "client", f"{name}.cc")
@@ -33,7 +33,7 @@ def program(name="inbox_driver", compiler="g++", flags=(), variant=""):
             return path
         libraries = subprocess.check_output(
             ["pkg-config", "--cflags", "--libs", "libpq", "rdkafka"], text=True).split()
-        done = subprocess.run([compiler, *_FLAGS, "-I", os.path.join(ROOT, "include"), source,
+        done = subprocess.run([compiler, *_FLAGS, "-I", os.path.join(root, "include"), source,
                                "-o", f"{path}.new", *flags, *libraries],
                               capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
@@ -55,8 +55,8 @@ class InboxConsumer(OwnedProcess):
         self._command = [
             driver or program(), dsn, consumer, topic, dead_letters,
             f"bootstrap.servers={bootstrap_servers}",
-            f"group.instance.id={instance}", "reconnect.backoff.max.ms=500",
-            *(f"{name.replace('_', '.')}={value}" for name, value in properties.items())]
+            *[f"group.instance.id={instance}"] * bool(instance), "reconnect.backoff.max.ms=500",
+            *(f"{name.replace('_', '.').replace('..', '_')}={value}" for name, value in properties.items())]
         self.log_path = os.path.join(cleanup.temporary_directory("outrider-inbox-"), "log")
         cleanup.at_exit(self.kill)
 

@@ -12,6 +12,7 @@ from support.clients.consumer import Consumer
 from support.clients.inbox import EFFECTS, InboxConsumer, program, service_driver
 from support.downloads import shipped_librdkafka
 from support.downloads.fetch import fetched, from_conda
+from support.proxies import kafka_wire
 from support.rigs.shipped_sql import run_file
 
 BOTH_LIBRARIES = pytest.mark.parametrize("library", ["libpq", "libpqxx"])
@@ -23,6 +24,7 @@ EVERY_LIBRARY = pytest.mark.parametrize(
         "libpqxx",
         pytest.param("libpqxx=7.9", marks=pytest.mark.full),
         pytest.param("libpqxx>=7.10.4,<8", marks=pytest.mark.full),
+        pytest.param("libpqxx>=8,<9", marks=pytest.mark.full),
     ],
 )
 
@@ -44,6 +46,8 @@ def driver_with_libpqxx(requirement):
         f"-Wl,-rpath,{prefix}/lib",
         "-lpqxx",
     ]
+    if requirement.startswith("libpqxx>=8"):
+        flags.append("-std=c++20")
     return program("service_driver", flags=[*flags, "-Wl,--allow-shlib-undefined"], variant=name)
 
 
@@ -73,7 +77,7 @@ class Service:
         return self.postgres.query(text, dbname=self.database)
 
     def start(self, topics=None, *, library="libpq", dsn="", brokers=None, **more):
-        """`table="on"` takes the place of the dead-letter topic."""
+        """With `table`, there is no dead-letter topic. `table=""` leaves the inbox's defaults."""
         name = re.match(r"\w+", library)[0]
         if "driver" not in more:
             more["driver"] = service_driver() if name == library else driver_with_libpqxx(library)
@@ -89,6 +93,7 @@ class Service:
         return self.process
 
     def start_with_metrics(self, *topics, **more):
+        self._metrics.unlink(missing_ok=True)
         self.start(*topics, metrics=self._metrics, **more)
         wait_until(self._metrics.exists, 30, "the metrics")
 
@@ -106,8 +111,56 @@ class Service:
         lines = re.findall(r"^stats (.*)\n", self.process.log_text(), re.M) or [""]
         return {name: int(value) for name, value in re.findall(r"(\w+)=(\d+)", lines[-1])}
 
-    def metrics_text(self):
-        return self._metrics.read_text()
+    def metrics_text(self, suffix=""):
+        return self._metrics.with_suffix(suffix).read_text()
+
+    def reach_health(self, problem=None):
+        """Waits until health() names the problem, or none."""
+
+        def reached():
+            assert self.process.running()
+            told = self.metrics_text(".health")
+            return problem in told if problem else not told
+
+        wait_until(reached, 30, problem or "health")
+
+    def reach_position(self, offset):
+        """Waits until the database and Kafka both have it."""
+        stored = "SELECT next_offset FROM outrider.inbox_positions"
+        wait_until(lambda: self.sql(stored) == [(offset,)], 30, f"position {offset}")
+        wait_until(lambda: self.committed() == offset, 30, f"offset {offset}")
+
+    def _group(self):
+        from confluent_kafka import Consumer as GroupConsumer
+
+        settings = {"bootstrap.servers": self.kafka.bootstrap_servers, "group.id": self.topic}
+        return contextlib.closing(GroupConsumer(settings))
+
+    def committed(self):
+        from confluent_kafka import TopicPartition
+
+        with self._group() as group:
+            return group.committed([TopicPartition(self.topic, 0)], 30)[0].offset
+
+    def set_offset(self, offset):
+        """As Kafka's own tool does it: without metadata. The group must have no member."""
+        from confluent_kafka import TopicPartition
+
+        with self._group() as group:
+            group.commit(offsets=[TopicPartition(self.topic, 0, offset)], asynchronous=False)
+
+    def expire(self, before):
+        """Does at once what the retention does at its next check."""
+        expired = [{"Name": self.topic, "Partitions": [{"PartitionIndex": 0, "Offset": before}]}]
+        kafka_wire.call(self.kafka.port, "DeleteRecords", 1, Topics=expired, TimeoutMs=10_000)
+
+    def remake_topic(self):
+        self.kafka.delete_topics(self.topic)
+        wait_until(lambda: self.topic not in self.kafka.topics(), 30, "the topic to go")
+        self.kafka.create_topics(self.topic, partitions=1)
+
+    def gaps(self):
+        return self.sql("SELECT first_offset, last_offset FROM outrider.inbox_gaps ORDER BY number")
 
     def metrics(self):
         """What another thread of the service reads."""

@@ -1,6 +1,11 @@
-"""The example's account service in two processes behind a relay, and what it should have booked."""
+"""The example's account service in two processes behind a relay, and what it should have booked.
+
+The service has a server of its own, which one process reaches through PgBouncer. Two more producers
+have serial ids and topics of their own, to which they send records like a relay's.
+"""
 
 import collections
+import itertools
 import pathlib
 import random
 import select
@@ -8,13 +13,17 @@ import threading
 import time
 from typing import NamedTuple
 
+from confluent_kafka import Producer
+
 from support import cleanup
 from support.packaging import order_service
 from support.packaging.client_project import run
 from support.process import start_server
 from support.rigs.relay import binary, environment
+from support.servers.pgbouncer import PgBouncer
 
 TOPIC = "outbox.event.account"
+SERIAL_TOPICS = (f"{TOPIC}.cards", f"{TOPIC}.transfers")
 GROUP = "account-service"
 CONSUMERS = ("one", "two")
 PARTITIONS = 6
@@ -23,6 +32,8 @@ _SETUP = """
 CREATE ROLE bank LOGIN;
 GRANT SELECT, UPDATE ON accounts TO bank;
 GRANT INSERT ON entries TO bank;
+CREATE TABLE rebates AS SELECT 1 AS rate;
+GRANT SELECT ON rebates TO bank;
 """
 # A notification comes as its transaction commits, and names the process that made the change.
 _TELL_OF_LETTERS = """
@@ -33,7 +44,9 @@ BEGIN
   RETURN NULL;
 END $$;
 CREATE TRIGGER failed AFTER INSERT OR UPDATE ON outrider.inbox_dead_letters
-  FOR EACH ROW WHEN (NEW.retry_at IS NULL) EXECUTE FUNCTION tell();
+  FOR EACH ROW WHEN (NEW.retry_at IS NULL AND NOT NEW.is_held) EXECUTE FUNCTION tell();
+CREATE TRIGGER held AFTER INSERT OR UPDATE ON outrider.inbox_dead_letters
+  FOR EACH ROW WHEN (NEW.is_held) EXECUTE FUNCTION tell();
 CREATE TRIGGER removed AFTER DELETE ON outrider.inbox_dead_letters
   FOR EACH ROW WHEN (OLD.error IS NOT NULL) EXECUTE FUNCTION tell();
 """
@@ -50,8 +63,6 @@ _STATE = {
     "the consumers' sessions": """
         SELECT application_name, state, wait_event, (now() - state_change)::text, left(query, 60)
         FROM pg_stat_activity WHERE usename = 'bank'""",
-    "the relay's lag in bytes": """
-        SELECT active, pg_current_wal_lsn() - confirmed_flush_lsn FROM pg_replication_slots""",
 }
 _STATE_METRICS = (
     *("lag", "blocked_seconds", "kafka_silent_seconds", "parked_letters"),
@@ -66,34 +77,55 @@ class Event(NamedTuple):
 
 
 class Bank:
-    def __init__(self, stack, server, kafka, program, accounts):
-        self.server, self.kafka, self.program = server, kafka, program
+    def __init__(self, stack, source, server, kafka, program, accounts):
+        self.source, self.server, self.kafka, self.program = source, server, kafka, program
+        self.release = {}  #: The variables by which the program plays a later release.
         self.folder = pathlib.Path(cleanup.temporary_directory("outrider-bank-"))
         self.accounts = [f"account-{number}" for number in range(accounts)]
+        self.serial_accounts = {
+            topic: [f"{topic.rpartition('.')[2]}-{number}" for number in range(5)]
+            for topic in SERIAL_TOPICS
+        }
+        self._serial_ids = {topic: itertools.count(1) for topic in SERIAL_TOPICS}
+        self._producer = Producer(
+            {"bootstrap.servers": kafka.bootstrap_servers, "enable.idempotence": True}
+        )
         self.sent = []  #: In the order of their commits.
-        self.set_aside = set()  #: The ids of all events that were ever a failed letter.
+        self.set_aside = set()  #: The ids of all events that were ever left to a person.
+        self.held = set()  #: Those that ever waited for their handler.
         self.running = {}
         self._dice = random.Random(accounts)
         self._covered = collections.Counter()
         self._writing = threading.Lock()
         self._install()
-        self._writer, self._listener = server.connect(), server.connect()
-        self._listener.cursor().execute("LISTEN letters")
+        self._pooler = stack.enter_context(PgBouncer(server, ["bank"], "server_login_retry = 1"))
+        self._writer = source.connect()
+        self.listen()
         stack.callback(self._close)
         for name in ("relay", *CONSUMERS):
             self.start(name)
 
+    def listen(self):
+        self._listener = self.server.connect()
+        self._listener.cursor().execute("LISTEN letters")
+
     def _install(self):
-        self.kafka.create_topics(TOPIC, partitions=PARTITIONS)
+        self.kafka.create_topics(TOPIC, *SERIAL_TOPICS, partitions=PARTITIONS)
         self.server.psql(order_service.SCHEMA + _SETUP)
-        self.server.query("INSERT INTO accounts SELECT unnest(%s)", (self.accounts,))
+        accounts = list(itertools.chain(self.accounts, *self.serial_accounts.values()))
+        self.server.query("INSERT INTO accounts SELECT unnest(%s)", (accounts,))
         run(
             *(binary(), "init", "--dsn", self.server.dsn(), "--apply", "--app-role", "bank"),
-            *("--with", "emit,inbox", "--payload-type", "bytea"),
+            *("--only", "inbox"),
+            env=environment(),
+        )
+        run(
+            *(binary(), "init", "--dsn", self.source.dsn(), "--apply"),
+            *("--with", "emit", "--payload-type", "bytea"),
             *("--write-config", self.folder / "outrider.yaml"),
             *("--bootstrap-servers", self.kafka.bootstrap_servers),
             *("--set", "pipelines.0.route.by=aggregate_type", "--set", "http.listen="),
-            *("--set", f"pipelines.0.source.dsn={self.server.dsn(user='outrider_relay')}"),
+            *("--set", f"pipelines.0.source.dsn={self.source.dsn(user='outrider_relay')}"),
             env=environment(),
         )
         self.server.psql(_TELL_OF_LETTERS)
@@ -111,11 +143,13 @@ class Bank:
         if name == "relay":
             command = [binary(), "run", "-c", f"{self.folder}/outrider.yaml"]
         else:
-            dsn = self.server.dsn(user="bank", application_name=name)
+            port = self._pooler.port if name == CONSUMERS[0] else self.server.port
+            dsn = self.server.dsn(user="bank", application_name=name, port=port)
             metrics = self.folder / f"{name}.prom"
             metrics.unlink(missing_ok=True)
             command = [str(self.program), dsn, self.kafka.bootstrap_servers, str(metrics)]
-        self.running[name] = start_server(command, self.folder / f"{name}.log", env=environment())
+        variables = {**environment(), **self.release}
+        self.running[name] = start_server(command, self.folder / f"{name}.log", env=variables)
 
     def stop(self, name):
         # A consumer that has only just started has no handler for the signal yet.
@@ -150,7 +184,7 @@ class Bank:
             return condition()
 
         try:
-            return cleanup.wait_until(holds, 90, what, interval_s)
+            return cleanup.wait_until(holds, 150, what, interval_s)
         except TimeoutError as error:
             tails = map(self.log_tail, self.running)
             # What was awaited comes last too, where the end of a long output still shows it.
@@ -163,6 +197,7 @@ class Bank:
         for title, sql in _STATE.items():
             yield f"{title}:"
             yield from (f"  {row}" for row in self.server.query(sql))
+        yield f"the relay's slot: {self.source.slot('outrider')}"
         for name in _STATE_METRICS:
             yield f"{name}: {self.metric('outrider_inbox_' + name)}"
 
@@ -176,21 +211,35 @@ class Bank:
             self.sent += map(Event, [row[0] for row in cursor], accounts, amounts)
             return self.sent[-1]
 
+    def _payment(self, account):
+        """A debit needs every earlier credit of its account."""
+        covered = self._covered[account]
+        debits = covered > 0 and self._dice.random() < 0.5
+        cents = -covered if debits else self._dice.randint(1, 10_000)
+        self._covered[account] += cents
+        return "Debited" if debits else "Credited", account, str(abs(cents)), cents
+
     def pay(self, accounts):
-        """Emits a healthy event for each. A debit needs every earlier credit of its account."""
-        events = []
-        for account in accounts:
-            covered = self._covered[account]
-            debits = covered > 0 and self._dice.random() < 0.5
-            cents = -covered if debits else self._dice.randint(1, 10_000)
-            self._covered[account] += cents
-            events.append(("Debited" if debits else "Credited", account, str(abs(cents)), cents))
-        self.emit(*events)
+        """Emits a healthy event for each."""
+        self.emit(*map(self._payment, accounts))
+
+    def pay_with_serial_ids(self):
+        """Both producers send a healthy event for each of their accounts, under the same ids."""
+        with self._writing:
+            for topic, accounts in self.serial_accounts.items():
+                for event_type, account, payload, cents in map(self._payment, accounts):
+                    event = Event(str(next(self._serial_ids[topic])), account, cents)
+                    headers = {"id": event.id, "outrider.event_type": event_type}
+                    self._producer.produce(topic, payload, account, headers=headers)
+                    self.sent.append(event)
+            assert self._producer.flush(120) == 0
 
     def trade(self, count):
         """Emits healthy events for about two seconds."""
         rounds = 20
-        for _round in range(rounds):
+        for number in range(rounds):
+            if number % 5 == 0:
+                self.pay_with_serial_ids()
             self.pay(self._dice.choices(self.accounts, k=count // rounds))
             time.sleep(0.1)
 
@@ -207,6 +256,7 @@ class Bank:
         told = [each.payload.split() for each in self._listener.notifies]
         self._listener.notifies.clear()
         self.set_aside |= {event for what, event, _process in told if what == "failed"}
+        self.held |= {event for what, event, _process in told if what == "held"}
         return {(what, event): process for what, event, process in told}
 
     def wait_for_news(self, what, event):

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import subprocess
+import uuid
 from pathlib import Path
 
 from support.cleanup import wait_until
@@ -60,6 +61,20 @@ def end_subscription(old, new, dbname):
     applied += f" AND replay_lsn >= '{old.current_lsn()}'"
     wait_until(lambda: old.query(applied), 120, "the subscriber to catch up", 0.1)
     new.query("DROP SUBSCRIPTION green", dbname=dbname)
+
+
+@contextlib.contextmanager
+def lagging_standby(cluster, before_promotion=lambda: None):
+    """Makes a standby that gets nothing more. At the end it is promoted in the primary's place."""
+    standby = os.path.join(cluster.directory, f"standby-{uuid.uuid4().hex[:8]}")
+    _as_owner(cluster, "pg_basebackup", "-d", cluster.dsn(), "-D", standby, "-cfast", "--no-sync")
+    Path(standby, "standby.signal").touch()
+    yield
+    cluster.stop("immediate")
+    cluster.data_dir = standby
+    cluster.start()
+    before_promotion()
+    assert cluster.scalar("SELECT pg_promote(true, 300)")
 
 
 @contextlib.contextmanager

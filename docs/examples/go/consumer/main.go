@@ -42,9 +42,10 @@ func invoiceOnce(ctx context.Context, tx pgx.Tx, group string, record *kgo.Recor
 	for _, header := range record.Headers {
 		headers[header.Key] = string(header.Value)
 	}
-	inserted, err := tx.Exec(ctx, `INSERT INTO outrider.processed_events (event_id, consumer)
-		VALUES ($1, $2) ON CONFLICT DO NOTHING`, headers["id"], group)
-	if err != nil || inserted.RowsAffected() == 0 {
+	var isNew bool
+	err := tx.QueryRow(ctx, "SELECT outrider.claim_event($1, $2, $3, $4, $5)",
+		group, headers["id"], record.Topic, record.Key, record.Value).Scan(&isNew)
+	if err != nil || !isNew {
 		return err
 	}
 	var order struct{ Total int }

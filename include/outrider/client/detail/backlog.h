@@ -1,7 +1,8 @@
 // Backlog: the records that the inbox has polled and not yet settled, by partition.
 //
 // It keeps the tries of a partition's first record across a rebalance, which a slow try causes
-// itself. Thread: the inbox's. It must be cleared before the Kafka client is destroyed.
+// itself, and after which earlier records may come again. Thread: the inbox's. It must be cleared
+// before the Kafka client is destroyed.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +24,6 @@ class Backlog {
     Tries tries;
     std::optional<InboxClock::time_point> failed_at;
     InboxClock::time_point due{};
-    std::size_t rehearsed = 0;  ///< How often a later record was tried in its place.
   };
 
   struct Partition {
@@ -38,14 +38,11 @@ class Backlog {
   }
 
   void add(KafkaMessage record) {
-    const TopicPartition place = partition_of(*record);
-    Partition& partition = partitions_[place];
-    if (const auto kept = kept_.extract(place); kept && kept.mapped().first == name_of(*record)) {
-      partition.head = kept.mapped().second;
-    }
+    Partition& partition = partitions_[partition_of(*record)];
     bytes_ += size_of(*record);
     ++records_;
     partition.messages.push_back(std::move(record));
+    if (partition.messages.size() == 1) recall_head(partition);
   }
 
   void pop(Partition& partition) {
@@ -53,6 +50,7 @@ class Backlog {
     --records_;
     partition.messages.pop_front();
     partition.head = {};
+    if (!partition.messages.empty()) recall_head(partition);
   }
 
   /// Whoever has the partition next begins with the record that was waiting here.
@@ -60,8 +58,14 @@ class Backlog {
     const auto found = partitions_.find(place);
     if (found == partitions_.end()) return;
     Partition& partition = found->second;
-    if (partition.head.failed_at) kept_[place] = {name_of(*partition.messages[0]), partition.head};
-    while (!partition.messages.empty()) pop(partition);
+    if (partition.head.failed_at) {
+      const rd_kafka_message_t& first = *partition.messages.front();
+      kept_[place] = {first.offset, event_of(first).id, partition.head};
+    }
+    for (const KafkaMessage& message : partition.messages) {
+      bytes_ -= size_of(*message);
+      --records_;
+    }
     partitions_.erase(found);
   }
 
@@ -81,12 +85,24 @@ class Backlog {
   }
 
  private:
-  static std::string name_of(const rd_kafka_message_t& record) {
-    return place_of(event_of(record));
+  struct Kept {
+    std::int64_t offset = 0;
+    std::string id;
+    Head head;
+  };
+
+  void recall_head(Partition& partition) {
+    if (kept_.empty()) return;
+    const rd_kafka_message_t& first = *partition.messages.front();
+    const auto found = kept_.find(partition_of(first));
+    if (found == kept_.end() || first.offset < found->second.offset) return;
+    const Kept& kept = found->second;
+    if (first.offset == kept.offset && event_of(first).id == kept.id) partition.head = kept.head;
+    kept_.erase(found);
   }
 
   Partitions partitions_;
-  std::map<TopicPartition, std::pair<std::string, Head>> kept_;
+  std::map<TopicPartition, Kept> kept_;
   std::size_t bytes_ = 0;
   std::int64_t records_ = 0;
 };

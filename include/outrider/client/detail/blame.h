@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,7 +19,7 @@ namespace outrider::client_detail {
 enum class Fault {
   event,
   timeout,  ///< The event's, unless the time went by behind a lock.
-  unclear,  ///< The event's if its handler succeeds for others.
+  unclear,  ///< The handler's, until that succeeds for another event.
   outage,
 };
 
@@ -30,6 +29,11 @@ inline Fault fault_of(const Failure& failure) {
   if (failure.stage == Stage::noting && is_due_to_the_id(sqlstate)) return Fault::event;
   if (failure.stage != Stage::handling) return Fault::outage;
   if (is_one_of(sqlstate, {"57014", "25P03", "25P04"})) return Fault::timeout;
+  // A migration has changed a prepared statement's result. A pooler may have many such connections,
+  // and each try ends one of them.
+  if (sqlstate == "0A000" && failure.message.find("cached plan") != std::string::npos) {
+    return Fault::outage;
+  }
   // The database is away, read-only or full, or two transactions met.
   if (!failure.is_connected ||
       is_one_of(sqlstate, {"08", "25006", "40", "53", "55006", "55P03", "57P", "58"})) {
@@ -42,12 +46,9 @@ inline Fault fault_of(const Failure& failure) {
 
 /// What has happened to one event so far.
 struct Tries {
-  std::string handler;
   int attempts = 0;  ///< Failures that were its own fault.
   int pauses = 0;
   std::chrono::milliseconds lock_timeout = kLockTimeout;  ///< For the next try.
-  std::string unclear_sqlstate = {};                      ///< Of the last try, if it was unclear.
-  bool lacks_evidence = false;  ///< The last try would have counted, had another event succeeded.
 };
 
 struct Ruling {
@@ -62,16 +63,11 @@ class Judge {
   explicit Judge(const InboxOptions& options) : options_(options) {}
 
   /// Weighs a failed try, and prepares `tries` for the next one.
-  Ruling rule(Tries& tries, const Failure& failure) {
+  Ruling rule(Tries& tries, const Failure& failure) const {
     const char* excuse = excuse_for(tries, failure);
-    if (excuse == nullptr) return count_attempt(tries, failure);
-    return {false, false, failure.delay.value_or(backoff(tries)), excuse};
-  }
-
-  /// Holds the failure against the event.
-  Ruling count_attempt(Tries& tries, const Failure& failure) const {
-    const bool is_rejected = failure.request == Failure::Request::reject;
-    return {true, ++tries.attempts >= options_.attempts_max || is_rejected, backoff(tries)};
+    if (excuse != nullptr) return {false, false, failure.delay.value_or(backoff(tries)), excuse};
+    const bool is_final = ++tries.attempts >= options_.attempts_max || failure.is_rejection();
+    return {true, is_final, backoff(tries)};
   }
 
   /// Returns the pause before the next try, which doubles with each call.
@@ -82,22 +78,10 @@ class Judge {
     return std::min(pause, options_.retry_max);
   }
 
-  void count_success(std::string_view handler) {
-    if (const auto found = doubted_.find(handler); found != doubted_.end()) doubted_.erase(found);
-  }
-
-  /// Whether the handler has succeeded since the event failed. The event is then due at once,
-  /// because a later failure might belong to the next outage.
-  bool has_new_evidence(const Tries& tries) const {
-    return tries.lacks_evidence && doubted_.count(tries.handler) == 0;
-  }
-
  private:
   /// Returns why the failure does not count against its event, or null if it does.
-  const char* excuse_for(Tries& tries, const Failure& failure) {
+  const char* excuse_for(Tries& tries, const Failure& failure) const {
     const auto lock_timeout = std::exchange(tries.lock_timeout, kLockTimeout);
-    const std::string last_unclear = std::exchange(tries.unclear_sqlstate, {});
-    tries.lacks_evidence = false;
     if (failure.request == Failure::Request::retry_later) return " (to be tried later)";
     const Fault fault = fault_of(failure);
     if (fault == Fault::timeout) {
@@ -115,24 +99,18 @@ class Judge {
           std::min<std::chrono::milliseconds>(2 * *failure.possible_lock_wait, kWaitMax);
       return " (perhaps behind a lock)";
     }
-    // Only the table makes a dead letter easy to take back, should the evidence mislead.
-    if (fault == Fault::outage || !options_.dead_letter_table) return " (not the event's fault)";
-    tries.unclear_sqlstate = failure.sqlstate;
-    if (last_unclear != failure.sqlstate) doubted_.insert(tries.handler);
-    tries.lacks_evidence = doubted_.count(tries.handler) > 0;
-    return tries.lacks_evidence ? " (not the event's fault, unless its handler succeeds for others)"
-                                : nullptr;
+    // Only a letter in the table follows by itself once its handler works.
+    const bool waits = fault == Fault::outage || !options_.dead_letter_table;
+    return waits ? " (not the event's fault)" : nullptr;
   }
 
   static constexpr std::chrono::hours kWaitMax{24};
 
   const InboxOptions& options_;
-  /// Handlers that have not succeeded since an event began to fail for an unclear reason.
-  std::set<std::string, std::less<>> doubted_;
 };
 
-/// Slows the dead letters of a handler that never succeeds. A full stop would let a few bad events
-/// in a row block their partition for good.
+/// Slows the dead letters that a handler which never succeeds sends to a topic. A full stop would
+/// let a few bad events in a row block their partition for good.
 class DeadLetterBrake {
  public:
   DeadLetterBrake(int in_a_row_max, std::chrono::milliseconds first_hold)

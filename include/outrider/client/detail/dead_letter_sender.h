@@ -64,6 +64,13 @@ class DeadLetterSender {
           *static_cast<rd_kafka_resp_err_t*>(report->_private) =
               guessed ? RD_KAFKA_RESP_ERR__INCONSISTENT : report->err;
         });
+    if (options_.kafka_token) {
+      rd_kafka_conf_set_opaque(conf.get(), this);
+      rd_kafka_conf_set_oauthbearer_token_refresh_cb(
+          conf.get(), [](rd_kafka_t* client, const char*, void* sender) {
+            supply_token(client, static_cast<DeadLetterSender*>(sender)->options_.kafka_token);
+          });
+    }
     producer_ = make_client(RD_KAFKA_PRODUCER, std::move(conf));
   }
 

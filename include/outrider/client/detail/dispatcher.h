@@ -1,4 +1,4 @@
-// Dispatcher: finds an event's handler, and owns the session on which the handlers run.
+// Dispatcher: finds an event's handler, and makes the session on which the handlers run.
 //
 // It hides from the rest of the inbox which database library the handlers use. Thread: the inbox's.
 #pragma once
@@ -11,7 +11,9 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "outrider/client/detail/failure.h"
 #include "outrider/client/handlers.h"
 
 namespace outrider::client_detail {
@@ -21,9 +23,16 @@ class Dispatcher {
   template <typename LibrarySession>
   explicit Dispatcher(BasicInboxHandlers<LibrarySession> handlers)
       : type_header_(std::move(handlers.type_header_)),
-        rejects_others_(handlers.rejects_others_),
-        session_(std::make_unique<LibrarySession>()) {
+        identify_(std::move(handlers.identify_)),
+        others_(handlers.others_),
+        session_(std::make_shared<LibrarySession>()) {
     if (handlers.by_type_.empty()) throw std::invalid_argument("an inbox needs a handler");
+    if (others_ == Others::undecided && handlers.by_type_.count("") == 0) {
+      throw std::invalid_argument(
+          "say what becomes of events of other types, by one of three methods of the handlers: "
+          "otherwise() handles them, reject_others() keeps them until they have a handler, and "
+          "ignore_others() skips them for good");
+    }
     auto* library = static_cast<LibrarySession*>(session_.get());
     for (auto& each : handlers.by_type_) {
       handlers_[each.first] = [library, handler = std::move(each.second)](const InboxEvent& event) {
@@ -50,6 +59,25 @@ class Dispatcher {
     return event.topic.substr(kPrefix.size());
   }
 
+  /// The name under which the event's successes and failures are counted, and its letter is held.
+  std::string_view kind_of(const InboxEvent& event) const {
+    constexpr std::size_t kIndexedBytes = 256;  // As in sql/inbox.sql.
+    return likely_type_of(event).value_or("").substr(0, kIndexedBytes);
+  }
+
+  /// Returns the types that have a handler, or nothing if all have.
+  std::optional<std::vector<std::string_view>> handled_types() const {
+    if (handlers_.count("") > 0) return std::nullopt;
+    std::vector<std::string_view> types;
+    for (const auto& each : handlers_) types.emplace_back(each.first);
+    return types;
+  }
+
+  /// Returns what the service's own function makes of the event, or else the empty text.
+  std::string own_identity_of(const InboxEvent& event) const {
+    return identify_ ? identify_(event) : std::string();
+  }
+
   /// Returns the type under which the event's handler was given, or else the empty name.
   std::string_view handler_name(const InboxEvent& event) const {
     const auto found = handlers_.find(likely_type_of(event).value_or(""));
@@ -58,7 +86,7 @@ class Dispatcher {
 
   /// Throws if the event has neither a handler nor a type.
   bool ignores(const InboxEvent& event) const {
-    if (rejects_others_ || handlers_.count(handler_name(event)) > 0) return false;
+    if (others_ != Others::ignored || handlers_.count(handler_name(event)) > 0) return false;
     if (type_of(event)) return true;
     throw std::runtime_error(
         "the record has no header with its event type: add a handler with otherwise(), or name "
@@ -69,20 +97,21 @@ class Dispatcher {
   void handle(const InboxEvent& event) const {
     const auto found = handlers_.find(handler_name(event));
     if (found == handlers_.end()) {
-      throw RejectEvent("no handler for type " + std::string(likely_type_of(event).value_or("")));
+      throw NoHandler("no handler for type " + std::string(likely_type_of(event).value_or("")));
     }
     found->second(event);
   }
 
-  Session& session() { return *session_; }
-  void run_connect_hook() const { on_connect_(); }
+  const std::shared_ptr<Session>& session() const { return session_; }
+  const std::function<void()>& connect_hook() const { return on_connect_; }
 
  private:
   using BoundHandler = std::function<void(const InboxEvent&)>;
 
   std::string type_header_;
-  bool rejects_others_;
-  std::unique_ptr<Session> session_;
+  std::function<std::string(const InboxEvent&)> identify_;
+  Others others_;
+  std::shared_ptr<Session> session_;
   std::map<std::string, BoundHandler, std::less<>> handlers_;
   std::function<void()> on_connect_;
 };

@@ -1,6 +1,6 @@
 // Failure: what an attempt to process an event has thrown, and under which circumstances.
 //
-// Plain data. Processor::attempt() makes it, and Judge decides what follows from it.
+// Plain data. Database::attempt() makes it, and Judge decides what follows from it.
 #pragma once
 
 #include <algorithm>
@@ -9,6 +9,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "outrider/client/handler_errors.h"
 
 namespace outrider::client_detail {
 
@@ -22,9 +24,15 @@ inline constexpr std::chrono::milliseconds kNoLockWait{5};
 /// How far an attempt came.
 enum class Stage { checking, connecting, noting, handling };
 
+/// Stands in for the handler of a type that has none.
+class NoHandler : public RejectEvent {
+ public:
+  using RejectEvent::RejectEvent;
+};
+
 struct Failure {
   /// What the handler has asked for by the class of its exception.
-  enum class Request { none, retry_later, reject };
+  enum class Request { none, retry_later, reject, no_handler };
 
   std::string message;
   std::string sqlstate;  ///< Empty unless the error is the database's.
@@ -34,6 +42,10 @@ struct Failure {
   bool is_connected = false;
   /// The attempt's length, if that was enough for the inbox's own lock timeout to have ended it.
   std::optional<std::chrono::milliseconds> possible_lock_wait = {};
+
+  bool is_rejection() const { return request == Request::reject || request == Request::no_handler; }
+  /// Whether a handler ran, and did not ask for this outcome.
+  bool is_the_handlers() const { return stage == Stage::handling && request == Request::none; }
 };
 
 inline bool is_one_of(std::string_view sqlstate, std::initializer_list<std::string_view> prefixes) {
@@ -59,7 +71,8 @@ inline std::string explained(const Failure& failure) {
     return failure.message;
   }
   return failure.message +
-         "; run \"outrider init --only inbox --app-role ROLE --apply\" in this database";
+         "; the inbox's tables are missing, outdated or closed to this role, so run "
+         "\"outrider init --only inbox --app-role ROLE --apply\" in this database";
 }
 
 }  // namespace outrider::client_detail

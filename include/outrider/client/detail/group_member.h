@@ -1,7 +1,8 @@
-// GroupMember: the inbox's Kafka consumer, with its subscription, partitions and offsets.
+// GroupMember: the inbox's Kafka consumer, with its subscription and partitions.
 //
-// Thread: the inbox's, but the destructor, which can block for session.timeout.ms, may run on
-// another. It calls nothing of the service's. poll() throws once the client has given up.
+// A partition that is assigned delivers nothing until read_from() says where. Thread: the inbox's,
+// but after forget_service() any one, since the destructor can block for session.timeout.ms. poll()
+// throws once the client has given up.
 #pragma once
 
 #include <algorithm>
@@ -15,29 +16,35 @@
 #include <vector>
 
 #include "outrider/client/detail/consumer_settings.h"
+#include "outrider/client/detail/group_offsets.h"
 #include "outrider/client/detail/kafka.h"
 #include "outrider/client/detail/kafka_news.h"
+#include "outrider/client/detail/lag_meter.h"
 #include "outrider/client/detail/partition_watch.h"
-#include "outrider/client/detail/positions.h"
 #include "outrider/client/inbox_options.h"
 
 namespace outrider::client_detail {
 
 class GroupMember {
  public:
-  struct Polled {
-    /// Partitions that were revoked, assigned or rewound. Their earlier records will be read again,
-    /// and must be dropped before the next poll.
-    std::vector<TopicPartition> moved;
-    KafkaMessage record;
+  struct Move {
+    TopicPartition place;
+    bool is_assigned = false;  ///< Else it was revoked.
   };
 
-  GroupMember(const InboxOptions& options, std::shared_ptr<Positions> positions)
+  struct Polled {
+    std::vector<Move> moves;
+    bool has_rebalanced = false;
+    /// A record, or the error that a partition has reached its end or cannot go on at its offset.
+    KafkaMessage message;
+  };
+
+  GroupMember(const InboxOptions& options, std::shared_ptr<LagMeter> lag)
       : options_{"", options.consumer, options.topics, options.kafka, options.dead_letter_topic},
-        may_lack_topics_(options.kafka.count("group.instance.id") > 0 &&
-                         !has_broker_side_assignment(options)),
-        positions_(std::move(positions)) {
+        lag_(std::move(lag)) {
+    options_.kafka_token = options.kafka_token;
     join();
+    may_lack_topics_ = options.kafka.count("group.instance.id") > 0 && !is_assigned_by_broker_;
   }
   GroupMember(const GroupMember&) = delete;
   GroupMember& operator=(const GroupMember&) = delete;
@@ -51,7 +58,7 @@ class GroupMember {
     if (has_joined_ && std::exchange(may_lack_topics_, false)) rejoin_if_topics_lack();
     watch_partitions();
     const auto end = InboxClock::now() + wait;
-    while (polled_.moved.empty() && !polled_.record && !rejoin_at_) {
+    while (!polled_.has_rebalanced && !polled_.message && !rejoin_at_) {
       const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - InboxClock::now());
       const auto timeout_ms = static_cast<int>(std::max<std::int64_t>(left.count(), 0));
       KafkaMessage message(rd_kafka_consumer_poll(client_.get(), timeout_ms));
@@ -65,29 +72,33 @@ class GroupMember {
     rd_kafka_pause_partitions(client_.get(), list_of({place}).get());
   }
 
-  void resume(const TopicPartition& place) {
-    rd_kafka_resume_partitions(client_.get(), list_of({place}).get());
-  }
-
-  /// The offset goes to the broker within auto.commit.interval.ms. It is refused if the partition
-  /// is no longer ours; then its new owner finds the ids.
-  void store_offset(const TopicPartition& place, std::int64_t last_done) {
-    rd_kafka_offsets_store(client_.get(), list_of({place}, last_done + 1).get());
-  }
-
-  /// Returns whether the broker has taken the offset within five seconds.
-  bool commit_offset(const TopicPartition& place, std::int64_t last_done) {
+  /// Drops what was fetched of the partition, and goes on at that offset. It fails with __STATE if
+  /// librdkafka has not yet begun to fetch the partition, or has stopped.
+  rd_kafka_resp_err_t read_from(const TopicPartition& place, std::int64_t offset) {
     constexpr int kTimeoutMs = 5'000;
-    store_offset(place, last_done);
-    const KafkaQueue queue(rd_kafka_queue_new(client_.get()));
-    if (rd_kafka_commit_queue(client_.get(), list_of({place}, last_done + 1).get(), queue.get(),
-                              nullptr, nullptr) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-      return false;
+    const PartitionList list = list_of({place}, offset);
+    if (rd_kafka_error_t* error = rd_kafka_seek_partitions(client_.get(), list.get(), kTimeoutMs)) {
+      list->elems[0].err = rd_kafka_error_code(error);
+      rd_kafka_error_destroy(error);
     }
-    const KafkaEvent answer(rd_kafka_queue_poll(queue.get(), kTimeoutMs));
-    return answer && rd_kafka_event_error(answer.get()) == RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (list->elems[0].err != RD_KAFKA_RESP_ERR_NO_ERROR) return list->elems[0].err;
+    rd_kafka_resume_partitions(client_.get(), list.get());
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
   }
 
+  /// Gives up all partitions, and asks for a new assignment.
+  void resubscribe() {
+    rd_kafka_unsubscribe(client_.get());
+    subscribe();
+  }
+
+  void forget_service() { options_.kafka_token = nullptr; }
+
+  /// Null while the member waits to join with a new client.
+  GroupOffsets* offsets() { return rejoin_at_ ? nullptr : offsets_.get(); }
+  bool has_joined() const { return has_joined_; }
+  /// Since when the member has waited for an assignment, if it does.
+  std::optional<InboxClock::time_point> unassigned_since() const { return unassigned_since_; }
   KafkaNews& news() { return news_; }
 
  private:
@@ -100,17 +111,24 @@ class GroupMember {
     rd_kafka_conf_set_rebalance_cb(conf.get(), &GroupMember::on_rebalance);
     rd_kafka_conf_set_error_cb(conf.get(), &GroupMember::on_error);
     rd_kafka_conf_set_log_cb(conf.get(), &GroupMember::on_log_line);
+    if (options_.kafka_token) {
+      rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf.get(), &GroupMember::on_token_request);
+    }
+    is_assigned_by_broker_ = has_broker_side_assignment(conf.get());
     client_ = make_client(RD_KAFKA_CONSUMER, std::move(conf));
     rd_kafka_poll_set_consumer(client_.get());
     rd_kafka_set_log_queue(client_.get(), nullptr);
+    offsets_ = std::make_unique<GroupOffsets>(client_.get(), options_.consumer);
     subscribe();
   }
 
   void leave() {
     if (!client_) return;
     watch_.finish();
+    offsets_.reset();
     rd_kafka_consumer_close(client_.get());
-    positions_->clear();
+    lag_->clear();
+    polled_ = {};
     client_.reset();
   }
 
@@ -124,7 +142,8 @@ class GroupMember {
   }
 
   void subscribe() {
-    if (const auto error = rd_kafka_subscribe(client_.get(), subscription_of(options_).get());
+    const PartitionList topics = subscription_of(options_.topics, is_assigned_by_broker_);
+    if (const auto error = rd_kafka_subscribe(client_.get(), topics.get());
         error != RD_KAFKA_RESP_ERR_NO_ERROR) {
       throw std::invalid_argument(std::string("cannot subscribe: ") + rd_kafka_err2str(error));
     }
@@ -133,57 +152,38 @@ class GroupMember {
   /// A static member that restarts gets its former partitions, whatever it subscribes to now
   /// (KAFKA-12759). Leaving the group forces a new assignment. A pattern always counts as lacking.
   void rejoin_if_topics_lack() {
-    const std::vector<TopicPartition> assigned = positions_->assigned();
-    const auto is_read = [&assigned](const std::string& topic) {
-      return std::any_of(assigned.begin(), assigned.end(),
-                         [&topic](const TopicPartition& place) { return place.first == topic; });
-    };
-    const auto lacking = std::find_if_not(options_.topics.begin(), options_.topics.end(), is_read);
-    if (lacking == options_.topics.end()) return;
-    news_.say("joining the group again, to be sure that " + *lacking + " is read");
-    rd_kafka_unsubscribe(client_.get());
-    subscribe();
+    const std::vector<std::string> lacking = unassigned_topics();
+    if (lacking.empty()) return;
+    news_.say("joining the group again, to be sure that " + lacking[0] + " is read");
+    resubscribe();
+  }
+
+  /// Returns the names of which this process has no partition, and all patterns.
+  std::vector<std::string> unassigned_topics() const {
+    std::vector<std::string> topics = options_.topics;
+    for (const TopicPartition& place : lag_->assigned()) {
+      topics.erase(std::remove(topics.begin(), topics.end(), place.first), topics.end());
+    }
+    return topics;
   }
 
   void watch_partitions() {
     if (const auto answer = watch_.take_answer()) {
-      positions_->learn(*answer);
-      for (const std::string& topic : news_.note_answer(*answer)) rewind(topic);
+      lag_->learn(*answer);
+      news_.note_answer(*answer);
     }
-    if (watch_.is_due()) watch_.ask(client_.get(), positions_->question());
-  }
-
-  /// librdkafka goes on at the old topic's offset if the new one has grown beyond it.
-  void rewind(const std::string& topic) {
-    constexpr int kTimeoutMs = 5'000;
-    for (const TopicPartition& place : positions_->assigned()) {
-      if (place.first != topic) continue;
-      resume(place);
-      const PartitionList start = list_of({place}, RD_KAFKA_OFFSET_BEGINNING);
-      if (rd_kafka_error_t* error =
-              rd_kafka_seek_partitions(client_.get(), start.get(), kTimeoutMs)) {
-        news_.note_error(rd_kafka_error_code(error), rd_kafka_error_string(error));
-        rd_kafka_error_destroy(error);
-      }
-      // Else a restart would go on at the old offset.
-      store_offset(place, -1);
-      rd_kafka_commit(client_.get(), list_of({place}, 0).get(), 1);
-      positions_->assign(client_.get(), place);
-      polled_.moved.push_back(place);
-    }
+    if (watch_.is_due()) watch_.ask(client_.get(), {lag_->assigned(), unassigned_topics()});
   }
 
   void take(KafkaMessage message) {
-    if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-      positions_->advance(partition_of(*message), message->offset);
-    } else if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-      look_at_error(*message);
-    } else if (const TopicPartition place = partition_of(*message);
-               place.first != options_.dead_letter_topic) {
-      positions_->advance(place, message->offset + 1);
+    const bool is_about_partition = message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF ||
+                                    message->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET;
+    if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
       keep_fetching(message->len);
-      polled_.record = std::move(message);
+    } else if (!is_about_partition || message->rkt == nullptr) {
+      return look_at_error(*message);
     }
+    polled_.message = std::move(message);
   }
 
   /// Wakes the threads of an old librdkafka before its queue has run dry. Any request does that,
@@ -192,7 +192,7 @@ class GroupMember {
     taken_bytes_ += std::max(bytes, kPrefetchBytes / kPrefetchRecords);
     if (taken_bytes_ < kPrefetchBytes / 4 || has_prefetch_backoff_property()) return;
     taken_bytes_ = 0;
-    const PartitionList all = list_of(positions_->assigned(), RD_KAFKA_OFFSET_END);
+    const PartitionList all = list_of(lag_->assigned(), RD_KAFKA_OFFSET_END);
     rd_kafka_offsets_for_times(client_.get(), all.get(), 0);
   }
 
@@ -226,7 +226,8 @@ class GroupMember {
 
   void plan_rejoin(rd_kafka_resp_err_t error, const char* reason) {
     news_.note_error(error, reason);
-    for (const TopicPartition& place : positions_->assigned()) polled_.moved.push_back(place);
+    for (const TopicPartition& place : lag_->assigned()) polled_.moves.push_back({place, false});
+    if (!unassigned_since_) unassigned_since_ = InboxClock::now();
     rejoin_at_ = InboxClock::now() + std::chrono::seconds(2);
   }
 
@@ -238,6 +239,10 @@ class GroupMember {
     const bool assigns = what == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
     member.has_joined_ |= assigns;
     member.has_lost_partitions_ = !assigns && rd_kafka_assignment_lost(client) != 0;
+    member.polled_.has_rebalanced = true;
+    member.unassigned_since_ = assigns ? std::nullopt : std::optional(InboxClock::now());
+    // Until it is paused, a partition waits at its end, which is never out of range.
+    for (int i = 0; assigns && i < list->cnt; ++i) list->elems[i].offset = RD_KAFKA_OFFSET_END;
     if (protocol == nullptr || std::strcmp(protocol, "COOPERATIVE") != 0) {
       rd_kafka_assign(client, assigns ? list : nullptr);
     } else if (rd_kafka_error_t* error = assigns ? rd_kafka_incremental_assign(client, list)
@@ -245,23 +250,27 @@ class GroupMember {
       member.news_.say(std::string("rebalance: ") + rd_kafka_error_string(error));
       rd_kafka_error_destroy(error);
     }
-    if (assigns) rd_kafka_resume_partitions(client, list);
+    // Under the broker's assignment, no further call need follow the loss of some partitions.
+    if (member.is_assigned_by_broker_ && !member.has_lost_partitions_) {
+      member.unassigned_since_.reset();
+    }
+    if (assigns) member.watch_.hurry();
+    if (assigns) rd_kafka_pause_partitions(client, list);
     for (int i = 0; i < list->cnt; ++i) {
       const TopicPartition place(list->elems[i].topic, list->elems[i].partition);
-      member.polled_.moved.push_back(place);
-      member.positions_->revoke(place);
+      member.polled_.moves.push_back({place, false});
+      member.lag_->revoke(place);
       if (assigns) member.begin_to_read(client, place);
     }
   }
 
   void begin_to_read(rd_kafka_t* client, const TopicPartition& place) {
     if (place.first != options_.dead_letter_topic) {
-      positions_->assign(client, place);
-      watch_.hurry();
+      lag_->assign(client, place);
+      polled_.moves.push_back({place, true});
       return;
     }
     // Each dead letter would come back as an event, and fail again.
-    rd_kafka_pause_partitions(client, list_of({place}).get());
     if (std::exchange(has_met_own_letters_, true)) return;
     news_.say("topic " + place.first + " is the dead_letter_topic, so it is not read");
   }
@@ -271,23 +280,30 @@ class GroupMember {
                                                         text);
   }
 
-  static void on_log_line(const rd_kafka_t* client, int level, const char* facility,
+  static void on_log_line(const rd_kafka_t* client, int /*level*/, const char* facility,
                           const char* text) {
-    static_cast<GroupMember*>(rd_kafka_opaque(client))->news_.note_log_line(level, facility, text);
+    static_cast<GroupMember*>(rd_kafka_opaque(client))->news_.note_log_line(facility, text);
+  }
+
+  static void on_token_request(rd_kafka_t* client, const char* /*config*/, void* opaque) {
+    supply_token(client, static_cast<GroupMember*>(opaque)->options_.kafka_token);
   }
 
   InboxOptions options_;  ///< A copy, without the service's log, since this may outlive the inbox.
-  bool may_lack_topics_;
+  bool may_lack_topics_ = false;
+  bool is_assigned_by_broker_ = false;
   bool has_joined_ = false;
   bool has_lost_partitions_ = false;  ///< By a timeout, and it has got none since.
   bool has_met_own_letters_ = false;
   std::optional<InboxClock::time_point> rejoin_at_;
+  std::optional<InboxClock::time_point> unassigned_since_ = InboxClock::now();
   std::size_t taken_bytes_ = 0;
-  std::shared_ptr<Positions> positions_;
+  std::shared_ptr<LagMeter> lag_;
   KafkaNews news_;
   Polled polled_;
   PartitionWatch watch_;
-  KafkaHandle client_;  // Last, because its callbacks use the other members.
+  KafkaHandle client_;  // Behind the members that its callbacks use.
+  std::unique_ptr<GroupOffsets> offsets_;
 };
 
 }  // namespace outrider::client_detail

@@ -3,99 +3,132 @@
 // Each runs in the caller's transaction. Thread: the inbox's. Errors are the session's exceptions.
 #pragma once
 
-#include <set>
+#include <chrono>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "outrider/client/detail/database.h"
 #include "outrider/client/detail/literals.h"
-#include "outrider/client/detail/session.h"
 #include "outrider/client/inbox_event.h"
 
 namespace outrider::client_detail {
 
+inline bool is_uuid(std::string_view id) {
+  constexpr std::string_view kShape = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+  if (id.size() != kShape.size()) return false;
+  for (std::size_t i = 0; i < id.size(); ++i) {
+    const char byte = id[i];
+    const bool is_digit = (byte >= '0' && byte <= '9') || (byte >= 'a' && byte <= 'f') ||
+                          (byte >= 'A' && byte <= 'F');
+    if (kShape[i] == '-' ? byte != '-' : !is_digit) return false;
+  }
+  return true;
+}
+
+/// An event on its way into the table, and what the table has said about it.
+struct Claim {
+  const InboxEvent* event = nullptr;
+  std::string identity;
+  bool is_unique = false;  ///< No other event can have this identity.
+  bool is_duplicate = false;
+  bool is_parked = false;       ///< Its key has a letter.
+  const char* doubt = nullptr;  ///< Why nobody can tell whether it is a duplicate.
+};
+
 /// Ids of different outboxes may be equal, so the outbox is a part of what is stored where the
 /// relay names one (outbox.source_headers).
-inline std::string identity_of(const InboxEvent& event) {
+inline Claim claim_by_id(const InboxEvent& event) {
   const auto schema = event.header("outrider.schema");
   const auto table = event.header("outrider.table");
-  if (!schema || !table) return event.id;
-  return std::string(*schema) + "." + std::string(*table) + "/" + event.id;
+  const std::string outbox =
+      schema && table ? std::string(*schema) + "." + std::string(*table) + "/" : "";
+  return {&event, outbox + event.id, is_uuid(event.id)};
 }
 
 /// Stands in for an id that is missing or cannot be stored. The time tells the record from one at
 /// the same place in a topic that was made anew.
-inline std::string identity_by_place(const InboxEvent& event) {
-  return std::string(event.topic) + "/" + std::to_string(event.partition) + "/" +
-         std::to_string(event.offset) + "@" + std::to_string(event.timestamp_ms.value_or(0));
+inline Claim claim_by_place(const InboxEvent& event) {
+  return {&event,
+          std::string(event.topic) + "/" + std::to_string(event.partition) + "/" +
+              std::to_string(event.offset) + "@" + std::to_string(event.timestamp_ms.value_or(0)),
+          true};
 }
 
 class IdTable {
  public:
-  struct Noted {
-    std::set<std::string> fresh;   ///< The ids that were not there.
-    std::set<std::size_t> parked;  ///< The indexes of the events whose key has a letter.
-  };
+  IdTable(Database& database, std::string consumer)
+      : database_(&database), consumer_(std::move(consumer)) {}
 
-  IdTable(Session& session, std::string consumer)
-      : session_(&session), consumer_(std::move(consumer)) {}
-
-  /// Stores one id, and returns whether it is new. This needs only the privilege INSERT, which may
-  /// be all that a consumer has.
-  bool note(const std::string& identity) {
-    constexpr const char* kSql = R"sql(
-      INSERT INTO outrider.processed_events (event_id, consumer)
-      VALUES ($1, $2)
-      ON CONFLICT DO NOTHING
-      RETURNING 1)sql";
-    return !session_->query(kSql, {identity, consumer_}).empty();
-  }
-
-  Noted note(const std::vector<std::string>& identities) {
-    if (identities.size() == 1) return note(identities[0]) ? Noted{{identities[0]}, {}} : Noted{};
-    constexpr const char* kSql = R"sql(
-      INSERT INTO outrider.processed_events (event_id, consumer)
-      SELECT unnest($1::text[]), $2
-      ON CONFLICT DO NOTHING
-      RETURNING event_id)sql";
-    return noted(session_->query(kSql, {array_of(identities), consumer_}));
-  }
-
-  /// Also asks, in the same statement, which of the events have a parked key.
-  Noted note(const std::vector<std::string>& identities,
-             const std::vector<const InboxEvent*>& events) {
-    constexpr const char* kSql = "SELECT * FROM outrider.note_inbox_events($1, $2, $3, $4)";
+  /// Stores the ids, and fills in the rest of each claim. The same statement tells the server.
+  void claim(std::vector<Claim>& claims, bool parks_keys) {
+    constexpr const char* kSql =
+        "SELECT * FROM outrider.claim_inbox_events($1, $2, $3, $4, $5, $6)";
+    ArrayLiteral ids;
     ArrayLiteral topics;
     ArrayLiteral keys;
-    for (const InboxEvent* event : events) {
-      topics.add(event->topic);
-      keys.add(bytea_literal(event->key));
+    ArrayLiteral payloads;
+    for (const Claim& each : claims) {
+      ids.add(each.identity);
+      topics.add(each.event->topic);
+      keys.add_bytes(each.event->key);
+      payloads.add_bytes(each.is_unique ? std::nullopt
+                                        : std::optional(each.event->payload.value_or("")));
     }
-    return noted(
-        session_->query(kSql, {array_of(identities), consumer_, topics.text(), keys.text()}));
+    for (const auto& row :
+         database_->session().query(kSql, {consumer_, ids.text(), topics.text(), keys.text(),
+                                           payloads.text(), parks_keys ? "t" : "f"})) {
+      if (row[0]) {
+        learn(claims.at(std::stoul(*row[0])), *row[1], row[2]);
+      } else {
+        database_->note_server(*row[2]);
+      }
+    }
+  }
+
+  /// Deletes this consumer's ids among the next few thousand of all consumers that are later than
+  /// the time `after`, and older than `keep`. Returns where to go on, and whether more are left.
+  std::pair<std::string, bool> prune(const std::string& after, std::chrono::seconds keep) {
+    constexpr const char* kSql = R"sql(
+      WITH bound AS MATERIALIZED (
+        SELECT oldest, least(oldest, (SELECT processed_at FROM outrider.processed_events
+                                      WHERE processed_at > $2::timestamptz
+                                      ORDER BY processed_at OFFSET 2000 LIMIT 1)) AS until
+        FROM (SELECT now() - least($3::bigint, 1e10) * interval '1 second') AS age(oldest)),
+      pruned AS (
+        DELETE FROM outrider.processed_events known
+        WHERE processed_at > $2::timestamptz AND processed_at <= (SELECT until FROM bound)
+          AND consumer = $1
+          AND NOT EXISTS (SELECT FROM outrider.inbox_dead_letters letter
+                          WHERE letter.event_id = known.event_id AND letter.consumer = $1))
+      SELECT to_jsonb(until) #>> '{}', until < oldest FROM bound)sql";
+    const auto row =
+        database_->session().query(kSql, {consumer_, after, std::to_string(keep.count())})[0];
+    return {*row[0], row[1] == "t"};
   }
 
  private:
-  static std::string array_of(const std::vector<std::string>& identities) {
-    ArrayLiteral array;
-    for (const std::string& identity : identities) array.add(identity);
-    return array.text();
-  }
-
-  static Noted noted(Rows rows) {
-    Noted answer;
-    for (auto& row : rows) {
-      if (row[0]) {
-        answer.fresh.insert(std::move(*row[0]));
-      } else {
-        answer.parked.insert(std::stoul(*row[1]));
-      }
+  static void learn(Claim& claim, const std::string& verdict, const SqlValue& stored_id) {
+    if (verdict == "parked") {
+      claim.is_parked = true;
+    } else if (verdict == "duplicate") {
+      claim.is_duplicate = true;
+    } else {
+      claim.identity = *stored_id;
     }
-    return answer;
+    if (verdict == "other_content") {
+      claim.doubt =
+          "its id is known in this topic, but with another key or payload: retry this letter if it "
+          "is a new event, or discard it if it is a known one that was sent again in another form";
+    } else if (verdict == "other_topic") {
+      claim.doubt =
+          "its id, key and payload are known, but from another topic: retry this letter if it is a "
+          "new event, or discard it if it is a known one that was sent again by another route";
+    }
   }
 
-  Session* session_;  ///< A pointer, so that a TestInbox can be assigned.
+  Database* database_;  ///< A pointer, so that a TestInbox can be assigned.
   std::string consumer_;
 };
 

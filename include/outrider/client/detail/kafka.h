@@ -5,6 +5,9 @@
 
 #include <librdkafka/rdkafka.h>
 
+#include <chrono>
+#include <cstdio>
+#include <functional>
 #include <map>
 #include <memory>
 #include <stdexcept>
@@ -13,6 +16,7 @@
 #include <vector>
 
 #include "outrider/client/inbox_event.h"
+#include "outrider/client/inbox_options.h"
 
 namespace outrider::client_detail {
 
@@ -52,6 +56,29 @@ inline KafkaHandle make_client(rd_kafka_type_t type, KafkaConf conf) {
   throw std::invalid_argument(error);
 }
 
+/// Answers the client's request for a token. librdkafka reports a failure as an error, and asks
+/// again after ten seconds.
+inline void supply_token(rd_kafka_t* client, const std::function<KafkaToken()>& source) noexcept {
+  char error[512] = "the inbox is closed";
+  try {
+    if (source) {
+      const KafkaToken token = source();
+      const auto end = std::chrono::duration_cast<std::chrono::milliseconds>(
+          token.expires_at.time_since_epoch());
+      if (rd_kafka_oauthbearer_set_token(client, token.value.c_str(), end.count(),
+                                         token.principal.c_str(), nullptr, 0, error,
+                                         sizeof error) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return;
+      }
+    }
+  } catch (const std::exception& thrown) {
+    std::snprintf(error, sizeof error, "kafka_token has thrown: %s", thrown.what());
+  } catch (...) {
+    std::snprintf(error, sizeof error, "kafka_token has thrown");
+  }
+  rd_kafka_oauthbearer_set_token_failure(client, error);
+}
+
 inline PartitionList list_of(const std::vector<TopicPartition>& places,
                              std::int64_t offset = RD_KAFKA_OFFSET_INVALID) {
   PartitionList list(rd_kafka_topic_partition_list_new(1));
@@ -63,6 +90,10 @@ inline PartitionList list_of(const std::vector<TopicPartition>& places,
 
 inline TopicPartition partition_of(const rd_kafka_message_t& message) {
   return {rd_kafka_topic_name(message.rkt), message.partition};
+}
+
+inline std::string name_of(const TopicPartition& place) {
+  return place.first + "/" + std::to_string(place.second);
 }
 
 inline InboxEvent event_of(const rd_kafka_message_t& message) {

@@ -26,9 +26,12 @@ class KafkaNews {
     std::uint64_t errors = 0;
     std::uint64_t offset_resets = 0;
     std::uint64_t remade_topics = 0;
+    std::uint64_t rewinds = 0;
   };
 
   void say(std::string line) { report_.log.push_back(std::move(line)); }
+
+  void count(std::uint64_t Report::*counter) { ++(report_.*counter); }
 
   void note_error(rd_kafka_resp_err_t code, const std::string& text) {
     constexpr std::chrono::seconds kQuiet{10};
@@ -40,25 +43,13 @@ class KafkaNews {
     say("Kafka: " + text);
   }
 
-  void note_log_line(int level, std::string_view facility, const std::string& text) {
-    constexpr int kWarning = 4;
+  void note_log_line(std::string_view facility, const std::string& text) {
     // librdkafka reports a failed connection as an error too.
-    if (facility == "FAIL") return;
-    // A reset that is due to an error has no other sign than this warning.
-    if (facility == "OFFSET" && level <= kWarning && text.find("offset reset") != text.npos) {
-      ++report_.offset_resets;
-      say("EVENTS MAY BE MISSING, because the next record has expired or its topic was made anew; "
-          "have the relay send that time's events again with \"outrider republish\", and those "
-          "that "
-          "are known will be skipped: " +
-          text);
-      return;
-    }
-    say("Kafka: " + text);
+    if (facility != "FAIL") say("Kafka: " + text);
   }
 
-  /// Returns the topics that were deleted and made anew since the last answer.
-  std::vector<std::string> note_answer(const PartitionWatch::Answer& answer) {
+  void note_answer(const PartitionWatch::Answer& answer) {
+    if (answer.missing_topics) missing_topics_ = *answer.missing_topics;
     if (answer.error != RD_KAFKA_RESP_ERR_NO_ERROR) {
       note_error(answer.error, std::string("a broker does not answer (") +
                                    rd_kafka_err2str(answer.error) +
@@ -67,28 +58,17 @@ class KafkaNews {
     } else if (std::exchange(silent_since_, std::nullopt)) {
       say("Kafka answers again");
     }
-    std::vector<std::string> remade;
-    for (const auto& [topic, id] : answer.topic_ids) {
-      const std::string known = std::exchange(topic_ids_[topic], id);
-      if (known.empty() || known == id) continue;
-      remade.push_back(topic);
-      ++report_.remade_topics;
-      say("topic " + topic +
-          " was deleted and made anew, so it is read from its beginning; EVENTS MAY BE MISSING "
-          "that "
-          "the old topic still had, and those of the new one may have come out of order");
-    }
-    return remade;
   }
 
   Report take_report() { return std::exchange(report_, {}); }
   std::optional<InboxClock::time_point> silent_since() const { return silent_since_; }
+  const std::vector<std::string>& missing_topics() const { return missing_topics_; }
 
  private:
   Report report_;
   std::map<rd_kafka_resp_err_t, InboxClock::time_point> logged_at_;
   std::optional<InboxClock::time_point> silent_since_;
-  std::map<std::string, std::string> topic_ids_;
+  std::vector<std::string> missing_topics_;
 };
 
 }  // namespace outrider::client_detail

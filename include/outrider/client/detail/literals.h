@@ -76,6 +76,13 @@ class ArrayLiteral {
     elements_ += '"';
   }
 
+  /// Adds an element of a bytea[]. Its digits need no escapes, which saves a pass over them.
+  void add_bytes(std::optional<std::string_view> bytes) {
+    if (!bytes) return add(std::nullopt);
+    elements_ += elements_.empty() ? "\\\\x" : ",\\\\x";
+    for (const char byte : *bytes) append_hex(elements_, byte);
+  }
+
   std::string text() const { return "{" + elements_ + "}"; }
 
  private:

@@ -20,8 +20,9 @@ class Session {
 
   virtual void connect(const std::string& conninfo) = 0;
   virtual bool is_connected() const = 0;
+  /// An open transaction is not rolled back first, so a pooler ends its server connection too.
   virtual void disconnect() noexcept = 0;
-  /// `setting` is a SET LOCAL statement, or empty.
+  /// `setting` has SET LOCAL statements, or is empty.
   virtual void begin(const std::string& setting) = 0;
   virtual Rows query(const char* sql, std::initializer_list<SqlValue> values) = 0;
   /// Throws unless the transaction of begin() was committed.
@@ -50,13 +51,14 @@ inline Rows run_alone(Session& session, const char* sql) {
   return rows;
 }
 
-/// Returns `dsn` with the inbox's defaults for what it leaves out.
-inline std::string inbox_conninfo(const std::string& dsn, const std::string& application) {
-  std::map<std::string, std::string> settings = {{"connect_timeout", "10"},
-                                                 {"keepalives_idle", "30"},
-                                                 {"tcp_user_timeout", "30000"},
-                                                 {"target_session_attrs", "read-write"},
-                                                 {"fallback_application_name", application}};
+using ConnectionSettings = std::map<std::string, std::string>;
+
+/// Returns what `dsn` says, with the inbox's defaults for what it leaves out.
+inline ConnectionSettings inbox_settings(const std::string& dsn, const std::string& application) {
+  ConnectionSettings settings = {{"connect_timeout", "10"},
+                                 {"keepalives_idle", "30"},
+                                 {"tcp_user_timeout", "30000"},
+                                 {"fallback_application_name", application}};
   const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> given(
       PQconninfoParse(dsn.c_str(), nullptr), &PQconninfoFree);
   if (!given) {
@@ -70,6 +72,10 @@ inline std::string inbox_conninfo(const std::string& dsn, const std::string& app
     if (each->val != nullptr) settings[each->keyword] = each->val;
   }
   settings["client_encoding"] = "UTF8";
+  return settings;
+}
+
+inline std::string conninfo_of(const ConnectionSettings& settings) {
   std::string conninfo;
   for (const auto& [name, value] : settings) {
     conninfo += name + "='";

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <chrono>
+#include <memory>
 #include <optional>
 #include <set>
 #include <stdexcept>
@@ -16,6 +17,8 @@
 #include "outrider/client/detail/backlog.h"
 #include "outrider/client/detail/blame.h"
 #include "outrider/client/detail/dead_letter_sender.h"
+#include "outrider/client/detail/handler_watch.h"
+#include "outrider/client/detail/id_pruner.h"
 #include "outrider/client/detail/letter_retries.h"
 #include "outrider/client/detail/processor.h"
 #include "outrider/client/detail/stats_board.h"
@@ -37,10 +40,14 @@ class Settler {
         board_(board),
         processor_(options.dsn, options.consumer, std::move(handlers)),
         judge_(options),
+        handlers_(options, judge_),
         brake_(options.dead_letters_in_a_row_max, 10 * options.retry_max),
         sender_(options),
-        retries_(options, processor_, judge_, board) {
-    if (options.park_keys) processor_.park_keys();
+        retries_(options, processor_, judge_, handlers_, board),
+        pruner_(options, processor_) {
+    processor_.park_keys(options.park_keys);
+    processor_.letters().limit(options.stored_letters_max, options.stored_bytes_max);
+    database()->get_password_from(options.database_password);
   }
 
   /// Returns whether all events are done. A failure blames none of them.
@@ -55,45 +62,47 @@ class Settler {
   Result settle_first(Backlog::Partition& partition) {
     Backlog::Head& head = partition.head;
     // Each partition would wait for the connect timeout by itself, and Kafka for our next poll.
-    if (must_wait_to_connect()) {
-      head.tries.lacks_evidence = false;
-      return postpone(head, judge_.backoff(head.tries));
-    }
+    if (must_wait_to_connect()) return postpone(head, judge_.backoff(head.tries));
     const auto began = InboxClock::now();
     const std::vector<InboxEvent> events(1, event_of(*partition.messages.front()));
     const std::optional<Failure> failure = process(events, head.tries.lock_timeout);
     if (!failure) return Result::done;
     if (!head.failed_at) head.failed_at = began;
-    head.tries.handler = processor_.dispatcher().handler_name(events[0]);
+    const InboxEvent& event = events[0];
     const Ruling ruling = judge_.rule(head.tries, *failure);
     board_.count(ruling.counts ? &InboxStats::failures : &InboxStats::postponed);
-    if (ruling.is_final && set_aside(events[0], *failure, head.tries)) {
-      return options_.dead_letter_table ? Result::done : Result::sent_to_topic;
+    const bool is_held = ruling.counts && options_.dead_letter_table &&
+                         handlers_.holds(kind_of(event), *failure, ruling.is_final);
+    if (!ruling.is_final && !is_held) {
+      options_.log(place_of(event) + ": " + explained(*failure) + ruling.note);
+    } else if (options_.dead_letter_table) {
+      if (store(event, *failure, head.tries.attempts, is_held)) return Result::done;
+    } else if (send_to_topic(event, *failure, head.tries.attempts)) {
+      return Result::sent_to_topic;
     }
-    if (!ruling.is_final)
-      options_.log(place_of(events[0]) + ": " + explained(*failure) + ruling.note);
-    if (head.tries.lacks_evidence) look_for_evidence(partition);
     return postpone(head, ruling.pause);
   }
 
-  InboxClock::time_point due(const Backlog::Head& head) const {
-    return judge_.has_new_evidence(head.tries) ? InboxClock::time_point() : head.due;
-  }
-
+  const std::shared_ptr<Database>& database() const { return processor_.database(); }
+  const HandlerWatch& handlers() const { return handlers_; }
   LetterRetries& retries() { return retries_; }
+  IdPruner& pruner() { return pruner_; }
 
   /// Returns the producer of dead letters, if there is one, since its destruction can block.
-  KafkaHandle close() {
-    processor_.session().disconnect();
-    return sender_.release_producer();
-  }
+  KafkaHandle release_producer() { return sender_.release_producer(); }
 
  private:
-  bool must_wait_to_connect() const { return processor_.was_refused_within(options_.retry_first); }
+  bool must_wait_to_connect() const {
+    return database()->refusal_within(options_.retry_first) != nullptr;
+  }
+
+  std::string_view kind_of(const InboxEvent& event) const {
+    return processor_.dispatcher().kind_of(event);
+  }
 
   template <typename Step>
   std::optional<Failure> attempt(const Step& step) {
-    return board_.watch([&] { return processor_.attempt(step); });
+    return board_.watch([&] { return database()->attempt(step); });
   }
 
   std::optional<Failure> process(const std::vector<InboxEvent>& events,
@@ -107,7 +116,10 @@ class Settler {
   void count(const InboxEvent& event, InboxDisposition result) {
     if (result == InboxDisposition::processed) {
       board_.count(&InboxStats::processed);
-      count_success(processor_.dispatcher().handler_name(event));
+      handlers_.count_success(kind_of(event));
+      brake_.count_success(processor_.dispatcher().handler_name(event));
+    } else if (result == InboxDisposition::dead_letter) {
+      count_stored(place_of(event) + ": its id is known, but it may be another event");
     } else if (result == InboxDisposition::parked) {
       board_.count(&InboxStats::parked);
       retries_.note_change();
@@ -118,9 +130,10 @@ class Settler {
     }
   }
 
-  void count_success(std::string_view handler) {
-    judge_.count_success(handler);
-    brake_.count_success(handler);
+  void count_stored(const std::string& what) {
+    board_.count(&InboxStats::dead_letters);
+    retries_.note_change();
+    options_.log("dead letter: " + what + " (it is kept: see \"outrider inbox list\")");
   }
 
   /// The first event of each type is logged, since a misspelt type would go unnoticed.
@@ -135,52 +148,49 @@ class Settler {
     }
   }
 
-  /// The failing event may block the only partition that has events for its handler. So a few of
-  /// the records behind it are tried, and rolled back to keep the order.
-  void look_for_evidence(Backlog::Partition& partition) {
-    constexpr int kRehearsalsMax = 5;
-    Backlog::Head& head = partition.head;
-    const std::size_t later = partition.messages.size() - 1;
-    const auto end = InboxClock::now() + kLockTimeout / 2;
-    int rehearsals = 0;
-    for (std::size_t seen = 0; seen < later && rehearsals < kRehearsalsMax; ++seen) {
-      const InboxEvent event = event_of(*partition.messages[1 + head.rehearsed++ % later]);
-      if (processor_.dispatcher().handler_name(event) != head.tries.handler) continue;
-      bool has_succeeded = false;
-      if (attempt([&] { has_succeeded = processor_.rehearse(event); })) ++rehearsals;
-      if (has_succeeded) count_success(head.tries.handler);
-      if (has_succeeded || InboxClock::now() >= end) return;
-    }
-  }
-
   /// Returns whether the event needs nothing more.
-  bool set_aside(const InboxEvent& event, const Failure& failure, const Tries& tries) {
+  bool store(const InboxEvent& event, Failure failure, int attempts, bool is_held) {
     const std::string what = place_of(event) + ": " + failure.message;
-    if (!options_.dead_letter_table && options_.dead_letter_topic.empty()) {
-      throw std::runtime_error(
-          "event failed " + std::to_string(tries.attempts) +
-          " times, and there is no dead_letter_topic or dead_letter_table: " + what);
-    }
-    const bool is_rejected = failure.request == Failure::Request::reject;
-    if (!is_rejected && brake_.holds(tries.handler, InboxClock::now())) {
-      options_.log(what + " (its handler fails for every event, so this one waits: mend that)");
-      return false;
-    }
-    bool is_new = true;
-    if (!options_.dead_letter_table) {
-      if (!sender_.send(event, failure.message, tries.attempts)) return false;
-    } else if (const auto trouble = attempt(
-                   [&] { is_new = processor_.set_aside(event, failure, tries.attempts); })) {
+    if (is_held && failure.is_the_handlers()) failure.message += kHeldNote;
+    std::optional<std::string> identity;
+    if (const auto trouble =
+            attempt([&] { identity = processor_.set_aside(event, failure, attempts, is_held); })) {
       options_.log(what + " (its partition waits, since its dead letter cannot be stored: " +
                    explained(*trouble) + ")");
       return false;
     }
-    board_.count(is_new ? &InboxStats::dead_letters : &InboxStats::duplicates);
-    if (!is_new) return true;
-    if (!is_rejected) brake_.count_dead_letter(tries.handler, InboxClock::now());
-    retries_.note_change();
-    options_.log("dead letter: " + what +
-                 (options_.dead_letter_table ? " (it is kept: see \"outrider inbox list\")" : ""));
+    if (!identity) {
+      board_.count(&InboxStats::duplicates);
+      return true;
+    }
+    count_stored(place_of(event) + ": " + failure.message);
+    if (!failure.is_the_handlers()) return true;
+    if (is_held) {
+      handlers_.count_held(kind_of(event));
+    } else {
+      handlers_.count_dead_letter(kind_of(event), *identity);
+    }
+    retries_.hold_streaks();
+    return true;
+  }
+
+  /// Returns whether the event needs nothing more.
+  bool send_to_topic(const InboxEvent& event, const Failure& failure, int attempts) {
+    const std::string what = place_of(event) + ": " + failure.message;
+    if (options_.dead_letter_topic.empty()) {
+      throw std::runtime_error(
+          "event failed " + std::to_string(attempts) +
+          " times, and there is no dead_letter_topic or dead_letter_table: " + what);
+    }
+    const std::string_view handler = processor_.dispatcher().handler_name(event);
+    if (!failure.is_rejection() && brake_.holds(handler, InboxClock::now())) {
+      options_.log(what + " (its handler fails for every event, so this one waits: mend that)");
+      return false;
+    }
+    if (!sender_.send(event, failure.message, attempts)) return false;
+    board_.count(&InboxStats::dead_letters);
+    if (!failure.is_rejection()) brake_.count_dead_letter(handler, InboxClock::now());
+    options_.log("dead letter: " + what);
     return true;
   }
 
@@ -194,9 +204,11 @@ class Settler {
   StatsBoard& board_;
   Processor processor_;
   Judge judge_;
+  HandlerWatch handlers_;
   DeadLetterBrake brake_;
   DeadLetterSender sender_;
   LetterRetries retries_;
+  IdPruner pruner_;
   std::set<std::string> ignored_types_;
 };
 

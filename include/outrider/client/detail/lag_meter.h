@@ -1,4 +1,4 @@
-// Positions: how far the inbox has read each of its partitions, and where these end.
+// LagMeter: how far the inbox has read each of its partitions, and where these end.
 //
 // Thread: the inbox's, but any thread may call unread(). That method uses the client only while a
 // partition is assigned, so clear() makes it safe to destroy the client.
@@ -15,7 +15,7 @@
 
 namespace outrider::client_detail {
 
-class Positions {
+class LagMeter {
  public:
   /// Also forgets what was known of the partition.
   void assign(rd_kafka_t* client, const TopicPartition& place) {
@@ -45,23 +45,15 @@ class Positions {
     const Lock lock(mutex_);
     for (auto& [place, partition] : partitions_) {
       if (answer.ends.count(place) > 0) partition.end = answer.ends.at(place);
-      if (partition.next < 0 && answer.starts.count(place) > 0) {
-        partition.next = answer.starts.at(place);
-      }
     }
   }
 
-  PartitionWatch::Question question() const {
+  std::vector<TopicPartition> assigned() const {
     const Lock lock(mutex_);
-    PartitionWatch::Question question;
-    for (const auto& [place, partition] : partitions_) {
-      question.assigned.push_back(place);
-      if (partition.next < 0) question.unread.push_back(place);
-    }
-    return question;
+    std::vector<TopicPartition> places;
+    for (const auto& each : partitions_) places.push_back(each.first);
+    return places;
   }
-
-  std::vector<TopicPartition> assigned() const { return question().assigned; }
 
   /// Counts the records that have yet to be polled, without asking a broker.
   std::int64_t unread() const {
