@@ -64,7 +64,7 @@ class Figures(NamedTuple):
 
 
 def prepare_drains(level, cluster):
-    """Returns today's program and the release's. Each has a database of its name, with its tables."""
+    """Returns today's program and the release's, each with a database of its name."""
     folder = cleanup.temporary_directory("outrider-drains-")
     released.extract(released.LATEST, folder)
     for name, root in (("today", ROOT), ("released", folder)):

@@ -80,8 +80,7 @@ class PqxxSession final : public Session {
   bool is_connected() const override { return connection_ && connection_->is_open(); }
 
   void disconnect() noexcept override {
-    // Else libpqxx would roll back first, and a pooler would keep its connection to the server.
-    if (transaction_ && is_connected()) ::shutdown(connection_->sock(), SHUT_RDWR);
+    if (transaction_ && is_connected()) cut_off();
     transaction_.reset();
     connection_.reset();
   }
@@ -125,6 +124,20 @@ class PqxxSession final : public Session {
   }
 
  private:
+  /// Ends the connection within a transaction, which libpqxx would roll back first.
+  void cut_off() noexcept {
+#if PQXX_VERSION_MAJOR < 7
+    // This version has done so at the error. A pooler lends out first what it got back last.
+    try {
+      transaction_.reset();
+      begin("SELECT");
+    } catch (const std::exception&) {
+      return;
+    }
+#endif
+    ::shutdown(connection_->sock(), SHUT_RDWR);
+  }
+
   std::unique_ptr<pqxx::connection> connection_;
   std::unique_ptr<pqxx::work> transaction_;
 };

@@ -96,9 +96,9 @@ def test_it_prunes_its_own_old_ids_only_if_asked_to(service):
     service.reach(dead_letters=1)
     service.sql(
         "UPDATE outrider.processed_events SET processed_at = '2020-01-01';"
-        " INSERT INTO outrider.processed_events SELECT 'old' || n, consumer, now() - interval '1 day'"
-        f" - n * interval '1 s' FROM generate_series(1, 2500) n, unnest('{{{service.topic},~}}'::text[])"
-        " AS consumer"
+        " INSERT INTO outrider.processed_events"
+        " SELECT 'old' || n, consumer, now() - interval '1 day' - n * interval '1 s'"
+        f" FROM generate_series(1, 2500) n, unnest(ARRAY['{service.topic}', '~']) AS consumer"
     )
     assert service.process.stop() == 0
     service.send("", key="other")

@@ -24,7 +24,7 @@ CREATE TABLE effects (number bigint GENERATED ALWAYS AS IDENTITY, event_id text 
 
 def program(name="inbox_driver", compiler="g++", flags=(), variant="", root=ROOT):
     """The driver's path; compiled if it is older than what it is made from."""
-    path = os.path.join(ROOT, "build", f"{name}-{compiler}{variant}")
+    path = os.path.join(ROOT, "build", f"{name}-{os.path.basename(compiler)}{variant}")
     source = os.path.join(ROOT, "tests", "e2e", "client", f"{name}.cc")
     sources = [source, *glob.glob(f"{_HEADERS}/**/*.h", recursive=True)]
     with open(f"{path}.lock", "w", encoding="utf-8") as lock:

@@ -38,17 +38,14 @@ def driver_with_shipped_librdkafka():
 
 def driver_with_libpqxx(requirement):
     name = re.sub(r"\W+", "-", requirement)
-    prefix = fetched(name, requirement, lambda to: from_conda(to / "env", requirement)) / "env"
-    flags = [
-        "-isystem",
-        prefix / "include",
-        f"-L{prefix}/lib",
-        f"-Wl,-rpath,{prefix}/lib",
-        "-lpqxx",
-    ]
-    if requirement.startswith("libpqxx>=8"):
-        flags.append("-std=c++20")
-    return program("service_driver", flags=[*flags, "-Wl,--allow-shlib-undefined"], variant=name)
+    # Version 8 needs <format>, which GCC 12 lacks. The newer compiler has its own libraries.
+    is_new = requirement.startswith("libpqxx>=8")
+    packages = [requirement, *["gxx", "librdkafka"] * is_new]
+    prefix = fetched(name, " ".join(packages), lambda to: from_conda(to / "env", *packages)) / "env"
+    flags = ["-isystem", prefix / "include", f"-L{prefix}/lib", f"-Wl,-rpath,{prefix}/lib"]
+    flags += ["-lpqxx", "-Wl,--allow-shlib-undefined", *["-std=c++20"] * is_new]
+    compiler = str(prefix / "bin" / "g++") if is_new else "g++"
+    return program("service_driver", compiler, flags, variant=name)
 
 
 class Service:
@@ -79,6 +76,8 @@ class Service:
     def start(self, topics=None, *, library="libpq", dsn="", brokers=None, **more):
         """With `table`, there is no dead-letter topic. `table=""` leaves the inbox's defaults."""
         name = re.match(r"\w+", library)[0]
+        if name != "libpq":
+            more["library"] = name
         if "driver" not in more:
             more["driver"] = service_driver() if name == library else driver_with_libpqxx(library)
         self.process = InboxConsumer(
@@ -86,7 +85,6 @@ class Service:
             brokers or self.kafka.bootstrap_servers,
             topics or self.topic,
             dead_letters="" if "table" in more else f"{self.topic}.dead",
-            library=name,
             **{"consumer": self.topic, "fetch_wait_max_ms": 50, **more},
         ).start()
         self._started.append(self.process)
