@@ -138,10 +138,11 @@ bool SortedRows::has_rows() const {
       bookmarks_, [](const Bookmark& each) { return each.list && !each.list->addresses.empty(); });
 }
 
+// An empty list proves nothing, since only a page shows whether the table was replaced.
 bool SortedRows::is_end(const Start& start) const {
   const auto found = std::ranges::find(bookmarks_, start, &Bookmark::start);
   return found != bookmarks_.end() && found->list && found->list->is_complete &&
-         found->offset == found->list->addresses.size();
+         found->offset > 0 && found->offset == found->list->addresses.size();
 }
 
 // A page looks at one more row than it gives, to find twins. A list of commands has no twins, and

@@ -250,13 +250,14 @@ def test_a_snapshot_names_what_it_cannot_read_and_the_command_sends_it(tenants):
 @pytest.mark.parametrize("crash", [False, True], ids=["running", "crashed"])
 def test_tenants_come_and_go_during_a_snapshot(tenants, crash):
     large, small = 20_000, range(40)
-    fill = f"INSERT INTO tenant_large.outbox (payload) SELECT generate_series(1, {large})"
+    # The snapshot cannot pass the middle of the large table until the gate's topic exists.
+    fill = f"""
+      INSERT INTO tenant_large.outbox (payload) SELECT generate_series(1, {large // 2});
+      INSERT INTO tenant_large.outbox (id, event_type) VALUES ('{"8" * 32}', 'gate');
+      INSERT INTO tenant_large.outbox (payload) SELECT generate_series({large // 2 + 1}, {large})"""
     slow = {"limits": {"in_flight_records_max": 200}, "delivery": {"guarantee": "exactly_once"}}
     layout = [table("large"), fill, *(f"{table(n)}; {row(n, f't{n}')}" for n in small)]
     r = tenants(merged(SNAPSHOT, slow), *layout)
-    # The snapshot cannot pass the middle of the large table until this row's topic exists.
-    gate = "INSERT INTO tenant_large.outbox (id, event_type) VALUES (%s, 'gate')"
-    r.sql(gate, ("8" * 32,))
     r.pipeline["route"] = {"replacement": f"{r.topic}-${{routedByValue}}"}
     r.pipeline["kafka"]["topics"]["create"] = False
     r.relay.write_config()
