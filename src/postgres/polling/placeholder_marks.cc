@@ -6,12 +6,13 @@
 #include "postgres/client/brief_look.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/table/row_sample.h"
 
 namespace outrider {
 namespace {
 
 constexpr int kFirstRowsSearched = 1'000'000;
+constexpr int kPagesAtEachEnd = 4;
+constexpr int kRowsOfPageMax = 291;
 
 std::string mark_column_sql(const PolledTable& table) {
   return quote_identifier(table.book.decider()->name);
@@ -36,26 +37,32 @@ std::string has_placeholder_sql(const PolledTable& table) {
   return fmt::format("{} AND {}", sql, filter_sql(table.filter, table.type_place, ""));
 }
 
-std::string judged_marks_sql(const PolledTable& table) {
-  return fmt::format("{} AS mark, {} AS is_placeholder", mark_column_sql(table),
-                     has_placeholder_sql(table));
-}
-
-std::string first_placeholder_sql(const std::string& judged_rows) {
-  return fmt::format("SELECT mark FROM {} judged WHERE is_placeholder LIMIT 1", judged_rows);
-}
-
 std::string placeholder_among_sql(const PolledTable& table, const std::string& clause) {
-  return first_placeholder_sql(fmt::format("(SELECT {} FROM {} {})", judged_marks_sql(table),
-                                           quote_table_name(table.table.name), clause));
+  return fmt::format(
+      R"(SELECT mark
+FROM (SELECT {mark} AS mark, {is_placeholder} AS is_placeholder FROM {table} {clause}) judged
+WHERE is_placeholder
+LIMIT 1)",
+      fmt::arg("mark", mark_column_sql(table)),
+      fmt::arg("is_placeholder", has_placeholder_sql(table)),
+      fmt::arg("table", quote_table_name(table.table.name)), fmt::arg("clause", clause));
 }
 
 }  // namespace
 
 bool may_have_placeholders(const PolledTable& table) { return !has_placeholder_sql(table).empty(); }
 
-std::string placeholder_at_ends_sql(const PolledTable& table) {
-  return first_placeholder_sql(row_sample_sql(table.table.name, judged_marks_sql(table)));
+// The addresses are listed, since a server before PostgreSQL 14 scans the table for a range.
+std::string placeholder_at_ends_sql(const PolledTable& table, std::int64_t pages) {
+  const std::string addresses = fmt::format(
+      R"(WHERE ctid = ANY (ARRAY(
+  SELECT pg_catalog.format('(%s,%s)', page, item)::tid
+  FROM pg_catalog.generate_series(0, {some} - 1) step,
+    pg_catalog.unnest(ARRAY[step, greatest(0, {pages} - 1 - step)]) page,
+    pg_catalog.generate_series(1, {items}) item)))",
+      fmt::arg("some", kPagesAtEachEnd), fmt::arg("pages", pages),
+      fmt::arg("items", kRowsOfPageMax));
+  return "SET LOCAL enable_seqscan = off; " + placeholder_among_sql(table, addresses);
 }
 
 std::string placeholder_in_pages_sql(const PolledTable& table, std::int64_t first,

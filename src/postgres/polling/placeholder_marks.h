@@ -16,7 +16,7 @@ namespace outrider {
 bool may_have_placeholders(const PolledTable& table);
 
 // These queries give one such mark, or no row.
-std::string placeholder_at_ends_sql(const PolledTable& table);
+std::string placeholder_at_ends_sql(const PolledTable& table, std::int64_t pages);
 std::string placeholder_in_pages_sql(const PolledTable& table, std::int64_t first,
                                      std::int64_t end);
 

@@ -53,7 +53,7 @@ std::optional<std::string> SkippedRowWatch::ask(MonoTime now) {
     end_turn(now);
     return std::nullopt;
   }
-  if (step_ == Step::ends) return limit + placeholder_at_ends_sql(*table());
+  if (step_ == Step::ends) return limit + placeholder_at_ends_sql(*table(), watched.pages);
   return limit + placeholder_in_pages_sql(*table(), watched.next_page,
                                           watched.next_page + watched.pages_per_turn);
 }
@@ -88,6 +88,7 @@ void SkippedRowWatch::take_counts(Watched& watched, TableCounts counts) {
   if (unmarked > std::exchange(watched.unmarked, unmarked).value_or(unmarked)) {
     watched.wants_ends = watched.wants_search = true;
   }
+  watched.pages = counts.pages;
   const bool searches = watched.next_page < watched.end_page;
   if (!searches && watched.wants_search && --watched.turns_to_search <= 0) {
     watched.wants_search = false;

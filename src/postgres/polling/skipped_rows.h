@@ -55,6 +55,7 @@ class SkippedRowWatch {
     std::optional<VanishedRows> vanished;
     std::int64_t taken = 0;
     std::optional<std::int64_t> unmarked;  ///< The inserts beyond the updates, at the last turn.
+    std::int64_t pages = 0;
     bool wants_ends = true;
     bool wants_search = true;
     int turns_to_search = kTurnsBetweenSearches;

@@ -30,9 +30,8 @@ def local(victim_postgres, victim_kafka):
 
 def write(r, payload, zone, age="0"):
     time = f"(now() - interval '{age}') AT TIME ZONE '{zone}'"
-    r.sql(
-        f"INSERT INTO outbox (aggregate_id, payload, created_at) VALUES ('{zone}', {payload}, {time})"
-    )
+    values = f"'{zone}', {payload}, {time}"
+    r.sql(f"INSERT INTO outbox (aggregate_id, payload, created_at) VALUES ({values})")
 
 
 def write_in_both_zones(r):
