@@ -17,6 +17,8 @@ from support.servers.secure_postgres import SecurePostgres
 
 EVENTS = 200
 EXAMPLE = (ROOT / "packaging" / "example.yaml").read_text(encoding="utf-8")
+# A container moves only an address that is written out to a free port.
+EXAMPLE += "http:\n  listen: 127.0.0.1:9640\n"
 VARIABLES = {
     "OUTRIDER_PIPELINES__0__NAME": "shop",
     "OUTRIDER_PIPELINES__0__SOURCE__DSN": (
