@@ -155,13 +155,9 @@ $function$;
 
 -- Changes whenever committed work may have gone: with another server, a restart, or a restore.
 CREATE OR REPLACE FUNCTION outrider.inbox_server() RETURNS text
-LANGUAGE plpgsql STABLE AS $function$
-BEGIN
-  RETURN pg_catalog.concat_ws(
-    ' ', extract(epoch FROM pg_catalog.pg_postmaster_start_time()),
-    (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()),
-    'outrider.inbox_positions'::pg_catalog.regclass::pg_catalog.oid);
-END
+LANGUAGE sql STABLE AS $function$
+  SELECT extract(epoch FROM pg_catalog.pg_postmaster_start_time())::text || ' '
+         || pg_catalog.pg_relation_filepath('outrider.inbox_positions')
 $function$;
 
 CREATE OR REPLACE FUNCTION outrider.inbox_digest(key bytea, payload bytea) RETURNS bytea
@@ -170,9 +166,11 @@ LANGUAGE sql IMMUTABLE AS $function$
     coalesce(pg_catalog.int4send(pg_catalog.length(key)) || key, '\xffffffff') || payload), 1, 16)
 $function$;
 
--- Records the ids of a batch. A payload is NULL where the id alone identifies the event. Any other
--- event is compared with those that had its id before, and stored as ID@TOPIC@DIGEST if it is none
--- of them. Returns the server, and a row for each event that is not simply new, with its index from
+-- Records the ids of a batch. Its payloads lie one after the other, which is cheaper to parse than an
+-- array. Each has a start and a size, which is NULL where the id alone identifies the event. Any
+-- other event is compared with those that had its id before, and stored as ID@TOPIC@DIGEST if it is
+-- none of them.
+-- Returns the server, and a row for each event that is not simply new, with its index from
 -- 0: it is a "duplicate", it is "new" under another id, it is in doubt because of an "other_topic"
 -- or "other_content", or it is "parked" because its key has a letter.
 -- As a function it keeps its plans, also behind a pooler. They must suit tables that have grown.
@@ -181,7 +179,9 @@ CREATE OR REPLACE FUNCTION outrider.claim_inbox_events(
   ids           text[],
   topics        text[],
   keys          bytea[],
-  payloads      bytea[],
+  payloads      bytea,
+  starts        integer[],
+  sizes         integer[],
   parks_keys    boolean
 )
 RETURNS TABLE (event_index bigint, verdict text, detail text)
@@ -195,30 +195,44 @@ BEGIN
   verdict := 'server';
   detail := outrider.inbox_server();
   RETURN NEXT;
-  -- The order keeps two batches with the same ids from a deadlock. An id's own row may have been
-  -- deleted while others of that id remain.
-  WITH noted AS (
+  -- An id's own row may have been deleted while others of that id remain, so those are looked for.
+  IF cardinality(ids) = 1 THEN
+    -- The statement for a batch would make an event's whole transaction a tenth slower.
     INSERT INTO outrider.processed_events (event_id, consumer, topic, digest)
-    SELECT id, consumer_name, CASE WHEN payload IS NOT NULL THEN event.topic END,
-           CASE WHEN payload IS NOT NULL THEN outrider.inbox_digest(key, payload) END
-    FROM unnest(ids, topics, keys, payloads) WITH ORDINALITY event(id, topic, key, payload, place)
-    WHERE payload IS NULL
-       OR (SELECT true FROM outrider.processed_events known
-           WHERE known.event_id > id || '@' AND known.event_id < id || 'A'
-             AND known.consumer = consumer_name
-           ORDER BY known.event_id
-           LIMIT 1) IS NULL
-    ORDER BY id COLLATE "C", place
-    ON CONFLICT DO NOTHING
-    RETURNING event_id)
-  SELECT array_agg(event_id) INTO fresh FROM noted;
+    SELECT ids[1], consumer_name, CASE WHEN sizes[1] IS NOT NULL THEN topics[1] END,
+           outrider.inbox_digest(keys[1], substr(payloads, starts[1], sizes[1]))
+    WHERE sizes[1] IS NULL
+       OR NOT EXISTS (SELECT FROM outrider.processed_events
+                      WHERE event_id > ids[1] || '@' AND event_id < ids[1] || 'A'
+                        AND consumer = consumer_name)
+    ON CONFLICT DO NOTHING;
+    IF FOUND THEN fresh := ids; END IF;
+  ELSE
+    -- The order keeps two batches with the same ids from a deadlock.
+    WITH noted AS (
+      INSERT INTO outrider.processed_events (event_id, consumer, topic, digest)
+      SELECT id, consumer_name, CASE WHEN size IS NOT NULL THEN event.topic END,
+             outrider.inbox_digest(key, substr(payloads, start, size))
+      FROM unnest(ids, topics, keys, starts, sizes)
+        WITH ORDINALITY event(id, topic, key, start, size, place)
+      WHERE size IS NULL
+         OR (SELECT true FROM outrider.processed_events known
+             WHERE known.event_id > id || '@' AND known.event_id < id || 'A'
+               AND known.consumer = consumer_name
+             ORDER BY known.event_id
+             LIMIT 1) IS NULL
+      ORDER BY id COLLATE "C", place
+      ON CONFLICT DO NOTHING
+      RETURNING event_id)
+    SELECT array_agg(event_id) INTO fresh FROM noted;
+  END IF;
 
   IF cardinality(fresh) IS DISTINCT FROM cardinality(ids) THEN
     FOR met IN
-      SELECT id, topic, place, outrider.inbox_digest(key, payload) AS digest
+      SELECT id, topic, place, outrider.inbox_digest(key, substr(payloads, start, size)) AS digest
       FROM (SELECT *, row_number() OVER (PARTITION BY id COLLATE "C" ORDER BY place) AS turn
-            FROM unnest(ids, topics, keys, payloads)
-              WITH ORDINALITY event(id, topic, key, payload, place)) event
+            FROM unnest(ids, topics, keys, starts, sizes)
+              WITH ORDINALITY event(id, topic, key, start, size, place)) event
       WHERE turn > 1 OR id NOT IN (SELECT unnest(fresh))
       ORDER BY place
     LOOP
@@ -291,9 +305,9 @@ BEGIN
   END IF;
   SELECT verdict INTO outcome
   FROM outrider.claim_inbox_events(
-    consumer, ARRAY[id], ARRAY[topic], ARRAY[key],
+    consumer, ARRAY[id], ARRAY[topic], ARRAY[key], coalesce(payload, ''), ARRAY[1],
     ARRAY[CASE WHEN id !~* '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$'
-               THEN coalesce(payload, '') END],
+               THEN coalesce(length(payload), 0) END],
     false)
   WHERE event_index = 0;
   IF outcome IS NULL OR outcome IN ('new', 'duplicate') THEN
@@ -419,7 +433,8 @@ IF given ->> 'app' <> '' THEN
     GRANT SELECT, INSERT, UPDATE ON outrider.inbox_positions, outrider.inbox_gaps TO %1$I;
     GRANT EXECUTE ON ROUTINE outrider.list_inbox_letters(), outrider.inbox_text(bytea),
       outrider.inbox_server(), outrider.inbox_digest(bytea, bytea),
-      outrider.claim_inbox_events(text, text[], text[], bytea[], bytea[], boolean),
+      outrider.claim_inbox_events(text, text[], text[], bytea[], bytea, integer[], integer[],
+                                  boolean),
       outrider.claim_event(text, text, text, bytea, bytea, boolean),
       outrider.accept_inbox_gap(bigint),
       outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint),

@@ -182,7 +182,7 @@ DROP PROCEDURE outrider.prune_processed_events(interval, integer);
 DROP FUNCTION IF EXISTS outrider.list_inbox_letters(), outrider.inbox_text(bytea),
   outrider.note_inbox_events(text[], text, text[], bytea[]),
   outrider.inbox_server(), outrider.inbox_digest(bytea, bytea), outrider.accept_inbox_gap(bigint),
-  outrider.claim_inbox_events(text, text[], text[], bytea[], bytea[], boolean),
+  outrider.claim_inbox_events(text, text[], text[], bytea[], bytea, integer[], integer[], boolean),
   outrider.claim_event(text, text, text, bytea, bytea, boolean),
   outrider.retry_inbox_letter(bigint), outrider.discard_inbox_letter(bigint);
 DROP TABLE IF EXISTS outrider.inbox_dead_letters, outrider.inbox_positions, outrider.inbox_gaps;

@@ -49,7 +49,7 @@ def test_a_letter_is_parked_only_behind_its_own_consumer_topic_and_key(inbox):
 @pytest.mark.parametrize(
     ("question", "rows_max"),
     [
-        ("claim_inbox_events('emails', '{a}', '{orders}', '{free}', '{NULL}', true)", 10),
+        ("claim_inbox_events('emails', '{a}', '{orders}', '{free}', '', '{}', '{}', true)", 10),
         ("list_inbox_letters()", 10_000),
     ],
     ids=["note", "list"],

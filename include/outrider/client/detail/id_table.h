@@ -64,21 +64,26 @@ class IdTable {
   /// Stores the ids, and fills in the rest of each claim. The same statement tells the server.
   void claim(std::vector<Claim>& claims, bool parks_keys) {
     constexpr const char* kSql =
-        "SELECT * FROM outrider.claim_inbox_events($1, $2, $3, $4, $5, $6)";
+        "SELECT * FROM outrider.claim_inbox_events($1, $2, $3, $4, $5, $6, $7, $8)";
     ArrayLiteral ids;
     ArrayLiteral topics;
     ArrayLiteral keys;
-    ArrayLiteral payloads;
+    std::string payloads;
+    ArrayLiteral starts;
+    ArrayLiteral sizes;
     for (const Claim& each : claims) {
       ids.add(each.identity);
       topics.add(each.event->topic);
       keys.add_bytes(each.event->key);
-      payloads.add_bytes(each.is_unique ? std::nullopt
-                                        : std::optional(each.event->payload.value_or("")));
+      const std::string_view payload = each.is_unique ? "" : each.event->payload.value_or("");
+      starts.add(std::to_string(payloads.size() + 1));
+      sizes.add(each.is_unique ? SqlValue() : std::to_string(payload.size()));
+      payloads += payload;
     }
-    for (const auto& row :
-         database_->session().query(kSql, {consumer_, ids.text(), topics.text(), keys.text(),
-                                           payloads.text(), parks_keys ? "t" : "f"})) {
+    const Rows rows = database_->session().query(
+        kSql, {consumer_, ids.text(), topics.text(), keys.text(), bytea_literal(payloads),
+               starts.text(), sizes.text(), parks_keys ? "t" : "f"});
+    for (const auto& row : rows) {
       if (row[0]) {
         learn(claims.at(std::stoul(*row[0])), *row[1], row[2]);
       } else {

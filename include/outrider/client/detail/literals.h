@@ -11,17 +11,20 @@
 
 namespace outrider::client_detail {
 
-inline void append_hex(std::string& text, char byte) {
+inline void append_hex(std::string& text, std::string_view bytes) {
   constexpr const char* kDigits = "0123456789abcdef";
-  text += kDigits[static_cast<unsigned char>(byte) >> 4];
-  text += kDigits[static_cast<unsigned char>(byte) & 15];
+  text.resize(text.size() + 2 * bytes.size());
+  char* digit = text.data() + text.size() - 2 * bytes.size();
+  for (const char byte : bytes) {
+    *digit++ = kDigits[static_cast<unsigned char>(byte) >> 4];
+    *digit++ = kDigits[static_cast<unsigned char>(byte) & 15];
+  }
 }
 
 inline std::optional<std::string> bytea_literal(std::optional<std::string_view> bytes) {
   if (!bytes) return std::nullopt;
   std::string text = "\\x";
-  text.reserve(2 + 2 * bytes->size());
-  for (const char byte : *bytes) append_hex(text, byte);
+  append_hex(text, *bytes);
   return text;
 }
 
@@ -41,7 +44,7 @@ inline void append_json_string(std::string& json, std::string_view text) {
   json += '"';
   for (const char byte : text) {
     if (static_cast<unsigned char>(byte) < ' ' || byte == '"' || byte == '\\') {
-      append_hex(json.append("\\u00"), byte);
+      append_hex(json.append("\\u00"), {&byte, 1});
     } else {
       json += byte;
     }
@@ -80,7 +83,7 @@ class ArrayLiteral {
   void add_bytes(std::optional<std::string_view> bytes) {
     if (!bytes) return add(std::nullopt);
     elements_ += elements_.empty() ? "\\\\x" : ",\\\\x";
-    for (const char byte : *bytes) append_hex(elements_, byte);
+    append_hex(elements_, *bytes);
   }
 
   std::string text() const { return "{" + elements_ + "}"; }
