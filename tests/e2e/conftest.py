@@ -78,6 +78,13 @@ def reporting(monkeypatch):
 
 
 @pytest.fixture
+def overtaking(monkeypatch):
+    """For tests of how a refused event is told from others of its key, which then have to go on: a
+    file without on_poison gets `dead_letter`."""
+    monkeypatch.setattr(Relay, "overtakes", True)
+
+
+@pytest.fixture
 def _timers(request):
     return {} if request.node.get_closest_marker("default_timers") else FIXTURE_TIMERS
 

@@ -423,6 +423,10 @@ int ControlText::letters_result(const JsonDom& tree) const {
   }
   if (none && !tree.has("sent")) {
     std::fputs("no dead letters found\n", stdout);
+    if (flags_.command == "dead-letters.discard" && flags_.letters.numbers.empty()) {
+      std::fputs("outrider: an event that only waits in a parked key is discarded by its number\n",
+                 stderr);
+    }
   } else if (flags_.letters.dry_run || flags_.command == "dead-letters.list") {
     std::printf("%s%s\n", letters_counted(tree["matched"]).c_str(),
                 flags_.letters.dry_run ? ", nothing was changed (--dry-run)" : "");

@@ -30,7 +30,7 @@ struct RepairPlan {
   bool may_be_changed = false;  ///< Any row without a receipt may be a sent one that was updated.
   std::int64_t old_rows = 0;    ///< Those of the rows without a receipt that may be history.
   std::string departure;        ///< What has left the tables, as a clause; or empty.
-  std::vector<std::string> undated = {};  ///< See GapFiller::list_undated().
+  std::vector<std::string> undated = {};    ///< See GapFiller::list_undated().
   std::vector<std::string> unordered = {};  ///< Tables without a column to sort their rows by.
 
   bool has_damage() const { return !slot_loss.empty() || !gaps.empty(); }

@@ -23,11 +23,12 @@ RelayView view_of(const JsonDom& json) {
   return view;
 }
 
-/// Returns the pipeline's first dead letter that has this value, or null.
-JsonDom first_letter(const std::string& socket, const std::string& pipeline, const char* argument,
-                     const std::string& value) {
+/// Returns the pipeline's first dead letter that matches, or null.
+JsonDom first_letter(const std::string& socket, const std::string& pipeline,
+                     ControlArguments filter) {
+  filter["pipeline"] = {pipeline};
   const Result<RelayReply> reply =
-      query_relay(socket, "dead-letters.list", {{"pipeline", {pipeline}}, {argument, {value}}},
+      query_relay(socket, "dead-letters.list", filter,
                   SystemClock().now().mono + std::chrono::seconds(TraceFlags().timeout_seconds));
   return reply && !reply->rows.empty() ? reply->rows.front() : JsonDom();
 }
@@ -42,12 +43,17 @@ Result<std::vector<RelayView>> ask_about_event(const std::string& socket,
     for (EventAnswer& event : views.emplace_back(view_of(each)).events) {
       if (!event.number || !event.behind.empty()) continue;
       const JsonDom letter =
-          first_letter(socket, event.pipeline, "number", std::to_string(*event.number));
+          first_letter(socket, event.pipeline, {{"number", {std::to_string(*event.number)}}});
       if (event.state == event_state::kDeadLetter) {
         event.cause = letter["message"].text();
       } else {
-        const JsonDom first =
-            first_letter(socket, event.pipeline, "key", letter["parked_key"].text());
+        // With Kafka it waits for a letter of its own topic, if that has one.
+        const std::string key = letter["parked_key"].text();
+        JsonDom first = first_letter(socket, event.pipeline,
+                                     {{"key", {key}}, {"for_topic", {letter["topic"].text()}}});
+        if (first["attempts"].as_uint64().value_or(0) == 0) {
+          first = first_letter(socket, event.pipeline, {{"key", {key}}});
+        }
         if (first["event_id"].text() != event.id) event.behind = first["event_id"].text();
       }
     }

@@ -153,11 +153,11 @@ void DeadLetterRetry::fill_batch(Now now) {
     const auto letter = next++;
     StoredLetter& stored = letter->stored;
     Group& group = groups[order_group_of(stored)];
-    group.is_closed = group.is_closed || (letter->lane && !run_->pages.wants(*letter->lane)) ||
-                      !book_.records.complete(stored) || !fits(group, stored) ||
-                      absent_destination(stored) || follows_lost_row(stored) ||
-                      send_letter(letter, PoisonIsolator::Sent::in_batch, now) !=
-                          ProduceStatus::accepted;
+    group.is_closed =
+        group.is_closed || (letter->lane && !run_->pages.wants(*letter->lane)) ||
+        !book_.records.complete(stored) || !fits(group, stored) || absent_destination(stored) ||
+        follows_lost_row(stored) ||
+        send_letter(letter, PoisonIsolator::Sent::in_batch, now) != ProduceStatus::accepted;
     if (group.is_closed) {
       ++passed;
     } else if (group.letters++ == 0) {

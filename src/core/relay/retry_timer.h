@@ -40,8 +40,8 @@ class RetryTimer {
   bool take_loose_turn(MonoTime now) {
     if (!loose_due_ || now < *loose_due_) return false;
     loose_news_at_ = loose_news_at_.value_or(now);
-    loose_due_ = now + std::min<MonoTime::duration>((now - *loose_news_at_) / 4,
-                                                    loose_interval_max_);
+    loose_due_ =
+        now + std::min<MonoTime::duration>((now - *loose_news_at_) / 4, loose_interval_max_);
     return true;
   }
   /// A loose letter was stored, or has stayed.

@@ -1,7 +1,6 @@
 #include "postgres/dead_letters/dead_letter_sql.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -373,9 +372,10 @@ Statement delete_statement(const SlotIdentity& identity, const std::vector<std::
 }
 
 std::string delivered_letters_sql(std::string_view scope, const RetryOutcome& batch) {
+  const auto text_of = [](std::int64_t number) { return std::to_string(number); };
   return fmt::format(fmt::runtime(batch.numbers.empty() ? kLettersBetween : kListedLetters),
                      fmt::arg("scope", scope), fmt::arg("number", batch.number),
-                     fmt::arg("numbers", fmt::to_string(fmt::join(batch.numbers, ","))),
+                     fmt::arg("numbers", join(batch.numbers, ",", text_of)),
                      fmt::arg("lsn", "'" + batch.row.commit_lsn.to_string() + "'::pg_lsn"),
                      fmt::arg("index", static_cast<std::int64_t>(batch.row.index)));
 }

@@ -163,8 +163,8 @@ PipelineFault letters_fault(const FaultFacts::DeadLetters& letters, const FaultF
         fmt::format(" (most recently {}: {})", quote_escaping(letters.last_event, '"'), last);
   }
   if (letters.waiting > 0) {
-    const std::string waiting = fmt::format(
-        "{} {} in parked keys", letters.waiting, letters.waiting == 1 ? "event waits" : "events wait");
+    const std::string waiting = fmt::format("{} {} in parked keys", letters.waiting,
+                                            letters.waiting == 1 ? "event waits" : "events wait");
     fault.cause = letters.count == 0U ? waiting : fault.cause + ", and " + waiting;
   }
   if (letters.topic.empty()) {

@@ -1,6 +1,7 @@
 #include "service/admin/trace_job.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/parse_number.h"
@@ -115,6 +116,9 @@ class TraceJob final : public LetterJob {
     answer.code = letter.code;
     answer.set_dead_letter(to_string(letter.reason), {}, {});
     if (parked_by_.empty() && (letter.parked_key || polled())) parked_by_ = answer.id;
+    if (letter.parked_key && !only_waits(letter.reason)) {
+      refused_in_.emplace(letter.topic, answer.id);
+    }
   }
 
   /// Returns true when the search is over. It outlasts a client that leaves, as its statement does.
@@ -146,7 +150,9 @@ class TraceJob final : public LetterJob {
     for (EventAnswer& each : found.events) {
       const bool follows =
           each.state == event_state::kWaiting && (each.was_set_aside() || polled());
-      if (follows && !parked_by_.empty() && each.id != parked_by_) each.behind = parked_by_;
+      const auto in_topic = refused_in_.find(each.topic);
+      const std::string& first = in_topic != refused_in_.end() ? in_topic->second : parked_by_;
+      if (follows && !first.empty() && each.id != first) each.behind = first;
       // A dead letter has a receipt too.
       if (each.reason == row_receipt::kSent && !stored_.gaps.empty()) {
         each.set(event_state::kUnknown, row_receipt::kSent,
@@ -190,6 +196,7 @@ class TraceJob final : public LetterJob {
   FoundEvents stored_;
   std::int64_t after_ = 0;
   std::string parked_by_;  ///< The id of the key's oldest parked dead letter.
+  std::map<std::string, std::string> refused_in_;  ///< The same, by the topic that refused it.
   std::shared_ptr<KeyRows> rows_;
   bool wants_letters_ = false;
   bool fetching_ = false;

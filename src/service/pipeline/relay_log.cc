@@ -117,6 +117,9 @@ void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
           ? (stays ? "row waits behind a refused one of its key"
                    : "row is stored as a dead letter, because an earlier event of its key is one")
           : (stays ? "row is refused and stays in its table" : "row becomes a dead letter");
+  if (reason == DeadLetterReason::postponed) {
+    what = "row waits in the dead-letter table, so that its key holds up no other";
+  }
   const std::string line =
       follower ? "/follower/" + std::string(event.aggregate_id)
                : "/letter/" + row.commit_lsn.to_string() + "/" + std::to_string(row.index);

@@ -24,7 +24,7 @@ class FailureJudge {
   /// One strike proves nothing, since requests overtake each other as an outage begins.
   static constexpr std::uint32_t kStrikes = 2;
   /// Where waiting keys are not parked, patience is cut to kShortPatience once records this much
-  /// newer are delivered, since the relay reads only a limited distance past its oldest open record.
+  /// newer are delivered, since the relay reads only so far past its oldest open record.
   static constexpr std::uint64_t kOvertakenMax = 20'000;
   static constexpr std::chrono::milliseconds kShortPatience{1'000};
   /// If a larger share of the recent messages fails, the few deliveries count against none.

@@ -117,7 +117,7 @@ class Broker:
         self._judged_pauses = 0
         run_file(episode.stage.cluster, episode.name, "dead_letters.sql")
         own = {"requests_max": REQUESTS_MAX, "timeout_ms": _TIMEOUT_MS, "patience_ms": 2000}
-        letters = {"burst": 1_000_000}
+        letters = {"burst": 1_000_000, "on_poison": "dead_letter"}
         if self._polls:
             letters |= {"max_attempts": 1000, "retry_first_ms": 100, "retry_max_ms": 500}
         url = self._receiver.url + _PATH

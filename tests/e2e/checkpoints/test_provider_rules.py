@@ -150,6 +150,7 @@ def test_doctor_does_not_vouch_for_write_grants_on_redpanda(behind_proxy):
         assert checks[number]["verdict"] != "pass" and "unknown" in checks[number]["found"]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_record_that_is_too_large_is_told_with_size_and_limit(rig):
     r = rig(create_topic=False, over={"dead_letters": {"automatic_retry": "off"}})
     r.kafka.create_topics(r.topic, partitions=1, config={"max.message.bytes": 5_000})

@@ -118,6 +118,7 @@ def test_the_position_of_a_clone_skips_no_row_of_production(forked, idle):
         stops_and_loses_nothing(r, before)
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_the_position_of_a_clone_removes_no_dead_letter(rig, cluster):
     over = {
         "kafka": {"topics": {"create": False}},

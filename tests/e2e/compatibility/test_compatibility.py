@@ -98,9 +98,11 @@ def test_metrics(rig, victim_postgres, victim_kafka):
     )
     r.insert("before the slot")
     r.start()
-    r.insert(TOO_LARGE, "streamed")
+    r.insert(TOO_LARGE, "waits", key="parked")
+    r.insert("streamed")
     of_a_stall = ("outbox_front_record_age_seconds", "outbox_stall_seconds")
-    expect_all_but(*of_a_stall, "outbox_dead_letter_oldest_age_seconds")
+    counted = ("outbox_dead_letter_oldest_age_seconds", "outbox_parked_event_oldest_age_seconds")
+    expect_all_but(*of_a_stall, *counted)
     r.wait_confirmed()
     r.relay.stop()
     r.start()  # Dead letters are counted at the start, and then only every 10 s.

@@ -121,6 +121,7 @@ def test_init_makes_the_slot_with_pgoutput_where_wal2json_is_allowed_and_not_the
         assert cluster.query("SELECT plugin FROM pg_replication_slots") == [("pgoutput",)]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_what_init_prepares_is_enough_for_rows_messages_and_dead_letters(rig, major):
     r = rig(cluster=major, over={
         "source": {"create_slot": False, "create_publication": False},

@@ -69,7 +69,8 @@ class _Case:
                          "outbox": {"columns": {"timestamp": "happened_at"}},
                          "delivery": {"on_expired": "warn"},
                          "kafka": {**kafka.client(), "topics": {"create": False}},
-                         "dead_letters": {"on_topic_error": "dead_letter"}})
+                         "dead_letters": {"on_topic_error": "dead_letter",
+                                          "on_poison": "dead_letter"}})
         self.r.pipeline["kafka"]["properties"]["compression.codec"] = "none"
         socket_in(self.r.relay)
         self.load = Workload(cluster, self.r.dbname, payload="text", event_types=[ORDERS, LEDGER])

@@ -28,7 +28,7 @@ def prove(short):
         r = Rig(cluster, kafka, table=None, create_topic=False, over={
             "route": {"topic": "", "replacement": PREFIX + "${routedByValue}"},
             "kafka": {**kafka.client(), "topics": {"create": False}},
-            "dead_letters": {"on_topic_error": "dead_letter"}})
+            "dead_letters": {"on_topic_error": "dead_letter", "on_poison": "dead_letter"}})
         socket_in(r.relay)
         kafka.create_topics(*TOPICS)
         load = Workload(cluster, r.dbname)

@@ -584,13 +584,13 @@ def test_an_outcome_in_doubt_counts_as_one_attempt(postgres, prepared, make):
 def test_a_letter_is_due_at_its_time_until_its_attempts_are_used(postgres, prepared, make):
     table = make(postgres.dsn(prepared, user=ROLE), retry_first_ms=0)
     letters(table)
-    assert ids(table.fetch(due_only=1)) == ["e0", "e1", "e2", "e3"]
+    assert ids(table.fetch(due_only=1)) == ["e0", "e1", "e2", "e3", "e4"]
     first = table.fetch()[0]["number"].decode()
     table.send("resolve", number=first, delivered=0, code="C", message="m", after=3600000)
-    assert ids(table.fetch(due_only=1)) == ["e1", "e2", "e3"]
+    assert ids(table.fetch(due_only=1)) == ["e1", "e2", "e3", "e4"]
     postgres.query("UPDATE outrider.dead_letters SET attempts = 5 WHERE event_id = 'e2'",
                    dbname=prepared)
-    assert ids(table.fetch(due_only=1)) == ["e1", "e3"]
+    assert ids(table.fetch(due_only=1)) == ["e1", "e3", "e4"]
 
 
 def test_parked_keys_are_read_at_the_start_and_bounded(postgres, prepared, make):

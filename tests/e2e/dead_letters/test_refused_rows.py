@@ -33,6 +33,7 @@ def with_socket(r):
 
 
 @GUARANTEES
+@pytest.mark.usefixtures("overtaking")
 def test_one_oversize_row_among_neighbours_of_its_key_leaves_alone(rig, victim_kafka, guarantee):
     """Several batches in flight on one key; the topic's limit is lowered after it was read, so
     only the broker can tell. The innocents arrive once each, in commit order."""
@@ -101,6 +102,7 @@ def test_with_park_key_the_followers_wait_and_a_release_brings_all_back(rig, vic
     assert letters(r) == []
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_exactly_once_a_letter_that_was_sent_and_not_yet_removed_is_not_sent_again(rig,
                                                                                   victim_kafka):
     """The removal waits for a lock, more letters and rows want to go, and the relay is killed."""
@@ -190,6 +192,7 @@ def test_five_kinds_of_poison_among_good_rows_are_kept_with_their_reasons(rig, v
 
 
 @GUARANTEES
+@pytest.mark.usefixtures("overtaking")
 def test_a_row_whose_letter_outlived_a_crash_is_not_sent_beside_it(rig, victim_kafka, guarantee):
     """The relay dies between letter and position, and the cause is gone at the next start. Staged
     with a second slot of the same age, to which the letter is given over."""

@@ -48,6 +48,7 @@ def test_null_routing_column_does_not_stop_its_neighbours(rig, plugin, delivery)
 
 
 @GUARANTEES
+@pytest.mark.usefixtures("overtaking")
 def test_only_the_row_that_is_too_big_leaves_and_neighbours_come_once(rig, victim_kafka, delivery):
     """A limit of the topic that counts batches, one offender among 200 rows of a key."""
     r = rig(create_topic=False, over={"kafka": {"properties": {"compression.codec": "none"}},
@@ -63,6 +64,7 @@ def test_only_the_row_that_is_too_big_leaves_and_neighbours_come_once(rig, victi
     r.wait_confirmed()
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_limit_lowered_while_the_relay_runs_takes_no_innocent_with_it(rig, victim_kafka):
     """The broker refuses whole batches; only what is refused alone is a dead letter."""
     r = rig(create_topic=False, over={"kafka": {"properties": {"compression.codec": "none"}}})
@@ -99,6 +101,7 @@ def payloads(r, event_type, count):
     return [record.value.decode() for record in r.consumer.read_until(topic, count, 30)]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_one_bad_route_does_not_halt_the_others_where_that_is_the_policy(rig):
     """Rows of the missing topic become dead letters, those of B and C flow."""
     r = routed(rig, "dead_letter")
@@ -178,6 +181,7 @@ def test_row_too_big_for_the_dead_letter_topic_as_well_is_not_dropped(rig, victi
     assert len(letter.value) == 130 * 32
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_dead_letter_table_that_goes_away_waits_and_drops_nothing(rig):
     """Somebody drops the table while the relay runs; the row waits for the table."""
     r = rig().start()

@@ -181,6 +181,7 @@ def test_polled_rows_are_delivered(limited):
     assert record.timestamp_ms - int(record.header(ORIGINAL)) > HOUR_MS
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_wrong_time_is_a_dead_letter_and_an_operator_can_send_an_old_one(limited):
     r = limited(merged(BY_COLUMN, WARN), limit_ms=HOUR_MS).start()
     r.write("old", created_at="now() - interval '2 hours'")
@@ -196,6 +197,7 @@ def test_a_wrong_time_is_a_dead_letter_and_an_operator_can_send_an_old_one(limit
     r.expect(["sound", "old", "old"])
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_time_ahead_is_blamed_alone_when_the_limit_cannot_be_read(limited, proxy):
     r = limited(BY_COLUMN, limit_ms=None)
     edit_settings(proxy, r.topic, deny)

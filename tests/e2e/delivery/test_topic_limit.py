@@ -1,5 +1,7 @@
 """What counts against route.topics_max."""
 
+import pytest
+
 from support.cleanup import wait_until
 from support.rigs.control import command
 from support.rigs.published import plain
@@ -37,6 +39,7 @@ def test_missing_topics_take_no_place(init_rig):
     r.expect([1])
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_retry_creates_no_more_topics_than_the_limit(init_rig):
     r = routed(init_rig, create=False).start()
     write_types_with_ids(r, 12)

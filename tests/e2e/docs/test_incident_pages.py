@@ -36,8 +36,7 @@ def retry_a_dead_letter(reader):
     alter_topic = reader.excuse("Fixing the cause", "run below, by a user who may read the build")
     run_kafka_configs(reader.terminal.ours(alter_topic))
     reader.run("Fixing the cause")
-    reader.run("Retrying and discarding")
-    reader.run("Retrying and discarding")
+    reader.repeat("Retrying and discarding")
 
 
 def run_kafka_configs(command):

@@ -77,13 +77,14 @@ def test_a_bad_event_is_a_dead_letter_that_can_be_retried(make_site, handler, re
     site.write("anna", "anna")
     assert site.beside_others(site.letters, "a dead letter") == {1: code}
     assert (len(site.attempts_at(1)) == 1) == (reply == "reject")
-    site.assert_all_arrive_in_order(but=[1])
+    site.assert_all_arrive_in_order(but=[1, 2])
     assert (SECRET in site.letters("convert_from(message, 'UTF8')")[1]) == (reply != "throw-number")
     assert SECRET not in site.relay.log_text() + site.command("status")
 
     handler.script = lambda _call: None
     site.command("dead-letters", "retry", "--all")
-    until(lambda: 1 in site.arrived() and not site.letters(), "the retry")
+    until(lambda: not site.letters(), "the retry")
+    site.assert_all_arrive_in_order()
 
 
 def test_an_outage_of_the_destination_makes_no_dead_letter(make_site, handler):

@@ -11,6 +11,7 @@ CRASHED = 99
 
 
 @pytest.mark.parametrize("batch", [1, 10])
+@pytest.mark.usefixtures("overtaking")
 def test_an_event_that_crashes_every_start_is_set_aside_by_its_id(make_site, handler, batch):
     handler.script = lambda call: "crash" if call.has(2) else None
     site = make_site(batch_events_max=batch).start()
@@ -72,6 +73,7 @@ def test_a_hung_handler_is_named_and_nothing_is_sent_again(make_site, handler):
 
 
 @pytest.mark.parametrize(("batch", "repeats"), [(None, False), (8, True)])
+@pytest.mark.usefixtures("overtaking")
 def test_only_in_larger_batches_do_good_events_come_again(make_site, handler, batch, repeats):
     def script(call):
         handler.released.wait()
@@ -128,7 +130,9 @@ def test_a_stop_waits_for_a_slow_worker(make_site, handler):
     assert sorted(site.arrived()) == [1, 2, 3]
 
 
-@pytest.mark.parametrize("first", [["anna"], ["anna"] * 100, [None]], ids=["one", "busy", "keyless"])
+@pytest.mark.parametrize(
+    "first", [["anna"], ["anna"] * 100, [None]], ids=["one", "busy", "keyless"]
+)
 def test_a_delayed_key_is_parked_before_it_fills_the_window(make_site, handler, first):
     def script(call):
         return "later 4000" if call.has(1) and len(site.attempts_at(1)) <= 2 else None

@@ -39,6 +39,7 @@ def write(r, number):
     )
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_only_the_forbidden_topics_rows_become_dead_letters(guarded, rig):
     r = with_forbidden_topic(rig, guarded, "dead_letter")
     for number in range(1, 4):

@@ -130,6 +130,7 @@ def test_init_has_its_own_settings_and_leaves_none_when_interrupted(rig, pooler)
     ]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_dead_letters_are_written_durably_through_the_pool(rig, pooler):
     r = rig()
     pool = Pool(r.cluster, pooler, r.dbname)

@@ -99,6 +99,7 @@ def test_a_header_gives_the_id_unless_it_is_unfit_or_of_a_dead_letter(relay_to):
     assert r.records()[0].headers["Nats-Msg-Id"] == "a"
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_an_event_that_can_never_be_stored_is_a_dead_letter_until_it_can(relay_to, nats):
     r = relay_to(create_topic=False, route=BY_TYPE, dead_letters=TO_LETTERS)
     nats.declare(r.topic, max_msg_size=10_000)
@@ -156,6 +157,7 @@ def test_a_plain_subscriber_is_no_stream(relay_to, nats, answer):
     assert_each_once_in_order(r, 20, 2)
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_forbidden_subject_stops_no_other(relay_to, nats):
     r = start(relay_to(nats=NARROW, route=BY_TYPE, dead_letters=TO_LETTERS))
     allowed = f"allowed.{r.topic}"

@@ -34,6 +34,7 @@ def test_a_key_keeps_its_order_across_subjects(sink_rig, generation):
         r.expect(range(1, 31))
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_an_event_that_waits_for_its_stream_can_be_skipped(sink_rig):
     with NatsServer() as server:
         r = sink_rig(server, over=BY_TYPE)

@@ -54,7 +54,7 @@ class _Case:
         self.watch_s = 2 if short else 8
         self.r = Rig(cluster, kafka, port=proxy.port, create_topic=False, over={
             "kafka": {"properties": {"compression.codec": "none"}},
-            "dead_letters": {"automatic_retry": "off"}})
+            "dead_letters": {"on_poison": "dead_letter"}})
         self.slot = self.r.slot
         kafka.create_topics(self.r.topic, partitions=3, config={"max.message.bytes": LIMIT})
         self.active = self.r.relay.start()

@@ -64,7 +64,7 @@ def _acl_revoked(stage):
 
 
 def _poison(r):
-    r.sql("INSERT INTO outbox (payload) VALUES (repeat('x', 2000000))")
+    r.sql("INSERT INTO outbox (aggregate_id, payload) VALUES ('poison', repeat('x', 2000000))")
 
 
 @contextlib.contextmanager

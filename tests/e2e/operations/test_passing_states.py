@@ -91,6 +91,7 @@ def test_role_that_may_not_replicate_for_a_while(rig):
     resumes(r)
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_new_role_in_the_file_and_the_old_one_dropped(rig):
     r = rig()
     as_role(r, f"old_{r.slot}")

@@ -77,7 +77,8 @@ def test_a_dead_letters_cause_is_mended_without_a_restart_of_the_process(rig):
     socket_in(r.relay)
     r.start()
     r.sql("INSERT INTO outbox (event_type, payload) VALUES ('not a topic', 'unroutable')")
-    r.insert("large " + TOO_LARGE, "fine")
+    r.insert("large " + TOO_LARGE, "behind it")
+    r.insert("fine", key="other")
     r.expect(["fine"])
     r.wait_confirmed()
     r.pipeline["route"]["pattern"] = ".*"
@@ -87,8 +88,7 @@ def test_a_dead_letters_cause_is_mended_without_a_restart_of_the_process(rig):
     assert code == EXIT_POISON and "outrider reload" in text, text
     code, text = end(begin(r.relay, "reload"))
     assert code == 0 and "test: restarted (route.pattern, kafka.properties), ready" in text, text
-    assert obeyed(r.relay, "dead-letters", "retry", "--all")["delivered"] == 2
-    r.expect(["fine", "unroutable", "large"])
+    r.expect(["fine", "unroutable", "large", "behind"])
     assert r.relay.log_text().count("outrider starts") == 1
 
 

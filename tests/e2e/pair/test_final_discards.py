@@ -4,6 +4,8 @@ import contextlib
 import threading
 from concurrent.futures import ThreadPoolExecutor, wait
 
+import pytest
+
 from support.cleanup import wait_until
 from support.proxies.kafka_proxy import Action
 from support.rigs.control import command, obeyed
@@ -47,6 +49,7 @@ def retry_in_flight(r):
 
 
 @GUARANTEES
+@pytest.mark.usefixtures("overtaking")
 def test_a_retry_ends_with_its_tenure(pair, delivery):
     r = with_mended_letters(pair(delivery), *range(1, 10))
     with retry_in_flight(r) as retry:
@@ -90,6 +93,7 @@ def test_a_replay_does_not_send_a_discarded_event(pair):
     assert first_appearances(r.read_through("2")) == ["0", "2"] and not r.letters()
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_retry_does_not_chase_new_entries(pair):
     r = with_mended_letters(pair(), 1, 2, 3, 4)
     # Rows wait while a retry is in flight, so the last entry appears by other means.

@@ -37,6 +37,7 @@ def passwords(request, tmp_path):
     return tmp_path / "passwords"
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_dead_letter_is_retried_and_the_pipeline_paused(pair, browser, passwords):
     r = pair()
     for relay in r.relays:

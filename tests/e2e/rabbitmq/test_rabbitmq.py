@@ -38,6 +38,7 @@ def assert_in_order_by_key(messages, count, keys):
     }
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_pika_reads_body_id_and_headers_and_nothing_is_cut(make):
     rig = make(
         {"routing_key": "${topic}.${key}", "content_type": "application/json"},

@@ -158,6 +158,7 @@ def test_a_snapshot_puts_off_no_census_that_judges_a_gap(receipts):
     wait_until(lambda: "somebody deletes rows" in str(r.gaps()), 30, "the gap's verdict", 0.2)
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_withheld_and_dead_lettered_rows_are_not_missing(receipts):
     r = receipts(over={"filter": {"exclude": ["audit"]}}).start()
     r.write("withheld", event_type="'audit'")

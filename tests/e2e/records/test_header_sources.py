@@ -206,6 +206,7 @@ def test_the_type_is_left_out_of_a_record_that_fits_only_without_it(init_rig, li
     assert [reason for reason, _message in wait_letters(r, 1)] == ["too_large"]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_type_header_that_was_asked_for_is_never_left_out(init_rig):
     over = {
         "kafka": {"properties": {"message.max.bytes": "20000"}},

@@ -197,17 +197,18 @@ def test_a_malformed_message_stops_the_relay_where_that_is_the_policy(rig):
 
 
 def test_rows_and_messages_of_a_parked_key_wait_together(rig):
-    """A message that has no topic parks its key; the row behind it follows."""
+    """A message that is too large parks its key; the row behind it follows."""
     r = rig(over={**messages(), "dead_letters": {"on_poison": "park_key", "automatic_retry": "off"},
                   "route": {"topic": "", "replacement": "${routedByValue}"}})
     r.start()
     topic = f"'{r.topic}'"
     send = "INSERT INTO outbox (aggregate_id, event_type, payload) VALUES ({}, {}, {});"
-    r.sql(event("bad", event_type="no topic") + send.format("'k'", topic, "'follows'")
+    r.sql(event("x" * 1_100_000, id="big", event_type=r.topic)
+          + send.format("'k'", topic, "'follows'")
           + send.format("'other'", topic, "'1'")
           + event("follows", event_type=r.topic) + event(2, event_type=r.topic, aggregate_id="x"))
     r.expect([1, 2])
-    assert [reason for reason, *_ in letters(r, 3)] == ["unroutable", "key_parked", "key_parked"]
+    assert [reason for reason, *_ in letters(r, 3)] == ["too_large", "key_parked", "key_parked"]
 
 
 @PLUGINS
@@ -223,6 +224,7 @@ def test_a_run_until_a_position_sends_no_lone_message_from_behind_it(rig, plugin
     r.start().expect([1, 2, 3, 4])
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_no_header_of_a_message_stands_beside_one_of_the_same_name(rig):
     over = messages()
     over["outbox"]["cloudevents"] = {"source": "/shop"}

@@ -125,7 +125,7 @@ def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
     r = init_rig(PLAIN, over=PARKING)
     r.pipeline["route"] = {"replacement": "${routedByValue}"}
     r.configure({"dead_letters": {"automatic_retry": "off"}}).init().start()
-    r.write("poison", event_type="'no topic'")
+    r.write("x" * 1_100_000, event_type=f"'{r.topic}'")
     with moved_by_hand(r, has_letters=True) as (new, _warnings):
         assert check_of(r, 124).get("verdict") == "fail", "doctor passes over the dead letters"
         outrider("adopt", "--apply", "-c", r.relay.config_path)
@@ -137,7 +137,7 @@ def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
         assert r.relay.stop() == 0
         letters = command(r.start().relay, "dead-letters", "list")[1]
         assert [each["reason"] for each in letters if "reason" in each] == [
-            "unroutable",
+            "too_large",
             "key_parked",
         ]
 

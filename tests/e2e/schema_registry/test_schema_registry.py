@@ -113,6 +113,7 @@ def test_a_registry_that_hangs_holds_up_neither_the_loop_nor_a_stop(rig, registr
     assert values(r.start(), 1) == [head + b"1"]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_an_incompatible_schema_is_a_dead_letter_that_can_be_retried(rig, registry):
     r = avro_rig(rig, registry).start()
     r.insert('{"a":1}')
@@ -150,6 +151,7 @@ def refusing_rig(rig, registry, refusal):
 @pytest.mark.parametrize(
     "refusal", [(422, {"error_code": 42209}), (413, "too large")], ids=["registry", "proxy"]
 )
+@pytest.mark.usefixtures("overtaking")
 def test_a_schema_that_is_too_large_holds_up_no_other_row(rig, registry, refusal):
     r = refusing_rig(rig, registry, refusal)
     assert [value[7] // 2 for value in values(r, 2)] == [1, 3]

@@ -104,7 +104,9 @@ def test_a_new_table_takes_the_same_inserts_with_the_same_grants(shop, partition
 
 def test_for_the_users_table_init_only_prints_the_index_and_the_column(shop):
     shop.sql(f"{OWN_TABLE}; INSERT INTO outbox (id, created_at) SELECT gen_random_uuid(), now()")
-    advice = printed_sql(shop.run("init", "--apply", "--set", "source.snapshot=never"), "Your table")
+    advice = printed_sql(
+        shop.run("init", "--apply", "--set", "source.snapshot=never"), "Your table"
+    )
     shop.psql(outrider("init", "--slot", shop.name).stdout)
     assert shop.sql(TIME_INDEXES) == [] and len(shop.sql("TABLE outbox")[0]) == 6
     receipts = "SELECT kind, cardinality(hashes) FROM outrider.receipts ORDER BY kind"

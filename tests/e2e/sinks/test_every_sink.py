@@ -525,6 +525,7 @@ def test_what_the_sink_cannot_give_is_refused_with_the_reason(sink, tmp_path):
     assert f"{NAMES[sink]} keeps no message that a consumer has taken" in done.stdout + done.stderr
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_missing_destinations_do_not_use_up_the_limit_on_topics(broker):
     limited = {"route": {"topics_max": 3}, "dead_letters": {"on_topic_error": "dead_letter"}}
     r = broker.rig(over=merged(BY_TYPE, limited))

@@ -78,6 +78,7 @@ def test_spans_are_off_by_default_and_change_no_record(init_rig, collector):
 
 
 @pytest.mark.parametrize("place", ["table", "topic"])
+@pytest.mark.usefixtures("overtaking")
 def test_a_dead_letter_ends_its_span_with_the_reason(init_rig, collector, place):
     over = merged(HEADERS, {"route": {"topic": "", "replacement": "spans.${routedByValue}"}})
     r = init_rig(TABLE, over=over, **collector.relay_options())

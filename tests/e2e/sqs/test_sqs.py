@@ -58,6 +58,7 @@ def doctor(rig, env=CREDENTIALS):
     return {check["number"]: check for check in json.loads(done.stdout)["checks"]}
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_boto3_reads_body_id_and_headers_and_nothing_is_cut(sink_rig, elasticmq):
     destination = SqsDestination(elasticmq)
     rig = sink_rig(destination, payload="bytea", over={"outbox": {"columns": {"headers": "meta"}}})
@@ -166,6 +167,7 @@ def test_a_replay_after_a_kill_is_no_duplicate(sink_rig, proxy, proxied):
     assert by_group(rig.records()) == numbers_by_key(20, 4)
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_refused_entry_is_a_dead_letter_and_its_key_goes_on(sink_rig, proxy, proxied):
     rig = started(sink_rig(proxied))
     proxy.fail_entries(

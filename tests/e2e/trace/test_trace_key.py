@@ -111,8 +111,8 @@ def test_the_events_of_a_key_in_order_before_and_after_a_restart(traced, source)
 
 def test_deleted_rows_that_are_parked_filtered_or_too_many(traced):
     s = traced({"filter": {"exclude": ["Draft"]}}, on_poison="park_key")
-    types = (None, "Draft", ILLEGAL_TOPIC, None)
-    ids = [s.emit(each, key=ODD, deleted=True) for each in types]
+    types = enumerate((None, "Draft", None, None))
+    ids = [s.emit(each, key=ODD, deleted=True, too_large=n == 2) for n, each in types]
     wanted = list(zip(ids, ("delivered", "filtered", "dead_letter", "waiting"), strict=True))
     stored = "SELECT count(*) FROM outrider.dead_letters"
     wait_until(lambda: s.sql(stored) == [(2,)], PATIENCE_S, "both dead letters")

@@ -40,6 +40,7 @@ def accepted(endpoint):
     return [int(event.value) for event in endpoint.accepted()]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_refusals_and_a_failing_key_never_restart_the_stream(start):
     def status(number):
         return 500 if number % KEYS == 7 else 422 if number % 100 == 0 else 200
@@ -69,6 +70,7 @@ def test_refusals_and_a_failing_key_never_restart_the_stream(start):
     assert f'logical decoding for slot "{rig.slot}"' not in rig.cluster.log_text()[log_start:]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_the_default_rate_limit_holds_back_an_endpoint_that_refuses_everything(start):
     rig, endpoint = start(lambda _request: 422, {"webhook": {"dead_letter_statuses": [422]}})
     rig.singles(ROWS, keys=KEYS)

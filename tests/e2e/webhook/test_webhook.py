@@ -146,6 +146,7 @@ def test_a_key_keeps_its_order_across_the_paths_of_its_topics(hook, receiver):
     assert [event.topic for event in receiver.accepted()] == ["placed", "paid"]
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_row_is_only_data(hook, receiver):
     with WebhookReceiver() as elsewhere:
         r = hook(
@@ -213,6 +214,7 @@ def test_cloudevents_are_read_by_their_library(hook, receiver):
     assert (event.get_subject(), event.get_data()) == ('Größe "1" 5%', {"total": 4990})
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_batch_keeps_order_and_gives_up_only_its_bad_event(hook, receiver):
     r = start(hook(batch_events_max=50))
     receiver.script = lambda request: 422 if b'"payload":77}' in request.body else 200
@@ -320,6 +322,7 @@ def test_a_proxys_200_is_not_the_endpoints(hook):
     assert r.relay.metric("outbox_events_published_total") == 0
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_only_the_events_that_fail_become_dead_letters_and_only_those_show_the_answer(
     hook, receiver
 ):

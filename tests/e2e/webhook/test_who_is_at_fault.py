@@ -76,6 +76,7 @@ def test_what_the_policy_has_no_use_for_is_waited_out(make_site, receiver, polic
     site.assert_all_arrive_in_order()
 
 
+@pytest.mark.usefixtures("overtaking")
 def test_a_missing_path_follows_on_topic_error(make_site, receiver):
     receiver.script = lambda request: 404 if request.path == "/absent" else 200
     site = make_site(url=receiver.url + "/${topic}", letters={"on_topic_error": "dead_letter"})

@@ -80,6 +80,7 @@ class Relay(OwnedProcess):
     """Owns the process and its files. start() may be called again after any end."""
 
     only_reports = False  # See the fixture `reporting`.
+    overtakes = False  # See the fixture `overtaking`.
 
     def __init__(self, *pipelines, log_level="info", log_format="text", config=None, env=None,
                  arguments=(), connector=None):
@@ -120,6 +121,8 @@ class Relay(OwnedProcess):
         config = copy.deepcopy(self.config)
         for each in config.get("pipelines", []) if self.only_reports else []:
             each.setdefault("delivery", {}).setdefault("on_missed_rows", "report")
+        for each in config.get("pipelines", []) if self.overtakes else []:
+            each.setdefault("dead_letters", {}).setdefault("on_poison", "dead_letter")
         with open(self.config_path, "w", encoding="utf-8") as out:
             json.dump(config, out, indent=2)
 

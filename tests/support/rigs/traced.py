@@ -18,7 +18,7 @@ class TracedSite(Site):
         super().__init__(*arguments)
         self._messages = {}
 
-    def emit(self, event_type=None, *, key=None, deleted=False):
+    def emit(self, event_type=None, *, key=None, deleted=False, too_large=False):
         """Commits one event, and returns its id. The type names the topic."""
         event_id = str(uuid.uuid4())
         table = self.tables[0]
@@ -30,7 +30,7 @@ class TracedSite(Site):
                 event_id,
                 f"{PRIVATE}-{key or event_id}",
                 event_type or self.topic,
-                f'"{PRIVATE} {event_id}"',
+                f'"{PRIVATE} {event_id}{"x" * 1_100_000 * too_large}"',
             ),
         )
         return event_id

@@ -45,8 +45,7 @@ bool has_relayed(SqlSession& session, const std::string& slot) {
   return finds("SELECT 1 FROM outrider.receipt_pipelines WHERE system_id IS NOT NULL AND slot = " +
                    name,
                "receipt_pipelines") ||
-         finds("SELECT 1 FROM outrider.owners WHERE kind = 'slot' AND name = " + name,
-               "owners");
+         finds("SELECT 1 FROM outrider.owners WHERE kind = 'slot' AND name = " + name, "owners");
 }
 
 Error maybe_sent_warning(const std::string& table) {
@@ -75,9 +74,9 @@ void warn(std::vector<Error>& warnings, const std::string& message, const std::s
 QueryResult find_lookalikes(SqlSession& session, const std::vector<OutboxFacts>& configured,
                             const std::string& slot, bool are_unfit) {
   const std::string oids = "ARRAY[" + join(configured, ", ", &OutboxFacts::oid) + "]::oid[]";
-  return brief_look(session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids),
-                                         fmt::arg("slot", quote_literal(slot)),
-                                         fmt::arg("unfit", are_unfit)));
+  return brief_look(
+      session, fmt::format(fmt::runtime(kLookalikesSql), fmt::arg("configured", oids),
+                           fmt::arg("slot", quote_literal(slot)), fmt::arg("unfit", are_unfit)));
 }
 
 /// Turns the settings of a lookalike into flags, each with a blank before it.

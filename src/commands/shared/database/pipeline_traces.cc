@@ -80,11 +80,11 @@ QueryResult look_if_readable(SqlSession& session, const char* table, const std::
 std::vector<Selection> selections_of_other_owners(SqlSession& session,
                                                   const PipelineConfig& pipeline) {
   const bool has_slot = pipeline.source.mode == SourceMode::wal;
-  const QueryResult rows = look_if_readable(
-      session, "owners",
-      "SELECT profile FROM outrider.owners WHERE profile IS NOT NULL "
-      "AND (kind, name) <> ('slot', " +
-          quote_literal(has_slot ? pipeline.source.slot : "") + ")");
+  const QueryResult rows =
+      look_if_readable(session, "owners",
+                       "SELECT profile FROM outrider.owners WHERE profile IS NOT NULL "
+                       "AND (kind, name) <> ('slot', " +
+                           quote_literal(has_slot ? pipeline.source.slot : "") + ")");
   std::vector<Selection> selections;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const JsonDom profile = JsonDom::parse(rows.text(row, "profile")).value_or(JsonDom());

@@ -50,9 +50,9 @@ class TableModel {
                          {{"parked", binary_int8(1), binary_int8(0), "t"}});
     }
     if (statement.has("GROUP BY reason")) {
-      return rows_answer({"reason", "letters", "oldest", "waiting", "waiting_since"},
-                         {{"refused", binary_int8(std::ssize(rows)), std::nullopt, binary_int8(0),
-                           std::nullopt}});
+      return rows_answer(
+          {"reason", "letters", "oldest", "waiting", "waiting_since"},
+          {{"refused", binary_int8(std::ssize(rows)), std::nullopt, binary_int8(0), std::nullopt}});
     }
     EXPECT_TRUE(statement.has("AS fitting")) << statement.sql;
     return fetch();
