@@ -20,7 +20,7 @@
 #include "postgres/receipts/receipt_definition.h"
 #include "postgres/snapshot/row_identity.h"
 #include "postgres/snapshot/row_order.h"
-#include "postgres/table/time_bounds.h"
+#include "postgres/snapshot/time_bounds.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider::verify {

@@ -13,9 +13,9 @@
 #include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
+#include "postgres/polling/installed_emit.h"
 #include "postgres/polling/polled_order.h"
 #include "postgres/preflight/outbox_access.h"
-#include "postgres/schema/emit_settings.h"
 #include "postgres/table/usable_index.h"
 
 namespace outrider {

@@ -6,7 +6,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
-#include "postgres/table/time_bounds.h"
+#include "postgres/snapshot/time_bounds.h"
 
 namespace outrider {
 namespace {

@@ -10,6 +10,7 @@
 #include "postgres/client/brief_look.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/polling/installed_emit.h"
 
 namespace outrider {
 namespace {
@@ -17,16 +18,6 @@ namespace {
 /// The version in the settings that sql/emit.sql records. Those of 0.5.0 have none.
 constexpr int kEmitVersion = 2;
 
-/// The settings are the first line of a function, which a migration tool may have indented.
-/// Functions of 0.4.0 and earlier have none.
-constexpr char kFromEmitFunctions[] = R"(FROM pg_catalog.pg_proc,
-  pg_catalog.ltrim(prosrc, ' ' || pg_catalog.chr(9) || pg_catalog.chr(10) || pg_catalog.chr(13)) b,
-  CAST(pg_catalog.substring(pg_catalog.split_part(b, pg_catalog.chr(10), 1), '^-- settings. (.*)')
-       AS pg_catalog.jsonb) settings
-WHERE proname IN ('emit', 'emit_bytes')
-  AND pronamespace = pg_catalog.to_regnamespace('outrider'))";
-
-constexpr char kKeepRowsHint[] = "run outrider init --with emit --keep-rows --apply";
 constexpr char kReinstallEmitHint[] =
     "run outrider init --with emit --apply with this configuration";
 
@@ -239,21 +230,6 @@ std::optional<QualifiedName> emit_table(SqlSession& session) {
     if (const auto table = parse_table_name(found.text(i, "target"))) return *table;
   }
   return std::nullopt;
-}
-
-Error polling_misses_emitted_rows() {
-  return {ErrorKind::configuration,
-          "polling never sees a row that outrider.emit() deletes at once, so every such event is "
-          "lost",
-          fmt::format("{}, or set source.mode: wal", kKeepRowsHint),
-          {}};
-}
-
-std::string emit_deletes_from_sql(const QualifiedName& table) {
-  return fmt::format(
-      "SELECT 1 {} AND settings -> 'delete_at_once' = 'true' "
-      "AND pg_catalog.strpos(prosrc, pg_catalog.format('INTO %I.%I (', {}, {})) > 0",
-      kFromEmitFunctions, quote_literal(table.schema), quote_literal(table.table));
 }
 
 Error polled_rows_must_stay() {

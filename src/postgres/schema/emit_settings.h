@@ -28,10 +28,6 @@ Result<EmitFindings> examine_emit(SqlSession& session, const ServerFacts& facts,
 /// Returns the table that the installed outrider.emit() writes to, if it can tell.
 std::optional<QualifiedName> emit_table(SqlSession& session);
 
-Error polling_misses_emitted_rows();
-/// Returns a query with a row if the installed functions delete their rows from this table at once.
-std::string emit_deletes_from_sql(const QualifiedName& table);
-
 /// The refusal of --delete-at-once for a table that another configuration polls.
 Error polled_rows_must_stay();
 

@@ -21,7 +21,7 @@
 #include "postgres/receipts/receipt_table.h"
 #include "postgres/snapshot/snapshot_reader.h"
 #include "postgres/snapshot/table_source.h"
-#include "postgres/table/time_bounds.h"
+#include "postgres/snapshot/time_bounds.h"
 #include "service/pipeline/missing_search.h"
 #include "service/pipeline/pipeline.h"
 #include "service/pipeline/pipeline_sink.h"

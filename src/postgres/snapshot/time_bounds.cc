@@ -1,4 +1,4 @@
-#include "postgres/table/time_bounds.h"
+#include "postgres/snapshot/time_bounds.h"
 
 #include <fmt/core.h>
 
