@@ -1,6 +1,7 @@
 """The SQL helpers install what those of the last release did, in each way of running them.
 
-A deliberate change of a helper has to be excepted here until it has been released.
+A deliberate change of a helper has to be excepted here until it has been released. So is the inbox,
+whose upgrade client/test_inbox_upgrade.py tests.
 """
 
 import json
@@ -25,7 +26,7 @@ CHANGED = "--exclude-table=outrider.(owners|pauses|discards|active_relays)"
 
 #: What is there before, the pipeline's settings, and the helpers.
 SETUPS = {
-    "default": ("", {}, "emit,inbox,uuidv7,messages"),
+    "default": ("", {}, "emit,uuidv7,messages"),
     "simple": ("", {}, "outbox_table_simple,emit"),
     "debezium": ("", {"route": {"router": "debezium"}}, "outbox_table_debezium,emit"),
     "partitioned": ("", {"outbox": {"tables": [LONG]}}, "outbox_table_partitioned,emit"),
@@ -41,7 +42,6 @@ SCRIPTS = {
     "outbox_notify": "table outbox",
     "polling_refusals": "polled {public.outbox}",
     "uuidv7": "role dumped_relay",
-    "inbox": "app dumped_app",
     "emit": "headers_column headers",
 }
 
