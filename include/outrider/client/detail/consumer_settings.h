@@ -3,8 +3,7 @@
 // Pure. A property that the inbox cannot allow is a std::invalid_argument.
 #pragma once
 
-#include <strings.h>
-
+#include <cctype>
 #include <cstddef>
 #include <map>
 #include <stdexcept>
@@ -34,12 +33,10 @@ inline std::string group_of(const InboxOptions& options) {
 
 /// Whether a partition that has neither an offset nor a position is read from its end.
 inline bool begins_at_the_end(const InboxOptions& options) {
-  const std::string reset = property_or(options, "auto.offset.reset",
-                                        property_or(options, "topic.auto.offset.reset", ""));
-  for (const char* word : {"latest", "largest", "end"}) {
-    if (strcasecmp(reset.c_str(), word) == 0) return true;
-  }
-  return false;
+  std::string reset = property_or(options, "topic.auto.offset.reset", "");
+  reset = property_or(options, "auto.offset.reset", reset);
+  for (char& byte : reset) byte = static_cast<char>(std::tolower(static_cast<unsigned char>(byte)));
+  return reset == "latest" || reset == "largest" || reset == "end";
 }
 
 /// Whether the group uses the protocol of KIP-848, in which the broker assigns the partitions.
