@@ -63,12 +63,16 @@ bool PollingLetters::takes_over_keys() {
 
 void PollingLetters::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
                            Now) {
+  // A page that was not full had all the rows. Another would only add those refused since, such
+  // as a row that the discard itself has let through.
+  const bool had_all = filter.for_discard && !found_.empty() && found_.size() < count &&
+                       found_.back().letter.number == after;
   fetched_.reset();
   found_.clear();
   newest_first_ = filter.newest_first;
   for (const auto& entry : source_.tables().all()) {
     const TableRotation::Table& table = entry.second;
-    if (!table.sql) continue;
+    if (!table.sql || had_all) continue;
     ++fetches_;
     work_.push_back({table.name, table.sql->refused(filter, after, count),
                      [this, name = table.name, count](const QueryResult& rows) {
