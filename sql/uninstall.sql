@@ -71,7 +71,8 @@ WHERE to_regclass(name) IS NOT NULL \gexec
 
 SELECT format('DELETE FROM outrider.pauses WHERE slot = %L', :'slot')
 WHERE to_regclass('outrider.pauses') IS NOT NULL \gexec
-SELECT format($$DELETE FROM outrider.owners WHERE kind = 'slot' AND name = %L$$, :'slot')
+SELECT format($$DELETE FROM outrider.owners WHERE kind IN ('slot', 'set-up') AND name = %L$$,
+              :'slot')
 WHERE to_regclass('outrider.owners') IS NOT NULL \gexec
 
 -- All that follows may serve other readers too, and PostgreSQL does not record what a slot reads.

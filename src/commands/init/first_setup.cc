@@ -10,6 +10,7 @@
 #include "commands/shared/database/pipeline_traces.h"
 #include "postgres/client/brief_look.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/relay_tables.h"
 #include "postgres/polling/table_ownership.h"
 #include "postgres/schema/dead_letter_schema.h"
 
@@ -58,6 +59,18 @@ bool lacks_own_traces(SqlSession& session, const PipelineConfig& pipeline, const
          (trigger_knows_others || is_readable("owners"));
 }
 
+bool is_unfinished(SqlSession& session, const SourceConfig& source) {
+  const std::string sql = "SELECT 1 FROM outrider.owners WHERE kind = 'set-up' AND name = " +
+                          quote_literal(source.slot);
+  return !look_if_readable(session, "owners", sql).rows.empty();
+}
+
+Result<> write_to_owners(SqlSession& session, const SourceConfig& source, const std::string& sql) {
+  OUTRIDER_TRY(const QueryResult kept, session.query("SELECT 1 WHERE " + owners_kept_sql(source)));
+  if (!kept.rows.empty()) OUTRIDER_TRY(session.query(sql));
+  return {};
+}
+
 }  // namespace
 
 bool is_first_setup(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
@@ -73,13 +86,30 @@ bool is_first_setup(SqlSession& session, const PipelineConfig& pipeline, const S
         fmt::format("SELECT 1 FROM outrider.{} WHERE {} = {}", table, column, quote_literal(slot));
     return !look_if_readable(session, table, sql).rows.empty();
   };
+  // A relay has run, even if somebody else had to make its slot.
+  if (is_in("owners", "kind = 'slot' AND name")) return false;
+  if (is_unfinished(session, pipeline.source)) return true;
   const auto registrations = read_registrations(session).value_or(std::vector<SlotRegistration>());
-  if (is_in("receipt_pipelines", "slot") || is_in("owners", "kind = 'slot' AND name") ||
+  if (is_in("receipt_pipelines", "slot") ||
       std::ranges::count(registrations, slot, &SlotRegistration::slot) > 0) {
     return false;
   }
   return !has_own_publication(session, pipeline.source, facts) ||
          lacks_own_traces(session, pipeline, facts, options, !registrations.empty());
+}
+
+Result<> note_unfinished_setup(SqlSession& session, const SourceConfig& source) {
+  return write_to_owners(
+      session, source,
+      fmt::format("INSERT INTO outrider.owners VALUES ('set-up', {}) ON CONFLICT DO NOTHING",
+                  quote_literal(source.slot)));
+}
+
+Result<> note_finished_setup(SqlSession& session, const SourceConfig& source) {
+  if (!is_unfinished(session, source)) return {};
+  return write_to_owners(
+      session, source,
+      "DELETE FROM outrider.owners WHERE kind = 'set-up' AND name = " + quote_literal(source.slot));
 }
 
 }  // namespace outrider

@@ -36,6 +36,7 @@
 #include "postgres/preflight/preflight_judge.h"
 #include "postgres/preflight/server_abilities.h"
 #include "postgres/preflight/server_facts.h"
+#include "postgres/schema/dead_letter_schema.h"
 #include "postgres/schema/emit_settings.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_helpers.h"
@@ -45,7 +46,6 @@
 #include "postgres/schema/init_receipts.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/receipt_state.h"
-#include "postgres/schema/dead_letter_schema.h"
 #include "service/pipeline/polled_overlap.h"
 #include "service/pipeline/table_list_check.h"
 
@@ -149,6 +149,8 @@ class StepRunner {
     return fail(*refusal_);
   }
 
+  bool has_made_slot() const { return has_made_slot_; }
+
   /// The step that was under way is not tried again as it is.
   void give_up() {
     if (std::exchange(line_open_, false)) std::printf("failed\n");
@@ -175,6 +177,8 @@ class StepRunner {
       OUTRIDER_TRY(done, session_.query(statement.present));
       if (done->rows.empty()) return optional ? kSkipped : leave(statement);
     }
+    // Without a row, somebody else has made the slot since the steps were planned.
+    has_made_slot_ |= done && part == InitPart::slot && !done->rows.empty();
     if (done) return "done";
     if (!is_for_administrator(done.error().code, part)) return fail(explain(done.error(), part));
     if (!statement.alone) OUTRIDER_TRY(session_.query("ROLLBACK TO step"));
@@ -245,6 +249,7 @@ class StepRunner {
   const std::size_t total_;
   std::size_t told_ = 0;  ///< The last step whose outcome is printed.
   bool line_open_ = false;
+  bool has_made_slot_ = false;
   std::string left_;              ///< The psql script for an administrator.
   std::optional<Error> refusal_;  ///< Of the first statement in it that failed.
   bool extra_refused_ = false;    ///< An extra was refused, and later extras build on it.
@@ -360,13 +365,9 @@ Result<> check_existing_tables(PipelineConfig pipeline, const ServerFacts& facts
   return {};
 }
 
-/// Returns advice to print after all the rest.
-Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
-                          const ServerFacts& facts, const InitFlags& flags) {
-  StartPlan plan;
-  const Result<> usable = plan_slot(pipeline, facts, plan);
-  options.plugin = facts.may_replicate ? plan.plugin : plugin_for_script(pipeline, facts);
-  OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
+/// `usable` is the outcome of plan_slot().
+Result<> check_steps(const std::vector<Step>& steps, const PipelineConfig& pipeline,
+                     const ServerFacts& facts, const Result<>& usable) {
   for (const Step& step : steps) {
     const InitPart part = step.statement.part;
     if (!step.is_there &&
@@ -386,6 +387,17 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     }
     if (!usable) return fail(usable.error());
   }
+  return {};
+}
+
+/// Returns advice to print after all the rest. `is_first`: the pipeline has never had its slot.
+Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
+                          const ServerFacts& facts, const InitFlags& flags, bool is_first = false) {
+  StartPlan plan;
+  const Result<> usable = plan_slot(pipeline, facts, plan);
+  options.plugin = facts.may_replicate ? plan.plugin : plugin_for_script(pipeline, facts);
+  OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
+  OUTRIDER_TRY(check_steps(steps, pipeline, facts, usable));
   OUTRIDER_TRY(const Neighbours before,
                announce(session, facts, pipeline, options.receipts, steps));
   StepRunner runner(session, facts, flags, steps.size());
@@ -396,6 +408,7 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     for (index = 0; index < steps.size() && !steps[index].statement.alone; ++index) {
       OUTRIDER_TRY(runner.run(steps[index], index + 1));
     }
+    if (is_first) OUTRIDER_TRY(note_unfinished_setup(session, pipeline.source));
     commits = true;
     return {};
   });
@@ -416,7 +429,14 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     runner.give_up();
   }
   OUTRIDER_TRY(done ? runner.hand_over() : done);
-  if (options.receipts.registers && !options.receipts.is_registered && options.create_slot) {
+  if (is_first && runner.has_made_slot()) {
+    OUTRIDER_TRY(ask_about_rows_before_new_slot(session, pipeline, run_of(flags)));
+  }
+  if (!options.helpers_only && pipeline.source.mode == SourceMode::wal) {
+    OUTRIDER_TRY(note_finished_setup(session, pipeline.source));
+  }
+  const bool is_newly_registered = is_first || !options.receipts.is_registered;
+  if (options.receipts.registers && is_newly_registered && options.create_slot) {
     if (const Result<> begun = begin_registered_receipts(session, pipeline, facts.rule); !begun) {
       warn_from_init("the receipts could not begin yet: " + begun.error().message,
                      "nothing needs to be done: they begin when the relay next starts");
@@ -434,9 +454,11 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
 /// A new slot also misses the rows that commit during its creation, so they are counted afterwards.
 Result<std::string> apply_and_count_older_rows(SqlSession& session, const PipelineConfig& pipeline,
                                                const InitOptions& options, const ServerFacts& facts,
-                                               const InitFlags& flags,
+                                               const InitFlags& flags, bool is_first,
                                                std::vector<Error>& warnings) {
-  Result<std::string> advice = apply(session, pipeline, options, facts, flags);
+  Result<std::string> advice = apply(session, pipeline, options, facts, flags, is_first);
+  // The rows are the subject of a question then, now or in the next run.
+  if (!advice && is_first) return advice;
   ServerFacts after;
   if (!read_catalogue(session, pipeline, after)) after = facts;
   after.slot.reset();
@@ -578,6 +600,10 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   // The plugin is chosen as the relay would choose it once the publication is there.
   if (options.all_tables) facts.publication = PublicationFacts{.all_tables = true};
   if (options.helpers_only) {
+    // Without a file, nothing says what the pipelines take.
+    if (flags.has_file) {
+      OUTRIDER_TRY(ask_about_added_messages(*session, pipeline, facts, options, run_of(flags)));
+    }
     if (flags.apply) return apply(*session, pipeline, options, facts, flags);
     OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
     return std::string();
@@ -598,17 +624,18 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   OUTRIDER_TRY(options.has_subscribers, has_subscribers(*session, pipeline));
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
   if (polled && !facts.slot && flags.delete_at_once) return fail(polled_rows_must_stay());
+  const bool is_first = !polled && is_first_setup(*session, pipeline, facts, options);
+  const auto ask = is_first ? ask_setup_questions : ask_about_added_messages;
+  OUTRIDER_TRY(ask(*session, pipeline, facts, options, run_of(flags)));
   if (polled) {
     options.create_slot = false;
     std::printf(
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   } else {
-    if (is_first_setup(*session, pipeline, facts, options)) {
-      OUTRIDER_TRY(ask_setup_questions(*session, pipeline, facts, options, run_of(flags)));
-    }
     warn_of_other_outboxes(*session, pipeline, facts, run_of(flags), warnings);
     if (flags.apply && !facts.slot && pipeline.source.mode == SourceMode::wal) {
-      return apply_and_count_older_rows(*session, pipeline, options, facts, flags, warnings);
+      return apply_and_count_older_rows(*session, pipeline, options, facts, flags, is_first,
+                                        warnings);
     }
     warn_of_older_rows(*session, pipeline, facts, run_of(flags), warnings);
   }

@@ -30,8 +30,16 @@ std::string yaml_list(const std::vector<std::string>& entries) {
   return "[" + join(entries, ", ", as_yaml) + "]";
 }
 
-tl::unexpected<Error> open_question(const std::string& danger, const std::string& answers) {
-  return fail(ErrorKind::configuration, danger + "; nothing was changed",
+constexpr char kUnchanged[] = "nothing was changed";
+
+/// A connector's file has made these choices already.
+bool may_be_asked(const PipelineConfig& pipeline) {
+  return pipeline.route.router != RouterKind::debezium;
+}
+
+tl::unexpected<Error> open_question(const std::string& danger, const std::string& answers,
+                                    const char* outcome = kUnchanged) {
+  return fail(ErrorKind::configuration, danger + "; " + outcome,
               "choose, and run init again; the line can stay in the configuration" + answers);
 }
 
@@ -112,7 +120,7 @@ class SetupQuestions {
         answers);
   }
 
-  Result<> about_older_rows() {
+  Result<> about_older_rows(const char* outcome = kUnchanged) {
     const SourceConfig& source = pipeline_.source;
     if (source.mode != SourceMode::wal || source.names_snapshot) return {};
     const auto table = std::ranges::find_if(
@@ -134,7 +142,7 @@ class SetupQuestions {
         name +
             " has rows from before the slot, and source.snapshot does not say whether to send "
             "them",
-        answers);
+        answers, outcome);
   }
 
  private:
@@ -192,13 +200,32 @@ class SetupQuestions {
 Result<> ask_setup_questions(SqlSession& session, const PipelineConfig& pipeline,
                              const ServerFacts& facts, const InitOptions& options,
                              const InitRun& init) {
-  // A connector's file has made these choices already.
-  if (pipeline.route.router == RouterKind::debezium) return {};
+  if (!may_be_asked(pipeline)) return {};
   SetupQuestions ask(session, pipeline, facts, init);
   OUTRIDER_TRY(ask.about_other_outbox());
   OUTRIDER_TRY(ask.about_large_objects());
   OUTRIDER_TRY(ask.about_messages(options.helpers.contains("messages")));
   return ask.about_older_rows();
+}
+
+Result<> ask_about_added_messages(SqlSession& session, const PipelineConfig& pipeline,
+                                  const ServerFacts& facts, const InitOptions& options,
+                                  const InitRun& init) {
+  if (facts.has_emit_message || !options.helpers.contains("messages")) return {};
+  return SetupQuestions(session, pipeline, facts, init).about_messages(true);
+}
+
+Result<> ask_about_rows_before_new_slot(SqlSession& session, const PipelineConfig& pipeline,
+                                        const InitRun& init) {
+  ServerFacts facts;
+  if (!may_be_asked(pipeline) || !read_catalogue(session, pipeline, facts)) return {};
+  Result<> asked = SetupQuestions(session, pipeline, facts, init)
+                       .about_older_rows("the rows are safe, and the new slot was dropped again");
+  if (asked) return {};
+  // A relay that was waiting may have taken the slot, and then it is too late to ask.
+  const Result<QueryResult> dropped = session.query(fmt::format(
+      "SELECT pg_catalog.pg_drop_replication_slot({})", quote_literal(pipeline.source.slot)));
+  return dropped ? asked : Result<>();
 }
 
 }  // namespace outrider

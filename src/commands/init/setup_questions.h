@@ -1,7 +1,7 @@
 // The questions on which `init` refuses a first set-up, because a wrong guess would lose events.
 //
-// Each is settled by one line of the configuration, which may stay there. Blocks, changes nothing,
-// and waits for no lock. The refusal is of kind `configuration`, and its hint has the answers.
+// Each is settled by one line of the configuration, which may stay there. Blocks, and waits for no
+// lock. The refusal is of kind `configuration`, and its hint has the answers.
 #pragma once
 
 #include "commands/shared/database/existing_outbox.h"
@@ -13,5 +13,15 @@ namespace outrider {
 Result<> ask_setup_questions(SqlSession& session, const PipelineConfig& pipeline,
                              const ServerFacts& facts, const InitOptions& options,
                              const InitRun& init);
+
+/// For a pipeline that exists: asks only if this run would add outrider.emit_message().
+Result<> ask_about_added_messages(SqlSession& session, const PipelineConfig& pipeline,
+                                  const ServerFacts& facts, const InitOptions& options,
+                                  const InitRun& init);
+
+/// For a first slot that this run has just made, which misses the rows that have committed
+/// meanwhile. If it fails, it has dropped the slot, since only a new one gets a snapshot.
+Result<> ask_about_rows_before_new_slot(SqlSession& session, const PipelineConfig& pipeline,
+                                        const InitRun& init);
 
 }  // namespace outrider

@@ -4,7 +4,6 @@ import contextlib
 import re
 import shlex
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -66,24 +65,6 @@ def test_an_outbox_that_appears_later_is_warned_of(starter):
     starter.sql(re.search(r"DROP FUNCTION .*?\)", told)[0])
     subprocess.run("rm " + re.search(r"remove (.*?), and", told)[1], shell=True, check=True)
     assert "looks like" not in starter.init(*offered_flags(told)["public.outbox_events"]).stderr
-
-
-def test_rows_that_commit_while_init_creates_the_slot_are_warned_of(starter, consumer):
-    starter.sql(TABLE.format("outbox"))
-    writer = starter.cluster.connect(starter.database, autocommit=False)
-    with ThreadPoolExecutor() as pool, contextlib.closing(writer):
-        writer.cursor().execute("SELECT txid_current()")
-        init = pool.submit(starter.init)
-        blocked = "SELECT 1 FROM pg_replication_slots WHERE %s = ANY (pg_blocking_pids(active_pid))"
-        wait_until(lambda: starter.sql(blocked, writer.get_backend_pid()), 60, "init to wait")
-        starter.sql(ROWS.format("outbox", 1, 1, "NULL"))
-        writer.cursor().execute(ROWS.format("outbox", 2, 3, "NULL"))
-        writer.commit()
-    told = init.result().stderr
-    assert "has 3 row(s) from before the slot" in told
-    starter.start()
-    republish(starter, told)
-    assert values(consumer, starter.name, 3) == [1, 2, 3]
 
 
 def test_doctor_names_waiting_rows_until_the_relay_has_run(starter, consumer):

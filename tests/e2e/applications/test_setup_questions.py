@@ -3,10 +3,12 @@
 import contextlib
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yaml
 
+from support.cleanup import wait_until
 from support.rigs.relay import EXIT_CONFIGURATION
 
 COLUMNS = """id bigserial PRIMARY KEY, aggregate_type text, aggregate_id text, event_type text,
@@ -21,6 +23,10 @@ LOOKALIKE = f"CREATE TABLE outbox_events ({DATED.format('jsonb')})"
 WITH_ROWS = f"CREATE TABLE outbox ({DATED.format('jsonb')}); {ROW.format('outbox') % repr('1')}"
 LARGE_OBJECT = f"CREATE TABLE outbox ({DATED.format('oid')})"
 MESSAGES = ("--with", "messages")
+FIRST_ROW = ROW.format("outbox") % repr("1")
+HELD_BY = "SELECT 1 FROM pg_replication_slots WHERE %s = ANY (pg_blocking_pids(active_pid))"
+CANCEL_SLOT = """SELECT pg_cancel_backend(active_pid) FROM pg_replication_slots
+  WHERE database = current_database()"""
 
 
 class Owner:
@@ -66,6 +72,20 @@ class Owner:
             assert self.init("--apply", *flags).stderr == ""
             assert self.starter.doctor(45)["verdict"] == "pass"
             assert not re.findall(r"(?i).*warn.*(?:snapshot|emit_message|oid).*", self.drain())
+
+    def is_held_at_the_slot(self, statement):
+        """Runs the statement while the slot's creation waits. Returns init's refusal."""
+        starter = self.starter
+        writer = starter.cluster.connect(starter.database, autocommit=False)
+        with ThreadPoolExecutor() as pool, contextlib.closing(writer):
+            writer.cursor().execute("SELECT txid_current()")
+            init = pool.submit(self.init, "--apply", code=None)
+            wait_until(lambda: starter.sql(HELD_BY, writer.get_backend_pid()), 60, "init to wait")
+            writer.cursor().execute(statement)
+            writer.commit()
+        assert init.result().returncode != 0
+        assert not starter.cluster.slot(starter.name)
+        return init.result()
 
     def lose_slot(self):
         self.starter.sql("SELECT pg_drop_replication_slot(%s)", self.starter.name)
@@ -116,6 +136,28 @@ def test_rows_from_before_the_slot(owner, starter, consumer, choice, sent):
     assert [record.value for record in consumer.read(starter.name)] == sent
 
 
+@pytest.mark.parametrize("choice, sent", [(0, [b"1", b"2"]), (1, [b"2"])], ids=["initial", "never"])
+def test_rows_that_commit_while_the_slot_is_made(owner, starter, consumer, choice, sent):
+    refused = owner.is_held_at_the_slot(FIRST_ROW)
+    assert refused.returncode == EXIT_CONFIGURATION and "warning" not in refused.stderr
+    assert "source.snapshot" in owner.is_asked()
+    owner.paste(refused.stderr, choice)
+    owner.hears_no_warning()
+    starter.sql(ROW.format("outbox"), "2")
+    owner.drain()
+    assert [record.value for record in consumer.read(starter.name)] == sent
+
+
+def test_rows_after_a_failed_slot_are_asked_about_until_there_was_one(owner, starter):
+    owner.is_held_at_the_slot(CANCEL_SLOT)
+    starter.sql(FIRST_ROW)
+    owner.paste(owner.is_asked(), 1)
+    owner.init("--apply")
+    owner.lose_slot()
+    del owner.pipeline["source"]["snapshot"]
+    owner.init("--apply")
+
+
 def test_rows_of_a_locked_table_or_of_one_tenant_among_many(owner, starter):
     for number in range(110):
         starter.sql(f"CREATE TABLE t{number:03} ({DATED.format('jsonb')})")
@@ -135,6 +177,18 @@ def test_messages_that_no_pipeline_takes(owner, starter, consumer, choice, sent)
     starter.sql(ROW.format("outbox"), "2")
     owner.drain()
     assert [record.value for record in consumer.read(starter.name)] == [*sent, b"2"]
+
+
+def test_messages_that_are_added_to_a_pipeline(owner, starter, consumer):
+    owner.init("--apply")
+    owner.is_asked("--only", "messages")
+    owner.paste(owner.is_asked(*MESSAGES), 0)
+    owner.hears_no_warning(*MESSAGES)
+    starter.sql("SELECT outrider.emit_message('e', 'k', '1')")
+    owner.drain()
+    assert [record.value for record in consumer.read(starter.name)] == [b"1"]
+    del owner.pipeline["outbox"]
+    assert "skips its events" in owner.init("--apply", *MESSAGES).stderr
 
 
 @pytest.mark.parametrize("kind", ["oid", "lo"])
@@ -159,7 +213,7 @@ def test_a_second_pipeline_of_a_table_is_asked_for_itself(owner, starter):
 def test_nothing_is_asked_after_a_lost_slot_or_a_restore(owner, starter, columns, flags):
     cluster, database = starter.cluster, starter.database
     starter.sql(f"CREATE TABLE outbox ({columns.format('jsonb')})")
-    owner.init("--apply", *flags)
+    owner.init("--apply", *flags, *MESSAGES, "--set", "outbox.messages.prefixes=[]")
     starter.sql(f"{ROW.format('outbox')}; {LOOKALIKE}", "1")
     owner.init("--apply", *flags, *MESSAGES)
     owner.lose_slot()

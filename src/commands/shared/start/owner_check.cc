@@ -86,7 +86,7 @@ Result<Disowning> plan_disowning(SqlSession& session, const PipelineConfig& pipe
   const std::vector<QualifiedName> tables = take_outbox_tables(rows);
   std::string own = own_tables_sql(tables, pipeline);
   if (pipeline.source.mode == SourceMode::wal) {
-    own += " OR kind = 'slot' AND name = " + quote_literal(pipeline.source.slot);
+    own += " OR kind IN ('slot', 'set-up') AND name = " + quote_literal(pipeline.source.slot);
   }
   OUTRIDER_TRY(rows,
                session.query(fmt::format(
