@@ -20,17 +20,31 @@ CREATE TABLE even PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 CREATE TABLE odd PARTITION OF outbox FOR VALUES WITH (MODULUS 2, REMAINDER 1)"""
 ROWS = "; INSERT INTO outbox (aggregate_id) SELECT 'k' FROM generate_series(1, 9)"
 POLLED = {"source": {"mode": "polling"}}
+#: The release's defaults, on which the body of emit() depends.
+NO_HEADERS = {"columns": {"headers": ""}}
+POLLED_AS_BEFORE = {
+    "source": {"mode": "polling", "polling": {"zero_waits": False}},
+    "outbox": NO_HEADERS,
+}
 LONG = '"Shop %s"."' + "é" * 30 + '"'
 #: The tables of sql/relays.sql, which has grown and which a polled pipeline now gets too.
 CHANGED = "--exclude-table=outrider.(owners|pauses|discards|active_relays)"
 
 #: What is there before, the pipeline's settings, and the helpers.
 SETUPS = {
-    "default": ("", {}, "emit,uuidv7,messages"),
+    "default": (
+        "",
+        {"outbox": {**NO_HEADERS, "messages": {"prefixes": []}}},
+        "emit,uuidv7,messages",
+    ),
     "simple": ("", {}, "outbox_table_simple,emit"),
     "debezium": ("", {"route": {"router": "debezium"}}, "outbox_table_debezium,emit"),
-    "partitioned": ("", {"outbox": {"tables": [LONG]}}, "outbox_table_partitioned,emit"),
-    "polled": ("", POLLED, "emit,outbox_notify,polling_refusals"),
+    "partitioned": (
+        "",
+        {"outbox": {**NO_HEADERS, "tables": [LONG]}},
+        "outbox_table_partitioned,emit",
+    ),
+    "polled": ("", POLLED_AS_BEFORE, "emit,outbox_notify,polling_refusals"),
     "polled-rows": (OWN_TABLE + ROWS, POLLED, "outbox_notify,polling_refusals"),
     "polled-partitions": (OWN_TABLE + PARTS + ROWS, POLLED, "emit,polling_refusals"),
 }
