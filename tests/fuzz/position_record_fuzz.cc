@@ -19,6 +19,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = outrider::decode_position(outrider::encode_position(*position, {}), whose);
     OUTRIDER_CHECK(again && again->point.history == position->point.history, "a mark is read back");
     OUTRIDER_CHECK(again->receipts_from == position->receipts_from, "receipts_from is read back");
+    OUTRIDER_CHECK(again->point.retried_numbers == position->point.retried_numbers,
+                   "a batch of dead letters is read back");
   }
   if (const auto progress = outrider::RecoveryProgress::decode(text)) {
     OUTRIDER_CHECK(outrider::RecoveryProgress::decode(progress->encode()) == progress,

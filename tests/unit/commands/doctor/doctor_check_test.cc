@@ -107,7 +107,7 @@ const Fault kFaults[] = {
      }},
     {3, Verdict::warn, FixKind::config, "http.listen",
      [](DoctorInput& in) { in.http_listen.clear(); }},
-    {4, Verdict::warn, FixKind::config, "on_poison: dead_letter",
+    {4, Verdict::warn, FixKind::config, "on_poison: park_key",
      [](DoctorInput& in) { in.pipeline.dead_letters.on_poison = OnPoison::stop; }},
     {11, Verdict::fail, FixKind::none, "", [](DoctorInput& in) { in.server.version_num = 130005; }},
     {12, Verdict::fail, FixKind::sql, "ALTER SYSTEM SET wal_level = 'logical'",
