@@ -25,6 +25,9 @@ constexpr milliseconds kPurgeTime{500};
 constexpr milliseconds kTimeoutScan{1'000};
 /// How often a lost producer is purged again: it queues what a broker turns down for a retry.
 constexpr milliseconds kPurgeInterval{100};
+/// A topic's retention may be lowered, so for a record of this age it must have been read since.
+constexpr milliseconds kRetentionTrusted{600'000};
+constexpr milliseconds kAgeCheckInterval{1'000};
 constexpr const char* kOriginalTimestamp = "outrider.original_timestamp";
 
 std::uint64_t sequence_of(const rd_kafka_message_t& message) {
@@ -96,10 +99,25 @@ Result<> ProducerSink::drive_parts() {
   client_.take_wake();
   pump();
   OUTRIDER_TRY(client_.drive());
+  give_up_aged_records();
   OUTRIDER_TRY(store_.drive(reports_due()));
   // After the store, which decides whether the transaction ends, and so whether its batches go.
   client_.send_batches();
   return {};
+}
+
+// A record keeps its timestamp while it waits out an outage in the producer, so Kafka might delete
+// it on arrival. Its row comes again for the next producer, which judges its age anew.
+void ProducerSink::give_up_aged_records() {
+  const MonoTime now = client_.now().mono;
+  if (reporting_.open == 0 || now < reporting_.check_age_at || !client_.usable()) return;
+  reporting_.check_age_at = now + kAgeCheckInterval;
+  const rd_kafka_topic_t* const topic = client_.queues().topic_of_aged_batch(now);
+  if (topic == nullptr || client_.settings().delivery.on_expired == OnExpired::warn) return;
+  client_.lose_unless_fatal(transient(
+      "records for " + quoted_topic(rd_kafka_topic_name(topic)) +
+          " have waited for a quarter of its retention",
+      "no event is lost: they are sent anew when Kafka answers, so that it does not delete them"));
 }
 
 // Off means that the relay reads again within milliseconds, and takes reports then.
@@ -227,6 +245,10 @@ Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::
   if (const Result<> fitting = check_size(record, limits); !fitting) {
     if (client_.topics().look_again(record.topic, now)) return ProduceStatus::busy;
     return fail(fitting.error());
+  }
+  const bool is_late = record.timestamp_ms < wall_ms(now) - kRetentionTrusted.count();
+  if (is_late && client_.topics().look_again(record.topic, kRetentionTrusted, now)) {
+    return ProduceStatus::busy;
   }
   const Result<Stamp> stamp = stamp_for(record, limits, options);
   const bool obeys_limit = !stamp || *stamp == Stamp::present_for_limit;

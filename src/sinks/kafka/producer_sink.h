@@ -61,6 +61,7 @@ class ProducerSink final : public KafkaProducerSink {
     std::optional<Error> failure;
     std::optional<Error> late;  ///< A refusal of timestamps for which no row is to blame.
     MonoTime purge_at{};
+    MonoTime check_age_at{};
     bool has_suspect = false;  ///< For a forbidden topic.
     bool loss_told = false;
     bool drive_failed = false;
@@ -81,6 +82,7 @@ class ProducerSink final : public KafkaProducerSink {
                                             rd_kafka_topic_t* topic, const TopicLimits& limits);
   Result<ProduceStatus> not_enqueued(const rd_kafka_error_t* failure, const KafkaRecord& record);
   Result<> drive_parts();
+  void give_up_aged_records();
   void pump();
   bool reports_due() const;
   bool answers_due() const;

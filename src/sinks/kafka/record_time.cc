@@ -10,6 +10,14 @@ namespace {
 
 constexpr std::int64_t kKafkaRetentionMs = std::int64_t{7} * 24 * 3'600'000;
 
+/// Returns nothing if the topic does not delete records by their own timestamps.
+std::optional<std::int64_t> assumed_retention_ms(const TopicLimits& limits) {
+  if (limits.log_append_time || !limits.deletes) return std::nullopt;
+  const std::int64_t retention_ms =
+      limits.retention_ms.value_or(limits.settings_denied ? kKafkaRetentionMs : -1);
+  return retention_ms > 0 ? std::optional(retention_ms) : std::nullopt;
+}
+
 std::string seconds(std::int64_t time_ms) { return std::to_string(time_ms / 1'000); }
 
 tl::unexpected<Error> refuse(const KafkaRecord& record, std::int64_t distance_ms, const char* way,
@@ -30,10 +38,15 @@ bool is_expired(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64
 }
 
 bool nears_expiry(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms) {
-  if (limits.log_append_time || !limits.deletes) return false;
-  const std::int64_t retention_ms =
-      limits.retention_ms.value_or(limits.settings_denied ? kKafkaRetentionMs : -1);
-  return retention_ms > 0 && now_ms - timestamp_ms > retention_ms / 2;
+  const std::optional<std::int64_t> retention_ms = assumed_retention_ms(limits);
+  return retention_ms && now_ms - timestamp_ms > *retention_ms / 2;
+}
+
+std::chrono::milliseconds queue_time_max(const TopicLimits& limits) {
+  constexpr std::int64_t kLeastMs = 5'000;  // A slow broker must still get to answer.
+  const std::optional<std::int64_t> retention_ms = assumed_retention_ms(limits);
+  if (!retention_ms) return std::chrono::milliseconds::max();
+  return std::chrono::milliseconds(std::max(*retention_ms / 4, kLeastMs));
 }
 
 Result<> check_time(const KafkaRecord& record, const TopicLimits& limits, std::int64_t now_ms,

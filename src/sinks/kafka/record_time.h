@@ -24,6 +24,9 @@ bool is_expired(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64
 /// A topic whose settings may not be read is taken to have Kafka's default retention.
 bool nears_expiry(std::int64_t timestamp_ms, const TopicLimits& limits, std::int64_t now_ms);
 
+/// How long a record may wait for its acknowledgement before it has to get a newer timestamp.
+std::chrono::milliseconds queue_time_max(const TopicLimits& limits);
+
 /// Kind poison if the row itself has a time that the topic refuses, however soon it is sent (the
 /// broker would refuse a whole batch). "Now" is not before the row's commit. With `may_restamp`, no
 /// time is too far back.

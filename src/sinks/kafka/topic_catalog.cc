@@ -575,9 +575,13 @@ const TopicLimits* TopicCatalog::limits(std::string_view topic) const {
 }
 
 bool TopicCatalog::look_again(std::string_view topic, Now now) {
+  return look_again(topic, kLimitsFresh, now);
+}
+
+bool TopicCatalog::look_again(std::string_view topic, milliseconds age, Now now) {
   const auto place = topics_.find(topic);
   if (place == topics_.end() || place->second.state != State::ready) return false;
-  if (now.mono - place->second.limits_read_at < kLimitsFresh) return false;
+  if (now.mono - place->second.limits_read_at < age) return false;
   place->second.state = State::unchecked;
   place->second.settings_known = false;
   place->second.due = place->second.waiting_since = now.mono;

@@ -95,6 +95,8 @@ class TopicCatalog {
   /// A record is to be refused by what limits() says: true if that is too old to be relied on. Then
   /// the topic is looked up again, and use() gives nothing until that is answered.
   bool look_again(std::string_view topic, Now now);
+  /// The same, if the settings were read at least so long ago.
+  bool look_again(std::string_view topic, std::chrono::milliseconds age, Now now);
 
   /// Take newer metadata of a topic in use and return its handle; null for any other topic, and
   /// while the answer is doubted. One that has no partitions any more is looked up again before its

@@ -118,6 +118,22 @@ def test_an_event_near_its_topics_retention_gets_the_present_time(limited):
     assert ORIGINAL not in dict(recent.headers)
 
 
+def test_an_event_that_waits_out_an_outage_in_the_producer_gets_the_present_time(limited, proxy):
+    r = limited(limit_ms=None)
+    r.kafka.admin.alter_topic(r.topic, {"retention.ms": 8_000})
+    r.start().write("before")
+    r.records(1)
+    proxy.script = lambda request: Action(drop_request=True) if request.api == "Produce" else None
+    r.write("waited")
+    time.sleep(9)  # The outage outlasts the retention.
+    proxy.script = None
+    proxy.cut()
+    r.wait_confirmed(90)
+    waited = r.records()[-1]
+    assert waited.value == b"waited"
+    assert waited.timestamp_ms - int(waited.header(ORIGINAL)) > 4_000
+
+
 def test_the_limit_of_kafka_3_is_known_before_sending(limited, proxy):
     def rename(result):
         (entry,) = (each for each in result["Configs"] if each["Name"] == BEFORE)

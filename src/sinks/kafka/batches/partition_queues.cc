@@ -8,6 +8,7 @@
 #include "sinks/kafka/batches/paused_partitions.h"
 #include "sinks/kafka/client/client_conf.h"
 #include "sinks/kafka/record_size.h"
+#include "sinks/kafka/record_time.h"
 
 namespace outrider {
 namespace {
@@ -81,6 +82,7 @@ tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
   if (partition.queue.empty()) {
     partition.leader = partitions.leader_of(partition.number);
     partition.topic_batch_bytes = limits.message_bytes_max.value_or(INT64_MAX);
+    partition.topic_queue_time = queue_time_max(limits);
   }
   std::optional<Route> direct;
   if (partition.idle() && (large || first_of_topic)) {
@@ -392,6 +394,16 @@ void PartitionQueues::acknowledged(const rd_kafka_message_t& message, MonoTime n
   if (partition.queue.empty()) return;
   ready_.push_back(&partition);
   note_if_full(partition);
+}
+
+const rd_kafka_topic_t* PartitionQueues::topic_of_aged_batch(MonoTime now) const {
+  for (const auto& [topic, partitions] : topics_) {
+    for (const Partition& each : partitions) {
+      const auto waited = std::chrono::floor<std::chrono::milliseconds>(now - each.batch.sent_at);
+      if (each.in_flight > 0 && waited > each.topic_queue_time) return topic;
+    }
+  }
+  return nullptr;
 }
 
 std::optional<BatchInFlight> PartitionQueues::oldest_in_flight() const {

@@ -76,6 +76,9 @@ class PartitionQueues {
   bool unused() const { return topics_.empty(); }
   /// Returns the oldest unacknowledged batch, in time linear in the number of partitions.
   std::optional<BatchInFlight> oldest_in_flight() const;
+  /// Returns the topic of a batch that has been in flight for longer than queue_time_max(), or
+  /// null, in time linear in the number of partitions.
+  const rd_kafka_topic_t* topic_of_aged_batch(MonoTime now) const;
   /// Returns true if records are queued or in flight for a partition that would not exist if the
   /// topic had only `count` partitions.
   bool open_beyond(const rd_kafka_topic_t* topic, std::int32_t count) const;
@@ -113,6 +116,7 @@ class PartitionQueues {
     std::uintptr_t largest = 0;
     TimestampSpan timestamps = {};  ///< Of the in-flight batch.
     std::int64_t topic_batch_bytes = INT64_MAX;
+    std::chrono::milliseconds topic_queue_time = std::chrono::milliseconds::max();
     std::int64_t queued_bytes = 0;
     std::int64_t full_at_bytes = INT64_MAX;  ///< The size limit of the partition's last batch.
     /// Until this time, shortly after its last acknowledgement, the partition counts as busy: new
