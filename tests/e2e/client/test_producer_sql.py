@@ -82,7 +82,9 @@ def test_emit_takes_the_arguments_of_emit_message(run, sql):
     ("'placed', '1', '{}', '{\"attempts\": 1}'", "no column for header \"attempts\""),
 ])
 def test_mistakes_are_refused_where_they_are_made(run, sql, arguments, text):
-    run("outbox_table.sql", "emit.sql")
+    run("outbox_table.sql")
+    sql("ALTER TABLE outbox DROP headers")
+    run("emit.sql")
     with pytest.raises(psycopg2.errors.InvalidParameterValue, match=text):
         sql(f"SELECT outrider.emit({arguments})")
     assert not sql("SELECT 1 FROM outbox")

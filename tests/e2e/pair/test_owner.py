@@ -237,6 +237,7 @@ def test_teardown_frees_the_name_of_the_slot(site):
     done = site.as_administrator(orders, "teardown", "--yes")
     assert done.returncode == EXIT_OK, done.stdout + done.stderr
     webhook = site.webhook()
+    site.sql("DROP TABLE orders")  # Else init would ask about an outbox that nobody reads.
     start(site.init(site.file("billing", table="invoices", webhook=webhook)))
     site.write(7, table="invoices")
     assert [event.value for event in webhook.wait_for(1)] == [b"7"]

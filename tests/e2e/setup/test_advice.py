@@ -206,7 +206,8 @@ def test_a_discard_of_many_asks_on_a_terminal(rig):
 
     def add(count):
         wanted = left() + count
-        r.insert(*[TOO_LARGE] * count)
+        for key in range(count):
+            r.insert(TOO_LARGE, key=f"{wanted}-{key}")
         wait_until(lambda: left() == wanted, 60, "the dead letters")
 
     def discard(*flags):

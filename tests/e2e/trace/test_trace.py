@@ -120,11 +120,11 @@ def test_an_event_waits_behind_one_whose_topic_is_missing(traced, sink):
 
 def test_an_event_waits_behind_the_dead_letter_of_its_key(traced):
     s = traced(on_poison="park_key")
-    s.emit(ILLEGAL_TOPIC, key="same")
+    elsewhere = s.emit(ILLEGAL_TOPIC, key="same")
     poison, follower = s.emit(key="same", too_large=True), s.emit(key="same")
     s.trace(follower, state="waiting", reason="key_parked", behind=poison)
     assert not s.consumed(follower)
-    s.run("dead-letters discard", "--id", poison)
+    s.run("dead-letters discard", "--id", poison, "--id", elsewhere)
     s.trace(poison, state="unknown", reason="letter_gone")
     s.run("dead-letters release", f"{PRIVATE}-same")
     s.expect_delivered(follower, reason="retried")
