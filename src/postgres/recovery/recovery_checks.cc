@@ -6,10 +6,10 @@
 #include <chrono>
 #include <utility>
 
-#include "base/text.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/recovery/recovery_sql.h"
+#include "postgres/snapshot/open_writers.h"
 
 namespace outrider {
 namespace {
@@ -137,11 +137,7 @@ void RecoveryChecks::take_writers(const QueryResult& rows, Now now) {
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     if (awaited_ && !awaited_->contains(rows.text(row, "id"))) continue;
     open.insert(rows.text(row, "id"));
-    who =
-        rows.value(row, "pid")
-            ? fmt::format("the open transaction of process {} (application {})",
-                          rows.text(row, "pid"), quote_escaping(rows.text(row, "application"), '"'))
-            : "a prepared transaction (see pg_prepared_xacts)";
+    who = table_writer_text(rows, row);
   }
   awaited_ = open;
   if (open.empty()) {

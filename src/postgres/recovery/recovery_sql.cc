@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/snapshot/open_writers.h"
 
 namespace outrider {
 
@@ -67,24 +68,14 @@ WHERE entry <> '')",
   return TableReceipts{slot, progress.table, {}}.insert_sql('f', rows) + "; ";
 }
 
-// A transaction keeps its locks until its commit is visible. Any role can see them.
 std::string open_writers_sql(const std::vector<TableReceipts>& tables) {
   const auto name = [](const TableReceipts& table) { return quote_literal(table.outbox); };
-  return fmt::format(
-      R"(SELECT DISTINCT l.virtualtransaction AS id,
-  l.pid,
-  a.application_name AS application
-FROM pg_catalog.pg_locks l
-LEFT JOIN pg_catalog.pg_stat_activity a USING (pid)
-WHERE l.mode = 'RowExclusiveLock'
-  AND l.granted
-  AND l.database = (
-    SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())
-  AND l.relation IN (
+  return table_writers_sql(fmt::format(
+      R"(l.relation IN (
     SELECT pg_catalog.unnest({tree})
     FROM pg_catalog.unnest(ARRAY[{names}]::text[]) outbox))",
       fmt::arg("tree", table_tree_sql("pg_catalog.to_regclass(outbox)::pg_catalog.oid")),
-      fmt::arg("names", join(tables, ", ", name)));
+      fmt::arg("names", join(tables, ", ", name))));
 }
 
 }  // namespace outrider

@@ -156,7 +156,21 @@ Result<> SnapshotReader::advance(Now now) {
     return send(paged_tables_sql(names_), at, std::bind_front(&SnapshotReader::on_looked, this));
   }));
   if (ready() && !asking_) return idle_.drive(now);
-  return phase_ == Phase::looked && wanted_ ? begin_taking(now) : Result<>();
+  if (phase_ != Phase::looked || !wanted_) return {};
+  phase_ = Phase::taking;
+  if (!note_wait_ || !exported_.empty()) return begin_taking(now);
+  wait_.emplace(rule_, note_wait_, now.mono);
+  return await_writers(now);
+}
+
+// These answers are not counted, since the snapshot makes no progress meanwhile.
+Result<> SnapshotReader::await_writers(Now now) {
+  const auto on_answer = [this](const Answer& answer, Now at) -> Result<> {
+    if (answer.error) return fail(judged(*answer.error, false));
+    wait_->take(answer.rows, at.mono);
+    return wait_->is_over() ? begin_taking(at) : await_writers(at);
+  };
+  return sql_.submit(wait_->statement(), now, kPatience, on_answer);
 }
 
 Result<> SnapshotReader::send(const std::string& sql, Now now, OnRows then) {
@@ -258,7 +272,6 @@ PageRange SnapshotReader::wanted(std::size_t table, PageRange range) const {
 
 // The export ends with the next command of the connection that made the slot, so this comes first.
 Result<> SnapshotReader::begin_taking(Now now) {
-  phase_ = Phase::taking;
   std::string sql = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
   if (!exported_.empty()) {
     sql += "; SET TRANSACTION SNAPSHOT " + quote_literal(exported_);

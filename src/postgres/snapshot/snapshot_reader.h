@@ -20,6 +20,7 @@
 #include "config/config.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/snapshot/idle_snapshot.h"
+#include "postgres/snapshot/open_writers.h"
 #include "postgres/snapshot/row_order.h"
 #include "postgres/snapshot/row_reader.h"
 #include "postgres/snapshot/snapshot_matches.h"
@@ -70,6 +71,9 @@ class SnapshotReader final : public RowReader {
   /// Before open().
   void sort(Sorting sorting) { sorting_ = std::move(sorting); }
 
+  /// A new snapshot stands in for a slot's own, and so follows a StandbyWait. Before open().
+  void await_standbys(NoteSink note) { note_wait_ = std::move(note); }
+
   void open() override;
   void take(std::string exported, SnapshotProgress from) override;
   Result<> drive(Now now) override;
@@ -115,6 +119,7 @@ class SnapshotReader final : public RowReader {
   Result<> prepare(std::size_t table);
   Result<> ask_for_facts(Now now);
   Result<> next_check(std::size_t check, Now now);
+  Result<> await_writers(Now now);
   Result<> begin_taking(Now now);
   Result<> on_taken(const QueryResult& rows, Now now);
   Result<> next_bound(std::size_t table, Now now);
@@ -157,6 +162,8 @@ class SnapshotReader final : public RowReader {
   std::optional<Sorting> sorting_;
   SortedRows sorted_;
   OnLeftOut on_left_out_;
+  NoteSink note_wait_;
+  std::optional<StandbyWait> wait_;
   std::vector<PagedTable> tables_;
   std::set<std::size_t> left_out_;
   bool checking_ = false;  ///< The conditions of a match are being checked.

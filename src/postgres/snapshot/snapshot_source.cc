@@ -63,6 +63,7 @@ Result<std::unique_ptr<SnapshotSource>> SnapshotSource::create(EventLoop& loop,
   std::unique_ptr<SnapshotReader> reader =
       make_snapshot_reader(loop, source, config.route, dsn, std::move(rule), wanted_rows(source),
                            note, warn, SnapshotKind::first);
+  reader->await_standbys(note);
   RowOrder order = RowOrder::of(config);
   if (!source.left_by_polling.empty()) order.polled = source.polling.order_by;
   reader->sort({.order = std::move(order),
