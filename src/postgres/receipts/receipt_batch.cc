@@ -8,6 +8,7 @@
 
 #include "base/timestamp_text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/owed_rows.h"
 #include "postgres/receipts/receipt_definition.h"
 
 namespace outrider {
@@ -89,7 +90,10 @@ std::string ReceiptBatch::with_sql(const std::string& slot, const std::string& s
   SELECT {slot}, pg_catalog.unnest({tables}::text[])
   ON CONFLICT (slot, outbox) DO UPDATE
   SET first_second = NULL
-  WHERE t.first_second IS NOT NULL), )",
+  WHERE t.first_second IS NOT NULL),
+unowed AS ({forget}), )",
+        fmt::arg("forget", forget_owed_rows_sql(
+                               slot, "outbox = ANY (" + array_literal(uncovered_) + "::text[])")),
         fmt::arg("slot", quote_literal(slot)), fmt::arg("tables", array_literal(uncovered_)));
   }
   return sql;

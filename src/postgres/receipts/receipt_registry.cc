@@ -14,6 +14,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
 #include "postgres/preflight/outbox_tables.h"
+#include "postgres/receipts/owed_rows.h"
 #include "postgres/receipts/table_patterns.h"
 #include "postgres/receipts/verified_point.h"
 #include "postgres/table/row_key.h"
@@ -22,9 +23,6 @@
 
 namespace outrider {
 namespace {
-
-/// So many of a table's newest rows are recorded one by one when its receipts begin.
-constexpr int kEarlierRowsMax = 100'000;
 
 /// Types from this OID on are not built in, and get another OID in a dump and restore.
 constexpr std::uint32_t kFirstUserOid = 16'384;
@@ -101,9 +99,10 @@ std::string registry_key_sql(const std::string& slot, const std::string& outbox)
   return fmt::format("slot = {} AND outbox = {}", quote_literal(slot), quote_literal(outbox));
 }
 
-/// The condition on the rows of outrider.receipt_tables for a pipeline's tables and their points.
+/// The condition on the rows of outrider.receipt_tables for all that a pipeline keeps of a table.
 std::string with_points_sql(const std::string& slot) {
-  return fmt::format("slot IN ({}, {})", quote_literal(slot), quote_literal(slot + kPointSuffix));
+  return fmt::format("slot IN ({}, {}, {})", quote_literal(slot),
+                     quote_literal(slot + kPointSuffix), quote_literal(slot + kOwedSuffix));
 }
 
 /// A first point has seen no receipt, so it needs no reconciliation to hold. A table with a new
@@ -132,6 +131,15 @@ const RegisteredTable* with_point(const RegisteredTable* known, const Registered
     if (each != nullptr && VerifiedPoint::decode(each->point)) return each;
   }
   return nullptr;
+}
+
+/// Whether it is the same table, and each of its rows has the hash that it had.
+bool keeps_hashes(const CandidateTable& table, const RegisteredTable& known) {
+  if (known.oid != table.oid || known.is_absent || has_converted_key(table, known)) return false;
+  const std::optional<ReceiptDefinition>& before = known.definition;
+  const std::optional<ReceiptDefinition>& now = table.definition;
+  return before && now && before->key == now->key && before->time == now->time &&
+         before->time_type == now->time_type;
 }
 
 /// `known` has this table's name, and `former` had its OID under another name. Either may be null.
@@ -443,52 +451,8 @@ DELETE FROM outrider.receipts WHERE slot = {slot})",
       fmt::arg("with_points", with_points_sql(slot)));
 }
 
-// Recording the rows themselves, and not only a time, tells them from later rows with any date.
 std::string begin_receipts_sql(const TableReceipts& table, Second keep_from, Second keep_until) {
-  const ReceiptDefinition& rows = table.definition;
-  const std::string unknown = fmt::format(
-      R"(SELECT {second} AS second, {hash} AS hash
-FROM {table} o
-WHERE {selected}
-  AND {second} NOT BETWEEN {keep_from} AND {keep_until}
-  AND (
-    {time} >= coalesce((SELECT at FROM start), '-infinity')
-    OR {time} IS NULL AND (SELECT at FROM start) IS NULL)
-EXCEPT
-SELECT r.second, pg_catalog.unnest(r.hashes)
-FROM outrider.receipts r
-WHERE {own} AND r.second >= (SELECT second FROM start))",
-      fmt::arg("second", rows.second_sql()), fmt::arg("hash", rows.hash_sql()),
-      fmt::arg("table", table.outbox), fmt::arg("selected", rows.selected_sql()),
-      fmt::arg("keep_from", keep_from), fmt::arg("keep_until", keep_until),
-      fmt::arg("time", rows.time_sql()), fmt::arg("own", table.own_sql("r")));
-  const std::string floor =
-      keep_from == kEndOfTime
-          ? "NULL"
-          : fmt::format("least({}, {}) + 1", keep_until, receipt_second_sql("pg_catalog.now()"));
-  return fmt::format(
-      R"(WITH start AS MATERIALIZED (
-  SELECT at, {second} AS second
-  FROM (
-    SELECT (
-      SELECT pg_catalog.date_trunc('second', {time})
-      FROM {table} o
-      WHERE {time} <= pg_catalog.now() AND {before_gap}
-      ORDER BY {time} DESC
-      OFFSET {rows} LIMIT 1) AS at
-    OFFSET 0) s),
-earlier AS ({insert})
-UPDATE outrider.receipt_tables t
-SET first_second = (SELECT second FROM start),
-  floor_second = {floor},
-  earlier_until = CASE WHEN EXISTS (SELECT FROM {table}) THEN ({wal_end}) END
-WHERE {own} AND t.definition = {definition})",
-      fmt::arg("floor", floor), fmt::arg("wal_end", kLastRecordEndSql),
-      fmt::arg("second", receipt_second_sql("at")), fmt::arg("time", rows.time_sql()),
-      fmt::arg("table", table.outbox), fmt::arg("rows", kEarlierRowsMax),
-      fmt::arg("before_gap", rows.between_sql(kUndated + 1, keep_from)),
-      fmt::arg("insert", table.insert_sql('e', unknown)), fmt::arg("own", table.own_sql("t")),
-      fmt::arg("definition", quote_literal(rows.encode())));
+  return begin_owing_receipts_sql(table, std::nullopt, keep_from, keep_until);
 }
 
 std::string align_registry_sql(const std::string& slot, const std::vector<CandidateTable>& tables,
@@ -508,8 +472,12 @@ std::string align_registry_sql(const std::string& slot, const std::vector<Candid
     const RegisteredTable* earlier = with_point(known, former);
     const bool has_point = earlier != nullptr && earlier == known;
     const bool is_converted = earlier != nullptr && has_converted_key(table, *earlier);
-    sql += align_table_sql(slot, table, known, former == known ? nullptr : former,
-                           anew || is_converted);
+    const std::string aligned = align_table_sql(
+        slot, table, known, former == known ? nullptr : former, anew || is_converted);
+    sql += aligned;
+    if (!aligned.empty() && known != nullptr && !keeps_hashes(table, *known)) {
+      sql += forget_owed_rows_sql(slot, "outbox = " + quote_literal(known->outbox)) + ";\n";
+    }
     if (!table.definition || (has_point && !is_converted)) continue;
     first_points.push_back(fmt::format(
         "({}, {}, {}, {}, {}, {}, {}, {})", quote_literal(quote_table_name(table.name)), table.oid,

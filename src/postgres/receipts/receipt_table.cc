@@ -8,6 +8,7 @@
 #include "core/route/event_filter.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/owed_rows.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/table_patterns.h"
 
@@ -61,7 +62,7 @@ void ReceiptTable::claim(std::string_view writer, bool anew) {
   use_.writer = writer;
   use_.claim_sql = claim_position_sql(*slot_, writer, anew);
   use_.identity = slot_->identity;
-  use_.anew |= anew || use_.loaded.selection_differs;
+  use_.anew |= anew;
   use_.durable = anew ? Lsn() : use_.loaded.position;
   is_urgent_ = true;  // The first position tells which server and timeline the receipts are of.
 }
@@ -199,11 +200,13 @@ Result<> ReceiptTable::on_claimed(const QueryResult& rows) {
   if (rows.rows.empty()) return receipts_superseded();
   use_.step = Step::list;
   if (!use_.kept_gaps.empty() && on_kept_gaps) on_kept_gaps(use_.kept_gaps);
-  if (use_.anew) {
+  if (use_.anew || use_.loaded.selection_differs) {
+    const std::string& slot = config_.source.slot;
     directory_.begin_refresh(
         TableDirectory::Refresh::anew,
-        write_selection_sql(config_.source.slot, selection_digest(config_.outbox)) +
-            write_marker_sql(config_.source.slot) + record_patterns_sql(config_));
+        (use_.anew ? forget_owed_rows_sql(slot) + ";\n" : keep_owed_rows_sql(slot)) +
+            write_selection_sql(slot, selection_digest(config_.outbox)) + write_marker_sql(slot) +
+            record_patterns_sql(config_));
   } else {
     directory_.begin_refresh(TableDirectory::Refresh::align, record_patterns_sql(config_));
   }

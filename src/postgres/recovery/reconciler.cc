@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/receipts/owed_rows.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/recovery/late_rows.h"
 #include "postgres/replication/wal_source.h"
@@ -234,13 +235,18 @@ Result<> Reconciler::prepare_next(Now now) {
     if (waits()) return {};
     sql = inherit_receipts_sql(receipts, table->renamed_from) + "; ";
   }
-  if (!table->first_second) {
-    const std::optional<Gap> gap = verdicts_.missing_in(table->outbox);
-    const SecondSpan missing = gap ? seconds_of(*gap) : SecondSpan();
-    sql += begin_receipts_sql(receipts, missing.first, missing.last);
-  }
   round_->table = table->outbox;
-  return send(sql, now, [](const QueryResult&, Now) {});
+  if (table->first_second) return send(sql, now, [](const QueryResult&, Now) {});
+  const std::optional<Gap> gap = verdicts_.missing_in(table->outbox);
+  const SecondSpan missing = gap ? seconds_of(*gap) : SecondSpan();
+  const auto begin = [this, sql, receipts, missing](const QueryResult& rows, Now at) {
+    const std::optional<OwedRows> owed = take_owed_rows(rows, receipts);
+    Result<> sent =
+        send(sql + begin_owing_receipts_sql(receipts, owed, missing.first, missing.last), at,
+             [](const QueryResult&, Now) {});
+    if (!sent) note_failure(receipts.outbox, std::move(sent).error());
+  };
+  return send(owed_rows_sql(receipts), now, begin);
 }
 
 Result<> Reconciler::sweep_next(Now now) {
