@@ -12,6 +12,8 @@ namespace outrider {
 namespace {
 
 constexpr char kTableIsGone[] = "42P01";
+/// For one command, which keeps 16 bytes for each. The other rows stay as they are.
+constexpr std::size_t kDiscardedRowsMax = 1'000'000;
 
 /// "reason: message (CODE)", as it stands in last_error.
 std::string refusal_text(const DeadLetter& letter) {
@@ -63,24 +65,57 @@ bool PollingLetters::takes_over_keys() {
 
 void PollingLetters::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
                            Now) {
-  // A page that was not full had all the rows. Another would only add those refused since, such
-  // as a row that the discard itself has let through.
-  const bool had_all = filter.for_discard && !found_.empty() && found_.size() < count &&
-                       found_.back().letter.number == after;
   fetched_.reset();
+  const bool goes_on = after != 0 && !found_.empty() && found_.back().letter.number == after;
+  if (filter.for_discard && goes_on) return give_chosen(count);
+  if (filter.for_discard) {
+    chosen_.clear();
+    chosen_tables_.clear();
+  }
+  filter_ = filter;
+  read_page(after, count);
+}
+
+void PollingLetters::read_page(std::int64_t after, std::uint32_t count) {
   found_.clear();
-  newest_first_ = filter.newest_first;
   for (const auto& entry : source_.tables().all()) {
     const TableRotation::Table& table = entry.second;
-    if (!table.sql || had_all) continue;
+    if (!table.sql) continue;
     ++fetches_;
-    work_.push_back({table.name, table.sql->refused(filter, after, count),
+    work_.push_back({table.name, table.sql->refused(filter_, after, count),
                      [this, name = table.name, count](const QueryResult& rows) {
                        on_fetched(name, rows, count);
                      }});
   }
-  if (fetches_ == 0) {
-    fetched_.emplace();
+  if (fetches_ == 0) on_page(count);
+}
+
+// A discard lets the later rows of a key through, which may be refused in turn. So it chooses all
+// of its rows before it gets the first.
+void PollingLetters::on_page(std::uint32_t count) {
+  if (!filter_.for_discard) return give_found();
+  for (const Found& each : found_) {
+    if (each.letter.number <= 0) continue;  // No list shows it, and a page cannot begin there.
+    chosen_.push_back({each.letter.number, &*chosen_tables_.insert(each.table).first});
+  }
+  const bool is_full = !found_.empty() && found_.size() == count && found_.back().letter.number > 0;
+  if (!is_full || chosen_.size() >= kDiscardedRowsMax) return give_chosen(count);
+  read_page(found_.back().letter.number, count);
+}
+
+void PollingLetters::give_chosen(std::uint32_t count) {
+  found_.clear();
+  for (; !chosen_.empty() && found_.size() < count; chosen_.pop_front()) {
+    found_.emplace_back(Found{{}, *chosen_.front().table}).letter.number = chosen_.front().number;
+  }
+  give_found();
+}
+
+void PollingLetters::give_found() {
+  fetched_.emplace();
+  for (Found& each : found_) {
+    fetched_->push_back(each.letter);
+    each.letter.raw_row = std::string();  // A discard needs only the number and the table.
   }
 }
 
@@ -184,17 +219,10 @@ void PollingLetters::on_fetched(const QualifiedName& table, const QueryResult& r
   }
   if (!rows.rows.empty()) {
     std::ranges::stable_sort(found_, {}, [](const Found& each) { return each.letter.number; });
-    if (newest_first_) std::ranges::reverse(found_);
+    if (filter_.newest_first) std::ranges::reverse(found_);
     found_.resize(std::min<std::size_t>(found_.size(), count));
   }
-  if (--fetches_ > 0) {
-    return;
-  }
-  fetched_.emplace();
-  for (Found& each : found_) {
-    fetched_->push_back(each.letter);
-    each.letter.raw_row = std::string();  // A discard needs only the number and the table.
-  }
+  if (--fetches_ == 0) on_page(count);
 }
 
 std::optional<MonoTime> PollingLetters::deadline() const {

@@ -13,6 +13,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -64,6 +65,14 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
     StoredLetter letter;
     QualifiedName table;
   };
+  struct Chosen {
+    std::int64_t number = 0;
+    const QualifiedName* table = nullptr;  ///< In chosen_tables_.
+  };
+  void read_page(std::int64_t after, std::uint32_t count);
+  void on_page(std::uint32_t count);
+  void give_chosen(std::uint32_t count);
+  void give_found();
   bool passes_over(const Work& work, const ServerError& refusal) const;
   Result<> send_next(Now now);
   void on_fetched(const QualifiedName& table, const QueryResult& rows, std::uint32_t count);
@@ -77,8 +86,10 @@ class PollingLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::size_t discards_ = 0;
   std::size_t retries_ = 0;  ///< Tables that are still to be asked.
   std::size_t fetches_ = 0;
-  bool newest_first_ = false;
+  DeadLetterFilter filter_;  ///< Of the last fetch.
   std::vector<Found> found_;  ///< By the last fetch, in the order of their numbers.
+  std::deque<Chosen> chosen_;  ///< The rows that a discard has yet to get.
+  std::set<QualifiedName> chosen_tables_;
   std::uint64_t retried_ = 0;
   std::optional<std::vector<StoredLetter>> fetched_;
   std::optional<LetterSummary> summary_;

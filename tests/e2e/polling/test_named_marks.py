@@ -106,19 +106,22 @@ def test_a_refused_row_keeps_its_status_until_it_is_discarded(by_init):
     r.until('SELECT "State" FROM outbox', [(SENT,), (SENT,)])
 
 
-def test_a_discard_leaves_a_row_that_is_refused_while_it_runs(by_init):
+@pytest.mark.parametrize("more", [0, 1_100], ids=["one page", "two pages"])
+def test_a_discard_leaves_a_row_that_is_refused_while_it_runs(by_init, more):
     r = by_init(
         f"CREATE TABLE outbox ({UUID_EVENT}, number bigserial, processed_at timestamptz,"
         " attempts int NOT NULL DEFAULT 0, retry_after timestamptz, last_error text)"
     )
     r.limit_size()
-    r.sql(f"INSERT INTO outbox (number, payload) VALUES (9, {TOO_LARGE})")
+    r.sql(f"INSERT INTO outbox (number, payload) VALUES (9999, {TOO_LARGE})")
     r.start().until("SELECT retry_after = 'infinity' FROM outbox", [(True,)])
+    r.sql(f"""INSERT INTO outbox (number, payload, attempts, retry_after)
+      SELECT 1 + n, '1', 1, 'infinity' FROM generate_series(1, {more}) n""")
     r.sql("""CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
         INSERT INTO outbox (number, payload, attempts, retry_after) VALUES (1, '1', 1, 'infinity');
         RETURN NULL; END $$;
       CREATE TRIGGER refuse AFTER UPDATE OF processed_at ON outbox FOR EACH ROW
-        WHEN (NEW.number = 9) EXECUTE FUNCTION refuse()""")
+        WHEN (NEW.number = 9999) EXECUTE FUNCTION refuse()""")
     succeeds(r, "dead-letters", "discard", "--all")
     assert r.sql("SELECT number FROM outbox WHERE processed_at IS NULL") == [(1,)]
 
