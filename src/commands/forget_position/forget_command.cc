@@ -18,6 +18,8 @@
 #include "postgres/client/conninfo.h"
 #include "postgres/receipts/position_sql.h"
 #include "postgres/receipts/receipt_registry.h"
+#include "postgres/receipts/table_census.h"
+#include "postgres/recovery/recovery_sql.h"
 
 namespace outrider {
 namespace {
@@ -110,6 +112,7 @@ class Forgetting {
     OUTRIDER_TRY(look());
     if (flags_.accept_loss || losses_.empty()) return forget_all();
     if (!flags_.force) OUTRIDER_TRY(place_.check_unused(identity_));
+    if (may_be_undrained_) return refuse_losses(losses_, false);
     OUTRIDER_TRY(forget_all_but_gaps());
     warn_of_losses(losses_,
                    "these events stay in an open gap, and the clean-up keeps their rows; once the "
@@ -151,9 +154,35 @@ class Forgetting {
                              !pipeline_.outbox.messages.prefixes.empty();
     OUTRIDER_TRY(add_skipped_rows(found, *session_, damage_));
     if (found.empty()) add_untold_events(found, damage_, pipeline_);
-    if (found.empty()) return {};
+    if (found.empty()) return add_former_slot();
     OUTRIDER_TRY(gaps_.emplace_back(), gap_of_lost_slot(*session_, damage_, may_be_gone));
     losses_.insert(losses_.begin(), found.begin(), found.end());
+    return {};
+  }
+
+  /// Only receipts can tell on this server whether the slot of the former one was drained.
+  Result<> add_former_slot() {
+    if (!damage_.is_other_server || damage_.slot_loss.empty() || is_torn_down(damage_.checkpoint) ||
+        damage_.contents.owes_snapshot()) {
+      return {};
+    }
+    std::string why =
+        pipeline_.outbox.messages.prefixes.empty() ? damage_.receipts_defect : kMessagesLeaveNoRows;
+    for (const auto& [table, point] : damage_.tables) {
+      if (!why.empty() || !point) continue;
+      TableCensus census(table, *point, false);
+      OUTRIDER_TRY(const QueryResult rows, scan_outbox(*session_, census.statement()));
+      census.take(rows);
+      if (census.newly_gone_from() || census.has_habitual_deletes()) {
+        why = "somebody deletes rows of " + table.outbox;
+      }
+    }
+    if (why.empty()) return {};
+    may_be_undrained_ = true;
+    losses_.insert(losses_.begin(),
+                   transient(damage_.slot_loss + ", and nothing shows that it was drained: " + why,
+                             "unless you have drained it, run \"outrider adopt\", which can send "
+                             "the rows that are still in the table"));
     return {};
   }
 
@@ -234,6 +263,7 @@ class Forgetting {
   Damage damage_;
   std::vector<Gap> gaps_;
   Losses losses_;  ///< The same, for people.
+  bool may_be_undrained_ = false;  ///< The first of them is a former server's slot, and no gap.
 };
 
 }  // namespace

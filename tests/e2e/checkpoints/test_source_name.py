@@ -80,7 +80,9 @@ def test_a_planned_move_needs_no_force(rig, twin, delivery):
     r = rig(over=delivery)
     relayed(r)
     moved = twin(r)
-    done = run_command(moved, "forget-position")
+    refused = run_command(moved, "forget-position")
+    assert refused.returncode == EXIT_CONFIGURATION and "--accept-loss" in refused.stderr
+    done = run_command(moved, "forget-position", "--accept-loss")
     assert done.returncode == EXIT_OK, done.stderr
     assert "adopted" in moved.start().log_text()
 
@@ -93,7 +95,7 @@ def test_a_move_needs_no_force_where_connecting_to_kafka_is_slow(behind_proxy, t
     r.proxy.script = lambda request: Action(delay=0.6) if request.api == "ApiVersions" else None
     assert r.relay.stop() == EXIT_OK
     r.proxy.script = None
-    done = run_command(twin(r), "forget-position")
+    done = run_command(twin(r), "forget-position", "--accept-loss")
     assert done.returncode == EXIT_OK, done.stderr
 
 
@@ -105,7 +107,7 @@ def test_the_position_of_a_killed_relay_is_forgotten_by_force(rig, twin):
     abort_open_transactions(r.kafka)  # Or the next start waits for its timeout.
     moved = twin(r)
     assert refuses_to_forget(moved)
-    assert run_command(moved, "forget-position", "--force").returncode == EXIT_OK
+    assert run_command(moved, "forget-position", "--force", "--accept-loss").returncode == EXIT_OK
     assert "adopted" in moved.start().log_text()
 
 

@@ -108,13 +108,13 @@ def test_the_order_column_can_be_named_and_doctor_tells_the_order(init_rig):
 
 
 @contextlib.contextmanager
-def moved_by_hand(r, has_letters=False):
+def moved_by_hand(r, has_letters=False, has_receipts=True):
     """A drained move by `forget-position` and `init`. Yields the server and init's warnings."""
     r.stop()
     with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
         r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
         file = ["-c", r.relay.config_path]
-        flags = ["--accept-loss"] if has_letters else []
+        flags = ["--accept-loss"] if has_letters or not has_receipts else []
         warning = outrider("forget-position", *file, *flags).stderr
         assert ("1 dead letter(s)" in warning) == has_letters
         done = outrider("init", *file, "--apply", "--role", r.slot, "--dsn", new.dsn(r.dbname))
@@ -142,6 +142,20 @@ def test_dead_letters_and_parked_keys_follow_to_a_new_server(init_rig):
         ]
 
 
+def test_a_move_gives_up_rows_that_are_deleted_at_once_only_when_told_to(init_rig):
+    r = init_rig(PLAIN).init().start()
+    r.write("kept")
+    r.expect(["kept"])
+    r.sql(f"{rows_sql(1)}; DELETE FROM outbox")
+    r.expect(["kept", *payloads(1)])
+    r.stop()
+    with successors.restored_dump(r.cluster, r.dbname, r.slot) as new:
+        r.configure({"source": {"dsn": new.dsn(r.dbname, r.slot)}})
+        forget = ("forget-position", "-c", r.relay.config_path)
+        assert "somebody deletes rows" in outrider(*forget, code=78).stderr
+        assert "given up" in outrider(*forget, "--accept-loss").stderr
+
+
 def test_adopt_can_go_by_time_if_the_receipts_are_far_behind_the_checkpoint(sending):
     r = sending()
     r.stop()
@@ -163,6 +177,6 @@ def test_adopt_can_go_by_time_if_the_receipts_are_far_behind_the_checkpoint(send
 def test_no_advice_sends_a_delivered_table_again(init_rig, receipts):
     r = init_rig("SELECT", receipts=receipts).init().start()
     r.write("1", "2", aggregate_type="'order'", aggregate_id="'k'", event_type="'made'")
-    with moved_by_hand(r) as (_new, warnings):
+    with moved_by_hand(r, has_receipts=receipts) as (_new, warnings):
         advice = warnings + outrider("doctor", "-c", r.relay.config_path, code=None).stdout
         assert "processed_at IS NULL" not in advice and "--where true" not in advice
