@@ -11,6 +11,7 @@
 #include "postgres/client/brief_look.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
+#include "postgres/peers/unfinished_setup.h"
 #include "postgres/polling/table_ownership.h"
 #include "postgres/schema/dead_letter_schema.h"
 
@@ -59,12 +60,6 @@ bool lacks_own_traces(SqlSession& session, const PipelineConfig& pipeline, const
          (trigger_knows_others || is_readable("owners"));
 }
 
-bool is_unfinished(SqlSession& session, const SourceConfig& source) {
-  const std::string sql = "SELECT 1 FROM outrider.owners WHERE kind = 'set-up' AND name = " +
-                          quote_literal(source.slot);
-  return !look_if_readable(session, "owners", sql).rows.empty();
-}
-
 Result<> write_to_owners(SqlSession& session, const SourceConfig& source, const std::string& sql) {
   OUTRIDER_TRY(const QueryResult kept, session.query("SELECT 1 WHERE " + owners_kept_sql(source)));
   if (!kept.rows.empty()) OUTRIDER_TRY(session.query(sql));
@@ -73,6 +68,10 @@ Result<> write_to_owners(SqlSession& session, const SourceConfig& source, const 
 
 }  // namespace
 
+bool is_unfinished_setup(SqlSession& session, const SourceConfig& source) {
+  return !look_if_readable(session, "owners", unfinished_setup_sql(source)).rows.empty();
+}
+
 bool is_first_setup(SqlSession& session, const PipelineConfig& pipeline, const ServerFacts& facts,
                     const InitOptions& options) {
   const std::string& slot = pipeline.source.slot;
@@ -80,15 +79,18 @@ bool is_first_setup(SqlSession& session, const PipelineConfig& pipeline, const S
     const bool was_streamed = facts.slot && has_own_publication(session, pipeline.source, facts);
     return !was_streamed && !was_polled(session, facts);
   }
-  if (facts.slot) return false;
   const auto is_in = [&](const char* table, const std::string& column) {
     const std::string sql =
         fmt::format("SELECT 1 FROM outrider.{} WHERE {} = {}", table, column, quote_literal(slot));
     return !look_if_readable(session, table, sql).rows.empty();
   };
   // A relay has run, even if somebody else had to make its slot.
-  if (is_in("owners", "kind = 'slot' AND name")) return false;
-  if (is_unfinished(session, pipeline.source)) return true;
+  if (!look_if_readable(session, "owners", slot_was_read_sql(pipeline.source)).rows.empty() ||
+      is_in("receipt_pipelines", "system_id IS NOT NULL AND slot")) {
+    return false;
+  }
+  if (is_unfinished_setup(session, pipeline.source)) return true;
+  if (facts.slot) return false;
   const auto registrations = read_registrations(session).value_or(std::vector<SlotRegistration>());
   if (is_in("receipt_pipelines", "slot") ||
       std::ranges::count(registrations, slot, &SlotRegistration::slot) > 0) {
@@ -99,17 +101,12 @@ bool is_first_setup(SqlSession& session, const PipelineConfig& pipeline, const S
 }
 
 Result<> note_unfinished_setup(SqlSession& session, const SourceConfig& source) {
-  return write_to_owners(
-      session, source,
-      fmt::format("INSERT INTO outrider.owners VALUES ('set-up', {}) ON CONFLICT DO NOTHING",
-                  quote_literal(source.slot)));
+  return write_to_owners(session, source, begin_setup_sql(source));
 }
 
 Result<> note_finished_setup(SqlSession& session, const SourceConfig& source) {
-  if (!is_unfinished(session, source)) return {};
-  return write_to_owners(
-      session, source,
-      "DELETE FROM outrider.owners WHERE kind = 'set-up' AND name = " + quote_literal(source.slot));
+  if (!is_unfinished_setup(session, source)) return {};
+  return write_to_owners(session, source, finish_setup_sql(source));
 }
 
 }  // namespace outrider

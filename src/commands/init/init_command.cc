@@ -46,6 +46,7 @@
 #include "postgres/schema/init_receipts.h"
 #include "postgres/schema/init_sql.h"
 #include "postgres/schema/receipt_state.h"
+#include "postgres/schema/setup_guard.h"
 #include "service/pipeline/polled_overlap.h"
 #include "service/pipeline/table_list_check.h"
 
@@ -135,8 +136,9 @@ class StepRunner {
   }
 
   /// Prints what an administrator has to run. Fails if the server has refused a statement.
-  Result<> hand_over() {
+  Result<> hand_over(const PipelineConfig& pipeline) {
     if (left_.empty()) return {};
+    if (has_left_slot_) left_ += psql_text(finish_setup_statement(pipeline, facts_.rule));
     std::printf(
         "\n-- For an administrator, to run with psql in database %s:\n\\set ON_ERROR_STOP "
         "on\n%s\n-- End of the administrator's statements.\n",
@@ -214,6 +216,7 @@ class StepRunner {
 
   const char* leave(const InitStatement& statement) {
     left_ += psql_text(statement);
+    has_left_slot_ |= statement.part == InitPart::slot;
     if (statement.part == InitPart::role) {
       left_ += "-- Then run: \\password " + as_comment_text(quote_identifier(flags_.role)) + "\n";
     }
@@ -250,6 +253,7 @@ class StepRunner {
   std::size_t told_ = 0;  ///< The last step whose outcome is printed.
   bool line_open_ = false;
   bool has_made_slot_ = false;
+  bool has_left_slot_ = false;
   std::string left_;              ///< The psql script for an administrator.
   std::optional<Error> refusal_;  ///< Of the first statement in it that failed.
   bool extra_refused_ = false;    ///< An extra was refused, and later extras build on it.
@@ -390,7 +394,7 @@ Result<> check_steps(const std::vector<Step>& steps, const PipelineConfig& pipel
   return {};
 }
 
-/// Returns advice to print after all the rest. `is_first`: the pipeline has never had its slot.
+/// Returns advice to print after all the rest. `is_first`: no set-up was ever finished.
 Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
                           const ServerFacts& facts, const InitFlags& flags, bool is_first = false) {
   StartPlan plan;
@@ -428,9 +432,10 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     done = runner.run(steps.back(), steps.size());
     runner.give_up();
   }
-  OUTRIDER_TRY(done ? runner.hand_over() : done);
-  if (is_first && runner.has_made_slot()) {
-    OUTRIDER_TRY(ask_about_rows_before_new_slot(session, pipeline, run_of(flags)));
+  OUTRIDER_TRY(done ? runner.hand_over(pipeline) : done);
+  if (is_first) {
+    OUTRIDER_TRY(
+        ask_about_rows_before_new_slot(session, pipeline, run_of(flags), runner.has_made_slot()));
   }
   if (!options.helpers_only && pipeline.source.mode == SourceMode::wal) {
     OUTRIDER_TRY(note_finished_setup(session, pipeline.source));
@@ -625,6 +630,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   OUTRIDER_TRY(const bool polled, comes_from_polling(*session, pipeline, facts.rule));
   if (polled && !facts.slot && flags.delete_at_once) return fail(polled_rows_must_stay());
   const bool is_first = !polled && is_first_setup(*session, pipeline, facts, options);
+  options.is_published_early = is_first && facts.publication;
   const auto ask = is_first ? ask_setup_questions : ask_about_added_messages;
   OUTRIDER_TRY(ask(*session, pipeline, facts, options, run_of(flags)));
   if (polled) {
@@ -633,7 +639,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
         "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
   } else {
     warn_of_other_outboxes(*session, pipeline, facts, run_of(flags), warnings);
-    if (flags.apply && !facts.slot && pipeline.source.mode == SourceMode::wal) {
+    if (flags.apply && (is_first || !facts.slot) && pipeline.source.mode == SourceMode::wal) {
       return apply_and_count_older_rows(*session, pipeline, options, facts, flags, is_first,
                                         warnings);
     }
@@ -664,6 +670,12 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
       return fail(ErrorKind::configuration,
                   "psql cannot connect to a database whose name has a line break",
                   "use --apply, or print each pipeline's script with --pipeline");
+    }
+    const bool is_offline = flags.migration || (target.conninfo.empty() && !flags.apply);
+    if (is_offline && flags.has_file && options.helpers.contains("messages")) {
+      if (Result<> asked = ask_about_messages_by_file(target.pipeline, run_of(flags)); !asked) {
+        return fail(naming_pipeline(std::move(asked).error(), target, targets.size()));
+      }
     }
     if (!options.helpers.contains("emit")) continue;
     OUTRIDER_TRY(const QualifiedName table, parse_table_name(target.pipeline.outbox.tables[0]));

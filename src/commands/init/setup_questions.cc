@@ -9,11 +9,13 @@
 #include <vector>
 
 #include "base/text.h"
+#include "commands/init/first_setup.h"
 #include "commands/shared/database/pipeline_traces.h"
 #include "core/route/outbox_layout.h"
 #include "postgres/client/brief_look.h"
 #include "postgres/client/message_schema.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/peers/unfinished_setup.h"
 #include "postgres/polling/mark_proposal.h"
 #include "postgres/preflight/event_warnings.h"
 #include "service/pipeline/file_neighbours.h"
@@ -41,6 +43,31 @@ tl::unexpected<Error> open_question(const std::string& danger, const std::string
                                     const char* outcome = kUnchanged) {
   return fail(ErrorKind::configuration, danger + "; " + outcome,
               "choose, and run init again; the line can stay in the configuration" + answers);
+}
+
+/// `option` has two parts or three. Its section is named apart, since a file may have it already.
+std::string answer_text(std::string_view purpose, const std::string& option,
+                        const std::string& value, const PipelineConfig& pipeline,
+                        const InitRun& init) {
+  const std::vector<std::string_view> path = split_at(option, '.');
+  const std::string line = path.size() == 2
+                               ? fmt::format("{}: {}", path[1], value)
+                               : fmt::format("{}: {{{}: {}}}", path[1], path[2], value);
+  return fmt::format("\n  {}, write under \"{}:\"\n    {}\n    (as a flag: {})", purpose, path[0],
+                     line, set_flag(option + "=" + value, pipeline, init));
+}
+
+bool hears_emit_message(const std::vector<std::string>& prefixes) {
+  return std::ranges::count(prefixes, std::string_view(kHelperPrefix)) > 0;
+}
+
+bool has_listener_in_file(const PipelineConfig& pipeline) {
+  const auto& file = pipeline.cleanup.file_pipelines;
+  if (!file) return false;
+  const std::set<std::string> elsewhere = pipelines_elsewhere(pipeline);
+  return std::ranges::any_of(*file, [&elsewhere](const PipelineConfig& each) {
+    return hears_emit_message(each.outbox.messages.prefixes) && !elsewhere.contains(each.name);
+  });
 }
 
 class SetupQuestions {
@@ -99,33 +126,35 @@ class SetupQuestions {
   }
 
   Result<> about_messages(bool installs) {
-    if (!skipped_messages_warning(installs || facts_.has_emit_message, pipeline_.source,
-                                  pipeline_.outbox, pipeline_.route) ||
-        has_other_listener()) {
+    if (!installs && !facts_.has_emit_message) return {};
+    Result<> asked = ask_about_messages_by_file(pipeline_, init_);
+    const bool is_settled =
+        asked || std::ranges::any_of(selections_of_other_owners(session_, pipeline_),
+                                     hears_emit_message, &Selection::prefixes);
+    return is_settled ? Result<>() : asked;
+  }
+
+  /// The slot is not dropped here, since it may hold messages, or rows that were deleted at once.
+  Result<> about_slot_without_snapshot() {
+    const bool has_slot = facts_.slot && facts_.slot->database == facts_.database;
+    if (!has_slot || !may_want_older_rows(pipeline_) || leaves_older_rows_open(pipeline_))
       return {};
-    }
-    std::vector<std::string> prefixes = pipeline_.outbox.messages.prefixes;
-    std::string answers;
-    if (pipeline_.source.mode == SourceMode::wal) {
-      prefixes.emplace_back(kHelperPrefix);
-      answers = answer("To send them, and so to let any role that may connect write an event",
-                       "outbox.messages.prefixes", yaml_list(prefixes));
-    }
-    if (pipeline_.outbox.messages.prefixes.empty()) {
-      answers += answer("To skip them", "outbox.messages.prefixes", "[]");
-    }
-    return open_question(
-        "no pipeline takes the events of outrider.emit_message(), so each would be skipped for "
-        "good",
-        answers);
+    const OutboxFacts* table = table_with_rows();
+    if (table == nullptr) return {};
+    const std::string& slot = pipeline_.source.slot;
+    return fail(ErrorKind::configuration,
+                fmt::format("{} has rows, but only a new slot gets a snapshot, and an unfinished "
+                            "set-up has left slot \"{}\"; {}",
+                            quote_table_name(table->name), slot, kUnchanged),
+                fmt::format("drop the slot, which gives up any events in it that are not in the "
+                            "table, and run init again:\n    SELECT pg_drop_replication_slot({})",
+                            quote_literal(slot)));
   }
 
   Result<> about_older_rows(const char* outcome = kUnchanged) {
     const SourceConfig& source = pipeline_.source;
-    if (source.mode != SourceMode::wal || source.names_snapshot) return {};
-    const auto table = std::ranges::find_if(
-        facts_.tables, [this](const OutboxFacts& each) { return may_have_rows(each); });
-    if (table == facts_.tables.end()) return {};
+    const OutboxFacts* table = leaves_older_rows_open(pipeline_) ? table_with_rows() : nullptr;
+    if (table == nullptr) return {};
     const std::string name = quote_table_name(table->name);
     const MarkProposal marks = propose_marks(session_, table->name, source.polling);
     std::string answers =
@@ -146,29 +175,15 @@ class SetupQuestions {
   }
 
  private:
-  /// `option` has two parts or three. Its section is named apart, since a file may have it already.
   std::string answer(std::string_view purpose, const std::string& option,
                      const std::string& value) const {
-    const std::vector<std::string_view> path = split_at(option, '.');
-    const std::string line = path.size() == 2
-                                 ? fmt::format("{}: {}", path[1], value)
-                                 : fmt::format("{}: {{{}: {}}}", path[1], path[2], value);
-    return fmt::format("\n  {}, write under \"{}:\"\n    {}\n    (as a flag: {})", purpose, path[0],
-                       line, set_flag(option + "=" + value, pipeline_, init_));
+    return answer_text(purpose, option, value, pipeline_, init_);
   }
 
-  bool has_other_listener() const {
-    const auto hears = [](const std::vector<std::string>& prefixes) {
-      return std::ranges::count(prefixes, std::string_view(kHelperPrefix)) > 0;
-    };
-    if (const auto& file = pipeline_.cleanup.file_pipelines) {
-      const std::set<std::string> elsewhere = pipelines_elsewhere(pipeline_);
-      for (const PipelineConfig& each : *file) {
-        if (hears(each.outbox.messages.prefixes) && !elsewhere.contains(each.name)) return true;
-      }
-    }
-    return std::ranges::any_of(selections_of_other_owners(session_, pipeline_), hears,
-                               &Selection::prefixes);
+  const OutboxFacts* table_with_rows() const {
+    const auto table = std::ranges::find_if(
+        facts_.tables, [this](const OutboxFacts& each) { return may_have_rows(each); });
+    return table == facts_.tables.end() ? nullptr : &*table;
   }
 
   /// If the role cannot see the rows, the size decides, and for a locked table the statistics.
@@ -197,6 +212,26 @@ class SetupQuestions {
 
 }  // namespace
 
+Result<> ask_about_messages_by_file(const PipelineConfig& pipeline, const InitRun& init) {
+  if (!skipped_messages_warning(true, pipeline.source, pipeline.outbox, pipeline.route) ||
+      has_listener_in_file(pipeline)) {
+    return {};
+  }
+  std::vector<std::string> prefixes = pipeline.outbox.messages.prefixes;
+  std::string answers;
+  if (pipeline.source.mode == SourceMode::wal) {
+    prefixes.emplace_back(kHelperPrefix);
+    answers = answer_text("To send them, and so to let any role that may connect write an event",
+                          "outbox.messages.prefixes", yaml_list(prefixes), pipeline, init);
+  }
+  if (pipeline.outbox.messages.prefixes.empty()) {
+    answers += answer_text("To skip them", "outbox.messages.prefixes", "[]", pipeline, init);
+  }
+  return open_question(
+      "no pipeline takes the events of outrider.emit_message(), so each would be skipped for good",
+      answers);
+}
+
 Result<> ask_setup_questions(SqlSession& session, const PipelineConfig& pipeline,
                              const ServerFacts& facts, const InitOptions& options,
                              const InitRun& init) {
@@ -205,6 +240,7 @@ Result<> ask_setup_questions(SqlSession& session, const PipelineConfig& pipeline
   OUTRIDER_TRY(ask.about_other_outbox());
   OUTRIDER_TRY(ask.about_large_objects());
   OUTRIDER_TRY(ask.about_messages(options.helpers.contains("messages")));
+  OUTRIDER_TRY(ask.about_slot_without_snapshot());
   return ask.about_older_rows();
 }
 
@@ -216,13 +252,17 @@ Result<> ask_about_added_messages(SqlSession& session, const PipelineConfig& pip
 }
 
 Result<> ask_about_rows_before_new_slot(SqlSession& session, const PipelineConfig& pipeline,
-                                        const InitRun& init) {
+                                        const InitRun& init, bool has_made_it) {
+  if (!leaves_older_rows_open(pipeline)) return {};
+  if (!has_made_it && !is_unfinished_setup(session, pipeline.source)) return {};
   ServerFacts facts;
-  if (!may_be_asked(pipeline) || !read_catalogue(session, pipeline, facts)) return {};
-  Result<> asked = SetupQuestions(session, pipeline, facts, init)
-                       .about_older_rows("the rows are safe, and the new slot was dropped again");
-  if (asked) return {};
-  // A relay that was waiting may have taken the slot, and then it is too late to ask.
+  OUTRIDER_TRY(read_catalogue(session, pipeline, facts));
+  Result<> asked =
+      SetupQuestions(session, pipeline, facts, init)
+          .about_older_rows(has_made_it ? "the rows are safe, and the new slot was dropped again"
+                                        : "the rows are safe");
+  if (asked || !has_made_it) return asked;
+  // A relay that could not see the set-up's record may have taken the slot, so it is too late.
   const Result<QueryResult> dropped = session.query(fmt::format(
       "SELECT pg_catalog.pg_drop_replication_slot({})", quote_literal(pipeline.source.slot)));
   return dropped ? asked : Result<>();

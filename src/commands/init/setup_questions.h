@@ -19,9 +19,12 @@ Result<> ask_about_added_messages(SqlSession& session, const PipelineConfig& pip
                                   const ServerFacts& facts, const InitOptions& options,
                                   const InitRun& init);
 
-/// For a first slot that this run has just made, which misses the rows that have committed
-/// meanwhile. If it fails, it has dropped the slot, since only a new one gets a snapshot.
+/// For a run that would add that function, and cannot look at the database.
+Result<> ask_about_messages_by_file(const PipelineConfig& pipeline, const InitRun& init);
+
+/// The last step of a first set-up, since a slot misses the rows that commit during its creation.
+/// If it refuses a slot that this run has made, it drops it: only a new one gets a snapshot.
 Result<> ask_about_rows_before_new_slot(SqlSession& session, const PipelineConfig& pipeline,
-                                        const InitRun& init);
+                                        const InitRun& init, bool has_made_it);
 
 }  // namespace outrider

@@ -11,6 +11,7 @@
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
+#include "postgres/peers/unfinished_setup.h"
 
 namespace outrider {
 namespace {
@@ -145,9 +146,10 @@ std::string SlotInquiry::read_sql() const {
   const std::string stand_in =
       fmt::format("(SELECT coalesce(definition, '') FROM outrider.receipt_tables WHERE slot = {})",
                   quote_literal(source_.slot + kOwnerSuffix));
-  return fmt::format("SELECT coalesce({}, {}) AS recorded, {} AS receipted",
+  return fmt::format("SELECT coalesce({}, {}) AS recorded, {} AS receipted, {} AS unfinished",
                      has_owners_ ? row : "NULL", has_receipts_ ? stand_in : "NULL",
-                     has_receipts_ ? receipted_tables_sql(source_.slot) : "NULL");
+                     has_receipts_ ? receipted_tables_sql(source_.slot) : "NULL",
+                     has_owners_ ? "EXISTS (" + unfinished_setup_sql(source_) + ")" : "false");
 }
 
 // An unchanged row is not even locked, so that a reconnect writes no WAL.
@@ -189,6 +191,7 @@ void SlotInquiry::take(const QueryResult& rows) {
     return;
   }
   has_row_ = rows.value(0, "recorded").has_value();
+  is_setup_unfinished_ = rows.is_true(0, "unfinished");
   recorded_ = PipelineProfile::read(JsonDom::parse(rows.text(0, "recorded")).value_or(JsonDom()));
   receipted_ = take_receipted(rows.text(0, "receipted"));
 }

@@ -38,6 +38,9 @@ class SlotInquiry {
   /// The same by another record of the owner, which counts only if the slot has no row.
   Result<> verdict_by(const PipelineProfile& owner) const;
 
+  /// Whether the slot's first set-up is not finished (unfinished_setup.h).
+  bool is_setup_unfinished() const { return is_setup_unfinished_ && !has_row_; }
+
   /// The file's profile, with the OIDs of its listed tables.
   const PipelineProfile& profile() const { return profile_; }
   const std::vector<QualifiedName>& tables() const { return tables_; }
@@ -66,6 +69,7 @@ class SlotInquiry {
   bool has_owners_ = false;
   bool has_receipts_ = false;
   bool has_row_ = false;
+  bool is_setup_unfinished_ = false;
   std::optional<PipelineProfile> recorded_;  ///< Nothing in a row that a person has released.
   std::optional<PipelineProfile> holder_;
   std::optional<PipelineProfile> receipted_;

@@ -5,6 +5,7 @@
 
 #include "core/model/remedy.h"
 #include "postgres/client/sqlstate.h"
+#include "postgres/peers/unfinished_setup.h"
 
 namespace outrider {
 namespace {
@@ -20,11 +21,16 @@ constexpr char kReturnCause[] =
 }  // namespace
 
 SlotOwnership::SlotOwnership(const PipelineConfig& config, NoteSink note)
-    : source_(config.source), profile_(PipelineProfile::of(config)), note_(std::move(note)) {}
+    : source_(config.source),
+      profile_(PipelineProfile::of(config)),
+      note_(std::move(note)),
+      may_want_older_rows_(may_want_older_rows(config)) {}
 
 void SlotOwnership::inquire(const ServerFacts& facts) {
   inquiry_.emplace(source_, profile_, facts);
   holder_pid_ = facts.slot ? facts.slot->active_pid : 0;
+  has_slot_ = facts.slot && facts.slot->database == facts.database &&
+              facts.slot->confirmed_flush_lsn.is_valid();
   looks_at_holder_ = 0;
 }
 
@@ -74,6 +80,13 @@ Result<> SlotOwnership::take(const Answer& answer) {
   inquiry_->take(answer.rows);
   if (inquiry_->next_statement()) return {};
   OUTRIDER_TRY(inquiry_->verdict());
+  if (may_want_older_rows_ && has_slot_ && inquiry_->is_setup_unfinished()) {
+    return fail(transient(
+        "the set-up of replication slot \"" + source_.slot +
+            "\" is not finished, so the outbox may have rows that the slot does not see; nothing "
+            "is sent yet, and the slot keeps new events",
+        "unless it is still running, run \"outrider init --apply\" again"));
+  }
   const std::vector<std::string> before = std::exchange(differences_, inquiry_->differences());
   if (!differences_.empty() && differences_ != before) {
     const Error warning = disagreement_warning(differences_);

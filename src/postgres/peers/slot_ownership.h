@@ -3,7 +3,8 @@
 // It has no connection: whoever has the control connection sends its statements. Each attempt to
 // get the slot begins with a SlotInquiry, which a standby repeats for each new holder. A stream
 // that is admitted announces its profile, and records it in the database and in the checkpoint.
-// Thread: loop. Errors: a refusal is `configuration`, and is never retried.
+// Thread: loop. Errors: a refusal is `configuration`, and is never retried. The wait for an
+// unfinished set-up is `transient`.
 #pragma once
 
 #include <cstdint>
@@ -52,6 +53,7 @@ class SlotOwnership {
   const SourceConfig source_;
   const PipelineProfile profile_;
   const NoteSink note_;
+  const bool may_want_older_rows_;
   std::optional<SlotInquiry> inquiry_;
   std::vector<std::string> differences_;
   std::string text_;
@@ -59,6 +61,7 @@ class SlotOwnership {
   std::int64_t holder_pid_ = 0;
   int looks_at_holder_ = 0;
   int walsender_pid_ = 0;  ///< Zero unless a stream is joined.
+  bool has_slot_ = false;  ///< Its creation was complete before the inquiry began.
   bool is_announced_ = false;
   bool is_recorded_ = false;
 };

@@ -27,6 +27,7 @@
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
 #include "postgres/schema/script_block.h"
+#include "postgres/schema/setup_guard.h"
 #include "postgres/table/long_names.h"
 #include "postgres/table/usable_index.h"
 
@@ -567,7 +568,8 @@ std::string psql_text(const InitStatement& statement) {
 
 Result<std::string> init_sql(const PipelineConfig& pipeline, const InitOptions& options,
                              std::string_view notice) {
-  OUTRIDER_TRY(const std::vector<InitStatement> statements, init_statements(pipeline, options));
+  OUTRIDER_TRY(std::vector<InitStatement> statements, init_statements(pipeline, options));
+  OUTRIDER_TRY(add_setup_guard(pipeline, options, statements));
   std::string script =
       "-- Prepares a database for Outrider. Run it with psql as a superuser, or as the owner of\n"
       "-- the database with CREATEROLE and REPLICATION. Every statement can be run again.\n";

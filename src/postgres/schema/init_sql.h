@@ -58,6 +58,7 @@ struct InitOptions {
   bool lacks_version = false;    ///< The dead-letter table has none, as after a schema dump.
   std::string payload_type = {};  ///< Of a new table; empty: what suits the pipeline.
   std::optional<bool> delete_at_once = {};  ///< Of outrider.emit(); nothing: as it is installed.
+  bool is_published_early = false;  ///< The pipeline is new, although its publication exists.
 
   /// Whether to install what that file of sql/ has.
   bool wants(std::string_view helper, bool by_default) const {

@@ -9,7 +9,8 @@ import pytest
 import yaml
 
 from support.cleanup import wait_until
-from support.rigs.relay import EXIT_CONFIGURATION
+from support.rigs.neighbours import outrider
+from support.rigs.relay import EXIT_CONFIGURATION, Relay
 
 COLUMNS = """id bigserial PRIMARY KEY, aggregate_type text, aggregate_id text, event_type text,
   payload {}"""
@@ -27,6 +28,7 @@ FIRST_ROW = ROW.format("outbox") % repr("1")
 HELD_BY = "SELECT 1 FROM pg_replication_slots WHERE %s = ANY (pg_blocking_pids(active_pid))"
 CANCEL_SLOT = """SELECT pg_cancel_backend(active_pid) FROM pg_replication_slots
   WHERE database = current_database()"""
+MAKE_SLOT = "SELECT pg_create_logical_replication_slot(%s, 'pgoutput')"
 
 
 class Owner:
@@ -86,6 +88,24 @@ class Owner:
         assert init.result().returncode != 0
         assert not starter.cluster.slot(starter.name)
         return init.result()
+
+    def run_script(self, script):
+        """Returns psql's error, if there is one."""
+        try:
+            self.starter.cluster.psql(script, self.starter.database)
+        except subprocess.CalledProcessError as refused:
+            return refused.stderr
+        return ""
+
+    def offline_script(self):
+        return self.starter.run("init", "--slot", self.starter.name, "--role", self.starter.name)
+
+    @contextlib.contextmanager
+    def waiting_relay(self):
+        with Relay(self.pipeline) as relay:
+            relay.start(wait_ready=False).wait_for_log("is not finished")
+            assert not relay.ready()
+            yield relay
 
     def lose_slot(self):
         self.starter.sql("SELECT pg_drop_replication_slot(%s)", self.starter.name)
@@ -158,6 +178,83 @@ def test_rows_after_a_failed_slot_are_asked_about_until_there_was_one(owner, sta
     owner.init("--apply")
 
 
+@pytest.mark.parametrize("choice, sent", [(0, [b"1", b"2"]), (1, [b"2"])], ids=["initial", "never"])
+def test_no_relay_reads_the_slot_of_an_interrupted_set_up(owner, starter, consumer, choice, sent):
+    # This leaves what an init does that is killed just after it has made the slot.
+    owner.is_held_at_the_slot(CANCEL_SLOT)
+    starter.sql(FIRST_ROW)
+    starter.sql(MAKE_SLOT, starter.name)
+    owner.paste(owner.is_asked(), choice)
+    if owner.pipeline["source"]["snapshot"] == "initial":
+        with owner.waiting_relay():
+            told = owner.is_asked()
+        starter.sql(re.search(r"SELECT pg_drop.*", told)[0])
+    owner.hears_no_warning()
+    starter.sql(ROW.format("outbox"), "2")
+    owner.drain()
+    assert [record.value for record in consumer.read(starter.name)] == sent
+
+
+def test_a_relay_waits_until_the_set_up_is_finished(owner, starter, consumer):
+    owner.is_held_at_the_slot(CANCEL_SLOT)
+    starter.sql(MAKE_SLOT, starter.name)
+    with owner.waiting_relay():
+        owner.init("--apply")
+        starter.sql(FIRST_ROW)
+        assert [record.value for record in consumer.read_until(starter.name, 1)] == [b"1"]
+
+
+@pytest.mark.parametrize("how", ["offline", "printed", "migrated"])
+def test_a_script_asks_about_the_rows_that_it_finds(owner, starter, consumer, how):
+    starter.sql(f"CREATE TABLE outbox ({DATED.format('jsonb')})")
+    if how == "migrated":
+        assert owner.run_script(owner.init("--migration").stdout) == ""
+    script = (owner.offline_script() if how == "offline" else owner.init()).stdout
+    starter.sql(FIRST_ROW)
+    for _again in range(2):
+        assert "outbox has rows from before the slot" in owner.run_script(script)
+    assert not starter.cluster.slot(starter.name)
+    owner.paste(owner.is_asked(), 0)
+    assert owner.run_script(owner.init().stdout) == ""
+    owner.drain()
+    assert [record.value for record in consumer.read(starter.name)] == [b"1"]
+
+
+def test_a_script_asks_about_rows_that_commit_just_before_its_slot(owner, starter):
+    script = owner.init().stdout.replace("\n-- slot ", f"\n{FIRST_ROW};\n-- slot ")
+    assert "outbox has rows from before the slot" in owner.run_script(script)
+    assert "source.snapshot" in owner.is_asked()
+
+
+def test_a_script_asks_about_a_tenant_whose_rows_it_may_not_read(owner, starter):
+    starter.sql(f"CREATE TABLE t1 ({DATED.format('jsonb')})")
+    owner.pipeline["outbox"] = {"tables": ["public.t*"]}
+    script = owner.init().stdout
+    starter.sql(ROW.format("t1"), "1")
+    blind = f"\nREVOKE SELECT ON t1 FROM {starter.name}; SET ROLE {starter.name};"
+    check = "\n-- a new pipeline's outbox"
+    assert check in script
+    assert "t1 has rows" in owner.run_script(script.replace(check, blind + check))
+
+
+def test_a_script_asks_nothing_after_a_lost_slot(owner, starter, consumer):
+    script = owner.init().stdout
+    assert owner.run_script(script) == ""
+    starter.sql(FIRST_ROW)
+    owner.drain()
+    assert [record.value for record in consumer.read(starter.name)] == [b"1"]
+    for again in (script, owner.offline_script().stdout):
+        wait_until(lambda: not starter.cluster.slot(starter.name)["active"], 30, "a free slot")
+        owner.lose_slot()
+        assert owner.run_script(again) == ""
+
+
+def test_nobody_is_asked_who_lets_the_relay_make_the_slot(owner, starter):
+    starter.sql(WITH_ROWS)
+    owner.pipeline["source"]["create_slot"] = True
+    assert owner.run_script(owner.init().stdout) == ""
+
+
 def test_rows_of_a_locked_table_or_of_one_tenant_among_many(owner, starter):
     for number in range(110):
         starter.sql(f"CREATE TABLE t{number:03} ({DATED.format('jsonb')})")
@@ -189,6 +286,25 @@ def test_messages_that_are_added_to_a_pipeline(owner, starter, consumer):
     assert [record.value for record in consumer.read(starter.name)] == [b"1"]
     del owner.pipeline["outbox"]
     assert "skips its events" in owner.init("--apply", *MESSAGES).stderr
+
+
+@pytest.mark.parametrize("flags", [MESSAGES, ("--only", "messages")], ids=["with", "only"])
+@pytest.mark.parametrize("how", [("--migration",), ()], ids=["migration", "script"])
+def test_messages_that_are_installed_without_a_connection(tmp_path, how, flags):
+    def init(*pipelines, code):
+        file = tmp_path / "outrider.yaml"
+        file.write_text(yaml.safe_dump({"version": 1, "pipelines": list(pipelines)}))
+        return outrider("init", "-c", file, "--pipeline", "shop", *how, *flags, code=code)
+
+    refused = init({"name": "shop"}, code=EXIT_CONFIGURATION)
+    assert refused.stdout == ""
+    answers = re.findall(r'write under "outbox:"\n +(.*)', refused.stderr)
+    assert len(answers) == 2
+    for line in answers:
+        assert (
+            "emit_message" in init({"name": "shop", "outbox": yaml.safe_load(line)}, code=0).stdout
+        )
+    assert "emit_message" in outrider("init", *how, *flags).stdout
 
 
 @pytest.mark.parametrize("kind", ["oid", "lo"])

@@ -146,7 +146,7 @@ def test_the_second_migration_runs_beside_a_consumer_and_a_writer(team, tmp_path
 @TOOLS
 def test_one_file_installs_two_databases_that_deliver_and_recover(team, tmp_path_factory, tool):
     first = team(SENDING)
-    flags = ("--with", "emit,messages,inbox,uuidv7")
+    flags = ("--with", "emit,messages,inbox,uuidv7", "--set", "outbox.messages.prefixes=[]")
     sql = first.migration(*flags)
     for t in (first, team(SENDING, role=first.role)):
         tool(t, tmp_path_factory.mktemp("project"), sql, 1)

@@ -14,8 +14,9 @@ ODD = "ящик :a ? 5% ${x} $1 @b #045 \\ | $sealed$\n  next line "
 ODD_TABLES = {"outbox": {"tables": [f'"{ODD}"']}}
 PATTERNS = {"outbox": {"tables": ["outbox", "ten?nt_*.outbox", r"/(?:a|b)\.box\d?/"]}}
 BY_DAY = {"cleanup": {"method": "drop_partitions", "retention_ms": 86_400_000}}
+HELPERS = ("--with", "emit,uuidv7,inbox,messages", "--set", "outbox.messages.prefixes=[]")
 SETUPS = {
-    "helpers": (ODD_TABLES, ("--with", "emit,uuidv7,inbox,messages", "--delete-at-once")),
+    "helpers": (ODD_TABLES, (*HELPERS, "--delete-at-once")),
     "polling": ({**POLLING, **ODD_TABLES}, ("--with", "emit,outbox_notify,polling_refusals")),
     "patterns": ({**PATTERNS, **BY_DAY}, ("--with", "checkpoints")),
 }
