@@ -47,6 +47,9 @@ CREATE TABLE IF NOT EXISTS outrider.processed_events (
   event_id     text        COLLATE "C" NOT NULL,
   consumer     text        COLLATE "C" NOT NULL,
   processed_at timestamptz NOT NULL DEFAULT now(),
+  -- Both are NULL where the id alone tells the event from all others.
+  topic        text        COLLATE "C",
+  digest       bytea,
   PRIMARY KEY (event_id, consumer)
 );
 
@@ -75,18 +78,18 @@ CREATE TABLE IF NOT EXISTS outrider.inbox_dead_letters (
   in_order      boolean     NOT NULL,
   -- The link to one of those letters only keeps this one out of the search for due letters.
   behind        bigint      REFERENCES outrider.inbox_dead_letters ON DELETE SET NULL,
+  -- The handler of such a letter is missing or broken. It is tried by itself once that is mended.
+  is_held       boolean     NOT NULL DEFAULT false,
   UNIQUE (event_id, consumer)
 );
 
 -- Columns that the tables of earlier releases lack. IF NOT EXISTS would lock before it looks.
 IF NOT EXISTS (SELECT FROM pg_catalog.pg_attribute
                WHERE attrelid = 'outrider.processed_events'::regclass AND attname = 'digest') THEN
-  -- Both are NULL where the id alone tells the event from all others.
   ALTER TABLE outrider.processed_events ADD topic text COLLATE "C", ADD digest bytea;
 END IF;
 IF NOT EXISTS (SELECT FROM pg_catalog.pg_attribute
                WHERE attrelid = 'outrider.inbox_dead_letters'::regclass AND attname = 'is_held') THEN
-  -- The handler of such a letter is missing or broken. It is tried by itself once that is mended.
   ALTER TABLE outrider.inbox_dead_letters ADD is_held boolean NOT NULL DEFAULT false;
   -- A letter that is not in order may have been overtaken, so it is left to a person.
   UPDATE outrider.inbox_dead_letters SET is_held = true

@@ -73,8 +73,9 @@ namespace client_detail {
 
 /// Names an event in the log.
 inline std::string place_of(const InboxEvent& event) {
+  const std::string id = event.id.substr(0, event.id.find('\0'));
   return std::string(event.topic) + "/" + std::to_string(event.partition) + "/" +
-         std::to_string(event.offset) + " (event " + event.id.substr(0, event.id.find('\0')) + ")";
+         std::to_string(event.offset) + (id.empty() ? " (without an id)" : " (event " + id + ")");
 }
 
 }  // namespace client_detail

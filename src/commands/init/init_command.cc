@@ -387,7 +387,7 @@ Result<> check_steps(const std::vector<Step>& steps, const PipelineConfig& pipel
       return fail(ErrorKind::configuration,
                   "replication slot \"" + pipeline.source.slot + "\" already exists",
                   "it is physical, or belongs to another database of the server: choose another "
-                  "name (--slot)");
+                  "name with source.slot or --slot");
     }
     if (!usable) return fail(usable.error());
   }

@@ -171,8 +171,9 @@ Result<std::string> find_automatic_socket(const std::string& config_file,
   const std::string file = config_file.empty() ? "this configuration" : '"' + config_file + '"';
   if (answered.empty()) {
     return fail(ErrorKind::fatal, "no relay answers for " + file,
-                "name its file with -c or --debezium, on its host, as its user or as root; or "
-                "pass --socket with the control_socket that it logged at its start");
+                "start the relay if it is not running; otherwise name its file with -c or "
+                "--debezium, on its host, as its user or as root; or pass --socket with the "
+                "control_socket that it logged at its start");
   }
   return fail(ErrorKind::configuration, "several relays on this host run " + file,
               "choose one with --socket " + join(answered, " or --socket ", shell_word));

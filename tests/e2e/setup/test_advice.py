@@ -1,5 +1,6 @@
 """Advice works when it is followed: commands are taken from the real output and run as printed."""
 
+import itertools
 import json
 import re
 import shlex
@@ -201,13 +202,15 @@ def test_a_discard_of_many_asks_on_a_terminal(rig):
     socket_in(r.relay)
     r.start()
 
+    keys = itertools.count()
+
     def left():
         return r.sql("SELECT count(*) FROM outrider.dead_letters")[0][0]
 
     def add(count):
         wanted = left() + count
-        for key in range(count):
-            r.insert(TOO_LARGE, key=f"{wanted}-{key}")
+        for _ in range(count):
+            r.insert(TOO_LARGE, key=str(next(keys)))
         wait_until(lambda: left() == wanted, 60, "the dead letters")
 
     def discard(*flags):

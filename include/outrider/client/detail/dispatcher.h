@@ -88,16 +88,15 @@ class Dispatcher {
   bool ignores(const InboxEvent& event) const {
     if (others_ != Others::ignored || handlers_.count(handler_name(event)) > 0) return false;
     if (type_of(event)) return true;
-    throw std::runtime_error(
-        "the record has no header with its event type: add a handler with otherwise(), or name "
-        "the header that has the type with type_header()");
+    throw std::runtime_error(kNoType);
   }
 
   /// Runs the event's handler in the open transaction, or rejects an event that has none.
   void handle(const InboxEvent& event) const {
     const auto found = handlers_.find(handler_name(event));
     if (found == handlers_.end()) {
-      throw NoHandler("no handler for type " + std::string(likely_type_of(event).value_or("")));
+      const std::optional<std::string_view> type = likely_type_of(event);
+      throw NoHandler(type ? "no handler for type " + std::string(*type) : kNoType);
     }
     found->second(event);
   }
@@ -107,6 +106,10 @@ class Dispatcher {
 
  private:
   using BoundHandler = std::function<void(const InboxEvent&)>;
+
+  static constexpr const char* kNoType =
+      "the record has no header with its event type: add a handler with otherwise(), or name the "
+      "header that has the type with type_header()";
 
   std::string type_header_;
   std::function<std::string(const InboxEvent&)> identify_;
