@@ -91,6 +91,7 @@ Findings check_command_includes(const SourceFile& file) {
 Findings check_public_headers(const SourceFile& file) {
   if (!file.in("include/") || file.in("include/outrider/client/")) return {};
   if (file.path == "include/outrider/embedded.h") return {};
+  if (file.path.starts_with("include/outrider/event_batch")) return {};
   return {file.path + ": users do not compile against it, so it belongs in src"};
 }
 

@@ -92,7 +92,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
 /// The module of a path below src or include/outrider: its first two folders or its first one. A
 /// sink's config folder is part of config.
 std::string module_at(std::string_view path) {
-  if (path == "embedded.h") return "client";
+  if (path == "embedded.h" || path.starts_with("event_batch")) return "client";
   if (path.starts_with("sinks/") && path.find("/config/") != path.npos) return "config";
   const std::string first(path.substr(0, path.find('/')));
   const std::string both(path.substr(0, path.find('/', first.size() + 1)));

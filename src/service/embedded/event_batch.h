@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "outrider/embedded.h"
+#include "outrider/event_batch.h"
 #include "sinks/handler/handler_queue.h"
 
 namespace outrider {
