@@ -47,15 +47,7 @@ void take_requests(const std::string& dsn) {
 
 void relay_to_redis(outrider::EmbeddedRelay& relay, const std::string& host, int port) {
   tracking::RedisStreams redis(host, port);
-  relay.serve([&redis](const outrider::EventBatch& batch) {
-    try {
-      redis.append(batch);
-    } catch (const std::exception& error) {
-      // No failure of Redis is an event's fault, so none may make a dead letter.
-      report(std::string("events wait for Redis: ") + error.what());
-      throw outrider::RetryLater(error.what());
-    }
-  });
+  relay.serve(tracking::StreamHandler(redis, report));
 }
 
 }  // namespace

@@ -1,8 +1,7 @@
-// The relay's destination: each event becomes an entry of the Redis stream that its topic names.
+// The handler's destination: the streams of a Redis server, over hiredis.
 #pragma once
 
 #include <hiredis/hiredis.h>
-#include <outrider/embedded.h>
 #include <sys/time.h>
 
 #include <cstddef>
@@ -13,22 +12,23 @@
 #include <utility>
 #include <vector>
 
+#include "stream_handler.h"
+
 namespace tracking {
 
 /// One connection, for one thread. It connects when it is first used, and again after a failure.
-class RedisStreams {
+class RedisStreams final : public Streams {
  public:
   RedisStreams(std::string host, int port) : host_(std::move(host)), port_(port) {}
 
-  /// Returns once the entries are on Redis's disk. If it throws, they may be there all the same.
-  void append(const outrider::EventBatch& batch) {
+  void append(const std::vector<StreamEntry>& entries) override {
     try {
       if (!connection_) connect();
       // In a transaction, Redis cannot refuse one entry for lack of memory and take the next, which
       // would put a key's events out of order.
       call({"MULTI"});
-      for (const outrider::RelayedEvent& event : batch) send(xadd(event));
-      for (std::size_t queued = 0; queued < batch.size(); ++queued) receive();
+      for (const StreamEntry& entry : entries) send(xadd(entry));
+      for (std::size_t queued = 0; queued < entries.size(); ++queued) receive();
       const Reply results = call({"EXEC"});
       for (std::size_t each = 0; each < results->elements; ++each) check(*results->element[each]);
     } catch (...) {
@@ -44,10 +44,9 @@ class RedisStreams {
   /// The relay cannot cancel a handler, so no call may wait for ever.
   static constexpr timeval kTimeout{2, 0};
 
-  static Command xadd(const outrider::RelayedEvent& event) {
-    Command command{"XADD", event.topic, "*", "id", event.id, "type", event.type};
-    if (event.key) command.insert(command.end(), {"key", *event.key});
-    if (event.payload) command.insert(command.end(), {"payload", *event.payload});
+  static Command xadd(const StreamEntry& entry) {
+    Command command{"XADD", entry.stream, "*"};
+    for (const auto& [name, value] : entry.fields) command.insert(command.end(), {name, value});
     return command;
   }
 
