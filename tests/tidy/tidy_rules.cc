@@ -69,7 +69,7 @@ const std::map<std::string, Room, std::less<>>& room_table() {
         {"sinks/keyed/transport.h", "sinks/keyed/paced_transport.h",
          "sinks/keyed/keyed_driver.h"}}},
       {"sinks/handler",
-       {{"core/model", "core/ports", "base/loop", "config", "sinks/driver"},
+       {{"core/model", "core/ports", "base/loop", "config", "sinks/driver", "client"},
         {"sinks/keyed/transport.h", "sinks/keyed/keyed_driver.h"}}},
       {"sinks/stdout", {{"core/model", "core/ports", "base/loop"}, {}}},
       {"service/observe", {{"base/loop"}, {}}},

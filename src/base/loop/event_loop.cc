@@ -66,6 +66,13 @@ int to_milliseconds_up(std::chrono::nanoseconds duration) {
   return static_cast<int>(std::min<std::int64_t>(rounded, INT_MAX));
 }
 
+bool watch_signals(const UniqueFd& epoll, const UniqueFd& signals) {
+  epoll_event event{};
+  event.events = EPOLLIN;
+  event.data.u64 = kSignalToken;
+  return epoll_ctl(epoll.get(), EPOLL_CTL_ADD, signals.get(), &event) == 0;
+}
+
 tl::unexpected<Error> system_failure(const char* call) {
   return fail(ErrorKind::fatal,
               std::string("cannot set up the event loop: \"") + call + "\": " + strerror(errno),
@@ -81,7 +88,7 @@ FdWatch::~FdWatch() {
   }
   loop_.watches_.erase(owner);
   if (registered_) {
-    // May fail when the descriptor was closed before its watch: then epoll has dropped it already.
+    // This fails if the descriptor was closed before its watch. See renew_epoll().
     (void)epoll_ctl(loop_.epoll_fd_.get(), EPOLL_CTL_DEL, fd_, nullptr);
   }
 }
@@ -156,10 +163,7 @@ Result<std::unique_ptr<EventLoop>> EventLoop::create(std::initializer_list<int> 
   if (loop->signal_fd_.get() < 0) {
     return system_failure("signalfd");
   }
-  epoll_event event{};
-  event.events = EPOLLIN;
-  event.data.u64 = kSignalToken;
-  if (epoll_ctl(loop->epoll_fd_.get(), EPOLL_CTL_ADD, loop->signal_fd_.get(), &event) != 0) {
+  if (!watch_signals(loop->epoll_fd_, loop->signal_fd_)) {
     return system_failure("epoll_ctl");
   }
   return loop;
@@ -204,22 +208,41 @@ int EventLoop::wait_once(std::optional<MonoTime> deadline) {
     count = epoll_wait(epoll_fd_.get(), events.data(), kEventsPerWaitMax, timeout_ms);
   }
   OUTRIDER_CHECK(count >= 0 || errno == EINTR, strerror(errno));
+  bool has_stale_entry = false;
   for (int i = 0; i < count; ++i) {
     const epoll_event& event = events[static_cast<std::size_t>(i)];
-    dispatch(event.data.u64, event.events);
+    if (!dispatch(event.data.u64, event.events)) has_stale_entry = true;
   }
+  if (has_stale_entry) renew_epoll();
   return count;
 }
 
-void EventLoop::dispatch(std::uint64_t token, std::uint32_t events) {
+/// An entry outlives a closed descriptor if a forked child has a copy of that, and can then no
+/// longer be removed (epoll(7)). So the living watches move to a new instance.
+void EventLoop::renew_epoll() {
+  UniqueFd next(epoll_create1(EPOLL_CLOEXEC));
+  if (next.get() < 0 || !watch_signals(next, signal_fd_)) return;  // The next wait tries again.
+  epoll_fd_ = std::move(next);
+  for (const auto& [fd, watch] : watches_) {
+    if (!watch->registered_ || watch->control(EPOLL_CTL_ADD)) continue;
+    // Its number was closed, and may since have gone to a file that epoll does not take.
+    OUTRIDER_CHECK(errno == EBADF || errno == EPERM || errno == EINVAL, strerror(errno));
+    watch->registered_ = false;
+    watch->readable_ = watch->writable_ = true;
+  }
+}
+
+/// Returns false if the event is of an entry that has to go.
+bool EventLoop::dispatch(std::uint64_t token, std::uint32_t events) {
   if (token == kSignalToken) {
     drain_signals();
-    return;
+    return true;
   }
   const int fd = static_cast<int>(token & 0xffffffffU);
   auto owner = watches_.find(fd);
-  if (owner == watches_.end() || token_of(fd, owner->second->generation_) != token) {
-    return;  // A registration that outlived its watch: the descriptor was duplicated elsewhere.
+  if (owner == watches_.end() || token_of(fd, owner->second->generation_) != token ||
+      !owner->second->registered_) {
+    return false;
   }
   FdWatch& watch = *owner->second;
   const bool broken = (events & (EPOLLERR | EPOLLHUP)) != 0;
@@ -230,6 +253,7 @@ void EventLoop::dispatch(std::uint64_t token, std::uint32_t events) {
     (void)epoll_ctl(epoll_fd_.get(), EPOLL_CTL_DEL, fd, nullptr);
     watch.registered_ = false;
   }
+  return true;
 }
 
 void EventLoop::drain_signals() {

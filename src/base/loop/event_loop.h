@@ -92,7 +92,8 @@ class EventLoop {
   EventLoop() = default;
   static Result<std::unique_ptr<EventLoop>> create(std::initializer_list<int> claimed);
   int wait_once(std::optional<MonoTime> deadline);
-  void dispatch(std::uint64_t token, std::uint32_t events);
+  bool dispatch(std::uint64_t token, std::uint32_t events);
+  void renew_epoll();
   void drain_signals();
 
   UniqueFd epoll_fd_;

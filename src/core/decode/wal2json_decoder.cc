@@ -19,7 +19,7 @@ namespace outrider {
 //    "columns":[{"name":S,"typeoid":N,"value":V},...]}                              insert
 //   {"action":"U" or "D", as insert, "identity":[...]}  {"action":"T","schema","table"}
 //   {"action":"M","timestamp":T or null,"lsn":L,"transactional":bool,"prefix":S,"content":S}
-// xid only with include-xids, which is asked for where headers tell it; null outside a transaction.
+// xid only with include-xids; null outside a transaction.
 struct Wal2jsonDecoder::Message {
   std::optional<std::string_view> action;
   std::optional<std::string_view> timestamp;

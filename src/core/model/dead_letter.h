@@ -102,6 +102,7 @@ struct DeadLetter {
 struct StoredLetter {
   std::int64_t number = 0;  ///< Of the place; ascending in the order the rows were stored.
   RowPlace row;
+  std::uint32_t xid = 0;
   WallTime commit_time{};
   std::string table;
   std::string event_id;

@@ -65,14 +65,18 @@ class RecordOrigin {
   virtual void describe(const Part& part) const = 0;
 };
 
-/// What a dead letter says about its row, besides the record.
+/// What a dead letter or a handler is told about a row, besides the record.
 struct RowDetails {
   OutboxEvent event;
+  /// Zero unless it was read from a transaction in the WAL. Its time and place are then made up.
   std::uint32_t xid = 0;
   WallTime commit_time{};
+  RowPlace place = {};
+  std::uint32_t earlier_attempts = 0;  ///< Those that its dead letter has recorded.
+  bool is_late = false;                ///< See ChangeSource::row_is_late().
 };
 
-/// A record that owns its bytes. It never changes, so any thread may read and release it.
+/// A record that owns its bytes. Any thread may read and release it.
 struct Message {
   Record record;  ///< The string views of `record` and `row` point into `bytes`.
   RowDetails row;
@@ -80,6 +84,8 @@ struct Message {
   /// is unique to a row, and stable across retries and replays (docs/reference/delivery.md).
   std::string identity;
   std::unique_ptr<char[]> bytes;
+  /// The only member that changes. A transport may count here, on the loop's thread.
+  mutable std::uint32_t sends = 0;
 };
 using MessagePtr = std::shared_ptr<const Message>;
 
@@ -272,6 +278,9 @@ class EventSink : public Pollable {
 
   /// While this is on, the whole stream waits behind the records in flight, as at a recovery's end.
   virtual void set_stream_waiting(bool /*on*/) {}
+
+  /// Tells the sink that nobody else has sent the rows that commit at this position or later.
+  virtual void set_unsent_from(Lsn /*lsn*/) {}
 
   /// Clears cached rejections, because an operator says that the broker was repaired.
   virtual void forget_faults() {}

@@ -180,8 +180,11 @@ ProduceResult DeadLetterRetry::send_letter(std::list<RetriedLetter>::iterator in
   }
   const LetterOrigin origin(ports_.source.identity(), letter);
   const RowDetails details{{letter.table, letter.event_id, letter.event_type, letter.aggregate_id},
-                           0,
-                           letter.commit_time};
+                           letter.xid,
+                           letter.commit_time,
+                           letter.row,
+                           letter.attempts,
+                           /*is_late=*/true};
   // Give the resent record a new timestamp if it is older than the topic's retention. Otherwise the
   // event could be lost: the broker would expire the record, and we would delete its dead letter.
   ProduceResult produced = ports_.sink.produce(

@@ -121,7 +121,8 @@ bool DeadLetterer::has_letter(const OutgoingRow& row) const {
 
 RowDetails DeadLetterer::details_of(const OutgoingRow& row) const {
   const RowContext& context = row.transaction.context;
-  RowDetails details{row.mapped.event, context.xid, context.commit_time};
+  RowDetails details{row.mapped.event, context.xid, context.commit_time, row.place};
+  details.is_late = answers_ != nullptr && ports_.source.row_is_late();
   while (book_.known.find(row.place, details.commit_time) != nullptr) {
     details.commit_time += kLetterShift;
   }

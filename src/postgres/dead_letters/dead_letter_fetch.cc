@@ -15,7 +15,7 @@ namespace {
 constexpr char kFetchedColumns[] =
     "d.number, d.commit_lsn, d.index_in_transaction, d.commit_time, d.table_name, d.event_id, "
     "d.event_type, d.aggregate_id, d.mapped, d.topic, d.partition, d.timestamp_ms, d.reason, "
-    "d.parked_key, d.attempts, d.code, d.message, d.last_failure, d.retry_after, ";
+    "d.parked_key, d.attempts, d.code, d.message, d.last_failure, d.retry_after, d.xid, ";
 constexpr char kContentColumns[] = "d.key, d.payload, d.header_names, d.header_values, d.raw_row";
 constexpr char kEmptyContentColumns[] =
     "NULL::bytea AS key, NULL::bytea AS payload, '{}'::bytea[] AS header_names, "
@@ -137,6 +137,7 @@ std::optional<StoredLetter> read_letter(const QueryResult& rows, std::size_t row
   StoredLetter letter;
   letter.number = *letter_number;
   letter.row = *place;
+  letter.xid = static_cast<std::uint32_t>(number("xid").value_or(0));
   letter.commit_time = *commit_time;
   letter.table = rows.text(row, "table_name");
   letter.event_id = rows.text(row, "event_id");

@@ -135,10 +135,8 @@ Result<> plan_wal2json(const Case& known, const std::vector<OutboxTable>& tables
       {"format-version", "2"},       {"include-lsn", "true"},
       {"include-timestamp", "true"}, {"include-types", "false"},
       {"include-type-oids", "true"}, {"actions", rule.empty() ? "" : "insert"},
+      {"include-xids", "true"},
   };
-  if (known.outbox.position_headers || !rule.empty()) {  // CatalogGate needs them too.
-    plan.plugin_options.emplace_back("include-xids", "true");
-  }
   if (const WantedMessages wanted = wanted_messages(known.outbox, known.route); !wanted.any) {
     plan.plugin_options.emplace_back("add-msg-prefixes", kNoPrefix);
   } else if (!wanted.prefixes.empty()) {

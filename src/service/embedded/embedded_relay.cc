@@ -1,5 +1,4 @@
 // EmbeddedRelay, and the life of its thread.
-#include <cxxabi.h>
 #include <pthread.h>
 #include <signal.h>
 
@@ -101,22 +100,13 @@ EmbeddedRelay::~EmbeddedRelay() {
 
 void EmbeddedRelay::serve(const Handler& handler) {
   const HandlerQueue::Attendance attendance(*parts_->queue);
-  while (std::optional<EventBatch> batch = next()) {
-    try {
-      handler(*batch);
-      batch->done();
-    } catch (const abi::__forced_unwind&) {
-      throw;  // A cancelled thread has to go on unwinding.
-    } catch (...) {
-      batch->fail(std::current_exception());
-    }
-  }
+  while (std::optional<EventBatch> batch = next()) batch->answer_by(handler);
 }
 
 std::optional<EventBatch> EmbeddedRelay::next() {
   std::optional<HandlerQueue::Loan> loan = parts_->queue->take();
   if (!loan) return std::nullopt;
-  return EventBatch(std::make_unique<EventBatch::Loan>(parts_->queue, std::move(*loan)));
+  return event_batch_of(parts_->queue, std::move(*loan));
 }
 
 void EmbeddedRelay::stop() noexcept { parts_->link.request_stop(); }

@@ -1,62 +1,59 @@
 #include "service/embedded/event_batch.h"
 
+#include <utility>
+
 namespace outrider {
 namespace {
 
-RelayedEvent event_of(const Message& message) {
+class QueueLoan final : public client_detail::BatchLoan {
+ public:
+  QueueLoan(std::shared_ptr<HandlerQueue> queue, HandlerQueue::Loan loan)
+      : queue_(std::move(queue)), loan_(std::move(loan)) {}
+
+  std::string_view pipeline() const noexcept override { return loan_.batch->sender->pipeline(); }
+  bool is_obsolete() const noexcept override {
+    return loan_.batch->sender->has_withdrawn(loan_.batch->ticket);
+  }
+
+ private:
+  void take(HandlerAnswer given) override { queue_->answer(loan_, std::move(given)); }
+
+  const std::shared_ptr<HandlerQueue> queue_;
+  const HandlerQueue::Loan loan_;
+};
+
+RelayedEvent event_of(const Message& message, std::uint32_t sends, Lsn unsent_from) {
   const Record& record = message.record;
-  const OutboxEvent& row = message.row.event;
-  RelayedEvent event{row.event_id, row.event_type, record.topic, record.key, record.value, {}};
+  const RowDetails& row = message.row;
+  RelayedEvent event{row.event.event_id, row.event.event_type, record.topic,
+                     record.key,         record.value,         {}};
   event.headers.reserve(record.headers.size());
   for (const RecordHeader& header : record.headers) {
     event.headers.emplace_back(header.name, header.value);
   }
-  return event;
-}
-
-HandlerAnswer answer_for(const std::exception_ptr& error) {
-  using Kind = HandlerAnswer::Kind;
-  if (!error) return {Kind::failed};
-  try {
-    std::rethrow_exception(error);
-  } catch (const RejectEvent& rejection) {
-    return {Kind::rejected, rejection.what()};
-  } catch (const RetryLater& retry) {
-    return {Kind::retry_later, retry.what(), retry.delay().value_or(std::chrono::milliseconds(0))};
-  } catch (const std::exception& other) {
-    return {Kind::failed, other.what()};
-  } catch (...) {
-    return {Kind::failed, "an exception that is no std::exception"};
+  const bool is_from_transaction = row.xid != 0;
+  if (is_from_transaction) {
+    event.commit_time = row.commit_time;
+    event.position = {row.place.commit_lsn.to_wire(), row.place.index};
   }
+  event.attempt = row.earlier_attempts + sends;
+  event.is_late = row.is_late;
+  event.may_be_repeat = !is_from_transaction || row.is_late || event.attempt > 1 ||
+                        row.place.commit_lsn < unsent_from;
+  return event;
 }
 
 }  // namespace
 
-EventBatch::EventBatch(std::unique_ptr<Loan> loan) : loan_(std::move(loan)) {
-  const std::vector<MessagePtr>& messages = loan_->batch().messages;
-  events_.reserve(messages.size());
-  for (const MessagePtr& message : messages) events_.push_back(event_of(*message));
-}
-
-EventBatch::EventBatch(EventBatch&& other) noexcept = default;
-EventBatch& EventBatch::operator=(EventBatch&& other) noexcept = default;
-EventBatch::~EventBatch() = default;
-
-std::string_view EventBatch::pipeline() const noexcept {
-  if (!loan_) return {};
-  return loan_->batch().sender->pipeline();
-}
-
-bool EventBatch::is_obsolete() const noexcept {
-  return !loan_ || loan_->batch().sender->has_withdrawn(loan_->batch().ticket);
-}
-
-void EventBatch::done() {
-  if (loan_) loan_->answer({HandlerAnswer::Kind::done});
-}
-
-void EventBatch::fail(const std::exception_ptr& error) {
-  if (loan_) loan_->answer(answer_for(error));
+EventBatch event_batch_of(std::shared_ptr<HandlerQueue> queue, HandlerQueue::Loan loan) {
+  const HandlerBatch& batch = *loan.batch;
+  const Lsn unsent_from = batch.sender->unsent_from();
+  std::vector<RelayedEvent> events;
+  events.reserve(batch.messages.size());
+  for (std::size_t i = 0; i < batch.messages.size(); ++i) {
+    events.push_back(event_of(*batch.messages[i], batch.sends[i], unsent_from));
+  }
+  return {std::make_unique<QueueLoan>(std::move(queue), std::move(loan)), std::move(events)};
 }
 
 }  // namespace outrider

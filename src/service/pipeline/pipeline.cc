@@ -342,6 +342,7 @@ void Pipeline::turn(Now now) {
     relay_->skip_drain();
   }
   if (tracer_ && source_) tell_tracer_of_clock();
+  if (handler_queue_ != nullptr && source_) tell_sink_of_unsent(now);
   relay_->turn(now);
   // An error closes the reader, and the next stream takes a new snapshot.
   if (RowReader* const reader = resting_reader()) (void)reader->drive(now);
@@ -369,6 +370,13 @@ void Pipeline::turn(Now now) {
 bool Pipeline::awaits_handler_to_stop() const {
   return relay_->phase() == Phase::draining && handler_queue_ != nullptr &&
          config_.sink() == SinkKind::handler && relay_->pending_records() > 0;
+}
+
+void Pipeline::tell_sink_of_unsent(Now now) {
+  const bool is_alone = relay_->source_state() == SourceState::streaming && !sends_older_rows() &&
+                        republishing_.use_count() == 1;
+  unsent_.note(is_alone ? std::optional(source_->opens()) : std::nullopt, slot_health(), now.mono);
+  sink_->events().set_unsent_from(unsent_.from());
 }
 
 // Each attempt opens the table anew, since it may have led to another server.

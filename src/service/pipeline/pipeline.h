@@ -36,6 +36,7 @@
 #include "service/pipeline/relay_log.h"
 #include "service/pipeline/republish.h"
 #include "service/pipeline/stall_watch.h"
+#include "service/pipeline/unsent_bound.h"
 #include "service/spans/span_tracer.h"
 #include "sinks/kafka/producer.h"
 
@@ -103,8 +104,10 @@ class Pipeline {
 
   /// Rows that are still in the tables, once more (pipeline/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
-    return Republish::create(loop_, log_, clock_, config_, relay_.get(), order, reconciler_,
-                             handler_queue_, emit_span_);
+    auto made = Republish::create(loop_, log_, clock_, config_, relay_.get(), order, reconciler_,
+                                  handler_queue_, emit_span_);
+    if (made) (*made)->hold(republishing_);
+    return made;
   }
 
   void turn(Now now);
@@ -249,6 +252,7 @@ class Pipeline {
   void observe_letters(Now now);
   bool awaits_handler_to_stop() const;
   void tell_tracer_of_clock();
+  void tell_sink_of_unsent(Now now);
   std::optional<Lsn> cleaned_until() const;
 
   EventLoop& loop_;
@@ -281,6 +285,9 @@ class Pipeline {
   std::unique_ptr<Relay> relay_;
   std::unique_ptr<OutboxCleaner> cleaner_;
   MonoTime work_noted_at_{};
+  /// Each running Republish has a share of it.
+  const std::shared_ptr<void> republishing_ = std::make_shared<bool>();
+  UnsentBound unsent_;
   StallWatch stall_watch_;
   ProgressWatch source_watch_;
   MonoTime awake_since_{};  ///< The end of the last time in which this process did not run.

@@ -12,6 +12,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/loop/event_loop.h"
@@ -62,6 +63,8 @@ class Republish {
                                                    const SpanTracer::Emit& emit_span = {});
   ~Republish();
 
+  /// Keeps a share of `token` while this lives, by which its pipeline knows of it.
+  void hold(std::shared_ptr<void> token) { token_ = std::move(token); }
   /// Go on; each turn until it is done.
   void turn(Now now);
   RepublishProgress progress() const;
@@ -71,6 +74,7 @@ class Republish {
   struct Parts;
   explicit Republish(std::unique_ptr<Parts> parts);
 
+  std::shared_ptr<void> token_;
   std::unique_ptr<Parts> parts_;
 };
 

@@ -23,21 +23,9 @@
 #include "base/clock.h"
 #include "base/loop/doorbell.h"
 #include "core/ports/sink.h"
+#include "outrider/event_batch.h"
 
 namespace outrider {
-
-struct HandlerAnswer {
-  enum class Kind : std::uint8_t {
-    done,
-    rejected,     ///< The handler has thrown RejectEvent.
-    retry_later,  ///< The handler has thrown RetryLater.
-    failed,       ///< The handler has thrown anything else.
-    dropped,      ///< The service has destroyed the batch without an answer.
-  };
-  Kind kind = Kind::done;
-  std::string reason = {};  ///< The exception's text, which may quote the payload.
-  std::chrono::milliseconds delay{0};
-};
 
 /// One sink's end of the queue.
 class HandlerSender {
@@ -48,6 +36,9 @@ class HandlerSender {
   /// Rings when an answer has come, or the last waiting batch was taken.
   const Doorbell& doorbell() const { return doorbell_; }
   bool has_withdrawn(std::uint64_t ticket) const { return ticket <= withdrawn_; }
+  /// See EventSink::set_unsent_from().
+  Lsn unsent_from() const { return Lsn::from_wire(unsent_from_); }
+  void set_unsent_from(Lsn lsn) { unsent_from_ = lsn.to_wire(); }
 
  private:
   friend class HandlerQueue;
@@ -55,6 +46,7 @@ class HandlerSender {
   const std::string pipeline_;
   const Doorbell doorbell_;
   std::atomic<std::uint64_t> withdrawn_ = 0;
+  std::atomic<std::uint64_t> unsent_from_ = Lsn::max().to_wire();
   // The queue's mutex guards these two.
   std::vector<std::pair<std::uint64_t, HandlerAnswer>> answers_;
   std::size_t waiting_ = 0;
@@ -64,6 +56,7 @@ struct HandlerBatch {
   std::shared_ptr<HandlerSender> sender;
   std::uint64_t ticket = 0;  ///< A sender's tickets ascend from 1.
   std::vector<MessagePtr> messages;
+  std::vector<std::uint32_t> sends = {};  ///< How often each was offered, including this time.
 };
 using HandlerBatchPtr = std::shared_ptr<const HandlerBatch>;
 

@@ -59,7 +59,10 @@ class HandlerTransport final : public Transport {
       outcomes_.push_back(listed_event_outcome(ticket));
       return;
     }
-    unoffered_.push_back(std::make_shared<HandlerBatch>(HandlerBatch{sender_, ticket, messages}));
+    auto batch = std::make_shared<HandlerBatch>(HandlerBatch{sender_, ticket, messages});
+    batch->sends.reserve(messages.size());
+    for (const MessagePtr& message : messages) batch->sends.push_back(++message->sends);
+    unoffered_.push_back(std::move(batch));
     ++unanswered_;
     ++waiting_;
   }
@@ -99,6 +102,8 @@ class HandlerTransport final : public Transport {
     unanswered_ = 0;
     waiting_ = 0;
   }
+
+  void set_unsent_from(Lsn lsn) override { sender_->set_unsent_from(lsn); }
 
   Trouble trouble() const override { return trouble_; }
   Trouble stall_reason() const override {

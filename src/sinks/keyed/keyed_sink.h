@@ -48,6 +48,7 @@ class KeyedSink final : public EventSink, private Refusals {
   void restart(Now now) override;
   Trouble trouble() const override;
   void probe() override { transport_->probe(); }
+  void set_unsent_from(Lsn lsn) override { transport_->set_unsent_from(lsn); }
   Trouble stall_reason() const override;
   SinkPath path() const override { return transport_->path(); }
   Refusals* refusals() override { return this; }

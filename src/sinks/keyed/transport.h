@@ -122,6 +122,8 @@ class Transport : public Pollable {
   virtual Trouble trouble() const = 0;
   /// See EventSink::probe().
   virtual void probe() {}
+  /// See EventSink::set_unsent_from().
+  virtual void set_unsent_from(Lsn /*lsn*/) {}
 
   /// stall_reason() explains why acknowledgements are late. path() returns measurements, such as
   /// the round-trip time, that size the flow-control window.

@@ -11,6 +11,7 @@
 #include <clocale>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
@@ -29,7 +30,11 @@ namespace {
 
 extern "C" void take_signal(int /*number*/) {}
 
+/// The state of rand(), which nothing in this program draws from.
+std::array<char, 128> random_state{};
+
 void make_own_settings() {
+  initstate(7, random_state.data(), random_state.size());
   std::setlocale(LC_ALL, "");
   std::locale::global(std::locale(""));
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGPIPE, SIGCHLD, SIGALRM, SIGSEGV}) {
@@ -52,6 +57,8 @@ std::string settings() {
   std::snprintf(printed.data(), printed.size(), "%.1f", 49.9);
   text << "numbers " << printed.data() << ' ' << 1234.5 << '\n';
   text << "locale " << std::setlocale(LC_ALL, nullptr) << '\n';
+  text << "rand " << std::hash<std::string_view>()({random_state.data(), random_state.size()})
+       << '\n';
   sigset_t blocked;
   pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
   for (int number = 1; number < NSIG; ++number) {

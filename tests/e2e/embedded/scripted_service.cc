@@ -62,7 +62,14 @@ class Script {
     for (const outrider::RelayedEvent& event : batch) {
       line << batch.pipeline() << '|' << event.id << '|' << event.type << '|' << event.topic << '|'
            << event.key.value_or("") << '|' << event.payload.value_or("") << '|'
-           << event.header("id").value_or("") << '\t';
+           << event.header("id").value_or("") << '|' << event.attempt << '|' << event.is_late << '|'
+           << event.may_be_repeat << '|';
+      if (event.commit_time) {
+        line << event.commit_time->time_since_epoch() / std::chrono::microseconds(1);
+      }
+      line << '|';
+      if (event.position) line << event.position->commit_lsn << '.' << event.position->index;
+      line << '\t';
     }
     return line.str();
   }

@@ -194,7 +194,7 @@ def test_the_hostile_libraries_stop_a_program_that_reaches_them(site, hostile):
 
 def test_the_library_exports_only_its_api():
     exported = hostile_libraries.symbols_of(built(LIBRARY), "-DC", "--defined-only")
-    api = r"outrider::(EmbeddedRelay|EventBatch)::[\w~=]+(\[abi:\w+\])?\(.*"
+    api = r"outrider::EmbeddedRelay::[\w~=]+(\[abi:\w+\])?\(.*"
     assert "outrider::EmbeddedRelay::stop()" in exported
     assert [name for name in exported if not re.fullmatch(api, name)] == []
 

@@ -371,7 +371,7 @@ def test_only_the_deb_has_the_library_and_gets_no_dependency_by_it(release, pack
     added = {path for path, (mode, _owner) in package.files(deb).items() if mode[0] != "d"}
     assert added - set(package.files(package.dev)) == {
         "/usr/include/outrider/embedded.h", "/usr/include/outrider/event_batch.h",
-        "/usr/lib/liboutrider-embedded.so",
+        "/usr/include/outrider/event_batch_testing.h", "/usr/lib/liboutrider-embedded.so",
         f"/usr/lib/liboutrider-embedded.so.{minor}", "/usr/lib/pkgconfig/outrider-embedded.pc",
         "/usr/share/cmake/Outrider/OutriderEmbedded.cmake",
         "/usr/share/doc/outrider-dev/outrider.spdx.json",

@@ -23,6 +23,11 @@ class Event(typing.NamedTuple):
     key: str
     value: str
     id_header: str
+    attempt: str
+    is_late: str
+    may_be_repeat: str
+    commit_time_us: str  # Empty if there is none, as the next.
+    position: str  # LSN.INDEX
 
 
 @dataclasses.dataclass

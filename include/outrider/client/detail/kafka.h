@@ -48,6 +48,7 @@ inline void set_properties(rd_kafka_conf_t* conf, const std::map<std::string, st
 }
 
 inline KafkaHandle make_client(rd_kafka_type_t type, KafkaConf conf) {
+  set_properties(conf.get(), {{"enable.random.seed", "false"}});  // rand() is the service's.
   char error[512];
   rd_kafka_conf_t* given = conf.release();
   KafkaHandle client(rd_kafka_new(type, given, error, sizeof error));

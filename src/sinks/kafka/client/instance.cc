@@ -48,6 +48,8 @@ Result<std::unique_ptr<ClientInstance>> ClientInstance::create(EventLoop* loop, 
     return fail(ErrorKind::transient, std::string("cannot create an eventfd: ") + strerror(errno),
                 "raise the limit on open files for this process");
   }
+  // The library uses only rand_r(), but would call srand(). That seed may be a service's.
+  rd_kafka_conf_set(conf.get(), "enable.random.seed", "false", nullptr, 0);
   std::array<char, 512> text{};
   KafkaHandle client(rd_kafka_new(type, conf.get(), text.data(), text.size()));
   if (client == nullptr) {

@@ -56,6 +56,27 @@ struct SocketPair {
 /// Look once, without waiting.
 void look(EventLoop& loop) { loop.wait(steady_clock::now()); }
 
+TEST(EventLoop, AClosedDescriptorThatAChildStillHoldsWakesItOnlyOnce) {
+  const auto loop = make_loop();
+  SocketPair lost;
+  const SocketPair living;
+  auto lost_watch = loop->watch(lost.fds[0], true, false);
+  const auto living_watch = loop->watch(living.fds[0], true, false);
+  const UniqueFd childs_copy(dup(lost.fds[0]));
+  lost.close_end(1);
+  lost.close_end(0);  // As libpq does on a read error, before the watch is destroyed.
+  lost_watch.reset();
+
+  look(*loop);
+  const auto deadline = steady_clock::now() + milliseconds(20);
+  loop->wait(deadline);
+  EXPECT_GE(steady_clock::now(), deadline);
+
+  living.write_from(1);
+  look(*loop);
+  EXPECT_TRUE(living_watch->readable());
+}
+
 nanoseconds time_of_wait(EventLoop& loop, nanoseconds delay) {
   const auto start = steady_clock::now();
   loop.wait(start + delay);
