@@ -26,5 +26,15 @@ if(TARGET outrider_embedded)
   target_link_libraries(parcel_service PRIVATE Outrider::embedded outrider_postgres)
 endif()
 
+# The unit tests of the example's handler, without the library, since they need none.
+add_executable(stream_handler_test
+               ${PROJECT_SOURCE_DIR}/docs/examples/parcel-service/stream_handler_test.cc)
+outrider_unoptimised(stream_handler_test)
+set_target_properties(stream_handler_test PROPERTIES CXX_STANDARD 17)
+target_include_directories(stream_handler_test PRIVATE ${PROJECT_SOURCE_DIR}/include)
+add_dependencies(suite stream_handler_test)
+add_test(NAME unit_parcel_handler COMMAND stream_handler_test)
+set_tests_properties(unit_parcel_handler PROPERTIES LABELS unit)
+
 add_subdirectory(harness)
 include(receipts/blind_relay.cmake)

@@ -15,3 +15,8 @@ pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 
 add_executable(parcel_service parcel_service.cc)
 target_link_libraries(parcel_service PRIVATE Outrider::emit Outrider::embedded PkgConfig::HIREDIS)
+
+enable_testing()
+add_executable(stream_handler_test stream_handler_test.cc)
+target_link_libraries(stream_handler_test PRIVATE Outrider::embedded)
+add_test(NAME stream_handler_test COMMAND stream_handler_test)
