@@ -1,6 +1,6 @@
 """Waiting letters cost the server nothing, and a retry costs about as much as storing them.
 
-The figures are CPU time: of the relay's sessions at the server, and for the retry also of the relay.
+The figures are CPU time: of the relay's sessions at the server, and for a retry also of the relay.
 """
 
 import contextlib
