@@ -95,14 +95,21 @@ void note_written_options(LoadedConfig& loaded) {
   }
 }
 
-/// A service's ports are its own. The commands know of the service only by its sink.
-void keep_off_service_ports(const LoadRequest& request, LoadedConfig& loaded) {
+/// A service's ports are its own, and so is half of the 30 s that Kubernetes gives it to stop. The
+/// commands know of the service only by its sink.
+void apply_service_defaults(const LoadRequest& request, LoadedConfig& loaded) {
   const auto needs_service = [](const PipelineConfig& pipeline) {
     return capabilities_of(pipeline.sink()).only_in_service;
   };
   Config& config = loaded.config;
   if (!request.is_for_service && std::ranges::none_of(config.pipelines, needs_service)) return;
   if (!loaded.origins.contains("http.listen")) config.http.listen.clear();
+  constexpr std::int64_t kShutdownTimeoutMs = 15'000;
+  for (std::size_t i = 0; i < config.pipelines.size(); ++i) {
+    const std::string path = "pipelines[" + std::to_string(i) + "].limits.shutdown_timeout_ms";
+    if (loaded.origins.contains(path)) continue;
+    config.pipelines[i].limits.shutdown_timeout_ms = kShutdownTimeoutMs;
+  }
 }
 
 ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& problems,
@@ -112,7 +119,7 @@ ConfigReport finish(const std::string& source, LoadedConfig loaded, Problems& pr
   expand_config_name(loaded, problems);
   note_written_options(loaded);
   validate(source, request.complete, loaded, problems);
-  keep_off_service_ports(request, loaded);
+  apply_service_defaults(request, loaded);
   return to_report(std::move(loaded), problems);
 }
 

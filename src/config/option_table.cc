@@ -573,7 +573,7 @@ const std::vector<Option> kOptions = {
      {.min = 1'024, .max = 16 * kGiB, .reloads = true, .automatic = true, .advanced = true}},
     {PIPELINE_OPTION(limits.shutdown_timeout_ms),
      "Longest wait for acknowledgements after SIGTERM. The relay then exits with 75, and "
-     "duplicates are possible.",
+     "duplicates are possible. In a service that embeds the relay, the default is 15000.",
      {.min = 0, .max = 24 * kHourMs, .reloads = true}},
     {PIPELINE_OPTION(limits.stall_timeout_ms),
      "The pipeline is not ready when a write is unacknowledged for this long, or when work lies "

@@ -169,7 +169,8 @@ struct StuckEvent {
   std::string topic;
   std::uint32_t attempts = 0;
   MonoTime since{};
-  Error error;  ///< Of the last attempt.
+  Error error;            ///< Of the last attempt.
+  bool is_alone = false;  ///< As far as the sink can tell, the records of other keys get through.
 };
 
 /// The relay's answers to TurnedDown. A record that restart() has dropped gets none.
@@ -205,6 +206,11 @@ class Refusals {
   /// Asks for TurnedDown for at most `most` rows whose keys wait while others could pass. The
   /// relay repeats the call for as long as its window is half full, or even `is_full`.
   virtual void postpone_waiting(bool is_full, std::size_t most, Now now) = 0;
+  /// The same for all keys that wait alone. The relay repeats the call for as long as it stops.
+  virtual void postpone_for_stop(std::size_t most, Now now) = 0;
+  /// True if nothing is in flight, and nothing will be sent before `end`. If leaving the records
+  /// to the next relay `is_free` of repeats, a single key that keeps failing counts as such too.
+  virtual bool waits_in_vain(MonoTime end, bool is_free, Now now) const = 0;
 };
 
 /// The part of a sink that commits records and their checkpoint atomically.

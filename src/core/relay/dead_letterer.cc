@@ -468,11 +468,16 @@ Result<bool> DeadLetterer::dead_letter(const TurnedDown& report, DeadLetterReaso
   return true;
 }
 
+bool DeadLetterer::may_postpone() const {
+  return answers_ != nullptr && book_.has_table && parks_waiting_keys(config_) && !owes_answers();
+}
+
 void DeadLetterer::relieve_window(bool is_full, Now now) {
-  if (answers_ == nullptr || !book_.has_table || !parks_waiting_keys(config_) || owes_answers()) {
-    return;
-  }
-  answers_->postpone_waiting(is_full, book_.policy.parking_room(), now);
+  if (may_postpone()) answers_->postpone_waiting(is_full, book_.policy.parking_room(), now);
+}
+
+void DeadLetterer::relieve_stop(Now now) {
+  if (may_postpone()) answers_->postpone_for_stop(book_.policy.parking_room(), now);
 }
 
 std::optional<StuckEvent> DeadLetterer::stuck_event() const {

@@ -63,6 +63,8 @@ class DeadLetterer {
   Result<> answer_refusals(Now now);
   /// Parks the keys that wait in the sink while others could pass, because the window is half full.
   void relieve_window(bool is_full, Now now);
+  /// Parks the keys that wait alone, so that a stop can confirm all that came after them.
+  void relieve_stop(Now now);
   void producer_lost() { given_back_ = GivenBack{}; }
 
   /// Returns the oldest row that keeps failing. Only a sink with Refusals has one.
@@ -99,6 +101,7 @@ class DeadLetterer {
   };
 
   bool can_release_keys() const;
+  bool may_postpone() const;
   Result<bool> follow(const FailurePolicy::Decision& decision, const OutgoingRow& row,
                       DeadLetterReason reason, const Error& error, Now now);
   Result<bool> dead_letter(const OutgoingRow& row, DeadLetterReason reason, const Error& error,

@@ -166,6 +166,19 @@ Trouble Relay::trouble() const {
   return source_.state() == SourceState::waiting ? Trouble() : tenure_->publisher.trouble();
 }
 
+std::optional<StuckEvent> Relay::lone_wait() const {
+  // A poll's whole batch waits for its last row.
+  if (phase_ != Phase::streaming || !source_.traits().replays || source_.awaits_acknowledgement()) {
+    return std::nullopt;
+  }
+  std::optional<StuckEvent> stuck = stuck_event();
+  if (!stuck || !stuck->is_alone) return std::nullopt;
+  const AckTracker& tracker = tenure_->tracker;
+  const bool is_front = tracker.under_way(stuck->sequence, AckTracker::Place::sink) &&
+                        tracker.front()->row == tracker.place_of(stuck->sequence);
+  return is_front ? stuck : std::nullopt;
+}
+
 void Relay::enter(Phase phase) {
   if (phase == phase_) {
     return;
@@ -586,11 +599,36 @@ void Relay::give_up_gap_record() {
   }
 }
 
+/// A missing or forbidden topic holds the whole stream until a person mends it.
+bool Relay::row_waits_in_vain(Now now) const {
+  const MonoTime attempt = tenure_->publisher.held_until();
+  if (!pending_.held || attempt <= now.mono) return false;
+  const Trouble why = tenure_->publisher.trouble();
+  const bool lacks_topic = why && why->kind == ErrorKind::configuration;
+  return shutdown_.timed_out(attempt) || (lacks_topic && shutdown_.is_late_for_topic(attempt));
+}
+
+/// True if the stop can expect no further acknowledgement. The rest is left to the next relay.
+bool Relay::waits_in_vain(Now now) {
+  const AckTracker& tracker = tenure_->tracker;
+  if (shutdown_.error() || tracker.in_flight(AckTracker::Place::dead_letters) > 0) return false;
+  if (tracker.in_flight_records() == 0 && row_waits_in_vain(now)) {
+    return tenure_->publisher.isolator().quiet();
+  }
+  const Refusals* const sink = sink_.refusals();
+  if (sink == nullptr) return false;
+  // The next relay repeats all that is settled, from the first row of the front's transaction.
+  const std::optional<AckTracker::Front> front = tracker.front();
+  const bool is_free = front && front->row.index == 0 && !tracker.unfinished() &&
+                       tracker.span() == tracker.in_flight_records();
+  return sink->waits_in_vain(shutdown_.deadline().value_or(now.mono), is_free, now);
+}
+
 /// Of a transaction in which the relay stops readers may see nothing, if they see transactions at
 /// all. What was whole before it is committed in time, or comes again.
 bool Relay::abandon_part(Now now) {
-  const bool part = shutdown_.error() && transactional_ && tenure_->tracker.unfinished() &&
-                    tenure_->tracker.in_flight_records() > 0;
+  const bool part = transactional_ && (shutdown_.error() || row_waits_in_vain(now)) &&
+                    tenure_->tracker.unfinished() && tenure_->tracker.in_flight_records() > 0;
   if (!part || !shutdown_.commits_timed_out(now.mono)) {
     return false;
   }
@@ -607,19 +645,23 @@ bool Relay::awaits_receipts(Now now) {
 }
 
 void Relay::finish_or_stop(Now now) {
+  if (!shutdown_.error() && shutdown_.drains() && tenure_->handshake.ready()) {
+    tenure_->publisher.letters().relieve_stop(now);
+  }
   if (awaits_receipts(now) || abandon_part(now)) {
     return;
   }
+  const bool in_vain = waits_in_vain(now);
   const bool unread = tenure_->tracker.unfinished() && !shutdown_.error() && shutdown_.drains();
   const bool drained =
-      !unread && (!shutdown_.drains() || tenure_->tracker.in_flight_records() == 0);
+      in_vain || (!unread && (!shutdown_.drains() || tenure_->tracker.in_flight_records() == 0));
   if (!tenure_->handshake.link_up()) {
     // Worth waiting for only if there are events the server was never told of. Whether it kept
     // what it was told last is unknown without a link: not "confirmed".
     const Lsn owed = std::min(tenure_->events_end, tenure_->tracker.flushed_lsn());
     const bool told = owed <= tenure_->confirmer.confirmed() || !tenure_->confirmer.confirms();
     const bool nothing_in_flight = tenure_->tracker.in_flight_records() == 0;
-    const bool nothing_open = nothing_in_flight && !tenure_->tracker.unfinished();
+    const bool nothing_open = in_vain || (nothing_in_flight && !tenure_->tracker.unfinished());
     if (source_.state() == SourceState::waiting) {
       // Another relay holds the slot and relays whatever is not confirmed.
       shutdown_.set_confirmed_all(nothing_in_flight);
@@ -637,9 +679,9 @@ void Relay::finish_or_stop(Now now) {
     return;
   }
   // A letter that is sent and stays in the table would be sent again.
+  const bool awaits_sink = !in_vain && !tenure_->publisher.isolator().quiet();
   const bool letter_open = shutdown_.drains() && !shutdown_.error() && reader_ != nullptr &&
-                           !reader_->trouble() &&
-                           (!tenure_->publisher.isolator().quiet() || reader_->unresolved() > 0);
+                           !reader_->trouble() && (awaits_sink || reader_->unresolved() > 0);
   if (!drained || letter_open) {
     return;
   }

@@ -78,6 +78,8 @@ class Relay {
   std::optional<StuckEvent> stuck_event() const {
     return tenure_->publisher.letters().stuck_event();
   }
+  /// The same event, if it alone holds the slot back while the rows of other keys are relayed.
+  std::optional<StuckEvent> lone_wait() const;
   Result<StuckEvent> skip(std::string_view event_id) {
     return tenure_->publisher.letters().skip(event_id);
   }
@@ -129,6 +131,8 @@ class Relay {
   void stop_with(Error error, Now now);
   void serve_replacement(Now now);
   void give_up_gap_record();
+  bool row_waits_in_vain(Now now) const;
+  bool waits_in_vain(Now now);
   bool abandon_part(Now now);
   void finish_or_stop(Now now);
   void lose_source(Error error, Now now);

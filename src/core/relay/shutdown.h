@@ -53,6 +53,8 @@ class Shutdown {
   /// True if the shutdown has waited too long for the broker to commit the records of fully read
   /// PostgreSQL transactions.
   bool commits_timed_out(MonoTime now) const { return now >= began_ + kCommitTimeout; }
+  /// True if a row's topic has had its last chance, when the row is next tried at that time.
+  bool is_late_for_topic(MonoTime attempt) const { return attempt > began_ + kTopicTimeout; }
   /// Whether the wait for the final checkpoint has timed out. The first call starts the timer.
   bool checkpoint_timed_out(MonoTime now) {
     checkpoint_deadline_ = checkpoint_deadline_.value_or(now + kCheckpointTimeout);
@@ -66,6 +68,7 @@ class Shutdown {
 
  private:
   static constexpr std::chrono::milliseconds kCommitTimeout{1'000};
+  static constexpr std::chrono::milliseconds kTopicTimeout{2'000};
   static constexpr std::chrono::milliseconds kCheckpointTimeout{2'000};
 
   std::chrono::milliseconds timeout_;

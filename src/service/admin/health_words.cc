@@ -154,6 +154,8 @@ HealthVerdict hold_verdict(StreamHold hold, std::uint64_t bytes_left) {
       return {Concern::good, "new events wait until the snapshot is sent" + left};
     case StreamHold::recovery:
       return {Concern::good, "new events wait until the missed rows are sent" + left};
+    case StreamHold::waiting_key:
+      return {Concern::watch, "other keys go on, but a waiting event holds the slot" + left};
   }
   return {};
 }

@@ -41,8 +41,8 @@ HealthVerdict open_snapshot_verdict(double seconds);
 /// One sentence for where a pipeline is that follows the WAL.
 HealthVerdict catch_up_verdict(const CatchUp::View& view);
 
-/// Why a pipeline does not take new events at present.
-enum class StreamHold : std::uint8_t { paused, not_ready, snapshot, recovery };
+/// Why a pipeline does not take new events at present, or why its position stands still.
+enum class StreamHold : std::uint8_t { paused, not_ready, snapshot, recovery, waiting_key };
 
 /// Takes the place of catch_up_verdict() during a hold, when the position's movement says nothing
 /// about the pipeline's health.

@@ -58,7 +58,7 @@ std::optional<StreamHold> stream_hold(const Pipeline& pipeline, bool is_ready) {
       pipeline.snapshot()->status().state == SnapshotStatus::State::reading) {
     return StreamHold::snapshot;
   }
-  return std::nullopt;
+  return pipeline.waiting_key() ? std::optional(StreamHold::waiting_key) : std::nullopt;
 }
 
 /// The server is asked about the slot only at intervals, so its last answer can be older than the

@@ -122,6 +122,8 @@ class Pipeline {
   /// When it was first seen not to be ready; nothing while it is.
   std::optional<MonoTime> unready_since() const { return unready_since_; }
   std::optional<Stall> stall() const;
+  /// The event of a key that has been waiting alone for a while, which is no stall.
+  std::optional<StuckEvent> waiting_key() const;
   /// Why the source is not connected, if that is its own fault.
   Trouble source_trouble() const;
   /// What the broker's client alone complains of. Not once released.
@@ -222,6 +224,7 @@ class Pipeline {
 
   // In pipeline_health.cc.
   void watch_progress(Now now);
+  void watch_waiting_key(Now now);
   void watch_readiness(Now now);
   StallWatch::Sample progress_sample() const;
   void watch_source(Now now);
@@ -299,6 +302,7 @@ class Pipeline {
     std::string logged_code = {};
   };
   std::optional<Stalled> stalled_;
+  MonoTime next_waiting_key_note_{};
   std::optional<MonoTime> unready_since_;
   MonoTime readiness_seen_at_{};
   std::optional<BlockingCall<bool>> closing_;  ///< The sink's destruction.

@@ -31,6 +31,8 @@ constexpr std::chrono::seconds kComputingAllowance{5};
 /// A snapshot begins by counting its rows.
 constexpr std::chrono::milliseconds kSnapshotTimeoutMin =
     SnapshotReader::kCountPatience + std::chrono::seconds(1);
+/// A key that waits for less than this is not worth a word.
+constexpr std::chrono::seconds kNotableWait{2};
 /// A turn that comes this much too late shows that the process itself did not run.
 constexpr std::chrono::seconds kOverslept{2};
 
@@ -68,8 +70,8 @@ StallWatch::Sample Pipeline::progress_sample() const {
   const bool excused = relay_->paused_by_operator() || observer_->source_trouble() ||
                        relay_->source_state() == SourceState::waiting;
   const bool given_back = polling_ && polling_->rows_overdue() && !relay_->paused_by_operator();
-  const bool pending =
-      given_back || (relay_->pending_records() > 0 && (!excused || sink_->events().stall_reason()));
+  const bool pending = given_back || (relay_->pending_records() > 0 && !relay_->lone_wait() &&
+                                      (!excused || sink_->events().stall_reason()));
   // In polling mode, acknowledged rows count as progress only once their whole batch is done,
   // because an abandoned batch is resent from its first row.
   const std::optional<AckTracker::Front> front = relay_->tracker().front();
@@ -89,7 +91,8 @@ void Pipeline::watch_source(Now now) {
   if (recovers) own = {true, own.advances + recovery_->answers()};
   // A poller that connects reads its table's indexes, and so waits for a lock as a poll does.
   const bool reads = relay_->phase() == Phase::streaming || (polling_ && observer_->lock_wait());
-  if (relay_->stopping() || relay_->pending_records() > 0 || relay_->trouble() ||
+  const bool awaits_sink = relay_->pending_records() > 0 && !relay_->lone_wait();
+  if (relay_->stopping() || awaits_sink || relay_->trouble() ||
       ((held || recovers) && (sink_trouble() || checkpoint_trouble()))) {
     own.work_ahead = false;
   } else if (!reads && !held && !standby) {
@@ -164,11 +167,26 @@ void Pipeline::watch_progress(Now now) {
   }
 }
 
+std::optional<StuckEvent> Pipeline::waiting_key() const {
+  const std::optional<StuckEvent> event = released() ? std::nullopt : relay_->lone_wait();
+  return event && clock_.now().mono - event->since >= kNotableWait ? event : std::nullopt;
+}
+
+void Pipeline::watch_waiting_key(Now now) {
+  const std::optional<StuckEvent> event =
+      now.mono >= next_waiting_key_note_ ? waiting_key() : std::nullopt;
+  if (!event || now.mono - event->since < stall_timeout(config_)) return;
+  next_waiting_key_note_ = now.mono + kStallLogInterval;
+  observer_->on_waiting_key(
+      *event, std::chrono::duration_cast<std::chrono::milliseconds>(now.mono - event->since));
+}
+
 void Pipeline::watch_readiness(Now now) {
   if (now.mono - readiness_seen_at_ < kReadinessInterval && relay_->phase() != Phase::stopped) {
     return;
   }
   readiness_seen_at_ = now.mono;
+  watch_waiting_key(now);
   if (readiness().ready) {
     unready_since_.reset();
   } else if (!unready_since_) {
@@ -357,7 +375,7 @@ Pipeline::Readiness Pipeline::readiness() const {
     return {false, "starting: " + (lock ? brief(*lock) : "reading the catalog")};
   }
   return {true, (backpressure ? "streaming, waiting for acknowledgements" : to_string(phase)) +
-                    snapshot_words()};
+                    snapshot_words() + (waiting_key() ? "; one key waits for its receiver" : "")};
 }
 
 std::string Pipeline::snapshot_words() const {

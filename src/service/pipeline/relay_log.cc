@@ -203,6 +203,18 @@ void RelayLog::on_stall_over(std::chrono::milliseconds lasted) {
   log_.write(LogLevel::info, "pipeline is no longer stalled", tagged({{"lasted_ms", lasted}}));
 }
 
+void RelayLog::on_waiting_key(const StuckEvent& event, std::chrono::milliseconds waited) {
+  log_.write(LogLevel::warn,
+             "an event waits for its receiver, and its key with it; other keys go on, and no event "
+             "is lost",
+             tagged({{"event_id", event.id},
+                     {"topic", event.topic},
+                     {"reason", event.error.message},
+                     {"code", event.error.code},
+                     {"hint", event.error.hint},
+                     {"waited_ms", waited}}));
+}
+
 Trouble RelayLog::lock_wait() const {
   constexpr std::chrono::seconds kReportLifetime{5};  // LockWatch repeats its report more often.
   return clock_.now().mono < lock_seen_at_ + kReportLifetime ? lock_wait_ : std::nullopt;

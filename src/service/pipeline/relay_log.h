@@ -13,6 +13,7 @@
 
 #include "config/config.h"
 #include "core/ports/observer.h"
+#include "core/ports/sink.h"
 #include "postgres/client/notes.h"
 #include "service/observe/log.h"
 #include "service/pipeline/recent_troubles.h"
@@ -45,6 +46,8 @@ class RelayLog final : public RelayObserver {
   /// When a stall begins or gets another cause, and once a minute while it lasts.
   void on_stall(const Error& cause, std::chrono::milliseconds waited);
   void on_stall_over(std::chrono::milliseconds lasted);
+  /// Once a minute while a key waits alone for as long as a stall takes.
+  void on_waiting_key(const StuckEvent& event, std::chrono::milliseconds waited);
 
   /// A line of another room of this pipeline, which limits its own repeats.
   void note(ErrorSide side, const SourceNote& line);

@@ -56,6 +56,12 @@ FailureJudge::Destination& FailureJudge::destination_of(const Record& record) {
   return destination_per_topic_ ? topics_[text_hash(record.topic)] : whole_;
 }
 
+bool FailureJudge::has_taken_later(const Record& record, std::uint64_t ticket) const {
+  if (!destination_per_topic_) return whole_.newest_ticket > ticket;
+  const auto found = topics_.find(text_hash(record.topic));
+  return found != topics_.end() && found->second.newest_ticket > ticket;
+}
+
 MonoTime::duration FailureJudge::memory() const { return 2 * std::max(patience_, kShortPatience); }
 
 bool FailureJudge::has_delivered_lately(const Destination& destination, MonoTime now) const {

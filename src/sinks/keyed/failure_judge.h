@@ -68,9 +68,11 @@ class FailureJudge {
   /// True if the record's destination keeps failing while other destinations work.
   bool destination_fails_alone(const Record& record, MonoTime now);
 
+  /// True if the record's destination has taken a send that began after the one with this ticket.
+  bool has_taken_later(const Record& record, std::uint64_t ticket) const;
   /// True if the message's destination has taken a send that began after this message had to wait.
-  bool others_pass(const QueuedMessage& queued) {
-    return destination_of(queued.message->record).newest_ticket > queued.waits_since_ticket;
+  bool others_pass(const QueuedMessage& queued) const {
+    return has_taken_later(queued.message->record, queued.wait.last_ticket);
   }
   bool is_overtaken(const QueuedMessage& queued) const {
     return newest_sequence_ > queued.sequence;

@@ -24,6 +24,13 @@
 
 namespace outrider {
 
+/// Since when a message waits because the receiver has failed on it, or has asked for it later.
+struct KeyWait {
+  std::uint64_t ticket = 0;       ///< Of the first send with that answer; 0 if there is none.
+  std::uint64_t last_ticket = 0;  ///< Of the last send that had begun by that answer.
+  bool is_asked_for = false;
+};
+
 /// A message that the sink has accepted but not yet reported as delivered or rejected.
 struct QueuedMessage {
   static constexpr std::uint32_t kAnyBatch = std::numeric_limits<std::uint32_t>::max();
@@ -39,8 +46,7 @@ struct QueuedMessage {
   bool suspect = false;         ///< It is next sent with nothing else in flight.
   bool follows = false;         ///< It is in a batch, behind the first message of its group.
   bool has_failed = false;      ///< Its last attempt had the outcome `failed`.
-  /// The last send that had begun when the receiver first failed on this message, or put it off.
-  std::uint64_t waits_since_ticket = 0;
+  KeyWait wait = {};
   bool is_passed = false;  ///< It has failed again since a later send was delivered.
 };
 

@@ -90,6 +90,7 @@ Result<> KeyedSink::drive(Now now) {
   Result<> driven = transport_->drive(now);
   if (!driven) count_failure(driven.error());
   for (SendOutcome outcome; transport_->next_outcome(outcome);) take(outcome, now);
+  review_new_waits(now);
   if (all_invalid_ && (!judge_.calls_all_invalid() || now.mono >= all_invalid_until_)) {
     all_invalid_.reset();
   }
@@ -120,6 +121,7 @@ void KeyedSink::take(SendOutcome& outcome, Now now) {
   }
   if (outcome.kind == SendOutcome::Kind::delivered) {
     postponed_blindly_ = false;
+    if (outcome.ticket > run_.new_waits.ticket) run_.new_waits = {};
     run_.retries.destination_works(destination_of(flight.messages.front()), run_.groups, now.mono);
     for (QueuedMessage& each : flight.messages) take_delivery(std::move(each), outcome.ticket, now);
     return;
@@ -209,9 +211,10 @@ void KeyedSink::take_failure(QueuedMessage queued, SendOutcome& outcome, Now now
   }
   const std::string_view destination = destination_of(queued);
   queued.batch_max = 1;
-  note_wait(queued);
+  note_wait(queued, outcome, now);
+  const bool is_alone = waits_alone(record, queued.wait);
   run_.retries.put_off_failed(std::move(queued), outcome, destination, transport_->patience(),
-                              now.mono);
+                              is_alone, now.mono);
   if (finding == Finding::suspect)
     run_.retries.destination_works(destination, run_.groups, now.mono);
 }
@@ -402,7 +405,7 @@ std::optional<MonoTime> KeyedSink::deadline() const {
 
 Trouble KeyedSink::broker_trouble() const {
   if (Trouble own = transport_->trouble()) return own;
-  return run_.retries.overdue() ? run_.retries.reason() : all_invalid_;
+  return run_.retries.overdue() || run_.new_waits.is_outage ? run_.retries.reason() : all_invalid_;
 }
 
 Trouble KeyedSink::trouble() const {

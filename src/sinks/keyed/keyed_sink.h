@@ -79,6 +79,14 @@ class KeyedSink final : public EventSink, private Refusals {
     bool risky = false;
   };
 
+  /// The keys that have begun to wait since the receiver last showed that it works.
+  struct NewWaits {
+    std::size_t keys = 0;
+    std::uint64_t ticket = 0;           ///< The delivery of any later send shows that.
+    std::optional<MonoTime> outage_at;  ///< Set by the second key.
+    bool is_outage = false;
+  };
+
   /// The state that restart() discards: queued and in-flight messages, and the delivery reports
   /// that the relay has not yet collected.
   struct Run {
@@ -86,6 +94,7 @@ class KeyedSink final : public EventSink, private Refusals {
 
     GroupQueues groups;
     RetrySchedule retries;
+    NewWaits new_waits;
     std::unordered_map<std::uint64_t, Flight> in_flight;  ///< By ticket.
     std::size_t messages_in_flight = 0;
     std::size_t risky_in_flight = 0;
@@ -111,9 +120,11 @@ class KeyedSink final : public EventSink, private Refusals {
     return run_.groups.may_hold_aggregate(aggregate_id);
   }
   bool shares_send(const Record& first, const Record& next, std::size_t count) override;
-  std::optional<StuckEvent> stuck_event() const override { return run_.retries.oldest(); }
+  std::optional<StuckEvent> stuck_event() const override;
   void recall(std::uint64_t sequence) override;
   void postpone_waiting(bool is_full, std::size_t most, Now now) override;
+  void postpone_for_stop(std::size_t most, Now now) override;
+  bool waits_in_vain(MonoTime end, bool is_free, Now now) const override;
 
   ProduceResult admit_parts(MessageParts& parts, Now now);
   std::string identity_of(const Record& record, const RecordOrigin* origin);
@@ -123,7 +134,10 @@ class KeyedSink final : public EventSink, private Refusals {
   void take_failure(QueuedMessage queued, SendOutcome& outcome, Now now);
   void take_refusal(QueuedMessage queued, const Rejection& error, Blame blame, Now now);
   bool may_give_up(const QueuedMessage& queued, FailureClass failure) const;
-  void note_wait(QueuedMessage& queued);
+  void note_wait(QueuedMessage& queued, const SendOutcome& outcome, Now now);
+  void review_new_waits(Now now);
+  bool waits_alone(const Record& record, const KeyWait& wait) const;
+  void postpone_paused(const RetrySchedule::Pause& pause, Now now);
   void put_off(QueuedMessage queued, const SendOutcome& outcome, Now now);
   void postpone(QueuedMessage queued, const Rejection& why, std::chrono::milliseconds delay);
   std::string_view destination_of(const QueuedMessage& queued) const;

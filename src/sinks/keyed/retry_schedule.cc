@@ -13,7 +13,10 @@ void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now
                             std::chrono::milliseconds pause, std::chrono::milliseconds delay) {
   CauseName name(queued.message->record.topic, why.code);
   Undelivered& undelivered = hold(std::move(queued), std::move(name), why, kPauseMax, now, delay);
-  if (!undelivered.overdue && now + pause - undelivered.since >= kOverdue) {
+  if (undelivered.wait.is_asked_for) {
+    // Whether the receiver wants all keys later is for the sink to judge.
+    overdue_ -= std::exchange(undelivered.overdue, false) ? 1 : 0;
+  } else if (!undelivered.overdue && now + pause - undelivered.since >= kOverdue) {
     undelivered.overdue = true;
     ++overdue_;
   }
@@ -21,7 +24,7 @@ void RetrySchedule::put_off(QueuedMessage queued, const Error& why, MonoTime now
 
 void RetrySchedule::put_off_failed(QueuedMessage queued, const SendOutcome& outcome,
                                    std::string_view destination, std::chrono::milliseconds patience,
-                                   MonoTime now) {
+                                   bool is_alone, MonoTime now) {
   queued.has_failed = true;
   Undelivered& undelivered =
       hold(std::move(queued), CauseName(destination, std::nullopt), outcome.error,
@@ -32,7 +35,8 @@ void RetrySchedule::put_off_failed(QueuedMessage queued, const SendOutcome& outc
   if (outcome.failure != FailureClass::unanswered && undelivered.hurries < kHurriesMax) {
     cause.hurried.insert(undelivered.due);
   }
-  if (now - cause.failing_since >= kOverdue && !std::exchange(cause.outage, true)) ++overdue_;
+  const bool lasts = now - std::max(cause.failing_since, undelivered.since) >= kOverdue;
+  if (lasts && !is_alone && !std::exchange(cause.outage, true)) ++overdue_;
 }
 
 RetrySchedule::Undelivered& RetrySchedule::hold(QueuedMessage queued, CauseName name,
@@ -59,6 +63,7 @@ RetrySchedule::Undelivered& RetrySchedule::hold(QueuedMessage queued, CauseName 
   if (!is_new) leave(undelivered.cause);
   undelivered.cause = joined;
   undelivered.error = cause.error;
+  undelivered.wait = queued.wait;
   ++undelivered.attempts;
   const milliseconds most =
       std::min(kPauseFirst * (std::int64_t{1} << queued.times_put_off), pause_max);

@@ -47,9 +47,10 @@ class RetrySchedule {
   void put_off(QueuedMessage queued, const Error& why, MonoTime now,
                std::chrono::milliseconds pause = {}, std::chrono::milliseconds delay = {});
   /// As put_off(), for the outcome `failed`. The backoff allows several attempts within `patience`.
+  /// A message that `is_alone` shows no outage, however long nothing else is sent.
   void put_off_failed(QueuedMessage queued, const SendOutcome& outcome,
                       std::string_view destination, std::chrono::milliseconds patience,
-                      MonoTime now);
+                      bool is_alone, MonoTime now);
   /// Ends the destination's outage, if it had one, and lets its failed messages be tried again.
   void destination_works(std::string_view destination, GroupQueues& groups, MonoTime now);
   bool is_out(std::string_view destination) const;
@@ -77,6 +78,11 @@ class RetrySchedule {
   bool overdue() const { return overdue_ > 0; }
   /// Returns the oldest row that has failed and is not delivered yet.
   std::optional<StuckEvent> oldest() const;
+  /// Returns the record and the wait of a message that has failed and is not delivered yet.
+  std::pair<const Record&, KeyWait> wait_of(std::uint64_t sequence) const {
+    const Undelivered& found = undelivered_.at(sequence);
+    return {found.message->record, found.wait};
+  }
 
  private:
   using Due = std::pair<MonoTime, std::uint64_t>;  ///< With the message's sequence number.
@@ -105,6 +111,7 @@ class RetrySchedule {
     std::uint32_t attempts = 0;
     std::uint32_t hurries = 0;
     bool overdue = false;
+    KeyWait wait = {};
   };
 
   Undelivered& hold(QueuedMessage queued, CauseName name, const Error& why,

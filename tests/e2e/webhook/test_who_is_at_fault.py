@@ -94,6 +94,7 @@ def test_one_success_as_an_outage_begins_blames_no_event(make_site, receiver):
     site.write("lucky")
     until(lambda: len(receiver.requests) > 25 or site.letters(), "many attempts")
     assert site.letters() == {}
+    site.write("b")  # Until then, the key may well be waiting alone.
     site.wait_not_ready("500")
     receiver.script = lambda _request: 200
     site.assert_all_arrive_in_order()
@@ -208,7 +209,7 @@ def test_the_status_does_not_call_one_hanging_event_an_outage(make_site, receive
     site = make_site(letters=DEFAULTS, timeout_ms=500, over=over).start()
     site.write("bad")
     site.beside_others(lambda: len(site.attempts_at(1)) > 5, "several timeouts")
-    site.beside_others(lambda: "while others arrived" in site.status()["reason"], "the stall")
+    site.beside_others(lambda: "one key waits" in site.status()["reason"], "the key to be named")
     status = site.status()
     assert "unreachable" not in json.dumps(status)
-    assert "while others arrived" in status["reason"] and site.id_of(1) in status["message"]
+    assert status["ready"] and status["stuck_event"]["event_id"] == site.id_of(1)

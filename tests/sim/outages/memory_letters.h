@@ -16,6 +16,7 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
  public:
   /// The ids of the events that became dead letters for a failure of their own.
   const std::vector<std::string>& blamed() const { return blamed_; }
+  std::size_t postponed() const { return postponed_; }
   std::size_t size() const { return letters_.size(); }
 
   void open(const SlotIdentity& /*identity*/, Now /*now*/) override {}
@@ -47,6 +48,7 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
     letter.parked_key = given.parked_key;
     letter.attempts = given.attempts;
     if (given.reason != DeadLetterReason::key_parked) blamed_.push_back(letter.event_id);
+    postponed_ += given.reason == DeadLetterReason::postponed ? 1 : 0;
     by_key_[letter.aggregate_id].push_back(letter.number);
     stored_.push_back(sequence);
     return ProduceStatus::accepted;
@@ -96,6 +98,7 @@ class MemoryLetters final : public DeadLetterWriter, public DeadLetterReader {
   std::map<std::string, std::deque<std::int64_t>> by_key_;
   std::int64_t last_number_ = 0;
   std::vector<std::string> blamed_;
+  std::size_t postponed_ = 0;
   std::deque<std::uint64_t> stored_;
   std::optional<std::vector<StoredLetter>> fetched_;
   std::size_t unresolved_ = 0;

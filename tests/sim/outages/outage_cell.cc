@@ -99,6 +99,7 @@ class CellRun {
       if (cell_.is_outage()) run_for(std::chrono::milliseconds(cell_.seed % 200));
     }
     broken_ = true;
+    if (cell_.stops) return stop_in_failure();
     write_for(1h);
     judge_failure();
     broken_ = false;
@@ -110,6 +111,25 @@ class CellRun {
  private:
   void require(bool holds, const char* breach) {
     if (!holds && result_.breach.empty()) result_.breach = breach;
+  }
+
+  /// The stop comes before the patience has ended, so no verdict helps it.
+  CellResult stop_in_failure() {
+    write_for(cell_.load == Load::backlog ? 20s : 5s);
+    const std::size_t postponed = letters_.postponed();
+    const MonoTime began = now_.mono;
+    relay_.request_stop(now_);
+    while (relay_.phase() != Phase::stopped && now_.mono < began + 1min) run_for(100ms);
+    require(relay_.phase() == Phase::stopped, "the stop does not end");
+    require(!cell_.is_outage() || letters_.postponed() == postponed, "a stop parks in an outage");
+    const bool waits_alone = !cell_.is_outage() && cell_.keys > 1 && cell_.failure->may_blame &&
+                             cell_.policy == Policy::defaults && cell_.load == Load::steady;
+    if (!waits_alone) return result_;
+    const bool hangs = cell_.failure->reply.timed_out;
+    const auto answer = hangs ? std::chrono::milliseconds(access_.config.timeout_ms) : 0ms;
+    require(relay_.confirmed_all(), "a waiting key leaves a stop unconfirmed");
+    require(now_.mono - began <= 2s + 2 * (answer + work_of(cell_)), "a stop waits for one key");
+    return result_;
   }
 
   void stream(std::size_t event) {

@@ -35,6 +35,7 @@ struct Cell {
   bool batches = false;
   Policy policy = Policy::defaults;
   std::uint64_t seed = 0;
+  bool stops = false;  ///< The relay is asked to stop soon after the failure has begun.
 
   /// True if nothing at the destination succeeds.
   bool is_outage() const { return reach >= Reach::path || (reach == Reach::key && keys == 1); }

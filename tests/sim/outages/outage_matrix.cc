@@ -77,7 +77,10 @@ int run_matrix(std::uint64_t seed, std::size_t step, std::string_view whole) {
     for (std::size_t index = 0; index < kCellsOfAKind; ++index) {
       const Cell cell = cell_at(index, failure, random());
       if (seen++ % step != 0 && failure.name != whole) continue;
-      const CellResult result = run_cell(cell);
+      CellResult result = run_cell(cell);
+      Cell stopped = cell;
+      stopped.stops = true;
+      if (result.breach.empty()) result.breach = run_cell(stopped).breach;
       ++cells;
       if (cell.is_outage()) letters_max = std::max(letters_max, result.dead_letters);
       held_max = std::max(held_max, result.held_for);
