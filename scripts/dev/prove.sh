@@ -17,6 +17,7 @@ command_prove() {
   # The proof of the release makes a build of its own.
   if [[ -z ${OUTRIDER_BIN:-} && $* != portable && $* != "portable --short" ]]; then
     build release outrider
+    if [[ " $* " =~ " "(deployment|all)" " ]]; then build release scripted_service; fi
     export OUTRIDER_BIN=$PWD/build/release/src/app/outrider
   fi
   if [[ " $* " == *" drain "* || " $* " == *" all "* ]]; then build release bench_programs; fi

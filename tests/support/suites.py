@@ -102,6 +102,7 @@ REPETITIONS = {
     "prove_change_over.py": ("test_change_over.py", "test_change_over_marks.py"),
     "prove_clean_root.py": ("test_demo.py::test_shows_the_main_job_and_leaves_nothing_behind",),
     "prove_deleted_rows.py": ("test_wal_only.py", "test_gaps.py", "prove_failover_slots.py"),
+    "prove_deployment.py": ("test_waiting_key.py", "test_stops.py"),
     "prove_failed_savepoints.py": ("test_failed_savepoints.py",),
     "prove_failovers.py": ("test_gaps.py", "prove_failover_slots.py"),
     "prove_fast_shutdown.py": ("test_faults_postgres.py::test_shutting_down_primary_is_not_*",),

@@ -66,6 +66,10 @@ class SlotHandshake {
   virtual bool has_unstored_gaps() const { return false; }
   virtual void gaps_stored() {}
 
+  /// The close() that follows is part of a planned reconnect, so other relays are kept off the slot
+  /// until the next stream has started. Any other close() leaves the slot to them.
+  virtual void plan_return(Now /*now*/) {}
+
   /// The source forgets what it knows of earlier streams. Valid in the states `closed` and
   /// `waiting`. The next stream begins at the slot's own position.
   virtual void end_tenure(TenureEnd /*why*/) {}

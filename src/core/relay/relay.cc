@@ -373,7 +373,7 @@ void Relay::advance_session(Now now) {
     if (joined->orphans_records) {
       // Only the checkpoint showed that a snapshot begins anew, too late for handle_start().
       tenure_->publisher.restart_sink(now);
-      rewind(now.mono);
+      rewind(now);
       return;
     }
     settle(now);
@@ -587,7 +587,7 @@ void Relay::serve_replacement(Now now) {
                             !(tracker.unfinished() && shutdown_.commits_timed_out(now.mono));
     replacement_.drive_stop(tenure_->handshake, *error, !may_commit, now);
   } else if (replacement_.drive_start(tenure_->handshake, now)) {
-    rewind(now.mono);
+    rewind(now);
   }
 }
 
@@ -874,7 +874,7 @@ void Relay::end_tenure(TenureEnd why, Now now) {
   // The rows that were acknowledged get their receipts, whoever holds the slot.
   tenure_->handshake.receipts().stream_joined(Lsn());
   // A stream that has begun at this relay's own position may lack rows that the slot still has.
-  if (source_.state() != SourceState::waiting) rewind(now.mono);
+  if (source_.state() != SourceState::waiting) rewind(now);
   if (SlotHandshake* const slot = source_.handshake()) slot->end_tenure(why);
   if (place_ != nullptr) place_->end_tenure(now);
   if (ports_.journal != nullptr) ports_.journal->took_over(now.wall);
@@ -899,7 +899,7 @@ void Relay::serve_peers(Now now) {
   if (!yield_.yields(standby_is_fitter, now.mono)) return;
   ++counters_.sink_restarts;
   tenure_->publisher.restart_sink(now);
-  rewind(now.mono + options_.yield_time);
+  leave_stream(now.mono + options_.yield_time);
   observer_.on_sink_restart(
       on_side(ErrorSide::sink, prefixed("the slot is left to a standby relay: ", *trouble)),
       tenure_->handshake.position());
@@ -998,7 +998,7 @@ void Relay::back_off_from_sink(Error error, Now now) {
   ++counters_.sink_restarts;
   sink_relapses_.add(now.mono);
   tenure_->publisher.restart_sink(now);
-  rewind(now.mono + sink_relapses_.next_delay());
+  leave_stream(now.mono + sink_relapses_.next_delay());
   observer_.on_sink_restart(error, tenure_->handshake.position());
   sink_error_ = std::move(error);
 }
@@ -1008,18 +1008,30 @@ void Relay::replace_producer(Now now) {
   tenure_->publisher.restart_sink(now);
   if (tenure_->tracker.lost_records() == 0) {
     tenure_->handshake.sink_restarted(now);
+  } else if (phase_ == Phase::backing_off && retry_at_ > now.mono) {
+    leave_stream(retry_at_);
   } else {
-    rewind(phase_ == Phase::backing_off ? retry_at_ : now.mono);
+    rewind(now);
   }
 }
 
+/// Every planned reconnect: the stream comes again at once, and no standby gets the slot meanwhile.
+/// It would meet the same cause and hand the slot back, and repeat what is not confirmed.
+void Relay::rewind(Now now) {
+  SlotHandshake* const slot = source_.handshake();
+  if (slot != nullptr && phase_ != Phase::finishing && phase_ != Phase::stopped) {
+    slot->plan_return(now);
+  }
+  leave_stream(now.mono);
+}
+
 /// Closes the stream, which comes again from the flushed position at that time.
-void Relay::rewind(MonoTime at) {
+void Relay::leave_stream(MonoTime until) {
   pending_.held = false;
   tenure_->handshake.link_lost();
   tenure_->tracker.link_lost();
   source_.close();
-  retry_at_ = at;
+  retry_at_ = until;
   if (phase_ == Phase::finishing) {
     enter(Phase::stopped);
   } else if (phase_ != Phase::draining) {
@@ -1027,13 +1039,13 @@ void Relay::rewind(MonoTime at) {
   }
 }
 
-/// Another relay may take the slot meanwhile and fence a transactional producer, even unnoticed. A
-/// new producer writes nothing until this relay has the slot again and has read the checkpoint.
+/// If the claim fails, another relay may take the slot and fence a transactional producer, even
+/// unnoticed. A new one writes nothing until this relay has the slot and has read the checkpoint.
 void Relay::reconnect_as_planned(Now now) {
   if (transactional_ && phase_ != Phase::finishing) {
     tenure_->publisher.restart_sink(now);
   }
-  rewind(now.mono);
+  rewind(now);
 }
 
 void Relay::note_what_works(Now now) {

@@ -139,7 +139,8 @@ class Relay {
   void lose_sink(Error error, Now now);
   void back_off_from_sink(Error error, Now now);
   void replace_producer(Now now);
-  void rewind(MonoTime at);
+  void rewind(Now now);
+  void leave_stream(MonoTime until);
   void reconnect_as_planned(Now now);
   void note_what_works(Now now);
   void notice_freeze(Now now);

@@ -66,6 +66,7 @@ class RecoverySource final : public ChangeSource, public SlotHandshake, public T
   const SlotIdentity& identity() const override { return inner_.identity(); }
 
   ResumePoint written(const ResumePoint& point) const override;
+  void plan_return(Now now) override { slot_.plan_return(now); }
   void end_tenure(TenureEnd why) override;
   void replay_from(Lsn lsn) override { slot_.replay_from(lsn); }
   std::chrono::microseconds clock_ahead() const override { return slot_.clock_ahead(); }

@@ -14,9 +14,14 @@ std::string claim_key_sql(const std::string& slot) {
 
 }  // namespace
 
+// The slot is looked at under the lock, so that no reconnect can fall between the two answers.
 std::string slot_claimed_sql(const std::string& slot) {
-  return "SELECT NOT pg_catalog.pg_try_advisory_xact_lock_shared(" + claim_key_sql(slot) +
-         ") AS claimed";
+  return fmt::format(
+      R"(SELECT CASE WHEN pg_catalog.pg_try_advisory_xact_lock_shared({key})
+  THEN EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name = {slot} AND active
+               AND confirmed_flush_lsn IS NOT NULL)
+  ELSE true END AS claimed)",
+      fmt::arg("key", claim_key_sql(slot)), fmt::arg("slot", quote_literal(slot)));
 }
 
 // The transaction has neither an xid nor a snapshot while it is idle, so it does not delay vacuum.

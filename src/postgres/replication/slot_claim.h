@@ -6,6 +6,7 @@
 // which loses nothing. Limits: the server ends the claim of a frozen process after 30 s.
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,11 +17,15 @@
 
 namespace outrider {
 
-/// Returns a query whose column `claimed` tells whether a relay is about to return to the slot.
+/// Returns a query whose column `claimed` tells whether a relay is about to return to the slot, or
+/// has just done so.
 std::string slot_claimed_sql(const std::string& slot);
 
 class SlotClaim {
  public:
+  /// The old stream holds the slot until the claim does, but no longer than this.
+  static constexpr std::chrono::seconds kPatience{2};
+
   SlotClaim(std::unique_ptr<SqlConnection> connection, std::string slot, const NoteSink& note)
       : runner_(std::move(connection)), slot_(std::move(slot)), note_(note) {}
 

@@ -205,7 +205,10 @@ Result<> SlotOpener::judge_preflight(Now now) {
     return {};
   }
   history_.next_standby_note = MonoTime{};
-  return prepare(now);
+  // A relay that has waited has asked already, and one that returns has the claim itself.
+  const bool is_newcomer = !slot_.waited && history_.leaving_pid == 0;
+  if (!is_newcomer || slot_.plan.create_slot || settings_.dry_run) return prepare(now);
+  return unless_claimed(&SlotOpener::prepare, now);
 }
 
 // Under `recreate` the gap grows until there is a slot, so the lost one's plugin is only preferred.
@@ -313,7 +316,7 @@ Result<> SlotOpener::poll_holder(Now now) {
 Result<> SlotOpener::on_holder(const QueryResult& rows, Now now) {
   if (rows.rows.empty() || !rows.is_true(0, "active") || rows.is_true(0, "unfinished")) {
     holder_ = {};
-    return slot_.waited ? on_slot_free(now) : begin_preflight(now);
+    return slot_.waited ? unless_claimed(&SlotOpener::begin_preflight, now) : begin_preflight(now);
   }
   if (source_.evict_holder_after_ms != 0 && rows.is_true(0, "evicted")) {
     settings_.note({LogLevel::warn,
@@ -375,10 +378,10 @@ void SlotOpener::name_holder(const QueryResult& rows, Now now) {
   }
 }
 
-// A standby leaves the slot to a holder that only reconnects. If it may not ask, it takes over.
-Result<> SlotOpener::on_slot_free(Now now) {
-  const auto on_answer = [this](const Answer& answer, Now at) -> Result<> {
-    if (answer.error || !answer.rows.is_true(0, "claimed")) return begin_preflight(at);
+// A free slot is left to a holder that only reconnects. A relay that may not ask takes over.
+Result<> SlotOpener::unless_claimed(Result<> (SlotOpener::*next)(Now), Now now) {
+  const auto on_answer = [this, next](const Answer& answer, Now at) -> Result<> {
+    if (answer.error || !answer.rows.is_true(0, "claimed")) return (this->*next)(at);
     wait_for_slot(at, "");
     return {};
   };

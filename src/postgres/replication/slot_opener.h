@@ -129,7 +129,7 @@ class SlotOpener {
   Result<> on_holder(const QueryResult& rows, Now now);
   void name_holder(const QueryResult& rows, Now now);
   Result<> end_holder_if_hung(const QueryResult& rows, Now now);
-  Result<> on_slot_free(Now now);
+  Result<> unless_claimed(Result<> (SlotOpener::*next)(Now), Now now);
   Result<> prepare(Now now);
   Result<> run_statement(std::size_t index, Now now);
   Result<> identify(Now now);

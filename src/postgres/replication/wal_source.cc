@@ -112,12 +112,22 @@ void WalSource::open(std::optional<Lsn> resume_from, Now) {
                   history_, resume_from, replay_from_);
   progress_.bound = bound_;
   progress_.bound_reached = false;
-  returning_ = false;
   ++opens_;
 }
 
+void WalSource::plan_return(Now now) {
+  returning_ = true;
+  if ((!stream_ && !consistency_) || settings_.dry_run) return;
+  history_.leaving_pid = history_.last_pid;
+  lingers_until_ = now.mono + SlotClaim::kPatience;
+  claim_.take(now);
+}
+
 void WalSource::close() {
-  if (!std::exchange(returning_, false)) claim_.release();
+  if (!std::exchange(returning_, false)) {
+    claim_.release();
+    lingers_until_.reset();
+  }
   disconnect();
 }
 
@@ -140,7 +150,11 @@ void WalSource::disconnect() {
   opener_.reset();
   // The stream may hold source.streaming_bytes_max of open transactions.
   if (stream_) free_promptly([this] { stream_.reset(); });
-  replication_.close();
+  if (lingers_until_) {
+    replication_.set_reading(false);
+  } else {
+    replication_.close();
+  }
   control_.close();
   watch_.end();
   unread_.rest();
@@ -212,6 +226,11 @@ Error WalSource::judge_repeated(Error error) {
 
 Result<> WalSource::drive(Now now) {
   claim_.drive(now);
+  if (lingers_until_) {
+    if (claim_.pending() && now.mono < *lingers_until_) return {};
+    lingers_until_.reset();
+    replication_.close();
+  }
   if (!opener_ && !stream_) return {};
   shutdown_.drive(now);
   if (Result<> driven = opener_ ? drive_opening(now) : drive_streaming(now); !driven) {
@@ -272,7 +291,7 @@ void WalSource::begin_stream(Now now) {
   stream_.emplace(
       settings_, slot_, replication_, *decoder_, watch_,
       RelationResolver(plan.plugin, settings_.route.router, partitions_, watch_, settings_.note),
-      partitions_.rule(), claim_, progress_, now);
+      partitions_.rule(), progress_, now);
   stream_->set_reading(reading_);
   settings_.note({LogLevel::info,
                   "streaming",
@@ -336,9 +355,8 @@ Result<bool> WalSource::next(Change& change, Now now) {
       given.error().stops = given.error().stops || comes_again(given.error());
       given = close_with(std::move(given.error()), now);
     }
-  } else if (*given && std::holds_alternative<StreamEnd>(change)) {
-    returning_ = std::get<StreamEnd>(change).rewinds && !stream_->finishing();
-    history_.leaving_pid = returning_ ? slot_.walsender_pid : 0;
+  } else if (*given && std::holds_alternative<StreamEnd>(change) &&
+             !std::get<StreamEnd>(change).rewinds) {
     disconnect();
   }
   return given;
@@ -492,6 +510,9 @@ std::optional<MonoTime> WalSource::next_tick() const {
 }
 
 std::optional<MonoTime> WalSource::deadline() const {
+  if (lingers_until_) {
+    return claim_.pending() ? earliest(claim_.deadline(), lingers_until_) : MonoTime{};
+  }
   const std::optional<MonoTime> others = earliest(claim_.deadline(), shutdown_.deadline());
   if (stream_) {
     return earliest(earliest(stream_->deadline(), unread_.deadline()), others);

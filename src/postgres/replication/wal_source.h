@@ -74,6 +74,7 @@ class WalSource final : public SlotSource {
   void set_reading(bool on) override;
   Result<> send_status(const StandbyStatus& status, Now now) override;
   void finish() override;
+  void plan_return(Now now) override;
   void close() override;
   const SlotIdentity& identity() const override { return latest().identity; }
   std::optional<Lsn> fork_of(std::uint32_t timeline) const override;
@@ -258,6 +259,8 @@ class WalSource final : public SlotSource {
   bool has_warned_of_no_notices_ = false;
   bool reading_ = true;
   bool returning_ = false;  ///< The next close() is part of a planned reconnect.
+  /// Set while the replication connection of a closed stream holds the slot for a pending claim.
+  std::optional<MonoTime> lingers_until_;
   std::uint64_t opens_ = 0;
 
   // At most one of them exists; neither while the source is closed.

@@ -26,14 +26,13 @@ std::chrono::duration<double> age_at(WallTime sent, WallTime committed) {
 
 WalStream::WalStream(const WalSettings& settings, const OpenedSlot& slot,
                      ReplicationStream& connection, Decoder& decoder, StreamWatch& watch,
-                     const RelationResolver& resolver, const TableRule& rule, SlotClaim& claim,
-                     Progress& progress, Now now)
+                     const RelationResolver& resolver, const TableRule& rule, Progress& progress,
+                     Now now)
     : source_(settings.source),
       slot_(slot),
       connection_(connection),
       decoder_(decoder),
       watch_(watch),
-      claim_(claim),
       progress_(progress),
       resolver_(resolver),
       silence_(std::chrono::milliseconds(source_.silence_probe_ms)) {
@@ -143,15 +142,15 @@ Result<bool> WalStream::next(Change& change, Now now) {
 
 Result<bool> WalStream::pull(Change& change, Now now) {
   if (reconnect_) [[unlikely]] {
-    change = StreamEnd{.rewinds = !finishing_ || !reconnect_->all_confirmed()};
-    return reconnect_->closed();
+    change = StreamEnd{.rewinds = true};
+    return reconnect_->is_due();
   }
   if (progress_.bound_reached && !finishing_) {
     return false;
   }
   if (reconnect_due()) [[unlikely]] {
     // A stream with a gate reconnects because it cannot go on.
-    reconnect_.emplace(connection_, claim_, given_end_, gate_.has_value(), now.mono);
+    reconnect_.emplace(given_end_, gate_.has_value(), now.mono);
     apply_reading();
     change = Keepalive{resolver_.hold_back(given_end_), false};
     return true;
@@ -297,8 +296,6 @@ void WalStream::apply_reading() { connection_.set_reading(listens() && !progress
 
 void WalStream::send_status(const StandbyStatus& status, Now now) {
   OUTRIDER_CHECK(status.flushed_lsn >= last_status_.flushed_lsn, "a status never goes back");
-  // Skip the update if a planned reconnect has ended the COPY; the next connection sends it.
-  if (reconnect_ && !reconnect_->takes_status()) return;
   last_status_ = status;
   connection_.send_status(status, false, now);
 }
@@ -307,7 +304,6 @@ void WalStream::finish() {
   finishing_ = true;
   deferred_reply_.reset();
   resolver_.drop_held();
-  if (reconnect_ && !reconnect_->takes_status()) return;
   reconnect_.reset();
   if (std::exchange(paused_, false)) apply_reading();
   connection_.finish();  // A failure to end the COPY surfaces at the next read.
@@ -320,7 +316,7 @@ bool WalStream::has_buffered() const {
   if (resolver_.holding()) {
     return resolver_.can_resume();
   }
-  if (reconnect_) return reconnect_->closed();
+  if (reconnect_) return reconnect_->is_due();
   const bool from_gate = gate_ && gate_->blocks() && !finishing_;
   const bool waits = from_gate ? !gate_->deadline() : connection_.has_buffered();
   return start_pending_ || (!paused_ && !progress_.bound_reached && waits);

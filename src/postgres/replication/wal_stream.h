@@ -60,7 +60,7 @@ class WalStream {
 
   WalStream(const WalSettings& settings, const OpenedSlot& slot, ReplicationStream& connection,
             Decoder& decoder, StreamWatch& watch, const RelationResolver& resolver,
-            const TableRule& rule, SlotClaim& claim, Progress& progress, Now now);
+            const TableRule& rule, Progress& progress, Now now);
 
   // These implement the ChangeSource functions of the same names for one connection.
   Result<> drive(Now now);
@@ -109,7 +109,6 @@ class WalStream {
   ReplicationStream& connection_;
   Decoder& decoder_;
   StreamWatch& watch_;
-  SlotClaim& claim_;
   Progress& progress_;
 
   RelationResolver resolver_;

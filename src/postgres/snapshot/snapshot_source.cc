@@ -385,7 +385,6 @@ void SnapshotSource::end_look_ahead() {
   apply_reading();
 }
 
-// The slot is free for a moment then. A standby that takes it finds all older rows published.
 Result<bool> SnapshotSource::next_after_look_ahead(Change& change, Now now) {
   if (inner_.state() == SourceState::streaming) {
     change = StreamEnd{.rewinds = true};

@@ -79,6 +79,7 @@ class SnapshotSource final : public ChangeSource, public SlotHandshake {
   WallTime delivered_until(const StoredPosition& stored) const override {
     return inner_.delivered_until(stored);
   }
+  void plan_return(Now now) override { inner_.plan_return(now); }
   void end_tenure(TenureEnd why) override;
   SourceTraits traits() const override {
     return {.replays = true, .begins_anew = anew_, .gives_older_rows = stage_ == Stage::rows};

@@ -11,7 +11,7 @@ import time
 import typing
 from pathlib import Path
 
-from support.rigs.relay import Relay, binary, environment
+from support.rigs.relay import binary, environment
 from support.rigs.webhook_site import PATIENCE_S, WebhookSite, until
 
 
@@ -108,7 +108,6 @@ class HandlerSite(WebhookSite):
     def __init__(self, cluster, receiver, workers=2, pullers=0, **handler):
         # Every service of the site gets these variables, as they are at its start.
         self.threads = {"WORKERS": str(workers), "PULLERS": str(pullers)}
-        self._standbys = []
         super().__init__(cluster, receiver, **handler)
 
     def _sink_sets(self, _url):
@@ -118,24 +117,8 @@ class HandlerSite(WebhookSite):
         port = {"SCRIPT_PORT": str(self.receiver.server_address[1])}
         return collections.ChainMap(self.threads, port, super()._environment())
 
-    def close(self):
-        for standby in self._standbys:
-            standby.close()
-        super().close()
-
-    def start(self, wait_ready=True):
-        self._start(self.relay, wait_ready)
-        return self
-
-    def start_standby(self):
-        standby = Relay(env=self._environment())
-        self._standbys.append(standby)
-        standby.config["pipelines"] = self.relay.config["pipelines"]
-        self._start(standby, True)
-        return standby
-
     @staticmethod
-    def _start(service, wait_ready):
+    def start_relay(service, wait_ready=True):
         service.write_config()
         program = Path(binary()).parents[2] / "tests/e2e/scripted_service"
         service.start(wait_ready, PATIENCE_S, str(program))

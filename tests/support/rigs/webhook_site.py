@@ -42,6 +42,7 @@ class WebhookSite:
         self.name = f"webhook_site_{next(_sites)}"
         self.keys = {}  # {number: key} of what was written.
         self.relay = Relay(env=self._environment())
+        self._standbys = []
         cluster.create_database(self.name)
         self._session = cluster.connect(self.name)
         file = Path(self.relay.directory, "written.yaml")
@@ -64,6 +65,8 @@ class WebhookSite:
         return _SECRETS
 
     def close(self):
+        for standby in self._standbys:
+            standby.close()
         with contextlib.suppress(FileNotFoundError):
             print(self.relay.log_text()[-3000:])
         self.relay.close()
@@ -73,9 +76,20 @@ class WebhookSite:
         self.cluster.query(f"DROP ROLE {self.name}")
 
     def start(self, wait_ready=True):
-        self.relay.write_config()
-        self.relay.start(wait_ready, PATIENCE_S)
+        self.start_relay(self.relay, wait_ready)
         return self
+
+    def start_standby(self):
+        standby = Relay(env=self._environment())
+        self._standbys.append(standby)
+        standby.config["pipelines"] = self.relay.config["pipelines"]
+        self.start_relay(standby)
+        return standby
+
+    @staticmethod
+    def start_relay(relay, wait_ready=True):
+        relay.write_config()
+        relay.start(wait_ready, PATIENCE_S)
 
     def command(self, *words, code=0):
         self.relay.write_config()
