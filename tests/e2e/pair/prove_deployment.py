@@ -78,8 +78,9 @@ class Deployments:
     def measure(self, title, rounds):
         pauses = collections.defaultdict(list)
         with self.other_keys():
-            for wait_s in (0, *WAITS_S) * rounds:
+            for wait_s in (0,) * 2 * rounds + WAITS_S * rounds:
                 pauses[bool(wait_s)].append(self.pause(wait_s))
+            self.pause(0)  # The next relay tries the last key at once, whatever its delay.
         self.site.assert_all_arrive_in_order()
         repeats = len(self.site.receiver.accepted()) - len(self.site.keys)
         for waits, words in ((False, "no key waits"), (True, "one key waits")):

@@ -42,5 +42,5 @@ def test_the_slot_is_kept_while_a_refused_record_is_looked_for(pair):
     )
     r.insert("1", "2")
     assert r.read_through("3") == ["0", "1", "2", "3"]
-    assert r.first.log_text().count(STREAM_BEGINS) > 1
     assert STREAM_BEGINS not in r.second.log_text()
+    assert r.first.log_text().count(STREAM_BEGINS) > 1

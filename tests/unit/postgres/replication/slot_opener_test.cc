@@ -247,6 +247,19 @@ TEST(SlotOpener, AStandbyLeavesAFreeSlotToTheHolderThatClaimsIt) {
   EXPECT_EQ(count_with(server.statements(), "AS claimed"), 4);
 }
 
+TEST(SlotOpener, ARelayThatStartsDuringAReconnectWaitsUnlessTheClaimIsItsOwn) {
+  for (const int former_pid : {0, 4711}) {
+    FakePostgres server;
+    OpenerRig rig(server);
+    rig.catalog.have_slot("wal2json");
+    rig.claimed_for_polls = 1;
+    rig.history.leaving_pid = former_pid;
+    const Result<OpenedSlot> slot = rig.open();
+    ASSERT_TRUE(slot) << slot.error().message;
+    EXPECT_EQ(slot->waited, former_pid == 0);
+  }
+}
+
 TEST(SlotOpener, ItsOwnFormerWalsenderIsNoOtherRelay) {
   for (const int former_pid : {4711, 4712}) {
     FakePostgres server;
