@@ -35,7 +35,7 @@ function(outrider_version directory)
     endif()
   endif()
   set(OUTRIDER_VERSION "${version}" PARENT_SCOPE)
-  # The library's API is experimental, so each minor release has a SONAME of its own.
+  # The API's structs may grow, so each minor release has a SONAME of its own.
   string(REGEX MATCH "^[0-9]+[.][0-9]+" minor_release "${version}")
   set(OUTRIDER_SOVERSION "${minor_release}" PARENT_SCOPE)
 endfunction()

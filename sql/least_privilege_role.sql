@@ -57,7 +57,7 @@ WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
               JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
               WHERE n.nspname = 'outrider' AND c.relname = 'active_relays') \gexec
 
-SELECT format('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.owners TO %I', :'role')
-WHERE EXISTS (SELECT FROM pg_catalog.pg_class c
-              JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-              WHERE n.nspname = 'outrider' AND c.relname = 'owners') \gexec
+SELECT format('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.%I TO %I', c.relname, :'role')
+FROM pg_catalog.pg_class c
+JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+WHERE n.nspname = 'outrider' AND c.relname IN ('owners', 'requests') \gexec

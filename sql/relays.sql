@@ -1,7 +1,8 @@
 -- What the relays of a pipeline share: a pause, the active relay's address and gaps, which dead
--- letters were discarded, and whose a slot or a polled table is. A pipeline runs without these
--- tables, but "outrider pause --keep" is then refused, a replay of the WAL can bring back a
--- discarded event, and a second pipeline on its slot or table may go unnoticed.
+-- letters were discarded, a standby relay's commands, and whose a slot or a polled table is. A
+-- pipeline runs without these tables, but "outrider pause --keep" is then refused, a standby passes
+-- no command on, a replay of the WAL can bring back a discarded event, and a second pipeline on its
+-- slot or table may go unnoticed.
 --
 -- Who:   a superuser, or a role with CREATE on the database; once, in the source database and in the
 --        one that dead_letters.dsn names. "outrider init" does it.
@@ -47,6 +48,17 @@ CREATE UNLOGGED TABLE IF NOT EXISTS outrider.active_relays (
 -- The database owner's pg_dump reads this table too.
 GRANT SELECT ON outrider.active_relays TO PUBLIC;
 
+-- A command that a standby relay passes on to the active one. The standby deletes it when it ends.
+CREATE TABLE IF NOT EXISTS outrider.requests (
+  id         text        PRIMARY KEY,
+  slot       text        NOT NULL,
+  request    bytea       NOT NULL, -- a line of the control protocol, as is the answer
+  expires_at timestamptz NOT NULL, -- no relay takes it later
+  taken_by   integer,              -- the WAL sender of the relay that carries it out
+  answer     bytea,
+  is_done    boolean     NOT NULL DEFAULT false
+);
+
 -- The pipeline that has last read a slot, or polled a table. Any other is refused.
 CREATE TABLE IF NOT EXISTS outrider.owners (
   kind    text NOT NULL, -- slot or table
@@ -59,7 +71,8 @@ CREATE TABLE IF NOT EXISTS outrider.owners (
 SELECT format(statement, :'role')
 FROM (VALUES ('GRANT USAGE ON SCHEMA outrider TO %I'),
              ('GRANT SELECT, INSERT, UPDATE, DELETE ON outrider.pauses, outrider.discards, '
-              'outrider.active_relays, outrider.owners TO %I')) AS grants(statement)
+              'outrider.active_relays, outrider.requests, outrider.owners TO %I'))
+  AS grants(statement)
 WHERE EXISTS (SELECT FROM pg_catalog.pg_roles WHERE rolname = :'role') \gexec
 
 COMMIT;

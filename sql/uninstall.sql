@@ -146,7 +146,8 @@ WHERE n.nspname = 'outrider'
   AND p.proname IN ('emit', 'emit_bytes', 'emit_binary_key', 'emit_message', 'annotate') \gexec
 
 DROP TABLE IF EXISTS outrider.polling_refusals;
-DROP TABLE IF EXISTS outrider.pauses, outrider.discards, outrider.active_relays, outrider.owners;
+DROP TABLE IF EXISTS outrider.pauses, outrider.discards, outrider.active_relays, outrider.requests,
+  outrider.owners;
 DROP TABLE IF EXISTS outrider.receipt_pipelines, outrider.receipt_tables, outrider.receipts;
 
 -- The checkpoint table goes with the last slot that it serves.

@@ -200,6 +200,7 @@ std::optional<std::string> config_file_of(const LoadRequest& request) {
 }
 
 Result<ConfigReport> report_config(const LoadRequest& given) {
+  if (given.text) return report_text("config_text", *given.text, given, *given.text);
   LoadRequest request = given;
   request.path = config_file_of(given);
   const std::optional<std::string>& path = request.path;

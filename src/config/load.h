@@ -52,7 +52,8 @@ struct LoadRequest {
   bool may_wait = true;
   /// For a file in another form: makes YAML of its text, each time the file is read.
   std::function<Result<std::string>(const std::string&)> translate = {};
-  bool is_for_service = false;  ///< The relay runs inside a service.
+  bool is_for_service = false;           ///< The relay runs inside a service.
+  std::optional<std::string> text = {};  ///< A service may give this in place of a file.
 };
 
 struct LoadedConfig {

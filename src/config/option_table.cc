@@ -17,7 +17,8 @@ const std::vector<Option> kOptions = {
      "Version of the file's format.",
      {.min = 1, .max = 1, .required = true, .file_only = true}},
     {PROCESS_OPTION(on_pipeline_failure),
-     "When a pipeline stops on an error. exit: the process ends. isolate: the others go on.",
+     "When a pipeline stops on an error. exit: the process ends. isolate: the others go on, as "
+     "they always do in a service that embeds the relay.",
      {.words = {"exit", "isolate"}}},
     {PROCESS_OPTION(log.level),
      "Lowest level that is logged.",

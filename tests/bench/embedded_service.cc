@@ -6,6 +6,7 @@
 #include <charconv>
 #include <chrono>
 #include <cstdint>
+#include <cstdlib>
 #include <iostream>
 #include <stdexcept>
 #include <string>
@@ -26,7 +27,14 @@ void run(const std::string& file, std::int64_t count) {
   std::int64_t first_us = 0;
   std::int64_t last_us = 0;
   std::vector<std::int64_t> ages_us;
-  outrider::EmbeddedRelay relay({file}, [](const outrider::RelayEnd& /*end*/) {});
+  outrider::EmbeddedRelay relay([&file] {
+    outrider::EmbeddedOptions options{file};
+    options.on_failure = [](const outrider::PipelineStatus& failed) {
+      std::cerr << failed.reason << '\n';
+      std::_Exit(1);  // The relay would try again for ever.
+    };
+    return options;
+  }());
   relay.serve([&](const outrider::EventBatch& batch) {
     last_us = now_us();
     if (handled == 0) first_us = last_us;

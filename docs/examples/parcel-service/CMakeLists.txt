@@ -11,10 +11,10 @@ else()
   find_package(Outrider REQUIRED COMPONENTS emit embedded)
 endif()
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
+pkg_check_modules(OTHERS REQUIRED IMPORTED_TARGET hiredis libmicrohttpd)
 
 add_executable(parcel_service parcel_service.cc)
-target_link_libraries(parcel_service PRIVATE Outrider::emit Outrider::embedded PkgConfig::HIREDIS)
+target_link_libraries(parcel_service PRIVATE Outrider::emit Outrider::embedded PkgConfig::OTHERS)
 
 enable_testing()
 add_executable(stream_handler_test stream_handler_test.cc)

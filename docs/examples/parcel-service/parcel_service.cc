@@ -1,10 +1,11 @@
 // A service that emits events, and relays them to Redis itself. It runs until SIGINT or SIGTERM.
 //
-// Usage: parcel_service RELAY_FILE DSN REDIS_HOST REDIS_PORT, with lines "DEPOT PARCEL…" as input.
+// Usage: parcel_service RELAY_FILE DSN REDIS_HOST REDIS_PORT HEALTH_PORT
+// Its requests are lines "DEPOT PARCEL…" on standard input.
 #include <outrider/embedded.h>
-#include <unistd.h>
 
 #include <csignal>
+#include <cstdint>
 #include <exception>
 #include <fstream>
 #include <iostream>
@@ -16,6 +17,7 @@
 #include <thread>
 #include <vector>
 
+#include "health_server.h"
 #include "parcels.h"
 #include "redis_streams.h"
 
@@ -53,8 +55,8 @@ void relay_to_redis(outrider::EmbeddedRelay& relay, const std::string& host, int
 }  // namespace
 
 int main(int count, char** arguments) try {
-  if (count != 5) {
-    std::cerr << "usage: parcel_service RELAY_FILE DSN REDIS_HOST REDIS_PORT\n";
+  if (count != 6) {
+    std::cerr << "usage: parcel_service RELAY_FILE DSN REDIS_HOST REDIS_PORT HEALTH_PORT\n";
     return 64;
   }
   const std::string dsn = arguments[2], redis_host = arguments[3];
@@ -67,9 +69,14 @@ int main(int count, char** arguments) try {
   sigaddset(&shutdown, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &shutdown, nullptr);
 
-  // A relay that has ended by itself ends the service, with the daemon's exit code.
-  outrider::EmbeddedRelay relay({arguments[1]},
-                                [](const outrider::RelayEnd&) { kill(getpid(), SIGTERM); });
+  outrider::EmbeddedOptions options;
+  options.config_file = arguments[1];
+  // The service goes on taking requests, whose events wait in the outbox.
+  options.on_failure = [](const outrider::PipelineStatus& failed) {
+    report("the relay needs an operator: " + failed.reason);
+  };
+  outrider::EmbeddedRelay relay(options);
+  tracking::HealthServer health(static_cast<std::uint16_t>(std::stoi(arguments[5])), relay);
   std::vector<std::thread> workers(kWorkers);
   for (std::thread& worker : workers) {
     worker = std::thread([&] { relay_to_redis(relay, redis_host, redis_port); });
@@ -78,6 +85,7 @@ int main(int count, char** arguments) try {
 
   int received = 0;
   sigwait(&shutdown, &received);
+  health.begin_shutdown();
   relay.stop();
   for (std::thread& worker : workers) worker.join();
   const outrider::RelayEnd end = relay.wait();

@@ -361,8 +361,8 @@ Result<std::uint64_t> GapFiller::count_rows(const verify::Scope& scope) {
 
 Result<RepublishProgress> GapFiller::republish(const std::string& table,
                                                const std::string& condition, bool only_counts) {
-  if (!only_counts && holder_ != nullptr && capabilities_of(config_.sink()).only_in_service) {
-    return holder_->republish_missing(
+  if (!only_counts && terms_.service != nullptr) {
+    return terms_.service->republish_missing(
         {.table = table, .where = condition, .ignores_receipts = true});
   }
   RepublishOrder order;

@@ -29,6 +29,7 @@ class GapFiller {
     /// If not, even a recent row without a receipt may have been sent, and must not repeat.
     bool trusts_receipts = false;
     bool allows_repeats = false;
+    SlotHolder* service = nullptr;  ///< Sends all rows, if only a service has the sink.
   };
 
   GapFiller(const PipelineConfig& config, const Terms& terms, verify::Activity& activity, Log& log,

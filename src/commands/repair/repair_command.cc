@@ -14,10 +14,10 @@
 #include "commands/repair/repair_lock.h"
 #include "commands/repair/repair_text.h"
 #include "commands/repair/running_relay.h"
+#include "commands/repair/service_relay.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
 #include "commands/shared/flags/pipeline_choice.h"
-#include "commands/shared/losses/kept_gaps.h"
 #include "commands/shared/losses/kept_pause.h"
 #include "commands/shared/relay/control_client.h"
 #include "core/relay/recovery_rule.h"
@@ -128,7 +128,6 @@ class PipelineRepair {
         flags_.allow != "late") {
       return ask_for_key();
     }
-    if (needs_service() && flags_.apply) return ask_for_service(plan);
     const bool has_suspects =
         plan.order == RepairPlan::Order::recovery && plan.may_be_changed && !unsent.empty();
     if (has_suspects && !asks_kafka() && !allows_repeats()) {
@@ -136,6 +135,7 @@ class PipelineRepair {
           fmt::format("Nothing tells whether {} were delivered before a change.", plan.unsent));
     }
     if (!flags_.apply) return end_of_plan(plan);
+    if (needs_service() && !running_.status().has("name")) return ask_for_service();
     return apply_unless_paused(plan.order, has_suspects);
   }
 
@@ -148,10 +148,6 @@ class PipelineRepair {
   RepairPlan::Order order_after_loss(bool would_repeat) const {
     using Order = RepairPlan::Order;
     if (damage_.slot_loss.empty()) return Order::late;
-    // The service cannot be told to pass over an objection, nor to send ahead of its stream.
-    if (needs_service()) {
-      return can_recover() && departures_.objection.empty() ? Order::recovery : Order::late;
-    }
     const bool is_declined =
         flags_.allow == "late" && (would_repeat || !departures_.objection.empty());
     if (can_recover() && !is_declined) return Order::recovery;
@@ -174,40 +170,11 @@ class PipelineRepair {
         why, apply_command("repeats", flags_.resume), apply_command("late", flags_.resume)));
   }
 
-  /// The service's own relay does what OwnRelay would, given one setting and the gap.
-  Result<ExitCode> ask_for_service(const RepairPlan& plan) {
-    bool recovers = plan.order == RepairPlan::Order::recovery;
-    if (!damage_.slot_loss.empty() && !relay_answers_for_gap(config_, damage_, recovers)) {
-      OUTRIDER_TRY(const bool is_kept, keep_slot_gap());
-      recovers = recovers && is_kept;  // With the other setting, the relay records the gap itself.
-    }
-    const std::string setting =
-        recovers ? "delivery.on_missed_rows: send" : "delivery.on_slot_lost: recreate";
-    const bool may_have_lost =
-        !plan.departure.empty() || std::ranges::any_of(plan.gaps, &Gap::rows_may_be_gone);
-    return print_decision(fmt::format(
-        "Only the service has the handler, so nothing was sent. The rows that are still in the "
-        "outbox are safe.\n{}Start the service{}, and then run beside it: {}",
-        may_have_lost ? "Events may be lost, because no row that has left it can be sent.\n" : "",
-        damage_.slot_loss.empty() ? "" : " once with \"" + setting + "\" in its pipeline",
-        apply_command(flags_.allow, flags_.resume)));
-  }
-
-  /// Leaves the lost slot's gap for the next relay. Returns false if there is no place for it.
-  Result<bool> keep_slot_gap() {
-    const std::string& slot = config_.source.slot;
-    OUTRIDER_TRY(const std::vector<Gap> kept, read_kept_gaps(*session_, slot));
-    OUTRIDER_TRY(const Gap lost,
-                 gap_of_lost_slot(*session_, damage_, !config_.outbox.messages.prefixes.empty()));
-    GapBook book;  // It merges the gap with that of an earlier run.
-    for (const Gap& gap : kept) book.open(gap);
-    book.open(lost);
-    OUTRIDER_TRY(const bool is_kept, keep_gaps_with_receipts(*session_, slot, book.gaps()));
-    if (is_kept) {
-      print_repair_line("recorded",
-                        "a possible gap, until receipts prove it filled or you accept it");
-    }
-    return is_kept;
+  ExitCode ask_for_service() const {
+    return print_decision(
+        "Only the service has the handler, so nothing was sent.\nStart the service, which stays up "
+        "without its slot, and run beside it: " +
+        apply_command(flags_.allow, flags_.resume));
   }
 
   ExitCode ask_for_key() const {
@@ -241,14 +208,29 @@ class PipelineRepair {
       if (!obstacle.empty()) return ask_order_or_repeats(obstacle);
     }
     if (is_paused.value_or(false)) OUTRIDER_TRY(end_kept_pause(*session_, config_.source.slot));
+    OUTRIDER_TRY(const std::unique_ptr<RepairRelay> relay, relay_for(order));
     if (order == RepairPlan::Order::ahead) {
       OUTRIDER_TRY(const std::string before_slot,
                    read_before_slot_sql(*session_, config_.source.slot));
       OUTRIDER_TRY(filler.send_ahead(before_slot));
     }
-    OwnRelay own(config_, damage_, activity_, log_, timeout_);
-    if (order == RepairPlan::Order::recovery) own.vouch_for(departures_.changed);
-    return apply_with(own, filler);
+    return apply_with(*relay, filler);
+  }
+
+  /// Returns a relay that does not read the slot yet.
+  Result<std::unique_ptr<RepairRelay>> relay_for(RepairPlan::Order order) {
+    RepairTerms terms{.slot_loss = damage_.slot_loss,
+                      .owes_snapshot = damage_.contents.owes_snapshot(),
+                      .has_receipts = damage_.receipts_position.is_valid(),
+                      .has_checkpoint = damage_.checkpoint.has_value(),
+                      .delivered_until = damage_.contents.delivered_until};
+    if (order == RepairPlan::Order::recovery) terms.vouched = departures_.changed;
+    if (!needs_service()) {
+      return std::make_unique<OwnRelay>(config_, terms, activity_, log_, timeout_);
+    }
+    auto service = std::make_unique<ServiceRelay>(running_, config_, terms, activity_, timeout_);
+    OUTRIDER_TRY(service->hold());
+    return std::unique_ptr<RepairRelay>(std::move(service));
   }
 
   /// Reads the damage. Returns why the checkpoint or the receipts are not of this server.
@@ -376,7 +358,7 @@ class PipelineRepair {
     return kExitOk;
   }
 
-  Result<ExitCode> apply_with(OwnRelay& own, GapFiller& filler) {
+  Result<ExitCode> apply_with(RepairRelay& own, GapFiller& filler) {
     const auto work = [&]() -> Result<GapFiller::Outcome> {
       activity_.begin("running a relay until it has caught up");
       OUTRIDER_TRY(own.catch_up());
@@ -410,7 +392,8 @@ class PipelineRepair {
 
   GapFiller gap_filler() {
     return {config_,
-            {damage_, departures_, history_, advice_, trusts_receipts(), allows_repeats()},
+            {damage_, departures_, history_, advice_, trusts_receipts(), allows_repeats(),
+             needs_service() ? &running_ : nullptr},
             activity_,
             log_,
             timeout_};

@@ -12,6 +12,8 @@ namespace outrider {
 namespace {
 
 constexpr std::chrono::milliseconds kStatusPollInterval{200};
+/// Another instance of a service holds the slot briefly whenever it tries its pipeline again.
+constexpr std::chrono::seconds kOtherInstancePatience{10};
 
 Gap gap_from_status(const JsonDom& json, WallTime now) {
   return {.number = parse_number(json["number"].text()).value_or(0),
@@ -57,7 +59,9 @@ Result<RunningRelay::Presence> RunningRelay::await_presence() {
     if (!status_.has("name")) return Presence::absent;
     if (status_["failed"].is_true() && status_["phase"].text() == "stopped")
       return Presence::failed;
-    if (const std::string active = status_["active_relay"].text(); !active.empty()) {
+    const bool is_patient = status_["under_repair"].is_true() &&
+                            activity_.now().mono - progress_at < kOtherInstancePatience;
+    if (const std::string active = status_["active_relay"].text(); !active.empty() && !is_patient) {
       return fail(ErrorKind::fatal, "the relay at this control socket is a standby",
                   "run the command beside the relay that holds the slot: " + shown_text(active));
     }
@@ -83,8 +87,10 @@ Result<> RunningRelay::restart() {
 Result<SlotHolder::State> RunningRelay::await_stream() {
   OUTRIDER_TRY(const Presence presence, await_presence());
   if (presence != Presence::streaming) {
+    const std::string why = shown_text(status_["stop_error"]["message"].text());
     return fail(
-        ErrorKind::fatal, "the relay has stopped during the repair",
+        ErrorKind::fatal,
+        "the relay has stopped during the repair" + (why.empty() ? "" : ": " + why),
         "run the command again; to see why it stopped, run: " + advice_.to_relay({"status"}));
   }
   State state{status_["receipts"].is_true(), sends_missed_rows(pipeline_), {}};

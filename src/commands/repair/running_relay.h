@@ -32,9 +32,12 @@ class RunningRelay final : public SlotHolder {
   Result<State> await_stream() override;
   Result<RepublishProgress> republish_missing(const MissingRows& rows) override;
 
- private:
+  const std::string& socket() const { return socket_; }
   Result<> read_status();
+  /// The pipeline's status, as it was last read.
+  const JsonDom& status() const { return status_; }
 
+ private:
   const std::string socket_;
   const PipelineConfig& pipeline_;
   const AdvisedCommands& advice_;

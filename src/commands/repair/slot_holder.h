@@ -39,6 +39,17 @@ class SlotHolder {
   virtual Result<RepublishProgress> republish_missing(const MissingRows& rows) = 0;
 };
 
+/// A relay that runs on the repair's terms (service/pipeline/repair_starts.h).
+class RepairRelay : public SlotHolder {
+ public:
+  /// Starts it, and returns when a recovery has sent all that it can.
+  virtual Result<> catch_up() = 0;
+  /// Drains it, and frees the slot. Call it after a failure too.
+  virtual Result<> stop() = 0;
+  virtual std::uint64_t recovered_rows() const = 0;
+  virtual std::uint64_t dead_letters() const = 0;
+};
+
 /// Fails once a republish has waited for `timeout`, on some trouble or for acknowledgements.
 class RepublishTimeout {
  public:

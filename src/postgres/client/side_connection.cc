@@ -29,6 +29,8 @@ SidePolicy side_policy(SideConnection::Purpose purpose, const SourceConfig& sour
       return {.name = "probe"};
     case Purpose::pause:  // A failover has to keep the pause.
       return {.name = "pause", .statement_timeout = 20s, .commits = SideCommits::durable};
+    case Purpose::request:
+      return {.name = "request", .statement_timeout = 20s};
     case Purpose::checkpoints:
       return {.name = "checkpoints",
               .statement_timeout = 30s,

@@ -23,6 +23,7 @@ class SideConnection : public SqlRunner {
     claim,
     probe,
     pause,
+    request,
     checkpoints,
     dead_letters,
     receipts,

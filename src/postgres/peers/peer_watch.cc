@@ -28,6 +28,7 @@ bool PeerWatch::admits(const StoredPosition& stored) {
 void PeerWatch::connection_lost() {
   if (ownership != nullptr) ownership->connection_lost();
   session_ = {};
+  requests_.connection_lost();
   link_.confirmed = Lsn();
 }
 
@@ -52,7 +53,7 @@ std::string PeerWatch::ask() {
   if (!reads_tables_) return fmt::format("{}, {} AS has_tables", sql, relay_tables_usable_sql());
   sql += fmt::format(", (SELECT paused_at FROM outrider.pauses WHERE slot = {})",
                      quote_literal(slot_));
-  if (!is_standby) return sql;
+  if (!is_standby) return sql + requests_.ask();
   for (const char* column : {"address", "gaps", "has_receipts"}) {
     sql += fmt::format(
         R"(,
@@ -65,6 +66,7 @@ std::string PeerWatch::ask() {
 }
 
 void PeerWatch::take(const Answer& answer) {
+  requests_.note(answer);
   const bool answers_check = std::exchange(session_.asks_for_check, false);
   session_.standby_is_able = false;
   if (answer.error || answer.rows.rows.empty()) {
@@ -110,6 +112,9 @@ std::optional<PeerWatch::Request> PeerWatch::next_request() {
   if (auto request = ownership != nullptr ? ownership->next_request() : std::nullopt)
     return request;
   if (address_.empty()) return std::nullopt;
+  if (auto statement = requests_.next_statement(link_.walsender_pid)) {
+    return Request{std::move(statement->sql), std::move(statement->then)};
+  }
   const bool offers = link_.walsender_pid == 0 && fitness_ == Fitness::able;
   if (std::exchange(session_.offers, offers) != offers) {
     return Request{fmt::format("SELECT pg_catalog.pg_advisory_{}_shared({})",
@@ -123,9 +128,8 @@ std::optional<PeerWatch::Request> PeerWatch::next_request() {
   if (!has_tables_ || session_.shown == presence) return std::nullopt;
   session_.shown = presence;
   return Request{fmt::format(
-      R"(SET TRANSACTION READ WRITE, ISOLATION LEVEL READ COMMITTED;
-SET LOCAL synchronous_commit = off;
-INSERT INTO outrider.active_relays (slot, walsender_pid, address, paused_at, gaps, has_receipts)
+      R"({begin}INSERT INTO outrider.active_relays
+  (slot, walsender_pid, address, paused_at, gaps, has_receipts)
 SELECT slot_name, active_pid, {address}, {paused_at}, {gaps}, {has_receipts}
 FROM pg_catalog.pg_replication_slots
 WHERE slot_name = {slot} AND active_pid = {pid}
@@ -135,7 +139,7 @@ SET walsender_pid = excluded.walsender_pid,
   paused_at = excluded.paused_at,
   gaps = excluded.gaps,
   has_receipts = excluded.has_receipts)",
-      fmt::arg("address", quote_literal(address_)),
+      fmt::arg("begin", kUnawaitedWriteSql), fmt::arg("address", quote_literal(address_)),
       fmt::arg("paused_at", paused_at_ ? quote_literal(*paused_at_) : "NULL"),
       fmt::arg("gaps", gaps != nullptr ? quote_literal(gaps->encode()) : "NULL"),
       fmt::arg("has_receipts", presence.has_receipts), fmt::arg("slot", quote_literal(slot_)),

@@ -15,6 +15,7 @@
 #include "core/ports/peers.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
+#include "postgres/peers/request_box.h"
 
 namespace outrider {
 
@@ -22,7 +23,7 @@ class SlotOwnership;
 
 class PeerWatch final : public Peers {
  public:
-  explicit PeerWatch(std::string slot) : slot_(std::move(slot)) {}
+  explicit PeerWatch(std::string slot) : slot_(std::move(slot)), requests_(slot_) {}
 
   /// How operators reach this process. Without it, as in a dry run, the relay shows no presence.
   void set_address(std::string address) { address_ = std::move(address); }
@@ -65,6 +66,8 @@ class PeerWatch final : public Peers {
 
   /// Whether the database has a place for the pause, as far as is known.
   bool has_tables() const { return has_tables_; }
+
+  RequestBox& requests() { return requests_; }
 
   // What a standby knows. Each is empty or null until the server or the active relay has told it.
 
@@ -109,6 +112,7 @@ class PeerWatch final : public Peers {
   std::string offer_key_sql() const;
 
   const std::string slot_;
+  RequestBox requests_;
   std::string address_;
   Fitness fitness_ = Fitness::unsure;
   bool has_tables_ = false;

@@ -33,7 +33,8 @@ std::string writes_relay_table_sql(std::string_view role) {
 }  // namespace
 
 std::string relay_tables_installed_sql() {
-  return all_relay_tables_sql({"pauses", "discards", "active_relays", "owners"}, "true");
+  return all_relay_tables_sql({"pauses", "discards", "active_relays", "requests", "owners"},
+                              "true");
 }
 
 std::string relay_tables_usable_sql(std::string_view role) {
@@ -47,6 +48,15 @@ std::string owners_usable_sql(std::string_view role) {
 
 std::string owners_kept_sql(const SourceConfig& source) {
   return fmt::format("({} AND NOT EXISTS ({}))", owners_usable_sql(), receipt_carriers_sql(source));
+}
+
+std::string requests_usable_sql(std::string_view role) {
+  return all_relay_tables_sql({"requests"}, writes_relay_table_sql(role));
+}
+
+std::string requests_kept_sql(const SourceConfig& source) {
+  return fmt::format("({} AND NOT EXISTS ({}))", requests_usable_sql(),
+                     receipt_carriers_sql(source));
 }
 
 std::string release_owner_sql(std::string_view kind, const std::string& name) {

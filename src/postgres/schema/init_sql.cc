@@ -377,9 +377,9 @@ void add_relay_tables(const InitOptions& options, std::vector<InitStatement>& st
                           "GRANT SELECT, INSERT, UPDATE, DELETE ON {1} TO {0}",
                           quote_identifier(options.role), kRelayTables),
        .present = fmt::format(
-           "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = {} AND {} AND {}",
+           "SELECT 1 FROM pg_catalog.pg_roles r WHERE r.rolname = {} AND {} AND {} AND {}",
            quote_literal(options.role), relay_tables_usable_sql("r.oid"),
-           owners_usable_sql("r.oid")),
+           owners_usable_sql("r.oid"), requests_usable_sql("r.oid")),
        .is_extra = is_extra});
 }
 
@@ -422,8 +422,7 @@ InitStatement create_publication(const SourceConfig& source, const TableRule& ru
   }
   if (rule.has_patterns()) {
     body += publish_matches_plpgsql(rule, source.publication);
-    present += " AND NOT EXISTS (" +
-              unpublished_matches_sql(rule, source.publication) + ")";
+    present += " AND NOT EXISTS (" + unpublished_matches_sql(rule, source.publication) + ")";
   }
   return {InitPart::publication,
           "publication " + quote_identifier(source.publication) +

@@ -13,6 +13,7 @@
 #include "service/admin/gap_commands.h"
 #include "service/admin/pause_job.h"
 #include "service/admin/reload_job.h"
+#include "service/admin/repair_commands.h"
 #include "service/admin/republish_job.h"
 #include "service/admin/restart_job.h"
 #include "service/admin/skip_job.h"
@@ -192,13 +193,15 @@ ControlCommands::ControlCommands(ControlServer& server, Log& log,
       log_(log),
       targets_(std::move(targets)),
       access_(std::move(access)),
-      settings_(settings) {}
+      settings_(settings),
+      desk_(server, log) {}
 
 void ControlCommands::remove_target(const ControlTarget& target) {
   end_jobs_of(target);
   for (const Running& each : running_) {
     each.job->forget(target);
   }
+  desk_.forget(target);
   std::erase(targets_, &target);
 }
 
@@ -224,6 +227,7 @@ void ControlCommands::turn(Now now) {
     const bool at_place = !each.job->reads() || taken.insert(each.target).second;
     return each.job->step(at_place, now);
   });
+  desk_.turn(targets_);
 }
 
 void ControlCommands::end_jobs_of(const ControlTarget& target) {
@@ -240,7 +244,7 @@ void ControlCommands::end_jobs_of(const ControlTarget& target) {
 }
 
 std::optional<MonoTime> ControlCommands::deadline() const {
-  std::optional<MonoTime> due;
+  std::optional<MonoTime> due = desk_.deadline();
   for (const Running& each : running_) {
     due = earliest(due, each.job->deadline());
   }
@@ -258,6 +262,16 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   if (request.command != "reload") {
     OUTRIDER_TRY(refuse_empty_arguments(request.arguments));
   }
+  if (!needs_slot_holder(request)) return carry_out(request, now);
+  OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
+  const Result<> active = target->require_active();
+  if (active || target->request_box() == nullptr) return carry_out(request, now);
+  running_.push_back({nullptr, request.session,
+                      make_forwarding_job(server_, request, *target, active.error(), now)});
+  return {};
+}
+
+Result<> ControlCommands::carry_out(const ControlRequest& request, Now now) {
   if (const std::optional<LetterCommand> command = letter_command_of(request.command)) {
     return begin_letters(request, *command, now);
   }
@@ -269,6 +283,9 @@ Result<> ControlCommands::begin(const ControlRequest& request, Now now) {
   }
   if (request.command == "log-level") {
     return set_log_level(request);
+  }
+  if (request.command == "repair.hold" || request.command == "repair.start") {
+    return begin_repair(request, now);
   }
   if (request.command == "skip") {
     return begin_skip(request, now);
@@ -320,13 +337,15 @@ bool ControlCommands::answer_status(const AskedStatus& asked, Now now) {
     server_.finish(session, control_error_line(targets.error()));
     return true;
   }
-  JsonWriter json;
-  json.open_object().name("result");
-  append_process_status(json, started_.value_or(now.mono), {targets->begin(), targets->end()}, now,
-                        access_, settings_);
-  json.close_object();
-  server_.finish(session, json.json());
+  server_.finish(session, "{\"result\":" + status_of(*targets, now) + "}");
   return true;
+}
+
+std::string ControlCommands::status_of(const std::vector<ControlTarget*>& targets, Now now) const {
+  JsonWriter json;
+  append_process_status(json, started_.value_or(now.mono), {targets.begin(), targets.end()}, now,
+                        access_, settings_);
+  return json.json();
 }
 
 Result<> ControlCommands::answer_about_events(const ControlRequest& request, Now now) {
@@ -463,6 +482,18 @@ Result<> ControlCommands::begin_gaps(const ControlRequest& request, Now now) {
   OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
   OUTRIDER_TRY(auto job, accept_gaps(server_, log_, request, *target, now));
   running_.push_back({target, request.session, std::move(job)});
+  return {};
+}
+
+Result<> ControlCommands::begin_repair(const ControlRequest& request, Now now) {
+  OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
+  if (request.command == "repair.start") {
+    OUTRIDER_TRY(start_for_repair(*target, request.arguments));
+    server_.finish(request.session, R"({"result":{}})");
+    return {};
+  }
+  OUTRIDER_TRY(auto job, make_hold_job(server_, request.session, *target, now));
+  running_.push_back({nullptr, request.session, std::move(job)});
   return {};
 }
 

@@ -1,8 +1,9 @@
 // ControlCommands: carries out what comes over the control socket, a piece a turn.
 //
 // Commands: status, pause, resume, restart, reload, log-level, republish, dead-letters.list|show|
-// retry|discard|release|cancel, gaps.list|accept, skip; the arguments and answers of each are in
-// docs/reference/control-protocol.md. Owns the jobs under way, bounded by the server's clients.
+// retry|discard|release|cancel, gaps.list|accept, skip, repair.hold|start; their arguments and
+// answers are in docs/reference/control-protocol.md.
+// Owns the jobs under way, bounded by the server's clients.
 // Server, log and settings outlive it, and so does a target until it is removed. Thread: loop.
 // Errors: told to the client.
 #pragma once
@@ -17,6 +18,7 @@
 #include "service/admin/config_control.h"
 #include "service/admin/control_target.h"
 #include "service/admin/event_queries.h"
+#include "service/admin/forwarding.h"
 #include "service/admin/trace_job.h"
 #include "service/control/control_server.h"
 #include "service/observe/log.h"
@@ -39,6 +41,9 @@ class ControlCommands {
   /// Take new requests and go on with what is under way. Each turn, after the server's drive().
   void turn(Now now);
 
+  /// Returns what `status` answers for all pipelines, without a new look at the file.
+  std::string status_json(Now now) const { return status_of(targets_, now); }
+
   /// The pipeline has stopped: ends the jobs that use it, with an error for their clients.
   void end_jobs_of(const ControlTarget& target);
 
@@ -60,6 +65,8 @@ class ControlCommands {
   };
 
   Result<> begin(const ControlRequest& request, Now now);
+  Result<> carry_out(const ControlRequest& request, Now now);
+  std::string status_of(const std::vector<ControlTarget*>& targets, Now now) const;
   bool answer_status(const AskedStatus& asked, Now now);
   Result<> answer_about_events(const ControlRequest& request, Now now);
   Result<> begin_reload(const ControlRequest& request, Now now);
@@ -70,6 +77,7 @@ class ControlCommands {
                          Now now);
   Result<> begin_letters(const ControlRequest& request, LetterCommand command, Now now);
   Result<> begin_gaps(const ControlRequest& request, Now now);
+  Result<> begin_repair(const ControlRequest& request, Now now);
   Result<> begin_skip(const ControlRequest& request, Now now);
   Result<> begin_republish(const ControlRequest& request, Now now);
   Result<ControlTarget*> only_target_of(const ControlRequest& request) const;
@@ -82,6 +90,7 @@ class ControlCommands {
   const CommandAccess access_;
   ConfigControl* const settings_;
   const RecentEvents* events_ = nullptr;
+  RequestDesk desk_;
   std::list<Running> running_;
   std::list<AskedStatus> asked_;
   std::weak_ptr<TraceRequest> table_search_;

@@ -75,6 +75,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   json.name("phase").text(to_string(relay.phase()));
   json.name("ready").boolean(readiness.ready).name("reason").text(readiness.reason);
   append_fault(json, supervised_, now);
+  json.name("alive").boolean(!supervised_.stuck(now.mono));
   json.name("role").text(current().role());
   json.name("paused_by_operator").boolean(relay.paused_by_operator());
   json.name("guarantee")
@@ -176,7 +177,7 @@ void PipelineTarget::append_links(JsonWriter& json) const {
   json.name("receipts").boolean(current().writes_receipts());
   json.name("relay_trouble").text(describe(current().relay_trouble()));
   json.name("stop_error");
-  if (const std::optional<Error>& error = supervised_.error()) {
+  if (const Trouble error = supervised_.lasting_error()) {
     append_error(json, *error);
   } else {
     json.null();
@@ -184,7 +185,8 @@ void PipelineTarget::append_links(JsonWriter& json) const {
 }
 
 void PipelineTarget::append_failure(JsonWriter& json) const {
-  json.name("failed").boolean(supervised_.failed());
+  json.name("failed").boolean(supervised_.has_lasting_failure());
+  json.name("under_repair").boolean(supervised_.is_under_repair());
   json.name("restarting").boolean(supervised_.restarting());
   json.name("restarts").number(supervised_.restarts());
   json.name("stall");
@@ -200,7 +202,8 @@ void PipelineTarget::append_failure(JsonWriter& json) const {
 
 ControlTarget::Health PipelineTarget::health() const {
   Pipeline::Readiness readiness = supervised_.readiness();
-  return {readiness.ready, supervised_.failed() ? supervised_.error() : std::nullopt,
+  return {readiness.ready,
+          supervised_.has_lasting_failure() ? supervised_.lasting_error() : std::nullopt,
           std::move(readiness.reason), unready_cause(supervised_)};
 }
 
@@ -220,7 +223,8 @@ Error PipelineTarget::not_running() const {
 }
 
 Result<std::unique_ptr<Republish>> PipelineTarget::republish(const RepublishOrder& order) {
-  if (current().released()) {
+  // A repair sends rows ahead of the stream.
+  if (current().released() && (order.missing || !supervised_.is_under_repair())) {
     return fail(not_running());
   }
   if (order.missing) OUTRIDER_TRY(require_active());

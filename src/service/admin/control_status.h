@@ -35,6 +35,10 @@ class PipelineTarget final : public ControlTarget {
   const std::string& name() const override { return current().name(); }
   void append_status(JsonWriter& json, Now now) const override;
   const SupervisedPipeline* supervised() const override { return &supervised_; }
+  SupervisedPipeline* for_repair() override {
+    return supervised_.is_in_service() && current().wal() != nullptr ? &supervised_ : nullptr;
+  }
+  RequestBox* request_box() override { return current().request_box(); }
   void pause(Now now) override;
   void resume(Now now) override;
   Health health() const override;

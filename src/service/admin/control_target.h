@@ -19,6 +19,7 @@ namespace outrider {
 
 class GapBook;
 class Relay;
+class RequestBox;
 class SupervisedPipeline;
 
 inline constexpr char kStandbyCode[] = "STANDBY";
@@ -38,6 +39,11 @@ class ControlTarget {
   virtual void append_status(JsonWriter& json, Now now) const = 0;
   /// For `trace`; null only in tests.
   virtual const SupervisedPipeline* supervised() const { return nullptr; }
+
+  /// Null unless the pipeline reads a slot within a service.
+  virtual SupervisedPipeline* for_repair() { return nullptr; }
+  /// The commands of standby relays; null where there are none.
+  virtual RequestBox* request_box() { return nullptr; }
 
   virtual void pause(Now now) = 0;
   virtual void resume(Now now) = 0;

@@ -71,6 +71,9 @@ void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
 }
 
 std::string how_to_start(const FaultFacts& facts) {
+  if (facts.after_stop == FaultFacts::AfterStop::retries) {
+    return "wait for the relay to try again, or run outrider reload";
+  }
   return facts.after_stop == FaultFacts::AfterStop::waits
              ? "run outrider restart --pipeline " + shell_word(facts.pipeline)
              : "start the relay again";
@@ -97,7 +100,8 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
     const Remedy remedy = lost_slot_remedy();
     fault.steps = remedy.steps;
     // A repair restarts the pipeline of a process that still runs.
-    const bool waits = facts.after_stop == FaultFacts::AfterStop::waits;
+    const bool waits = facts.after_stop == FaultFacts::AfterStop::waits ||
+                       facts.after_stop == FaultFacts::AfterStop::retries;
     fault.remedy = waits ? remedy.text : remedy.text + "; then " + how_to_start(facts);
     if (error.code == kCommitsSkippedCode) {
       fault.remedy.insert(0, std::string(kSnapshotAdvice) + "; otherwise ");

@@ -35,7 +35,8 @@ struct FaultFacts {
 
   std::optional<Error> stop_error;
   std::string refused_event;  ///< The id of the event that caused stop_error.
-  enum class AfterStop : std::uint8_t { exits, waits, restarts } after_stop = AfterStop::exits;
+  enum class AfterStop : std::uint8_t { exits, waits, retries, restarts };
+  AfterStop after_stop = AfterStop::exits;
 
   Trouble source;  ///< Why the stream or the polling is interrupted.
   Trouble broker;

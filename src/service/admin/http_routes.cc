@@ -173,15 +173,8 @@ void HttpRoutes::take_commands(ControlServer& server) {
   });
 }
 
-LifeWatch HttpRoutes::life_watch_of(const SupervisedPipeline& pipeline) const {
-  const SourceConfig& source = pipeline.current().config().source;
-  const std::chrono::milliseconds interval(
-      std::max(source.status_interval_ms, source.watch_interval_ms));
-  return {clock_.now().mono, interval};
-}
-
 void HttpRoutes::add(const SupervisedPipeline& pipeline, const ControlTarget& target) {
-  watched_.push_back({&pipeline, &target, life_watch_of(pipeline)});
+  watched_.push_back({&pipeline, &target});
   watched_.back().history.count_from(uptime());
 }
 
@@ -191,15 +184,10 @@ void HttpRoutes::remove(const SupervisedPipeline& pipeline) {
 
 void HttpRoutes::watch_anew(const SupervisedPipeline& pipeline) {
   Watched& watched = *std::ranges::find(watched_, &pipeline, &Watched::pipeline);
-  watched.life = life_watch_of(pipeline);
   watched.history.count_from(uptime());
 }
 
 void HttpRoutes::note_turn(Now after) {
-  for (Watched& each : watched_) {
-    const Pipeline& pipeline = each.pipeline->current();
-    each.life.note(after.mono, pipeline.owes_progress(after), pipeline.progress_mark());
-  }
   if (after.mono - sampled_at_ >= kSampleInterval) {
     sample_graphs(after);
   }
@@ -262,7 +250,7 @@ HttpResponse HttpRoutes::livez() const {
   const MonoTime now = clock_.now().mono;
   std::string stuck;
   for (const Watched& each : watched_) {
-    if (const std::optional<std::chrono::seconds> since = each.life.stuck(now)) {
+    if (const std::optional<std::chrono::seconds> since = each.pipeline->stuck(now)) {
       stuck += each.pipeline->name() + ": nothing has moved for " + std::to_string(since->count()) +
                " s although it was due (phase " +
                to_string(each.pipeline->current().relay().phase()) + ")\n";

@@ -22,7 +22,6 @@
 #include "service/observe/http_endpoint.h"
 #include "service/observe/log.h"
 #include "service/observe/metrics.h"
-#include "service/pipeline/life_watch.h"
 #include "service/pipeline/supervised_pipeline.h"
 
 namespace outrider {
@@ -58,7 +57,7 @@ class HttpRoutes {
   /// From now on the pipeline is part of every answer.
   void add(const SupervisedPipeline& pipeline, const ControlTarget& target);
   void remove(const SupervisedPipeline& pipeline);
-  /// After its restart, which may have changed how often it shows a sign of life.
+  /// After its restart, with which its counters begin anew.
   void watch_anew(const SupervisedPipeline& pipeline);
 
   /// After each turn of all pipelines.
@@ -68,11 +67,9 @@ class HttpRoutes {
   struct Watched {
     const SupervisedPipeline* pipeline;
     const ControlTarget* target;
-    LifeWatch life;
     GraphHistory history = {};
   };
 
-  LifeWatch life_watch_of(const SupervisedPipeline& pipeline) const;
   std::optional<HttpResponse> guard(const HttpRequest& request);
   Result<std::string> logged(Result<std::string> token, const std::string& option);
   bool is_admin(const HttpRequest& request);

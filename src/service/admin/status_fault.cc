@@ -73,11 +73,14 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
   facts.paused = relay.paused_by_operator();
   facts.stopping = relay.stopping() || relay.phase() == Phase::stopped;
   const auto lasted = now.mono - pipeline.unready_since().value_or(now.mono);
-  facts.since = pipeline.observer().stopped_at().value_or(
+  facts.since = supervised.failing_since().value_or(
       now.wall - std::chrono::duration_cast<WallTime::duration>(lasted));
-  facts.stop_error = supervised.error();
+  facts.stop_error = supervised.lasting_error();
   facts.refused_event = pipeline.observer().refused_event();
   if (supervised.isolated()) facts.after_stop = FaultFacts::AfterStop::waits;
+  if (supervised.retries() || (facts.stop_error && !supervised.error())) {
+    facts.after_stop = FaultFacts::AfterStop::retries;
+  }
   if (supervised.restarting()) facts.after_stop = FaultFacts::AfterStop::restarts;
   if (const GapBook* book = pipeline.shown_gaps(); book != nullptr && !book->gaps().empty()) {
     const Gap& first = *std::ranges::min_element(book->gaps(), {}, &Gap::found_at);

@@ -202,6 +202,7 @@ ExitCode Application::turn_until_stopped(Host& host) {
     host.after_turn(now);
     const Now after = clock_.now();
     metrics_.observe_turn(now, after);
+    pipelines_.note_turn(after);
     if (routes_) {
       routes_->note_turn(after);
     }

@@ -32,8 +32,8 @@ namespace outrider {
 struct RunRequest {
   bool dry_run = false;
   RunUntil until;
-  LoadRequest load;  ///< Where the configuration came from, to read it again.
-  RenewLoad renew;   ///< For `outrider reload`, which is refused without it.
+  LoadRequest load;                       ///< Where the configuration came from, to read it again.
+  RenewLoad renew;                        ///< For `outrider reload`, which is refused without it.
   HandlerQueue* handler_queue = nullptr;  ///< Null unless the relay runs inside a service.
 };
 
@@ -67,6 +67,11 @@ class Application {
   /// Says in one line what each pipeline is doing.
   std::string summary() const;
   std::string metrics_text() { return registry_.text(); }
+  // These two are for the host's turns, and not for a dry run.
+  std::string status_json(Now now) const { return commands_->status_json(now); }
+  std::shared_ptr<const ControlAnswer> submit(ControlRequest request) {
+    return control_->submit(std::move(request));
+  }
 
  private:
   Application(const Config& config, const RunRequest& request, EventLoop& loop, Log& log,

@@ -54,7 +54,8 @@ Result<> PipelineSet::check(const PipelineConfig& config) const {
 Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool on_trial) {
   OUTRIDER_TRY(check_until(config, options_.until));
   PipelineStart start{
-      .defer_sink_error = on_trial || options_.policy == OnPipelineFailure::isolate,
+      .defer_sink_error =
+          on_trial || is_in_service() || options_.policy == OnPipelineFailure::isolate,
       .journal = options_.dry_run ? nullptr : &events_.open(config.name, clock_.now().wall),
       .address = options_.address,
       .handler_queue = options_.handler_queue};
@@ -62,7 +63,7 @@ Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool
   OUTRIDER_TRY(auto first, Pipeline::create(loop_, log_, clock_, config,
                                             options_.dry_run ? stdout : nullptr, start));
   Member& member =
-      members_.emplace_back(config, std::move(first), options_.policy,
+      members_.emplace_back(config, std::move(first), options_.policy, is_in_service(),
                             [this](const std::string& name) { return load_for_restart(name); });
   if (on_trial) {
     member.pipeline.begin_trial();
@@ -129,7 +130,7 @@ void PipelineSet::turn(Now now) {
     } else if (member.pipeline.restart_due(now)) {
       restart(member, now);
     }
-    member.pipeline.current().turn(now);
+    member.pipeline.turn(now);
     if (!member.in_reload) {
       member.pipeline.end_trial_if_passed();
     }
@@ -140,6 +141,10 @@ void PipelineSet::turn(Now now) {
   }
 }
 
+void PipelineSet::note_turn(Now after) {
+  for (Member& member : members_) member.pipeline.note_turn(after);
+}
+
 /// Frees a stopped pipeline's resources while the process keeps running.
 void PipelineSet::release(Member& member, Now now) {
   if (commands_ != nullptr) {
@@ -147,15 +152,24 @@ void PipelineSet::release(Member& member, Now now) {
   }
   metrics_.save_counters(member.pipeline);
   member.pipeline.release(now);
-  if (member.pipeline.failed() && !stopping_) {
-    const std::string& name = member.pipeline.name();
-    log_.write(LogLevel::error, "pipeline failed, the others go on",
-               {{"pipeline", name},
-                {"error", member.pipeline.error().value_or(Error{}).message},
-                {"hint", has_socket_ ? "remove the cause, then: outrider restart --pipeline " + name
-                                     : "remove the cause and restart the process; with "
-                                       "control.socket set, one pipeline can be restarted"}});
+  if (member.pipeline.failed() && !stopping_) log_failure(member.pipeline);
+}
+
+void PipelineSet::log_failure(const SupervisedPipeline& pipeline) {
+  std::string hint = has_socket_
+                         ? "remove the cause, then: outrider restart --pipeline " + pipeline.name()
+                         : "remove the cause and restart the process; with "
+                           "control.socket set, one pipeline can be restarted";
+  if (is_in_service()) {
+    hint = pipeline.retries() ? "remove the cause; the relay tries again by itself"
+                              : "remove the cause, and then reload the relay";
   }
+  log_.write(LogLevel::error,
+             is_in_service() ? "pipeline failed, the service goes on"
+                             : "pipeline failed, the others go on",
+             {{"pipeline", pipeline.name()},
+              {"error", pipeline.error().value_or(Error{}).message},
+              {"hint", hint}});
 }
 
 void PipelineSet::restart(Member& member, Now now) {
@@ -224,8 +238,8 @@ void PipelineSet::stop_all(Now now) {
 
 bool PipelineSet::over() const {
   return std::ranges::all_of(members_, [this](const Member& member) {
-    const bool awaits_fix = member.pipeline.on_trial() && member.pipeline.failed();
-    return member.pipeline.ended() && (stopping_ || !awaits_fix);
+    const bool stays = member.pipeline.awaits_fix() || member.pipeline.is_under_repair();
+    return member.pipeline.ended() && (stopping_ || !stays);
   });
 }
 

@@ -27,9 +27,9 @@ class PipelineSet {
  public:
   struct Member {
     Member(PipelineConfig settings, std::unique_ptr<Pipeline> first, OnPipelineFailure policy,
-           PipelineTarget::ConfigLoader load)
+           bool is_in_service, PipelineTarget::ConfigLoader load)
         : config(std::move(settings)),
-          pipeline(std::move(first), policy),
+          pipeline(std::move(first), policy, is_in_service),
           target(pipeline, std::move(load)) {}
 
     /// The settings as loaded from the file. The running Pipeline has a copy, which it may modify.
@@ -48,7 +48,7 @@ class PipelineSet {
     RunUntil until;
     PipelineTarget::ConfigLoader load;  ///< Rereads a pipeline's settings for `outrider restart`.
     std::string address;                ///< How operators reach this process.
-    HandlerQueue* handler_queue = nullptr;
+    HandlerQueue* handler_queue = nullptr;  ///< Null unless the relay runs inside a service.
   };
 
   PipelineSet(EventLoop& loop, Log& log, const Clock& clock, PipelineMetrics& metrics,
@@ -79,19 +79,23 @@ class PipelineSet {
   const std::list<Member>& members() const { return members_; }
 
   void turn(Now now);
+  /// Call it after each turn of the whole loop.
+  void note_turn(Now after);
   std::optional<MonoTime> deadline(Now now) const;
 
   void stop_all(Now now);
   bool stopping() const { return stopping_; }
   /// True if all pipelines have ended, so that the process can exit. Unless the process is
-  /// stopping, a pipeline that failed to start in a reload keeps it alive, so that an operator can
-  /// fix that.
+  /// stopping, a pipeline that failed to start in a reload, or failed within a service, keeps it
+  /// alive, so that an operator can fix that.
   bool over() const;
   /// Closes the stopped pipelines before the process exits with `code`, and waits for their sinks
   /// and the last spans.
   void close(ExitCode code);
 
  private:
+  bool is_in_service() const { return options_.handler_queue != nullptr; }
+  void log_failure(const SupervisedPipeline& pipeline);
   Result<PipelineConfig> load_for_restart(const std::string& name);
   void release(Member& member, Now now);
   void restart(Member& member, Now now);

@@ -158,10 +158,9 @@ Result<ConfigChanges> Reloader::plan(const ConfigReading& reading) {
     const auto config = std::ranges::find(wanted, change.name, &PipelineConfig::name);
     const PipelineSet::Member* member = set_.find(change.name);
     if (config != wanted.end() && member != nullptr) {
-      // Restart a pipeline that failed in the last reload even if it is unchanged, or repeating
-      // that reload would report success.
-      const bool never_started = member->pipeline.on_trial() && member->pipeline.failed();
-      if (never_started || std::ranges::count(report_->restart, change.name) > 0) {
+      // Restart a pipeline that awaits a fix even if it is unchanged, or the reload would report
+      // success.
+      if (member->pipeline.awaits_fix() || std::ranges::count(report_->restart, change.name) > 0) {
         change.kind = PipelineChange::Kind::restarted;
       }
     }

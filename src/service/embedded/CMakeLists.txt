@@ -1,6 +1,6 @@
 # Outrider::embedded: the daemon's modules in one shared library that exports only its API.
-add_library(outrider_embedded SHARED absent_sinks.cc embedded_relay.cc event_batch.cc relay_link.cc
-                                     service_host.cc)
+add_library(outrider_embedded SHARED absent_sinks.cc embedded_operations.cc embedded_relay.cc
+                                     event_batch.cc relay_link.cc relay_status.cc service_host.cc)
 add_library(Outrider::embedded ALIAS outrider_embedded)
 outrider_unity(outrider_embedded)
 target_sources(outrider_embedded PRIVATE private_fmt.cc)

@@ -9,6 +9,7 @@
 
 #include "base/loop/detached.h"
 #include "base/loop/plain_locale.h"
+#include "service/embedded/embedded_parts.h"
 #include "service/embedded/event_batch.h"
 #include "service/embedded/service_host.h"
 
@@ -46,46 +47,36 @@ void await_helper_threads() {
   }
 }
 
+std::optional<EventBatch> batch_if_lent(const std::shared_ptr<HandlerQueue>& queue,
+                                        std::optional<MonoTime> until) {
+  std::optional<HandlerQueue::Loan> loan = queue->take(until);
+  if (!loan) return std::nullopt;
+  return event_batch_of(queue, std::move(*loan));
+}
+
 }  // namespace
 
-class EmbeddedRelay::Parts {
- public:
-  /// The relay's thread. `started` gets the error that prevents a start, or nothing.
-  void run(const EmbeddedOptions& options, const EndHandler& on_end,
-           std::promise<Trouble> started) {
-    const PlainLocale locale;
-    pthread_setname_np(pthread_self(), "outrider");
-    link.begin();
-    Result<std::unique_ptr<ServiceHost>> host = ServiceHost::create(options, link, *queue);
-    if (!host) return started.set_value(host.error());
-    started.set_value(std::nullopt);
-    const RelayEnd end = (*host)->run();
-    host->reset();
-    await_helper_threads();
-    // A worker that returns may call stop(), which must not hide that the relay ended by itself.
-    const bool was_asked = link.wants_stop();
-    link.end(end);
-    queue->close();
-    if (!was_asked) on_end(end);
-  }
+void EmbeddedRelay::Parts::run(const EmbeddedOptions& options, std::promise<Trouble> started) {
+  const PlainLocale locale;
+  pthread_setname_np(pthread_self(), "outrider");
+  link->begin();
+  Result<std::unique_ptr<ServiceHost>> host = ServiceHost::create(options, link, *queue);
+  if (!host) return started.set_value(host.error());
+  started.set_value(std::nullopt);
+  const RelayEnd end = (*host)->run();
+  host->reset();
+  await_helper_threads();
+  link->end(end);
+  queue->close();
+}
 
-  const std::shared_ptr<HandlerQueue> queue = std::make_shared<HandlerQueue>();
-  RelayLink link;
-  std::thread thread;
-};
-
-EmbeddedRelay::EmbeddedRelay(EmbeddedOptions options, EndHandler on_end)
-    : parts_(std::make_unique<Parts>()) {
-  if (!on_end) {
-    throw std::invalid_argument(
-        "an EmbeddedRelay needs an on_end function, or the service would not notice its end");
-  }
+EmbeddedRelay::EmbeddedRelay(EmbeddedOptions options)
+    : parts_(std::make_unique<Parts>(options.operation_timeout)) {
   std::promise<Trouble> started;
   std::future<Trouble> start = started.get_future();
   {
     const BlockedSignals blocked;
-    parts_->thread = std::thread(&Parts::run, parts_.get(), std::move(options), std::move(on_end),
-                                 std::move(started));
+    parts_->thread = std::thread(&Parts::run, parts_.get(), std::move(options), std::move(started));
   }
   if (const Trouble error = start.get()) {
     parts_->thread.join();
@@ -104,17 +95,17 @@ void EmbeddedRelay::serve(const Handler& handler) {
 }
 
 std::optional<EventBatch> EmbeddedRelay::next() {
-  std::optional<HandlerQueue::Loan> loan = parts_->queue->take();
-  if (!loan) return std::nullopt;
-  return event_batch_of(parts_->queue, std::move(*loan));
+  return batch_if_lent(parts_->queue, std::nullopt);
 }
 
-void EmbeddedRelay::stop() noexcept { parts_->link.request_stop(); }
+std::optional<EventBatch> EmbeddedRelay::next(std::chrono::milliseconds timeout) {
+  return batch_if_lent(parts_->queue, time_after(timeout));
+}
 
-RelayEnd EmbeddedRelay::wait() { return parts_->link.await_end(); }
+void EmbeddedRelay::stop() noexcept { parts_->link->request_stop(); }
 
-RelayStatus EmbeddedRelay::status() const { return parts_->link.ask_for_report(false).status; }
+RelayEnd EmbeddedRelay::wait() { return parts_->link->await_end(); }
 
-std::string EmbeddedRelay::metrics() const { return parts_->link.ask_for_report(true).metrics; }
+bool EmbeddedRelay::has_ended() const { return parts_->link->known_end().has_value(); }
 
 }  // namespace outrider

@@ -1,35 +1,56 @@
 #include "service/embedded/relay_link.h"
 
-#include <chrono>
+#include <algorithm>
 #include <utility>
 
 namespace outrider {
 namespace {
 
-constexpr std::chrono::seconds kReportTimeout{1};
-
-RelayReport unready(std::string reason) { return {{false, false, std::move(reason)}}; }
+/// No turn of the loop takes nearly so long, even on an overloaded machine.
+constexpr std::chrono::seconds kHungAfter{10};
 
 }  // namespace
+
+MonoTime time_after(std::chrono::milliseconds wait) {
+  using std::chrono::milliseconds;
+  return std::chrono::steady_clock::now() +
+         std::clamp<milliseconds>(wait, milliseconds(0), std::chrono::years(1));
+}
 
 void RelayLink::request_stop() noexcept {
   wants_stop_ = true;
   doorbell_.ring();
 }
 
-RelayReport RelayLink::ask_for_report(bool with_metrics) {
+RelayLink::Reply RelayLink::ask(Question question, std::chrono::milliseconds timeout) {
+  if (is_relay_thread()) return {};
+  auto call = std::make_shared<Call>(Call{std::move(question)});
   std::unique_lock lock(mutex_);
-  const std::uint64_t question = ++last_asked_;
-  if (with_metrics) last_asked_for_metrics_ = question;
-  if (std::this_thread::get_id() != relay_thread_) {
-    doorbell_.ring();
-    changed_.wait_for(lock, kReportTimeout, [&] { return end_ || last_answered_ >= question; });
-  }
-  if (end_) return unready("the relay has ended: " + end_->reason);
-  if (last_answered_ < question) {
-    return unready("the relay's thread does not answer; check that the log callback returns");
-  }
-  return {report_.status, with_metrics ? report_.metrics : ""};
+  std::erase_if(calls_, [](const std::weak_ptr<Call>& each) { return each.expired(); });
+  calls_.push_back(call);
+  if (!untaken_since_) untaken_since_ = std::chrono::steady_clock::now();
+  doorbell_.ring();
+  changed_.wait_until(lock, time_after(timeout), [&] { return end_ || call->reply.is_finished; });
+  Reply reply = std::move(call->reply);
+  call.reset();
+  if (!reply.is_finished) doorbell_.ring();
+  return reply;
+}
+
+bool RelayLink::is_hung() const {
+  const std::lock_guard lock(mutex_);
+  return !end_ && untaken_since_ &&
+         std::chrono::steady_clock::now() - *untaken_since_ >= kHungAfter;
+}
+
+bool RelayLink::is_relay_thread() const {
+  const std::lock_guard lock(mutex_);
+  return !end_ && std::this_thread::get_id() == relay_thread_;
+}
+
+std::optional<RelayEnd> RelayLink::known_end() const {
+  const std::lock_guard lock(mutex_);
+  return end_;
 }
 
 RelayEnd RelayLink::await_end() {
@@ -38,22 +59,30 @@ RelayEnd RelayLink::await_end() {
   return *end_;
 }
 
+void RelayLink::set_config_text(std::string text) {
+  const std::lock_guard lock(mutex_);
+  config_text_ = std::move(text);
+}
+
+std::optional<std::string> RelayLink::config_text() const {
+  const std::lock_guard lock(mutex_);
+  return config_text_;
+}
+
 void RelayLink::begin() {
   const std::lock_guard lock(mutex_);
   relay_thread_ = std::this_thread::get_id();
 }
 
-std::optional<RelayLink::Question> RelayLink::open_question() const {
+std::vector<std::weak_ptr<RelayLink::Call>> RelayLink::take_calls() {
   const std::lock_guard lock(mutex_);
-  if (last_answered_ == last_asked_) return std::nullopt;
-  return Question{last_asked_, last_asked_for_metrics_ > last_answered_};
+  untaken_since_.reset();
+  return std::exchange(calls_, {});
 }
 
-void RelayLink::answer(const Question& question, RelayReport report) {
+void RelayLink::answer(Call& call, Reply reply) {
   const std::lock_guard lock(mutex_);
-  last_answered_ = question.number;
-  report_.status = std::move(report.status);
-  if (question.with_metrics) report_.metrics = std::move(report.metrics);
+  call.reply = std::move(reply);
   changed_.notify_all();
 }
 

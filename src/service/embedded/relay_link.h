@@ -1,51 +1,71 @@
 // RelayLink is all that a service's threads and the relay's thread share, apart from the events.
 //
-// The service asks for a stop or a report, and waits for the end. A report is made only on request,
-// since the pipelines belong to the relay's thread. Thread: any.
+// The service asks for a stop, makes calls, and waits for the end. The relay's thread answers each
+// call, since the pipelines belong to it. Thread: any. Limits: one call for each waiting thread.
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
+#include <vector>
 
+#include "base/clock.h"
 #include "base/loop/doorbell.h"
 #include "outrider/embedded.h"
+#include "service/control/control_request.h"
 
 namespace outrider {
 
-struct RelayReport {
-  RelayStatus status;
-  std::string metrics = {};
-};
+/// Returns the time that lies so far ahead, but at most a year, since more could overflow.
+MonoTime time_after(std::chrono::milliseconds wait);
 
 class RelayLink {
  public:
+  struct Question {
+    enum class Kind : std::uint8_t { status, metrics, command } kind = Kind::status;
+    ControlRequest command = {};
+  };
+  struct Reply {
+    std::vector<std::string> lines;  ///< Of a command that is not finished, only the last one.
+    bool is_finished = false;
+  };
+  struct Call {
+    const Question question;
+    Reply reply = {};  ///< The link's mutex guards it.
+  };
+
   // The service's side.
 
   /// Safe in a signal handler.
   void request_stop() noexcept;
-  RelayReport ask_for_report(bool with_metrics);
+  /// The reply is unfinished after the timeout, at the relay's end, and on the relay's own thread.
+  Reply ask(Question question, std::chrono::milliseconds timeout);
+  /// Whether the relay's thread has left a call lying for a long time.
+  bool is_hung() const;
+  bool is_relay_thread() const;
+  std::optional<RelayEnd> known_end() const;
   RelayEnd await_end();
+
+  /// The configuration for the next reload, if it is given as text.
+  void set_config_text(std::string text);
+  std::optional<std::string> config_text() const;
 
   // The relay's side.
 
-  /// Names the calling thread as the relay's, which cannot wait for its own report.
+  /// Names the calling thread as the relay's.
   void begin();
-  /// Rings with each request.
+  /// Rings with each request, and when a caller gives up.
   const Doorbell& doorbell() const { return doorbell_; }
   bool wants_stop() const { return wants_stop_; }
-
-  struct Question {
-    std::uint64_t number = 0;
-    bool with_metrics = false;
-  };
-  /// Returns all questions since the last answer as one.
-  std::optional<Question> open_question() const;
-  void answer(const Question& question, RelayReport report);
+  /// Returns each call once. It expires when its caller gives up.
+  std::vector<std::weak_ptr<Call>> take_calls();
+  void answer(Call& call, Reply reply);
   void end(RelayEnd how);
 
  private:
@@ -54,10 +74,9 @@ class RelayLink {
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   std::thread::id relay_thread_;
-  std::uint64_t last_asked_ = 0;
-  std::uint64_t last_asked_for_metrics_ = 0;
-  std::uint64_t last_answered_ = 0;
-  RelayReport report_;
+  std::vector<std::weak_ptr<Call>> calls_;
+  std::optional<MonoTime> untaken_since_;
+  std::optional<std::string> config_text_;
   std::optional<RelayEnd> end_;
 };
 

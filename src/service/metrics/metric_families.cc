@@ -279,7 +279,7 @@ const Metrics kRelayMetrics = {
      [](S s) { s.put(s.supervised.readiness().ready); }},
     {gauge, "outbox_pipeline_failed",
      "1 while the pipeline is stopped by an error and waits for outrider restart",
-     [](S s) { s.put(s.supervised.failed()); }},
+     [](S s) { s.put(s.supervised.has_lasting_failure()); }},
     {counter, "outbox_pipeline_restarts_total",
      "Times the pipeline was restarted within this process, by command or by itself",
      // Each run counts its own start; the earlier ones are carried over like any counter.

@@ -221,7 +221,10 @@ struct Log::Sink {
     }
     const std::string line = format == LogFormat::json ? json_line(level, message, fields, more)
                                                        : text_line(level, message, fields, more);
-    if (listener) return listener(level, std::string_view(line).substr(0, line.size() - 1));
+    if (listener) {
+      more.insert(more.begin(), fields.begin(), fields.end());
+      return listener(level, message, more, std::string_view(line).substr(0, line.size() - 1));
+    }
     logger.log(to_spdlog(level), spdlog::string_view_t(line.data(), line.size()));
   }
 

@@ -61,8 +61,9 @@ class Log {
   explicit Log(const LogConfig& config);
   /// To another descriptor, which must outlive the log; it is not closed.
   Log(const LogConfig& config, int fd);
-  /// To a function, which gets each line without its line break, and must not block or throw.
-  using Listener = std::function<void(LogLevel, std::string_view)>;
+  /// To a function, which must not block or throw. `line` has no line break.
+  using Listener = std::function<void(LogLevel, std::string_view message,
+                                      std::span<const LogField> fields, std::string_view line)>;
   Log(const LogConfig& config, Listener listener);
   ~Log();
 

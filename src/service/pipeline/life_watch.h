@@ -1,4 +1,4 @@
-// LifeWatch: whether a pipeline still makes progress, judged from inside the loop; for /livez.
+// LifeWatch: whether a pipeline still makes progress, judged from inside the loop; for liveness.
 //
 // A loop that hangs answers no request, and that is how most deaths show. This one tells of the
 // rest: the loop turns, and a pipeline that ought to do something does nothing. It counts as stuck

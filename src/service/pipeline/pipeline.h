@@ -70,7 +70,7 @@ struct PipelineStart {
   EventJournal* journal = nullptr;
   std::string address = {};  ///< How operators reach this process; its successors inherit it.
   HandlerQueue* handler_queue = nullptr;  ///< Of a service; its successors inherit that too.
-  SpanTracer::Emit emit_span = {};  ///< Empty while spans are off; its successors inherit it.
+  SpanTracer::Emit emit_span = {};        ///< Empty while spans are off; its successors inherit it.
 };
 
 /// No acknowledgement, or no progress of the source, for limits.stall_timeout_ms.
@@ -104,8 +104,8 @@ class Pipeline {
 
   /// Rows that are still in the tables, once more (pipeline/republish.h).
   Result<std::unique_ptr<Republish>> republish(const RepublishOrder& order) const {
-    auto made = Republish::create(loop_, log_, clock_, config_, relay_.get(), order, reconciler_,
-                                  handler_queue_, emit_span_);
+    auto made = Republish::create(loop_, log_, clock_, config_, released() ? nullptr : relay_.get(),
+                                  order, reconciler_, handler_queue_, emit_span_);
     if (made) (*made)->hold(republishing_);
     return made;
   }
@@ -173,6 +173,8 @@ class Pipeline {
   const GapBook* shown_gaps() const;
   /// How to find the relay that holds the slot; empty unless this one waits for it.
   std::string active_relay() const { return source_ ? source_->active_relay() : std::string(); }
+  /// The commands that standby relays have left for this one; null with polling.
+  RequestBox* request_box() { return source_ ? &source_->peers().requests() : nullptr; }
   DsnProvider source_dsn() const;
   const PollingSource* polling() const { return polling_.get(); }
   /// Nothing where there is no slot, or nobody to ask about it.

@@ -66,13 +66,17 @@ void HandlerQueue::close() {
   changed_.notify_all();
 }
 
-std::optional<HandlerQueue::Loan> HandlerQueue::take() {
+std::optional<HandlerQueue::Loan> HandlerQueue::take(std::optional<MonoTime> until) {
   const Attendance attendance(*this);
   std::unique_lock lock(mutex_);
   const auto is_free = [this](const HandlerBatchPtr& batch) { return !has_key_out(*batch); };
-  for (; !is_closed_; changed_.wait(lock)) {
+  while (!is_closed_) {
     const auto found = std::ranges::find_if(waiting_, is_free);
-    if (found == waiting_.end()) continue;
+    if (found == waiting_.end()) {
+      if (until && std::chrono::steady_clock::now() >= *until) break;
+      until ? static_cast<void>(changed_.wait_until(lock, *until)) : changed_.wait(lock);
+      continue;
+    }
     Loan loan = lend(*found);
     waiting_.erase(found);
     const bool was_last = --loan.batch->sender->waiting_ == 0;

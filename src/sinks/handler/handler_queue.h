@@ -90,8 +90,8 @@ class HandlerQueue {
 
   // The service's side.
 
-  /// Blocks until there is a batch. Returns nothing once the queue is closed.
-  std::optional<Loan> take();
+  /// Blocks until there is a batch. Returns nothing once the queue is closed, or at `until`.
+  std::optional<Loan> take(std::optional<MonoTime> until = std::nullopt);
   /// Call it once for each loan.
   void answer(const Loan& loan, HandlerAnswer answer);
 

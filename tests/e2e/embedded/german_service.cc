@@ -89,9 +89,7 @@ void write_events(std::ostream& out, const outrider::EventBatch& batch) {
 }
 
 int relay_until_input_ends(const char* file, const std::filesystem::path& folder) {
-  outrider::EmbeddedRelay relay({file}, [](const outrider::RelayEnd& end) {
-    std::cerr << "ended by itself: " + end.reason + "\n";
-  });
+  outrider::EmbeddedRelay relay({file});
   std::thread worker([&relay, &folder] {
     std::ofstream events(folder / "events");
     relay.serve([&](const outrider::EventBatch& batch) {

@@ -4,7 +4,9 @@ Two processes of the example relay to Redis. Both are built outside the checkout
 and one from the package outrider-dev. redis-cli reads the stream, in which each parcel's scans must
 first appear as 1, 2, 3 and so on, up to the count in the service's own table.
 
-The short form has each kind of fault once, and installs the library of the build under test.
+The short form has each kind of fault once, and installs the library of the build under test. So
+does the form `bad_days`, with default timeouts. There a load balancer sends requests by the
+example's own health checks, and none may be refused.
 """
 
 import collections
@@ -21,6 +23,7 @@ from support.packaging.debian_package import DebianPackage
 from support.packaging.portable_build import dev_in_turn
 from support.paths import BUILD
 from support.proofs import Progress, say
+from support.rigs.parcel_days import BadDays
 from support.rigs.parcel_site import PARCELS_PER_REQUEST, SOURCE, ParcelSite
 
 SEED = 1
@@ -94,13 +97,39 @@ def run_site(programs, events, count):
     )
 
 
+def run_bad_days(program):
+    began = time.monotonic()
+    with contextlib.ExitStack() as stack:
+        site = ParcelSite(stack, [program, program], SEED, sets=())
+        files = [service.file.read_text() for service in site.services]
+        days = BadDays(site)
+        with days.balancer as balancer:
+            days.redis_is_down()
+            days.the_password_is_rotated()
+            days.deployments_while_a_key_waits()
+            days.the_slot_is_lost_and_a_sent_row_purged()
+        site.wait_for_answers()
+        days.wait_until_all_is_well()
+        arrived, repeats = site.judge()
+        assert balancer.complaints == []
+        assert arrived == balancer.events
+        assert [service.file.read_text() for service in site.services] == files
+    say(
+        f"4 incidents in {time.monotonic() - began:.0f} s: {balancer.requests:,} requests, none"
+        f" refused; {balancer.probes:,} health checks, none failed; {arrived:,} events, none lost,"
+        f" all first in their key's order; {repeats:,} repeats; no file edited"
+    )
+
+
 @pytest.mark.parametrize(
-    "short",
-    [pytest.param(True, id="short"), pytest.param(False, id="long", marks=pytest.mark.full)],
+    "form", ["short", "bad_days", pytest.param("long", marks=pytest.mark.full)]
 )
-def prove(short):
-    if short:
-        program = build(f"-DCMAKE_PREFIX_PATH={embedded_library.installed()}")
+def prove(form):
+    if form == "long":
+        run_site([from_git_url(), from_package()], 100_000, 100)
+        return
+    program = build(f"-DCMAKE_PREFIX_PATH={embedded_library.installed()}")
+    if form == "short":
         run_site([program, program], 3_000, len(FAULTS))
     else:
-        run_site([from_git_url(), from_package()], 100_000, 100)
+        run_bad_days(program)

@@ -36,10 +36,6 @@ std::atomic<outrider::EmbeddedRelay*> signalled_relay = nullptr;
 
 extern "C" void stop_relay(int /*number*/) { signalled_relay.load()->stop(); }
 
-void complain(const outrider::RelayEnd& end) {
-  std::cerr << "ended by itself: " + end.reason + "\n";
-}
-
 class EventFile {
  public:
   explicit EventFile(const char* path) : out_(path) {}
@@ -60,7 +56,7 @@ class EventFile {
 /// A relay, and the service's threads around it.
 class BusyRelay {
  public:
-  BusyRelay(const std::string& file, EventFile& events) : relay_({file}, complain) {
+  BusyRelay(const std::string& file, EventFile& events) : relay_({file}) {
     for (int i = 0; i < kWorkers; ++i) {
       threads_.emplace_back([this, &events] {
         relay_.serve([&events](const outrider::EventBatch& batch) { events.append(batch); });
@@ -115,7 +111,7 @@ bool outlive_relay(const std::string& file) {
   std::optional<outrider::EventBatch> batch;
   std::string payload;
   {
-    outrider::EmbeddedRelay relay({file, {"pipelines.0.limits.shutdown_timeout_ms=20"}}, complain);
+    outrider::EmbeddedRelay relay({file, {"pipelines.0.limits.shutdown_timeout_ms=20"}});
     batch = relay.next();
     if (!batch) return false;
     payload = (*batch)[0].payload.value_or("");

@@ -2,12 +2,14 @@
 //
 // Each worker connects to SCRIPT_PORT on loopback, sends a line for each batch, and obeys the
 // reply. WORKERS says how many call serve(), and PULLERS how many call next(). SIGTERM stops the
-// relay, and SIGUSR1 prints its status and metrics.
+// relay, and SIGUSR1 prints its status and metrics. SIGUSR2 obeys the order in FILE.order
+// (service_orders.h). With AS_TEXT, the relay gets the text of the file.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <csignal>
 #include <cstdio>
@@ -19,6 +21,7 @@
 #include <vector>
 
 #include "outrider/embedded.h"
+#include "service_orders.h"
 
 namespace {
 
@@ -92,7 +95,9 @@ void serve(outrider::EmbeddedRelay& relay) {
 
 void pull(outrider::EmbeddedRelay& relay) {
   const Script script;
-  while (auto batch = relay.next()) {
+  while (!relay.has_ended()) {
+    auto batch = relay.next(std::chrono::milliseconds(50));
+    if (!batch) continue;
     try {
       if (script.handle(*batch)) batch->done();
     } catch (...) {
@@ -101,26 +106,58 @@ void pull(outrider::EmbeddedRelay& relay) {
   }
 }
 
+/// While this is set, the relay's thread hangs in its next line of the log.
+std::atomic<bool> is_log_blocked = false;
+
+void log(const outrider::RelayLogEntry& entry) {
+  while (is_log_blocked) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  print("level " + std::to_string(static_cast<int>(entry.level)) + ": " + std::string(entry.line));
+  if (entry.message != "outrider starts") return;
+  for (const auto& [name, value] : entry.fields) {
+    print("field " + std::string(name) + " is " + std::string(value));
+  }
+}
+
+outrider::EmbeddedOptions options_for(const std::string& file) {
+  outrider::EmbeddedOptions options;
+  if (setting("AS_TEXT") != 0) {
+    options.config_text = scripted::text_of(file);
+  } else {
+    options.config_file = file;
+  }
+  if (const int ms = setting("OPERATION_MS"))
+    options.operation_timeout = std::chrono::milliseconds(ms);
+  options.log = log;
+  options.on_failure = [](const outrider::PipelineStatus& failed) {
+    print("on_failure: " + failed.reason);
+  };
+  return options;
+}
+
+void obey(outrider::EmbeddedRelay& relay, const std::string& file) {
+  const std::string order = scripted::text_of(file + ".order");
+  if (order == "block-log" || order == "free-log") is_log_blocked = order == "block-log";
+  print("answer: " + scripted::obey(relay, order, file));
+}
+
 int run(const char* file) {
   sigset_t signals;
   sigemptyset(&signals);
   sigaddset(&signals, SIGTERM);
   sigaddset(&signals, SIGUSR1);
+  sigaddset(&signals, SIGUSR2);
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
 
-  outrider::EmbeddedOptions options{file};
-  options.log = [](outrider::RelayLogLevel level, std::string_view line) {
-    print("level " + std::to_string(static_cast<int>(level)) + ": " + std::string(line));
-  };
-  outrider::EmbeddedRelay relay(options, [](const outrider::RelayEnd& end) {
-    print("on_end: " + end.reason);
-    kill(getpid(), SIGTERM);
-  });
+  outrider::EmbeddedRelay relay(options_for(file));
   std::vector<std::thread> threads;
   for (int i = 0; i < setting("WORKERS"); ++i) threads.emplace_back(serve, std::ref(relay));
   for (int i = 0; i < setting("PULLERS"); ++i) threads.emplace_back(pull, std::ref(relay));
 
-  for (int number = 0; sigwait(&signals, &number) == 0 && number == SIGUSR1;) {
+  for (int number = 0; sigwait(&signals, &number) == 0 && number != SIGTERM;) {
+    if (number == SIGUSR2) {
+      obey(relay, file);
+      continue;
+    }
     const outrider::RelayStatus status = relay.status();
     print(relay.metrics() + "status: " + (status.ready ? "ready " : "unready ") +
           (status.active ? "active " : "passive ") + status.reason);

@@ -15,7 +15,7 @@ SERVICE = """
 #include <cstdio>
 
 int main() try {
-  outrider::EmbeddedRelay relay({"missing.yaml"}, [](const outrider::RelayEnd&) {});
+  outrider::EmbeddedRelay relay({"missing.yaml"});
 } catch (const outrider::RelayError& error) {
   std::printf("%d", error.exit_code());
 }

@@ -8,21 +8,9 @@ from pathlib import Path
 import pytest
 
 from support.rigs.advice import as_printed
-from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
-from support.rigs.webhook_site import until
+from support.rigs.relay import EXIT_CONFIGURATION
 
 EXIT_DECISION = 3
-
-
-def lose_slot(site):
-    until(lambda: not site.cluster.slot(site.name)["active"], "a free slot")
-    site.sql("SELECT pg_drop_replication_slot(%s)", site.name)
-
-
-def start_as_advised(site, advice):
-    option, value = re.search(r'once with "delivery\.(\w+): (\w+)"', advice).groups()
-    site.pipeline["delivery"][option] = value
-    site.start()
 
 
 def listening_ports(pid):
@@ -96,23 +84,28 @@ def test_a_lost_slot_is_recovered_without_a_person(make_site):
     site.assert_all_arrive_in_order()
     assert site.relay.stop() == 0
     site.write("anna", "ben")
-    lose_slot(site)
+    site.lose_slot()
     site.write("anna")
     site.start().assert_all_arrive_in_order()
 
 
+def start_in_vain(site):
+    site.start(wait_ready=False).relay.wait_for_log("on_failure: ")
+    assert re.search("on_failure: .*outrider repair", site.relay.log_text())
+
+
 @pytest.mark.parametrize("receipts", ["auto", "off"])
-def test_an_end_is_announced_and_repair_leads_on(make_site, receipts):
+def test_a_failure_is_announced_and_repair_leads_on(make_site, receipts):
     site = make_site(sets=["delivery.on_missed_rows=report", f"delivery.receipts={receipts}"])
     site.start().write("anna", "ben")
     site.assert_all_arrive_in_order()
     assert site.relay.stop() == 0
     site.write("anna", "ben")
-    lose_slot(site)
-    assert site.start(wait_ready=False).relay.wait() == EXIT_FATAL
-    assert re.search("on_end: .*outrider repair", site.relay.log_text())
+    site.lose_slot()
+    site.write("anna")
+    assert "Start the service" in site.command("repair", "--apply", code=EXIT_DECISION)
 
-    start_as_advised(site, site.command("repair", "--apply", code=EXIT_DECISION))
+    start_in_vain(site)
     # Without receipts nothing proves that the gap is filled, so the operator has to accept it.
     site.command("repair", "--apply", code=0 if receipts == "auto" else EXIT_DECISION)
     site.assert_all_arrive_in_order()
@@ -122,17 +115,14 @@ def test_missed_rows_that_were_deleted_leave_a_gap_until_it_is_accepted(make_sit
     """No receipt can prove this gap filled, so it stays open, as it does with any other sink."""
     site = make_site(sets=["delivery.on_missed_rows=report"]).start()
     assert site.relay.stop() == 0
-    lose_slot(site)
+    site.lose_slot()
     site.write("anna", "ben")
     site.sql("DELETE FROM outbox")
-    site.command("repair", "--apply", code=EXIT_DECISION)
-    advice = site.command("repair", "--apply", code=EXIT_DECISION)
-    assert site.start(wait_ready=False).relay.wait() == EXIT_FATAL  # A supervisor tries in vain.
+    start_in_vain(site)
     # The loss goes on until the service makes a new slot. The status has whole seconds.
     time.sleep(1)
     ((last_missed,),) = site.sql("SELECT date_trunc('second', now())")
 
-    start_as_advised(site, advice)
     told = site.command("repair", "--apply", code=EXIT_DECISION)
     assert "nothing proves that no other is missing" in told
     assert site.relay.stop() == 0
@@ -143,19 +133,20 @@ def test_missed_rows_that_were_deleted_leave_a_gap_until_it_is_accepted(make_sit
     site.command("repair")
 
 
-@pytest.mark.parametrize("allowance", [(), ("--allow", "repeats")], ids=["plain", "repeats"])
-def test_repair_does_not_call_rows_safe_that_have_left_the_outbox(make_site, allowance):
+@pytest.mark.parametrize("allowance", ["repeats", "late"])
+def test_repair_leaves_a_gap_for_rows_that_have_left_the_outbox(make_site, allowance):
     site = make_site(sets=["delivery.on_missed_rows=report"]).start()
     site.write("anna")
     site.assert_all_arrive_in_order()
     assert site.relay.stop() == 0
-    lose_slot(site)
+    site.lose_slot()
     site.write("anna", "ben")
     site.sql("DELETE FROM outbox WHERE aggregate_id = 'anna'")
 
-    advice = site.command("repair", "--apply", *allowance, code=EXIT_DECISION)
-    start_as_advised(site, advice)
-    assert "Events may be lost" in advice and "late, after newer events" in advice
-    told = site.command("repair", "--apply", "--allow", "repeats", code=EXIT_DECISION)
+    start_in_vain(site)
+    told = site.command("repair", "--apply", "--allow", allowance, code=EXIT_DECISION)
     assert "still open" in told and "gaps accept" in told
+    if allowance == "late":
+        assert site.arrived() == [1]
+        site.command("repair", "--apply", "--allow", "repeats", code=EXIT_DECISION)
     site.assert_arrivals([1, 3])

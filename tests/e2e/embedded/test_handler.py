@@ -19,7 +19,7 @@ def test_a_handler_gets_the_event_as_a_broker_would(make_site, handler):
     assert (event.type, event.topic) == ("OrderPlaced", "OrderPlaced")
     assert event.id == event.id_header == site.id_of(1)
     assert site.relay.stop() == 0
-    assert "on_end" not in site.relay.log_text()
+    assert "on_failure" not in site.relay.log_text()
 
 
 @pytest.mark.parametrize(("batch", "sets"), [(1, []), (20, []), (20, POLLING)])

@@ -47,7 +47,7 @@ def test_a_possible_loss_reaches_the_monitoring_and_stays_until_accepted(watched
 
     r.wait_confirmed(60)
     r.relay.kill()
-    wait_slot_free(r)  # A standby shows the gap too, but cannot accept it.
+    wait_slot_free(r)  # A standby shows the gap too, but needs a holder to accept it.
     assert doctor_checks(r.relay)[GAPS_CHECK]["verdict"] == "warn"
     assert wait_gaps(r.start().relay) == [gap]
     for wrong in ([], ["--number", "7"], ["--number", "x"], ["--number", "1", "--all"]):
@@ -81,7 +81,6 @@ def test_a_gap_passes_to_the_standby_and_so_does_its_end(watched):
         other.start()
         r.hide()
         gaps = wait_gaps(r.relay)
-        assert "is a standby" in command(other, "gaps", "accept", "--all")[2]
         r.wait_confirmed(60)
         r.relay.freeze()
         r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
@@ -89,7 +88,8 @@ def test_a_gap_passes_to_the_standby_and_so_does_its_end(watched):
         assert wait_gaps(other) == gaps
         r.relay.thaw()
         wait_until(lambda: r.relay.role() == "standby", 30, "the first relay to stand by")
-        obeyed(other, "gaps", "accept", "--all")
+        obeyed(r.relay, "gaps", "accept", "--all")  # The standby passes it on.
+        assert other.metric("outbox_gaps") == 0
         assert r.relay.metric("outbox_gaps") == 0
     r.insert("last")
     r.wait_confirmed(60)

@@ -85,9 +85,8 @@ def test_a_standby_shows_dead_letters_and_gaps_and_names_the_active_relay(pair):
     )
     status = wait_status(r.second, lambda status: status["gaps"], "the gap", timeout_s=PATIENCE_S)
     assert status["role"] == "standby" and f":{r.first.http_port}" in status["active_relay"]
-    refused = command(r.second, "dead-letters", "discard", "--all")
-    assert refused[0] != EXIT_OK and f":{r.first.http_port}" in str(refused)
-    assert len(r.letters()) == 7
+    obeyed(r.second, "dead-letters", "discard", "--all")
+    assert 1 not in r.letters()
 
 
 def test_a_relay_that_cannot_deliver_leaves_the_slot(pair):

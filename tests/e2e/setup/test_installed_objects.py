@@ -28,7 +28,7 @@ POLLED_AS_BEFORE = {
 }
 LONG = '"Shop %s"."' + "é" * 30 + '"'
 #: The tables of sql/relays.sql, which has grown and which a polled pipeline now gets too.
-CHANGED = "--exclude-table=outrider.(owners|pauses|discards|active_relays)"
+CHANGED = "--exclude-table=outrider.(owners|pauses|discards|active_relays|requests)"
 
 #: What is there before, the pipeline's settings, and the helpers.
 SETUPS = {

@@ -24,6 +24,7 @@ UNION SELECT proname FROM pg_proc WHERE proname = 'emit_message'
 UNION SELECT nspname FROM pg_namespace WHERE nspname = 'outrider_ddl'
 UNION SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE database = current_database()
 """
+RELAY_TABLES = ("pauses", "discards", "active_relays", "requests", "owners")
 
 
 class Site:
@@ -192,7 +193,7 @@ def test_a_polled_table_stays(site, known):
         neighbour.start()
     told = site.teardown(leaving, "--pipeline", "orders", "--tables")
     # A poller that has run is on record as the table's owner.
-    of_owner = ("pauses", "discards", "active_relays", "owners") if known == "running" else ()
+    of_owner = RELAY_TABLES if known == "running" else ()
     assert site.objects() == {"orders", *(f"outrider.{name}" for name in of_owner)}
     assert "table public.orders: may be used by" in told
     site.write("polls", "orders")
@@ -268,7 +269,7 @@ def test_another_database_keeps_its_objects_its_dead_letter_table_and_the_role(s
     guest = site.pipeline("guest", letters_here, table="orders", database=other)
     visitor = site.prepared(guest, admin=site.cluster.dsn(other))
     site.teardown(site.file(orders, guest), "--pipeline", "orders", "--tables")
-    kept = ("dead_letters", "schema_version", "discards", "pauses", "active_relays", "owners")
+    kept = ("dead_letters", "schema_version", *RELAY_TABLES)
     assert site.objects() == {f"outrider.{name}" for name in kept}
     visitor.start()
     site.teardown(leaving, "--tables")

@@ -11,6 +11,7 @@ import time
 import typing
 from pathlib import Path
 
+from support.cleanup import wait_until
 from support.rigs.relay import binary, environment
 from support.rigs.webhook_site import PATIENCE_S, WebhookSite, until
 
@@ -131,6 +132,25 @@ class HandlerSite(WebhookSite):
         metrics, _, status = self.relay.log_text()[begin:].rpartition("status: ")
         return status.splitlines()[0], metrics
 
+    def order(self, words, service=None):
+        """Has a service call its relay, as service_orders.h says, and returns the answer."""
+        service = service or self.relay
+        Path(f"{service.config_path}.order").write_text(words)
+        begin = len(service.log_text())
+        service.process.send_signal(signal.SIGUSR2)
+        service.wait_for_log("answer: ", PATIENCE_S, begin)
+        return service.log_text()[begin:].partition("answer: ")[2].splitlines()[0].strip()
+
+    def wait_health(self, service=None, **wanted):
+        """Until status() has these numbers; returns them all, and its `reason`."""
+
+        def health():
+            numbers, _, reason = self.order("health", service).partition(" | ")
+            found = {name: int(n) for name, n in (each.split("=") for each in numbers.split())}
+            return wanted.items() <= found.items() and found | {"reason": reason}
+
+        return wait_until(health, PATIENCE_S, f"the status {wanted}", 0.1)
+
     @contextlib.contextmanager
     def in_background(self, *words):
         """A command that runs beside the block, whatever its exit code."""
@@ -140,6 +160,10 @@ class HandlerSite(WebhookSite):
                 yield
             finally:
                 process.kill()
+
+    def lose_slot(self):
+        until(lambda: not self.cluster.slot(self.name)["active"], "a free slot")
+        self.sql("SELECT pg_drop_replication_slot(%s)", self.name)
 
     def assert_arrivals(self, numbers):
         until(lambda: self.arrived() == numbers, f"the events {numbers}")

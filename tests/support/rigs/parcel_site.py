@@ -16,6 +16,7 @@ from support.paths import CHECKOUT
 from support.process import OwnedProcess
 from support.proofs import wait_caught_up
 from support.rigs.relay import EXIT_DUPLICATES_POSSIBLE, EXIT_OK, binary, environment
+from support.rigs.rotated_password import RotatedPassword
 from support.servers.postgres_cluster import PostgresCluster
 from support.servers.redis_server import RedisServer
 
@@ -36,7 +37,8 @@ class Service(OwnedProcess):
         folder = Path(cleanup.temporary_directory("outrider-parcels-"))
         file = folder / "outrider.yaml"
         file.write_text(yaml.safe_dump(config | {"control": {"socket": f"{folder}/socket"}}))
-        self._command = [str(word) for word in (program, file, *arguments)]
+        self.file, self.health_port = file, cleanup.free_port()
+        self._command = [str(word) for word in (program, file, *arguments, self.health_port)]
         self.log_path, self._answers = folder / "log", folder / "answers"
         self._requests = 0
 
@@ -48,7 +50,7 @@ class Service(OwnedProcess):
                 stdout=answers,
                 stderr=log,
                 bufsize=0,
-                env=environment() | {"RELAY_PASSWORD": "unused"},
+                env=environment(),
             )
         self._requests = 0
 
@@ -69,6 +71,9 @@ class Service(OwnedProcess):
     def is_idle(self):
         return self._answers.read_text().count("\n") == self._requests
 
+    def failed_requests(self):
+        return self._answers.read_text().count("failed")
+
     def has_port(self, port):
         """Whether it owns the TCP connection that comes from this port."""
         files = set()
@@ -84,7 +89,7 @@ class Service(OwnedProcess):
 class ParcelSite:
     """Set up as the example's README says. What `stack` holds ends with it."""
 
-    def __init__(self, stack, programs, seed):
+    def __init__(self, stack, programs, seed, sets=SHORT_TIMEOUTS):
         # The number of requests depends on timing, so they must not use up the faults' dice.
         self.dice, self._parcel_dice = random.Random(seed), random.Random(seed)
         self.redis = stack.enter_context(RedisServer())
@@ -94,10 +99,12 @@ class ParcelSite:
         run(
             *(binary(), "init", "--dsn", self.server.dsn(), "--with", "emit", "--app-role", "app"),
             *("--apply", "--write-config", file, "--set=pipelines.0.handler.batch_events_max=100"),
-            *(f"--set=pipelines.0.{each}" for each in SHORT_TIMEOUTS),
+            *(f"--set=pipelines.0.{each}" for each in sets),
             env=environment(),
         )
         config = yaml.safe_load(file.read_text())
+        self.password = RotatedPassword(self.server, "outrider_relay")
+        self.password.use_in(config["pipelines"][0])
         arguments = (self.server.dsn(user="app"), "127.0.0.1", self.redis.port)
         self.services = [Service(program, config, *arguments) for program in programs]
         for service in self.services:
@@ -201,9 +208,7 @@ class ParcelSite:
         self.until(lambda: self.active() is not service, "the standby to take over")
         service.thaw()
 
-    def lose_the_slot(self):
-        """Redis refuses meanwhile, so that the slot takes events with it that were not sent."""
-
+    def drop_the_slot(self):
         def dropped():
             where = f"FROM pg_replication_slots WHERE slot_name = '{SLOT}'"
             self.server.query(f"SELECT pg_terminate_backend(active_pid, 5000) {where} AND active")
@@ -211,10 +216,14 @@ class ParcelSite:
                 return self.server.query(f"SELECT pg_drop_replication_slot(slot_name) {where}")
             return False
 
-        with self._redis_out_of_memory():
+        self.until(dropped, "the slot to be dropped")
+
+    def lose_the_slot(self):
+        """Redis refuses meanwhile, so that the slot takes events with it that were not sent."""
+        with self.redis_out_of_memory():
             self.scan(PARCELS_PER_REQUEST)
             self.wait_for_answers()
-            self.until(dropped, "the slot to be dropped")
+            self.drop_the_slot()
 
     def restart_the_database(self):
         self.server.restart(self.dice.choice(["fast", "immediate"]))
@@ -224,7 +233,7 @@ class ParcelSite:
         self.redis.start()
 
     def let_redis_refuse_entries(self):
-        with self._redis_out_of_memory():
+        with self.redis_out_of_memory():
             self._scan_until_the_log_has("events wait for Redis: OOM")
 
     def let_redis_stop_syncing(self):
@@ -246,7 +255,7 @@ class ParcelSite:
         self.until(lambda: self.logs().count(words) > before, f"{words!r} in a log")
 
     @contextlib.contextmanager
-    def _redis_out_of_memory(self):
+    def redis_out_of_memory(self):
         self.redis.call("CONFIG", "SET", "maxmemory", "1")
         yield
         self.redis.call("CONFIG", "SET", "maxmemory", "0")

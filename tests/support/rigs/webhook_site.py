@@ -79,11 +79,11 @@ class WebhookSite:
         self.start_relay(self.relay, wait_ready)
         return self
 
-    def start_standby(self):
+    def start_standby(self, wait_ready=True):
         standby = Relay(env=self._environment())
         self._standbys.append(standby)
         standby.config["pipelines"] = self.relay.config["pipelines"]
-        self.start_relay(standby)
+        self.start_relay(standby, wait_ready)
         return standby
 
     @staticmethod

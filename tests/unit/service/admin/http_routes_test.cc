@@ -135,6 +135,7 @@ class LivezTest : public ::testing::Test {
   void seconds(int count) {
     for (int i = 0; i < count; ++i) {
       clock_.pass(std::chrono::seconds(1));
+      pipeline_->note_turn(clock_.now());
       routes_.note_turn(clock_.now());
     }
   }
