@@ -6,7 +6,9 @@
 //   /metrics  the relay's metrics
 #pragma once
 
+#include <arpa/inet.h>
 #include <microhttpd.h>
+#include <netinet/in.h>
 #include <outrider/embedded.h>
 
 #include <atomic>

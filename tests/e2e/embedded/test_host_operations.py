@@ -54,7 +54,7 @@ def test_a_standby_without_the_table_names_the_active_relay(make_site, handler):
     until(lambda: address in site.order("discard all", standby), "the active relay's address")
     refusal = site.order("discard all", standby)
     assert "STANDBY" in refusal and "outrider init" in refusal
-    site.command("init", "--apply", "--dsn", site.cluster.dsn(site.name))
+    site.command("init", "--apply", "--dsn", site.cluster.dsn(site.name), "--role", site.name)
     assert site.order("discard all", standby) == "discarded=2"
 
 
